@@ -79,7 +79,8 @@ impl Datum {
 pub(crate) struct Message {
     pub key: Datum,
     pub value: Datum,
-    /// In a table: the value that `value` replaces, if an operator downstream needs it.
+    /// In a table: the value that `value` replaces, if an operator downstream needs it. In a
+    /// message that an operator keeps for its next page: the cursor.
     pub old: Datum,
     pub timestamp: i64,
     pub headers: Vec<Header>,
@@ -98,6 +99,27 @@ impl Message {
             headers: self.headers.clone(),
             partition: None,
         }
+    }
+
+    /// The message for the first page of an operator that works page by page.
+    pub fn without_cursor(self) -> Message {
+        Message {
+            old: Datum::Null,
+            ..self
+        }
+    }
+
+    /// The message for the page that follows `cursor`.
+    pub fn with_cursor<T: Data>(self, cursor: T) -> Message {
+        Message {
+            old: Datum::new(cursor),
+            ..self
+        }
+    }
+
+    /// Where the last page ended; `None` on the first page.
+    pub fn cursor<T: Data>(&self) -> Option<&T> {
+        self.old.get()
     }
 }
 

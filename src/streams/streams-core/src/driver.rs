@@ -68,7 +68,7 @@ pub struct TestDriver {
     queues: BTreeMap<(usize, usize), VecDeque<Input>>,
     globals: BTreeMap<String, MemoryStore>,
     /// The counters of the tasks before the last restart.
-    earlier: Counters,
+    counters_before_restart: Counters,
 }
 
 /// Runs a future that must not wait. The stores of the driver are in memory, so only a processor
@@ -135,18 +135,19 @@ impl TestDriver {
             topics: BTreeMap::new(),
             queues: BTreeMap::new(),
             globals: globals.collect(),
-            earlier: Counters::default(),
+            counters_before_restart: Counters::default(),
         };
 
         for id in 0..topology.subtopologies().len() {
-            let task = driver.task(id, driver.options.progress.clone(), BTreeMap::new());
+            let task = driver.create_task(id, driver.options.progress.clone(), BTreeMap::new());
             driver.tasks.push(task);
         }
 
         driver
     }
 
-    fn task(
+    /// A task for partition 0 of a subtopology. A store that `stores` lacks starts empty.
+    fn create_task(
         &self,
         id: usize,
         progress: Progress,
@@ -161,6 +162,7 @@ impl TestDriver {
         };
         let mut task = Task::new(&self.topology, id, 0, &mut open, options);
 
+        // The driver plays the changelog topics, so the stores must record their changes.
         for state in &mut task.context.stores {
             if state.spec.changelog.is_some() {
                 state.log = Some(Vec::new());
@@ -268,8 +270,12 @@ impl TestDriver {
             headers,
         };
 
-        for (id, part) in self.topology.subtopologies().iter().enumerate() {
-            if let Some(source) = part.sources.iter().position(|source| source.topic == topic) {
+        for (id, subtopology) in self.topology.subtopologies().iter().enumerate() {
+            if let Some(source) = subtopology
+                .sources
+                .iter()
+                .position(|source| source.topic == topic)
+            {
                 let input = self.tasks[id].parse(source, record.clone());
                 self.queues
                     .entry((id, source))
@@ -298,8 +304,9 @@ impl TestDriver {
         Ok(())
     }
 
-    /// Finishes the work of a task, and appends what it has written to the topics.
-    fn collect(
+    /// Finishes the work of a task, and appends what it has written to the topics. `result` is that
+    /// of the call that started the work: what a task wrote before an error is appended too.
+    fn finish_work(
         &mut self,
         id: usize,
         mut result: Result<(), DriverError>,
@@ -322,6 +329,12 @@ impl TestDriver {
             result = run_now(self.tasks[id].resume());
         }
 
+        self.append_changelogs(id)?;
+        result
+    }
+
+    /// Appends the changes that the stores of a task have recorded to their changelog topics.
+    fn append_changelogs(&mut self, id: usize) -> Result<(), DriverError> {
         for store in 0..self.tasks[id].context.stores.len() {
             let state = &mut self.tasks[id].context.stores[store];
             let (Some(log), Some(changelog)) = (&mut state.log, &state.spec.changelog) else {
@@ -341,14 +354,14 @@ impl TestDriver {
             }
         }
 
-        result
+        Ok(())
     }
 
     /// Processes the records that wait, until none is left.
     fn settle(&mut self) -> Result<(), DriverError> {
         while let Some((id, input)) = self.take_oldest_input() {
             let result = run_now(self.tasks[id].process(input, self.options.wall_clock));
-            self.collect(id, result)?;
+            self.finish_work(id, result)?;
         }
         Ok(())
     }
@@ -368,7 +381,7 @@ impl TestDriver {
         self.options.wall_clock = self.options.wall_clock.saturating_add(millis(by));
         for id in 0..self.tasks.len() {
             let result = run_now(self.tasks[id].punctuate(self.options.wall_clock));
-            self.collect(id, result)?;
+            self.finish_work(id, result)?;
         }
         self.settle()
     }
@@ -377,7 +390,7 @@ impl TestDriver {
     pub fn flush(&mut self) -> Result<(), DriverError> {
         while let Some(id) = self.tasks.iter().position(|task| task.cache_bytes() > 0) {
             let result = run_now(self.tasks[id].flush());
-            self.collect(id, result)?;
+            self.finish_work(id, result)?;
             self.settle()?;
         }
         Ok(())
@@ -387,7 +400,7 @@ impl TestDriver {
     /// changelogs. Whatever a processor keeps outside its stores is lost.
     pub fn restart(&mut self) -> Result<(), DriverError> {
         self.flush()?;
-        self.earlier = self.counters();
+        self.counters_before_restart = self.counters();
 
         for id in 0..self.tasks.len() {
             let mut stores = BTreeMap::<String, MemoryStore>::new();
@@ -402,8 +415,9 @@ impl TestDriver {
                 }
             }
 
+            // The progress takes the same way as in a cluster: through the metadata of an offset.
             let progress = Progress::decode(&self.tasks[id].progress().encode());
-            self.tasks[id] = self.task(id, progress, stores);
+            self.tasks[id] = self.create_task(id, progress, stores);
         }
 
         Ok(())
@@ -502,7 +516,7 @@ impl TestDriver {
 
     /// The sum of the counters of all tasks.
     pub fn counters(&self) -> Counters {
-        let mut sum = self.earlier;
+        let mut sum = self.counters_before_restart;
         for task in &self.tasks {
             sum += *task.counters();
         }

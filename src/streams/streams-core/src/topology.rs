@@ -56,9 +56,9 @@ impl Topology {
         let mut text = String::new();
         let nodes = &self.plan.nodes;
 
-        for (id, part) in self.subtopologies().iter().enumerate() {
+        for (id, subtopology) in self.subtopologies().iter().enumerate() {
             _ = writeln!(text, "Sub-topology: {id}");
-            for &index in &part.nodes {
+            for &index in &subtopology.nodes {
                 let node = &nodes[index];
                 let stores = node.stores.iter().map(|store| &self.plan.stores[*store]);
                 let stores = used_names(stores);

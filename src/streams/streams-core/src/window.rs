@@ -269,7 +269,7 @@ impl WindowRule {
     }
 
     /// What is wrong with these windows, if anything.
-    pub(crate) fn mistake(self) -> Option<String> {
+    pub(crate) fn validation_error(self) -> Option<String> {
         match self {
             WindowRule::Time(TimeWindows { size, advance, .. }) => {
                 if size == 0 {

@@ -23,8 +23,8 @@ const POLL_MAX: Duration = Duration::from_millis(100);
 /// It waits for as long as no instance runs. The wait can be cancelled.
 pub async fn until_caught_up(client: &Client, topology: &Topology) -> Result<(), ClientError> {
     let mut walk = Walk::new(topology);
-    for part in topology.subtopologies() {
-        for source in &part.sources {
+    for subtopology in topology.subtopologies() {
+        for source in &subtopology.sources {
             walk.visit(source);
         }
     }
@@ -64,9 +64,9 @@ impl<'a> Walk<'a> {
     }
 
     fn visit_writers_of(&mut self, topic: &TopicName) {
-        for part in self.topology.subtopologies() {
-            if part.repartition_sinks.contains(topic) {
-                for source in &part.sources {
+        for subtopology in self.topology.subtopologies() {
+            if subtopology.repartition_sinks.contains(topic) {
+                for source in &subtopology.sources {
                     self.visit(source);
                 }
             }
@@ -100,11 +100,12 @@ async fn has_committed(
     ends: &BTreeMap<TopicPartition, Offset>,
 ) -> Result<bool, ClientError> {
     let mut by_group = client.committed_offsets(&[group]).await?;
-    let committed = match by_group.remove(group).transpose() {
-        Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => None,
-        answer => answer?,
+    let committed = match by_group.remove(group) {
+        Some(Ok(committed)) => committed,
+        Some(Err(error)) if error.code() != Some(ErrorCode::GroupIdNotFound) => return Err(error),
+        // A group that does not exist yet has committed nothing.
+        Some(Err(_)) | None => BTreeMap::new(),
     };
-    let committed = committed.unwrap_or_default();
 
     Ok(ends.iter().all(|(partition, end)| {
         let offset = committed

@@ -7,7 +7,7 @@ use crate::StreamsError;
 
 /// What the tasks should do.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct Orders {
+pub(crate) struct ControlFlags {
     pub(crate) is_paused: bool,
     pub(crate) is_stopping: bool,
     /// The threads do not leave the group when they stop.
@@ -17,8 +17,8 @@ pub(crate) struct Orders {
 }
 
 pub(crate) struct Control {
-    status: Shared<(Orders, Option<StreamsError>)>,
-    /// Raised when the orders or the state of a task change.
+    status: Shared<(ControlFlags, Option<StreamsError>)>,
+    /// Raised when the flags or the state of a task change.
     pub(crate) changed: Signal,
 }
 
@@ -30,19 +30,19 @@ impl Control {
         }
     }
 
-    pub(crate) fn orders(&self) -> Orders {
-        self.status.with_now(|(orders, _)| *orders)
+    pub(crate) fn flags(&self) -> ControlFlags {
+        self.status.with_now(|(flags, _)| *flags)
     }
 
-    pub(crate) fn order(&self, change: impl FnOnce(&mut Orders)) {
-        self.status.with_now(|(orders, _)| change(orders));
+    pub(crate) fn update(&self, change: impl FnOnce(&mut ControlFlags)) {
+        self.status.with_now(|(flags, _)| change(flags));
         self.changed.raise();
     }
 
     /// Stops the instance without a further commit. The first failure is kept.
     pub(crate) fn fail(&self, error: StreamsError) {
-        self.status.with_now(|(orders, failure)| {
-            orders.is_stopping = true;
+        self.status.with_now(|(flags, failure)| {
+            flags.is_stopping = true;
             if failure.is_none() {
                 tracing::error!("the instance stops: {error}");
                 *failure = Some(error);
@@ -61,6 +61,6 @@ impl Control {
     }
 
     pub(crate) async fn until_stopping(&self) {
-        self.changed.until(|| self.orders().is_stopping).await;
+        self.changed.until(|| self.flags().is_stopping).await;
     }
 }

@@ -55,11 +55,12 @@ impl StreamsError {
     }
 }
 
-/// An error of work that is not committed yet, and so can be done again unless the error is fatal.
+/// Why an attempt at some work has failed: a restore, the start of a producer, or the processing up
+/// to a commit. Nothing of the attempt is known to be committed.
 #[derive(Debug)]
-pub(crate) enum RetriableError {
+pub(crate) enum AttemptError {
     /// The work is dropped and done again.
-    Retry(String),
+    Retriable(String),
     /// Another attempt would fail too, so the instance stops.
     Fatal(StreamsError),
 }
@@ -69,14 +70,14 @@ pub(crate) fn is_temporary(error: &ClientError) -> bool {
     error.is_retriable() || matches!(error, ClientError::TimedOut { .. })
 }
 
-impl From<StreamsError> for RetriableError {
-    fn from(error: StreamsError) -> RetriableError {
-        RetriableError::Fatal(error)
+impl From<StreamsError> for AttemptError {
+    fn from(error: StreamsError) -> AttemptError {
+        AttemptError::Fatal(error)
     }
 }
 
-impl From<ClientError> for RetriableError {
-    fn from(error: ClientError) -> RetriableError {
+impl From<ClientError> for AttemptError {
+    fn from(error: ClientError) -> AttemptError {
         use ErrorCode::{GroupIdNotFound, IllegalGeneration, StaleMemberEpoch, UnknownMemberId};
 
         let has_lost_tasks = matches!(
@@ -85,26 +86,26 @@ impl From<ClientError> for RetriableError {
         );
 
         if has_lost_tasks || is_temporary(&error) {
-            RetriableError::Retry(error.to_string())
+            AttemptError::Retriable(error.to_string())
         } else {
-            RetriableError::Fatal(error.into())
+            AttemptError::Fatal(error.into())
         }
     }
 }
 
-impl From<TransactionError> for RetriableError {
-    fn from(error: TransactionError) -> RetriableError {
+impl From<TransactionError> for AttemptError {
+    fn from(error: TransactionError) -> AttemptError {
         match error {
-            error if error.is_retriable() => RetriableError::Retry(error.to_string()),
-            TransactionError::Fenced { .. } => RetriableError::Retry(error.to_string()),
+            error if error.is_retriable() => AttemptError::Retriable(error.to_string()),
+            TransactionError::Fenced { .. } => AttemptError::Retriable(error.to_string()),
             TransactionError::Client(error) => error.into(),
-            error => RetriableError::Fatal(error.into()),
+            error => AttemptError::Fatal(error.into()),
         }
     }
 }
 
-impl From<ProduceError> for RetriableError {
-    fn from(error: ProduceError) -> RetriableError {
+impl From<ProduceError> for AttemptError {
+    fn from(error: ProduceError) -> AttemptError {
         TransactionError::from(error).into()
     }
 }

@@ -43,8 +43,10 @@ struct Inner {
 struct Slots {
     by_id: BTreeMap<u64, Slot>,
     next_id: u64,
-    /// The brokers with a fetch in flight, and with `None` the request for metadata.
-    busy: BTreeSet<Option<NodeId>>,
+    /// The brokers with a fetch in flight.
+    busy: BTreeSet<NodeId>,
+    /// A request for metadata is in flight, or the pause after it lasts.
+    is_refreshing: bool,
     is_closed: bool,
 }
 
@@ -90,14 +92,17 @@ impl Slots {
             let Some(slot) = self.by_id.get_mut(&id) else {
                 continue;
             };
-            if slot.ready.is_some() || slot.is_in_flight || !included.insert(slot.partition.clone())
-            {
+
+            // A request can name a partition only once.
+            let is_occupied = slot.ready.is_some() || slot.is_in_flight;
+            if is_occupied || !included.insert(slot.partition.clone()) {
                 // This slot has to wait for the request, and will probably be wanted soon if it was
                 // served just now.
                 max_wait = max_wait.min(now.since(slot.served).max(WAIT_MIN));
                 continue;
             }
 
+            // A new reader should learn the end of its partition at once.
             if slot.end.is_none() {
                 max_wait = Duration::ZERO;
             }
@@ -126,9 +131,9 @@ impl Slots {
 }
 
 impl Slot {
-    /// The partition seems to end before the offset. Returns whether to ask again before the reader
-    /// is told.
-    fn may_wait(&mut self, now: Instant) -> bool {
+    /// Notes that the partition seems to end before the offset. Returns whether to fetch again
+    /// instead of telling the reader.
+    fn on_short_log(&mut self, now: Instant) -> bool {
         if self.short_since.is_none() {
             reachable!("streams: a partition ends before the offset of its reader");
             tracing::warn!(
@@ -142,8 +147,8 @@ impl Slot {
         now.since(short_since) < SHORT_LOG_MAX
     }
 
-    /// Takes the result of a fetch. Returns false if it has to be repeated.
-    fn answered(
+    /// Takes the result of a fetch, if there is one. Returns false if the fetch has to be repeated.
+    fn accept_result(
         &mut self,
         result: Option<Result<FetchedBatches, ClientError>>,
         now: Instant,
@@ -257,11 +262,11 @@ impl Inner {
 
             for (node, led) in by_leader {
                 let planned = self.slots.with_now(|slots| {
-                    if slots.busy.contains(&Some(node)) {
+                    if slots.busy.contains(&node) {
                         return None;
                     }
                     let fetch = slots.plan(led, self.budget, runtime.clock.now())?;
-                    slots.busy.insert(Some(node));
+                    slots.busy.insert(node);
                     Some(fetch)
                 });
 
@@ -271,7 +276,12 @@ impl Inner {
                 }
             }
 
-            if is_stale && self.slots.with_now(|slots| slots.busy.insert(None)) {
+            let begin_refresh = |slots: &mut Slots| {
+                let was_idle = !slots.is_refreshing;
+                slots.is_refreshing = true;
+                was_idle
+            };
+            if is_stale && self.slots.with_now(begin_refresh) {
                 let refresh = self.clone().refresh(partitions);
                 runtime.spawn(Lane::Data, "streams-fetch-metadata", refresh);
             }
@@ -306,10 +316,11 @@ impl Inner {
                 let Some(slot) = slots.by_id.get_mut(id) else {
                     return;
                 };
-                if is_short && slot.may_wait(now) {
+                if is_short && slot.on_short_log(now) {
+                    // Without a result, the fetch is repeated.
                     result = None;
                 }
-                has_failed |= !slot.answered(result, now);
+                has_failed |= !slot.accept_result(result, now);
                 has_records |= slot.ready.is_some();
             });
         }
@@ -318,7 +329,7 @@ impl Inner {
             self.client.runtime().sleep(BACKOFF).await;
         }
 
-        self.change(|slots| slots.busy.remove(&Some(node)));
+        self.change(|slots| slots.busy.remove(&node));
     }
 
     /// Whether `offset` is known to be below the start of the partition. Also looks for a new
@@ -338,8 +349,10 @@ impl Inner {
                 .await
         };
 
-        let start = self.client.runtime().timeout(LOOKUP_TIMEOUT, lookup).await;
-        matches!(start, Ok(Ok(start)) if offset < start.offset)
+        let Ok(listed) = self.client.runtime().timeout(LOOKUP_TIMEOUT, lookup).await else {
+            return false;
+        };
+        listed.is_ok_and(|start| offset < start.offset)
     }
 
     async fn refresh(self: Arc<Inner>, partitions: Vec<TopicPartition>) {
@@ -348,7 +361,7 @@ impl Inner {
         }
         self.changed.notify_one();
         self.client.runtime().sleep(BACKOFF).await;
-        self.change(|slots| slots.busy.remove(&None));
+        self.change(|slots| slots.is_refreshing = false);
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::mem::take;
+use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,7 +12,7 @@ use milena_streams_core::{LimitsByTopic, StoreSpec, Subtopology, TopicLimits, To
 
 use crate::config::Budget;
 use crate::control::Control;
-use crate::error::RetriableError;
+use crate::error::AttemptError;
 use crate::fetcher::Fetcher;
 use crate::metrics::Reports;
 use crate::state::State;
@@ -91,23 +92,28 @@ impl Instance {
         )))
     }
 
-    /// Decides what follows an error of `what`: waits for the next attempt and returns true, or
-    /// fails the instance.
-    pub(crate) async fn may_retry(&self, what: &str, failure: RetriableError) -> bool {
+    /// Handles a failed attempt at `what`: waits before the next attempt (`Continue`), or fails the
+    /// instance (`Break`).
+    pub(crate) async fn back_off_or_fail(
+        &self,
+        what: &str,
+        failure: AttemptError,
+    ) -> ControlFlow<()> {
         match failure {
-            RetriableError::Retry(reason) => {
+            AttemptError::Retriable(reason) => {
                 tracing::warn!("{what} starts again: {reason}");
                 self.runtime.sleep(BACKOFF).await;
-                true
+                ControlFlow::Continue(())
             }
-            RetriableError::Fatal(error) => {
+            AttemptError::Fatal(error) => {
                 self.control.fail(error);
-                false
+                ControlFlow::Break(())
             }
         }
     }
 
-    /// Asks a broker about `topics`, and remembers their numbers of partitions.
+    /// Asks a broker about `topics`, and remembers their numbers of partitions. If one of those has
+    /// changed, all tasks start again.
     pub(crate) async fn describe(&self, topics: &[TopicName]) -> Result<Cluster, ClientError> {
         let cluster = self.client.describe_topics(topics).await?;
 
@@ -120,7 +126,7 @@ impl Instance {
             }
         });
         if has_changed {
-            self.control.order(|orders| orders.topics_version += 1);
+            self.control.update(|flags| flags.topics_version += 1);
         }
 
         Ok(cluster)

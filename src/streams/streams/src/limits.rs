@@ -51,12 +51,12 @@ impl Instance {
     }
 
     /// Comes before a task of the subtopology starts.
-    pub(crate) async fn load_limits(&self, part: &Subtopology) -> Result<(), ClientError> {
+    pub(crate) async fn load_limits(&self, subtopology: &Subtopology) -> Result<(), ClientError> {
         if self.config.on_production_error == Handler::Fail {
             return Ok(());
         }
 
-        let topics = Vec::from_iter(part.internal_outputs().chain(&part.sinks));
+        let topics = Vec::from_iter(subtopology.internal_outputs().chain(&subtopology.sinks));
         for topic in topics {
             if !self.limits().contains_key(topic) {
                 self.read_limits(topic).await?;
@@ -79,8 +79,10 @@ impl Instance {
                 }
 
                 // Repartition topics are never compacted, and changelogs always have keys.
-                let parts = self.topology.subtopologies();
-                let is_sink = parts.iter().any(|part| part.sinks.contains(topic));
+                let subtopologies = self.topology.subtopologies();
+                let is_sink = subtopologies
+                    .iter()
+                    .any(|subtopology| subtopology.sinks.contains(topic));
                 let mut assumed = self.limits.with_now(|known| known.assumed);
                 assumed.is_compacted &= is_sink;
                 assumed
@@ -141,6 +143,7 @@ impl Instance {
             .as_ref()
             .is_some_and(|text| text.to_lowercase().contains("compacted"));
 
+        // Assume that topics with unreadable settings have the limit that the error points to.
         let default = TopicLimits::of_default_topic();
         let mut assumed = self.limits.with_now(|known| known.assumed);
         match code {

@@ -145,12 +145,12 @@ impl Heartbeats {
     async fn run(mut self) {
         let runtime = self.instance.runtime.clone();
         while !self.state.with_now(|state| state.is_leaving) {
-            let pause = self.beat().await;
+            let pause = self.send_heartbeat().await;
             // A change is reported before the pause is over.
             _ = runtime.timeout(pause, self.changed.notified()).await;
         }
 
-        if self.instance.control.orders().stays_in_group {
+        if self.instance.control.flags().stays_in_group {
             return;
         }
 
@@ -160,8 +160,9 @@ impl Heartbeats {
         }
     }
 
-    /// Sends a heartbeat if the thread is well. Returns the time until the next.
-    async fn beat(&mut self) -> Duration {
+    /// Sends a heartbeat, unless the thread is stuck or has yet to drop its lost tasks. Returns the
+    /// time until the next.
+    async fn send_heartbeat(&mut self) -> Duration {
         let now = self.instance.runtime.clock.now();
         let limit = self.instance.config.max_poll_interval;
         let (running, is_silent) = self.state.with_now(|state| {
@@ -174,21 +175,23 @@ impl Heartbeats {
             return EAGER_INTERVAL;
         }
 
-        let answer = self.member.heartbeat(&running).await;
-        let may_have_retried = || self.instance.runtime.clock.now().since(now) > REPEATED_AFTER;
-        self.may_have_missed |= answer.is_err() || may_have_retried();
+        let response = self.member.heartbeat(&running).await;
 
-        match answer {
-            Ok(answer) => {
-                let tasks = answer.tasks.clone();
-                let pause = self.answered(answer);
+        // The client repeats a request silently, so a slow response may stand for a lost one.
+        let may_have_retried = || self.instance.runtime.clock.now().since(now) > REPEATED_AFTER;
+        self.may_have_missed |= response.is_err() || may_have_retried();
+
+        match response {
+            Ok(assignment) => {
+                let tasks = assignment.tasks.clone();
+                let pause = self.on_assignment(assignment);
                 if self.may_have_missed {
                     self.check_assignment(&tasks).await;
                 }
                 pause
             }
             Err(error) => {
-                self.failed(error);
+                self.on_error(error);
                 EAGER_INTERVAL
             }
         }
@@ -198,8 +201,12 @@ impl Heartbeats {
     async fn check_assignment(&mut self, known: &Tasks) {
         let groups = [self.config.group.clone()];
         let describe = self.client.describe_streams_groups(&groups);
-        let Ok(Ok(mut described)) = self.instance.runtime.timeout(CHECK_TIMEOUT, describe).await
-        else {
+
+        // After any failure, `may_have_missed` stays set, so the next heartbeat checks again.
+        let Ok(response) = self.instance.runtime.timeout(CHECK_TIMEOUT, describe).await else {
+            return;
+        };
+        let Ok(mut described) = response else {
             return;
         };
         let Some(member) = self.member.group_metadata() else {
@@ -230,12 +237,13 @@ impl Heartbeats {
     }
 
     /// Hands the assignment to the thread. Returns the time until the next heartbeat.
-    fn answered(&mut self, answer: StreamsAssignment) -> Duration {
+    fn on_assignment(&mut self, answer: StreamsAssignment) -> Duration {
         let now = self.instance.runtime.clock.now();
         if let Err(error) = self.check_statuses(&answer, now) {
             self.instance.control.fail(error);
         }
 
+        // No tasks together with a status mean that the group is not ready to assign any.
         let is_settled = answer.statuses.is_empty() || answer.tasks != Tasks::default();
         let assigned = is_settled.then_some(answer.tasks);
         let member = self.member.group_metadata();
@@ -260,11 +268,13 @@ impl Heartbeats {
         }
     }
 
+    /// Fails if a status cannot pass by itself, or if topics have been missing for too long.
     fn check_statuses(
         &mut self,
         answer: &StreamsAssignment,
         now: Instant,
     ) -> Result<(), StreamsError> {
+        // The time is put back only if topics are still missing.
         let missing_since = self.missing_since.take();
         for (status, detail) in &answer.statuses {
             match status {
@@ -292,7 +302,7 @@ impl Heartbeats {
         Ok(())
     }
 
-    fn failed(&mut self, error: ClientError) {
+    fn on_error(&mut self, error: ClientError) {
         let was_member = self.state.with_now(|state| state.member.is_some());
         let is_removed = was_member && self.member.group_metadata().is_none();
         if is_removed {

@@ -170,8 +170,8 @@ impl Streams {
 
     /// The store with this name, and its subtopology unless it is global.
     fn find_store(&self, name: &str) -> Result<(Option<usize>, &StoreSpec), QueryError> {
-        for (index, part) in self.topology().subtopologies().iter().enumerate() {
-            if let Some(spec) = part.stores.iter().find(|spec| spec.name == name) {
+        for (index, subtopology) in self.topology().subtopologies().iter().enumerate() {
+            if let Some(spec) = subtopology.stores.iter().find(|spec| spec.name == name) {
                 return Ok((Some(index), spec));
             }
         }

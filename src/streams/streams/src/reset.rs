@@ -62,10 +62,10 @@ impl Reset {
 
         let mut sources = BTreeSet::new();
         let mut internal = BTreeSet::new();
-        for part in group.topology.values() {
-            sources.extend(part.sources.iter().map(String::as_str));
-            internal.extend(part.changelogs.keys().map(String::as_str));
-            internal.extend(part.repartition_sources.keys().map(String::as_str));
+        for subtopology in group.topology.values() {
+            sources.extend(subtopology.sources.iter().map(String::as_str));
+            internal.extend(subtopology.changelogs.keys().map(String::as_str));
+            internal.extend(subtopology.repartition_sources.keys().map(String::as_str));
         }
 
         // A source topic may serve as a changelog, and must not be deleted.

@@ -18,9 +18,9 @@ use milena_runtime::sync::Notify;
 use milena_streams_core::{Progress, Read, Source, Store, StoreError, StoreSpec};
 use milena_types::ErrorCode;
 
-use crate::error::RetriableError;
+use crate::error::AttemptError;
 use crate::instance::{BACKOFF, Instance, store_name};
-use crate::state::{Claim, Entry, Small};
+use crate::state::{Claim, Entry, SmallBytes};
 use crate::{Handler, Role, StreamsError};
 
 /// How long brokers may show a changelog that is shorter than at the last commit.
@@ -56,7 +56,11 @@ pub(crate) async fn prepare(
         match prepare_once(instance, client, task).await {
             Ok(prepared) => return Some(prepared),
             Err(failure) => {
-                if !instance.may_retry(&format!("task {task}"), failure).await {
+                if instance
+                    .back_off_or_fail(&format!("task {task}"), failure)
+                    .await
+                    .is_break()
+                {
                     return None;
                 }
             }
@@ -68,25 +72,25 @@ async fn prepare_once(
     instance: &Instance,
     client: &Client,
     task: &TaskId,
-) -> Result<Prepared, RetriableError> {
-    let (_, part) = instance.subtopology(task)?;
+) -> Result<Prepared, AttemptError> {
+    let (_, subtopology) = instance.subtopology(task)?;
     let mut claims = Vec::new();
-    for spec in &part.stores {
+    for spec in &subtopology.stores {
         let name = store_name(Some(task), spec);
         claims.push(instance.state.claim(&name, Role::Restoring).await);
     }
 
     // The outputs are described too, because the task needs their numbers of partitions.
     let mut topics: BTreeSet<&TopicName> = BTreeSet::new();
-    topics.extend(part.sources.iter().map(|source| &source.topic));
-    topics.extend(&part.sinks);
-    topics.extend(&part.repartition_sinks);
+    topics.extend(subtopology.sources.iter().map(|source| &source.topic));
+    topics.extend(&subtopology.sinks);
+    topics.extend(&subtopology.repartition_sinks);
     topics.extend(&instance.config.dead_letter_topic);
     let topics = Vec::from_iter(topics.into_iter().cloned());
     let cluster = instance.describe(&topics).await?;
 
     let mut sources = Vec::new();
-    for (index, source) in part.sources.iter().enumerate() {
+    for (index, source) in subtopology.sources.iter().enumerate() {
         if let Some(info) = cluster.topics.get(&source.topic)
             && info.partitions.contains_key(&task.partition)
         {
@@ -99,12 +103,12 @@ async fn prepare_once(
     }
 
     if sources.is_empty() {
-        return Err(RetriableError::Retry(
+        return Err(AttemptError::Retriable(
             "no source topic has its partition yet".to_owned(),
         ));
     }
 
-    instance.load_limits(part).await?;
+    instance.load_limits(subtopology).await?;
 
     // Once the offsets are stable, no transaction of an earlier owner can commit. So the ends of
     // the changelogs are looked up after this.
@@ -126,11 +130,12 @@ async fn prepare_once(
             return Ok(());
         };
 
+        // Each commit notes the end of a changelog under the id of its topic.
         let committed_end = progress.get(&claim.position().topic_id);
         let ends = follower.ends(committed_end).await?;
-        follower.follow(Some(&ends)).await
+        follower.catch_up(&ends).await
     };
-    try_join_all(part.stores.iter().zip(&claims).map(restore)).await?;
+    try_join_all(subtopology.stores.iter().zip(&claims).map(restore)).await?;
 
     let mut inputs = Vec::new();
     for (source, partition) in sources {
@@ -138,7 +143,7 @@ async fn prepare_once(
             Some(committed) => committed.offset,
             None => {
                 let why = "has no committed offset";
-                reset_offset(instance, &part.sources[source], &partition, why).await?
+                reset_offset(instance, &subtopology.sources[source], &partition, why).await?
             }
         };
         inputs.push(InputStart {
@@ -163,7 +168,7 @@ pub(crate) async fn reset_offset(
     source: &Source,
     input: &TopicPartition,
     why: &str,
-) -> Result<Offset, RetriableError> {
+) -> Result<Offset, AttemptError> {
     let policy = if source.repartition.is_some() {
         &OffsetReset::Earliest
     } else {
@@ -213,17 +218,17 @@ pub(crate) async fn stand_by(instance: Arc<Instance>, task: TaskId) {
         else {
             return Ok(());
         };
-        follower.follow(None).await
+        follower.follow_forever().await
     };
 
     let follow_all = async || {
-        let (_, part) = instance.subtopology(&task)?;
-        try_join_all(part.stores.iter().map(&follow)).await
+        let (_, subtopology) = instance.subtopology(&task)?;
+        try_join_all(subtopology.stores.iter().map(&follow)).await
     };
 
     let what = format!("standby task {task}");
     while let Err(failure) = follow_all().await {
-        if !instance.may_retry(&what, failure).await {
+        if instance.back_off_or_fail(&what, failure).await.is_break() {
             return;
         }
     }
@@ -239,9 +244,10 @@ pub(crate) async fn follow_global(instance: Arc<Instance>, spec: StoreSpec) {
             return Ok(());
         };
 
+        // Tasks start only when every global table was loaded once.
         if claim.store().role() == Some(Role::Restoring) {
             let ends = follower.ends(None).await?;
-            follower.follow(Some(&ends)).await?;
+            follower.catch_up(&ends).await?;
             claim.set_role(Role::Global);
             instance
                 .reports
@@ -249,12 +255,12 @@ pub(crate) async fn follow_global(instance: Arc<Instance>, spec: StoreSpec) {
             instance.control.changed.raise();
         }
 
-        follower.follow(None).await
+        follower.follow_forever().await
     };
 
     let what = format!("global table {}", spec.name);
     while let Err(failure) = follow().await {
-        if !instance.may_retry(&what, failure).await {
+        if instance.back_off_or_fail(&what, failure).await.is_break() {
             return;
         }
     }
@@ -272,13 +278,14 @@ struct Follower<'a> {
 }
 
 impl<'a> Follower<'a> {
-    /// Follows `only` one partition, or all. `None` if the store has no changelog.
+    /// Follows `only` one partition, or all. `None` if the store has no changelog. It empties a
+    /// store whose state comes from an earlier topic of the same name.
     async fn new(
         instance: &'a Instance,
         spec: &'a StoreSpec,
         claim: &'a Claim,
         only: Option<PartitionIndex>,
-    ) -> Result<Option<Follower<'a>>, RetriableError> {
+    ) -> Result<Option<Follower<'a>>, AttemptError> {
         let Some(changelog) = &spec.changelog else {
             return Ok(None);
         };
@@ -392,11 +399,23 @@ impl<'a> Follower<'a> {
         Ok(ends)
     }
 
-    /// Applies records until each partition has reached its end, or for ever.
+    /// Applies records until each partition has reached its offset in `ends`.
+    async fn catch_up(
+        &mut self,
+        ends: &BTreeMap<TopicPartition, Offset>,
+    ) -> Result<(), AttemptError> {
+        self.follow(Some(ends)).await
+    }
+
+    /// Applies records as they come. It returns only with an error.
+    async fn follow_forever(&mut self) -> Result<(), AttemptError> {
+        self.follow(None).await
+    }
+
     async fn follow(
         &mut self,
         ends: Option<&BTreeMap<TopicPartition, Offset>>,
-    ) -> Result<(), RetriableError> {
+    ) -> Result<(), AttemptError> {
         let is_done = |offsets: &BTreeMap<_, _>| match ends {
             Some(ends) => ends
                 .iter()
@@ -408,7 +427,7 @@ impl<'a> Follower<'a> {
         }
 
         let wake = Arc::new(Notify::new());
-        let version = self.instance.control.orders().topics_version;
+        let version = self.instance.control.flags().topics_version;
         let mut feeds = Vec::new();
         for (input, offset) in &self.offsets {
             let feed = self.instance.changelogs.open(input.clone(), *offset, &wake);
@@ -418,11 +437,12 @@ impl<'a> Follower<'a> {
         while !is_done(&self.offsets) {
             // A global store follows all partitions, so it must start again to find new ones.
             let control = &self.instance.control;
-            let must_restart = || self.spec.global && control.orders().topics_version != version;
+            let must_restart = || self.spec.global && control.flags().topics_version != version;
             milena_runtime::select! {
                 () = wake.notified() => {}
                 () = control.changed.until(must_restart) => {
-                    return Err(RetriableError::Retry("a topic has got more partitions".to_owned()));
+                    let reason = "a topic has got more partitions";
+                    return Err(AttemptError::Retriable(reason.to_owned()));
                 }
             }
 
@@ -432,7 +452,7 @@ impl<'a> Follower<'a> {
                     Some(Ok(fetched)) => self.apply(input, fetched).await?,
                     Some(Err(error)) if error.code() == Some(ErrorCode::OffsetOutOfRange) => {
                         self.start_over("no longer has the offset where the local state ends")?;
-                        return Err(RetriableError::Retry(error.to_string()));
+                        return Err(AttemptError::Retriable(error.to_string()));
                     }
                     Some(Err(error)) => {
                         return Err(
@@ -458,7 +478,7 @@ impl<'a> Follower<'a> {
         &mut self,
         input: &TopicPartition,
         fetched: FetchedBatches,
-    ) -> Result<(), RetriableError> {
+    ) -> Result<(), AttemptError> {
         let from = self.offsets[input];
         let partition = input.partition.get();
 
@@ -476,7 +496,7 @@ impl<'a> Follower<'a> {
 
                 count += 1;
                 if let Err(error) = self.spec.restore(&record, &mut writes) {
-                    self.refused(input, record.offset, &error)?;
+                    self.skip_or_fail(input, record.offset, &error)?;
                 }
             }
 
@@ -490,15 +510,14 @@ impl<'a> Follower<'a> {
         }
 
         // The position also moves past markers and aborted records.
-        let end = (partition, fetched.next_offset.get());
-        self.claim.apply(std::iter::empty(), 0, Some(end));
+        self.claim.advance_to(partition, fetched.next_offset.get());
         self.offsets.insert(input.clone(), fetched.next_offset);
         self.instance.runtime.tasks.yield_now().await;
         Ok(())
     }
 
     /// A record does not fit the store. Only one of a global table can be skipped.
-    fn refused(
+    fn skip_or_fail(
         &self,
         input: &TopicPartition,
         offset: Offset,
@@ -551,7 +570,8 @@ impl Store for Writes {
     }
 
     fn put(&mut self, key: &[u8], value: Option<&[u8]>) {
-        self.entries.push((Small::new(key), value.map(Small::new)));
+        self.entries
+            .push((SmallBytes::new(key), value.map(SmallBytes::new)));
     }
 
     fn expire(&mut self, segment: u64) {

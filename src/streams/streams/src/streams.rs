@@ -131,18 +131,18 @@ impl Streams {
 
     /// What it is doing.
     pub fn status(&self) -> Status {
-        let orders = self.instance.control.orders();
+        let flags = self.instance.control.flags();
         let globals = self.topology().global_stores().len();
         let is_running = self
             .instance
             .reports
             .with_now(|reports| reports.is_running() && reports.loaded_globals == globals);
 
-        if orders.is_stopping {
+        if flags.is_stopping {
             Status::Stopped
         } else if !is_running {
             Status::Rebalancing
-        } else if orders.is_paused {
+        } else if flags.is_paused {
             Status::Paused
         } else {
             Status::Running
@@ -183,16 +183,14 @@ impl Streams {
     /// Stops processing and punctuation, within a few milliseconds of work. What was processed is
     /// committed. The instance keeps its tasks, restores stores and answers queries.
     pub fn pause(&self) {
-        self.instance
-            .control
-            .order(|orders| orders.is_paused = true);
+        self.instance.control.update(|flags| flags.is_paused = true);
     }
 
     /// Ends a pause.
     pub fn resume(&self) {
         self.instance
             .control
-            .order(|orders| orders.is_paused = false);
+            .update(|flags| flags.is_paused = false);
     }
 
     /// Commits, leaves the group, saves the stores and releases the state directory. Fails if the
@@ -201,16 +199,19 @@ impl Streams {
     pub async fn close(&self) -> Result<(), StreamsError> {
         self.instance
             .control
-            .order(|orders| orders.is_stopping = true);
+            .update(|flags| flags.is_stopping = true);
         self.until_stopped().await
     }
 
     /// Like [`Streams::close`], but its tasks wait for an instance with the same state directory
     /// until the group's session timeout. So a restart moves no task and restores nothing.
     pub async fn close_for_restart(&self) -> Result<(), StreamsError> {
-        self.instance
-            .control
-            .order(|orders| orders.stays_in_group |= !orders.is_stopping);
+        // An instance that is already stopping keeps its decision.
+        self.instance.control.update(|flags| {
+            if !flags.is_stopping {
+                flags.stays_in_group = true;
+            }
+        });
         self.close().await
     }
 }
@@ -219,7 +220,7 @@ impl Drop for Streams {
     fn drop(&mut self) {
         self.instance
             .control
-            .order(|orders| orders.is_stopping = true);
+            .update(|flags| flags.is_stopping = true);
     }
 }
 

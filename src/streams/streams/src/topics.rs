@@ -35,30 +35,28 @@ pub(crate) fn for_group(topology: &Topology, config: &StreamsConfig) -> StreamsT
     let names = |topics: &BTreeSet<TopicName>| topics.iter().map(TopicName::to_string).collect();
 
     let mut described = StreamsTopology::default();
-    for (id, part) in topology.subtopologies().iter().enumerate() {
-        let mut subtopology = milena_client::Subtopology::default();
-        for source in &part.sources {
+    for (id, subtopology) in topology.subtopologies().iter().enumerate() {
+        let mut entry = milena_client::Subtopology::default();
+        for source in &subtopology.sources {
             let name = source.topic.to_string();
             if let Some(repartition) = &source.repartition {
                 let topic = internal(repartition.partitions, &repartition.configs);
-                subtopology.repartition_sources.insert(name, topic);
+                entry.repartition_sources.insert(name, topic);
             } else {
-                subtopology.sources.insert(name);
+                entry.sources.insert(name);
             }
         }
 
-        for store in &part.stores {
+        for store in &subtopology.stores {
             if let Some(changelog) = &store.changelog {
                 let topic = internal(None, &changelog.configs);
-                subtopology
-                    .changelogs
-                    .insert(changelog.topic.to_string(), topic);
+                entry.changelogs.insert(changelog.topic.to_string(), topic);
             }
         }
 
-        subtopology.repartition_sinks = names(&part.repartition_sinks);
-        subtopology.copartitioned = part.copartitioned.iter().map(names).collect();
-        described.insert(id.to_string(), subtopology);
+        entry.repartition_sinks = names(&subtopology.repartition_sinks);
+        entry.copartitioned = subtopology.copartitioned.iter().map(names).collect();
+        described.insert(id.to_string(), entry);
     }
     described
 }
@@ -66,13 +64,13 @@ pub(crate) fn for_group(topology: &Topology, config: &StreamsConfig) -> StreamsT
 /// The topics that the user creates.
 fn user_topics(topology: &Topology, config: &StreamsConfig) -> BTreeSet<TopicName> {
     let mut topics = BTreeSet::new();
-    for part in topology.subtopologies() {
-        for source in &part.sources {
+    for subtopology in topology.subtopologies() {
+        for source in &subtopology.sources {
             if source.repartition.is_none() {
                 topics.insert(source.topic.clone());
             }
         }
-        topics.extend(part.sinks.iter().cloned());
+        topics.extend(subtopology.sinks.iter().cloned());
     }
 
     // The changelog of a global store is the topic that it reads.
@@ -122,8 +120,20 @@ pub(crate) async fn check(
         )));
     }
 
-    let parts = topology.subtopologies();
-    for joined in parts.iter().flat_map(|part| &part.copartitioned) {
+    check_copartitioning(topology, &counts)
+}
+
+/// Fails if joined topics differ in their numbers of partitions. `counts` has only the user's
+/// topics.
+fn check_copartitioning(
+    topology: &Topology,
+    counts: &BTreeMap<TopicName, usize>,
+) -> Result<(), StreamsError> {
+    let subtopologies = topology.subtopologies();
+    for joined in subtopologies
+        .iter()
+        .flat_map(|subtopology| &subtopology.copartitioned)
+    {
         let known: Vec<_> = joined
             .iter()
             .filter_map(|topic| Some((topic, counts.get(topic)?)))

@@ -200,9 +200,9 @@ fn read_tree(root: &Path) -> Result<BTreeMap<PathBuf, String>, String> {
             continue;
         }
 
-        let wrong = |error: std::io::Error| format!("{}: {error}", folder.display());
-        for entry in fs::read_dir(&folder).map_err(wrong)? {
-            let path = entry.map_err(wrong)?.path();
+        let describe = |error: std::io::Error| format!("{}: {error}", folder.display());
+        for entry in fs::read_dir(&folder).map_err(describe)? {
+            let path = entry.map_err(describe)?.path();
             if path.is_dir() {
                 folders.push(path);
             } else {

@@ -7,24 +7,25 @@ use std::fmt::Write as _;
 
 /// The median of each benchmark in a run, in nanoseconds, in the order of the output.
 pub(crate) fn medians(printed: &str) -> Vec<(String, f64)> {
-    let mut name = "";
+    // A long name stands on its own line, above the times.
+    let mut last_heading = "";
     let mut found = Vec::new();
     for line in printed.lines() {
         let Some((before, times)) = line.split_once("time:") else {
-            if !line.starts_with([' ', '\t']) && !line.starts_with("Found ") {
-                name = line;
+            let is_heading = !line.starts_with([' ', '\t']) && !line.starts_with("Found ");
+            if is_heading {
+                last_heading = line;
             }
             continue;
         };
 
-        // A long name stands on its own line, above the times.
-        let own = if before.trim().is_empty() {
-            name
+        let name = if before.trim().is_empty() {
+            last_heading
         } else {
             before
         };
         if let Some(median) = median(times) {
-            found.push((own.trim().to_owned(), median));
+            found.push((name.trim().to_owned(), median));
         }
     }
 

@@ -94,6 +94,7 @@ impl Crate {
 
     /// The index into [`ROWS`].
     fn row(&self) -> Option<usize> {
+        // Under `src`, the layer is the folder above the crate. Elsewhere it is the crate's own.
         let layer = match self.folder.rsplit_once('/') {
             Some((parent, _)) if parent.starts_with("src") => parent,
             _ => &self.folder,
@@ -126,13 +127,13 @@ impl Crate {
     }
 }
 
-/// The paths of the entries of `folder`, from the root.
+/// The paths of the entries of `folder`, from the root. What cannot be listed is left out.
 fn entries(root: &Path, folder: &str) -> Vec<String> {
-    let listed = fs::read_dir(root.join(folder))
-        .into_iter()
-        .flatten()
-        .flatten();
+    let Ok(listed) = fs::read_dir(root.join(folder)) else {
+        return Vec::new();
+    };
     listed
+        .filter_map(Result::ok)
         .map(|entry| format!("{folder}/{}", entry.file_name().to_string_lossy()))
         .collect()
 }

@@ -27,8 +27,14 @@ pub fn problems(root: &Path, folder: &str) -> Vec<String> {
     check(&sources, &files)
 }
 
+/// Adds the text of each Rust file under `folder`, which holds `module`. What cannot be listed is
+/// left out.
 fn read(folder: &Path, module: &mut Module, files: &mut BTreeMap<Module, String>) {
-    for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
+    let Ok(entries) = fs::read_dir(folder) else {
+        return;
+    };
+
+    for entry in entries.filter_map(Result::ok) {
         let path = entry.path();
         let name = path
             .file_stem()
@@ -52,6 +58,38 @@ fn read(folder: &Path, module: &mut Module, files: &mut BTreeMap<Module, String>
 }
 
 fn check(sources: &str, files: &BTreeMap<Module, String>) -> Vec<String> {
+    let folders = uses_by_folder(files);
+
+    let mut found = Vec::new();
+    if sources == BROKER_SOURCES
+        && let Some(top_level) = folders.get(&Module::new())
+    {
+        for (module, uses) in top_level {
+            if uses.contains(BROKER) && !BROKER_USERS.contains(&module.as_str()) {
+                found.push(format!(
+                    "{sources}: `{module}` uses `Broker`: pass it only the parts that it needs"
+                ));
+            }
+        }
+    }
+
+    for (folder, uses) in &folders {
+        let place = [&[sources.to_owned()], folder.as_slice()]
+            .concat()
+            .join("/");
+        for names in loops(uses) {
+            let names: Vec<String> = names.iter().map(|name| format!("`{name}`")).collect();
+            found.push(format!(
+                "{place}: modules import each other in a loop: {}",
+                names.join(" → ")
+            ));
+        }
+    }
+    found
+}
+
+/// For each folder, which of its modules use which. Tests do not count.
+fn uses_by_folder(files: &BTreeMap<Module, String>) -> BTreeMap<Module, Uses> {
     let tests: BTreeSet<Module> = files
         .iter()
         .flat_map(|(module, text)| test_modules(module, text))
@@ -74,6 +112,7 @@ fn check(sources: &str, files: &BTreeMap<Module, String>) -> Vec<String> {
                 continue;
             };
 
+            // The path may also lead to an item of the folder's own module.
             let is_module = files.keys().any(|file| file.starts_with(&used[..=common]));
             if is_module {
                 let uses = folders.entry(module[..common].to_vec()).or_default();
@@ -82,30 +121,7 @@ fn check(sources: &str, files: &BTreeMap<Module, String>) -> Vec<String> {
         }
     }
 
-    let mut found = Vec::new();
-    if sources == BROKER_SOURCES {
-        for (module, uses) in folders.get(&Module::new()).into_iter().flatten() {
-            if uses.contains(BROKER) && !BROKER_USERS.contains(&module.as_str()) {
-                found.push(format!(
-                    "{sources}: `{module}` uses `Broker`: pass it only the parts that it needs"
-                ));
-            }
-        }
-    }
-
-    for (folder, uses) in &folders {
-        let place = [&[sources.to_owned()], folder.as_slice()]
-            .concat()
-            .join("/");
-        for names in loops(uses) {
-            let names: Vec<String> = names.iter().map(|name| format!("`{name}`")).collect();
-            found.push(format!(
-                "{place}: modules import each other in a loop: {}",
-                names.join(" → ")
-            ));
-        }
-    }
-    found
+    folders
 }
 
 /// One loop for each group of modules that can all reach each other.
@@ -181,7 +197,7 @@ fn without_tests(text: &str) -> String {
 fn used_paths(module: &[String], text: &str) -> Vec<Module> {
     let mut paths = Vec::new();
     for (start, prefix) in text.match_indices("crate::") {
-        // not a path in another crate's macro, as in `$crate::`
+        // `$crate::` in a macro and `other_crate::` are not paths of this crate.
         if !text[..start].ends_with(['$', '_']) {
             read_path(&text[start + prefix.len()..], &Module::new(), &mut paths);
         }
@@ -195,7 +211,8 @@ fn used_paths(module: &[String], text: &str) -> Vec<Module> {
         }
 
         let before = &text[..start];
-        let depth = 1 + (before.len() - before.trim_end_matches(prefix).len()) / prefix.len();
+        let chain_start = before.trim_end_matches(prefix).len();
+        let depth = 1 + (start - chain_start) / prefix.len();
         let parent = &module[..module.len().saturating_sub(depth)];
         read_path(rest, parent, &mut paths);
     }

@@ -197,9 +197,11 @@ impl Context {
     /// second.
     pub fn forward(&mut self, node: usize) {
         let Some((&first, others)) = self.plan.nodes[node].children.split_first() else {
-            return self.emitted.clear();
+            self.emitted.clear();
+            return;
         };
 
+        // The stack reverses the order, so the last message and the last child are pushed first.
         while let Some(message) = self.emitted.pop() {
             for &node in others.iter().rev() {
                 self.stack.push(Step {

@@ -30,6 +30,7 @@ pub(crate) struct Timers {
 impl Timers {
     /// `interval` is positive.
     pub fn add(&mut self, node: usize, clock: Clock, interval: i64, now: i64) -> Timer {
+        // Stream time punctuates at the multiples of the interval.
         let due = match clock {
             Clock::StreamTime => (now - now.rem_euclid(interval)).saturating_add(interval),
             Clock::WallClock => now.saturating_add(interval),

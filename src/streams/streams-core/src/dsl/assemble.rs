@@ -12,8 +12,8 @@ use crate::serdes::Codec;
 use crate::topology::Topology;
 
 pub(super) fn assemble(mut graph: Graph) -> Result<Topology, String> {
-    if let Some(mistake) = graph.mistake.take() {
-        return Err(mistake);
+    if let Some(error) = graph.first_error.take() {
+        return Err(error);
     }
     check_stores(&graph)?;
     check_topics(&graph)?;
@@ -99,6 +99,8 @@ fn check_stores(graph: &Graph) -> Result<(), String> {
     Ok(())
 }
 
+/// Checks that the topology reads a topic, reads none twice, keeps its internal topics to
+/// itself, and has a serde for all that it writes.
 fn check_topics(graph: &Graph) -> Result<(), String> {
     // The runtime reads changelogs too, when it restores stores.
     let mut read = Vec::new();
@@ -115,7 +117,7 @@ fn check_topics(graph: &Graph) -> Result<(), String> {
 
     for node in &graph.nodes {
         if let Operator::Source(source) = &node.operator {
-            if source.repartition.is_some() && !internal.insert(source.topic.as_str()) {
+            if source.is_repartition && !internal.insert(source.topic.as_str()) {
                 return Err(format!(
                     "two operators use the internal topic {}: give each a name",
                     source.topic
@@ -156,13 +158,13 @@ fn check_topics(graph: &Graph) -> Result<(), String> {
             Operator::ForeignJoin(join, _) => {
                 check_serdes(
                     &format!("the left table of {}", node.name),
-                    &join.primary_keys.0,
-                    &join.left_values.0,
+                    &join.primary_keys.codec,
+                    &join.left_values.codec,
                 )?;
                 check_serdes(
                     &format!("the right table of {}", node.name),
-                    &join.foreign_keys.0,
-                    &join.right_values.0,
+                    &join.foreign_keys.codec,
+                    &join.right_values.codec,
                 )?;
             }
             _ => {}
@@ -183,6 +185,7 @@ fn keep_null_keys_for_joins(graph: &mut Graph) {
             Operator::Lookup(lookup) => keeps_null[index] |= lookup.kind != JoinKind::Inner,
             Operator::StreamJoin(join, _) => keeps_null[index] |= join.kind != JoinKind::Inner,
             Operator::Sink(sink) => {
+                // The records of a repartition topic continue at the node that reads it.
                 keeps_null[index] = sink.source.is_some_and(|source| keeps_null[source]);
                 sink.needs_key &= !keeps_null[index];
             }
@@ -193,7 +196,7 @@ fn keep_null_keys_for_joins(graph: &mut Graph) {
 
 /// For each node, the first node of its subtopology. A union-find joins each node with its parents,
 /// and with the other users of its stores.
-fn groups(graph: &Graph) -> Vec<usize> {
+fn subtopology_roots(graph: &Graph) -> Vec<usize> {
     fn root(links: &[usize], mut node: usize) -> usize {
         while links[node] != node {
             node = links[node];
@@ -213,9 +216,10 @@ fn groups(graph: &Graph) -> Vec<usize> {
         neighbours.extend(&node.parents);
 
         for other in neighbours {
-            let a = root(&links, index);
-            let b = root(&links, other);
-            links[a.max(b)] = a.min(b);
+            // The lower node becomes the root, so each root is the first node of its set.
+            let own_root = root(&links, index);
+            let other_root = root(&links, other);
+            links[own_root.max(other_root)] = own_root.min(other_root);
         }
     }
 
@@ -238,26 +242,27 @@ fn is_looked_up(graph: &Graph, source: usize) -> bool {
     )
 }
 
+/// Collects the nodes, topics and stores of each subtopology.
 fn divide(graph: &Graph) -> Result<Vec<Subtopology>, String> {
-    let mut parts = BTreeMap::<usize, Subtopology>::new();
+    let mut by_root = BTreeMap::<usize, Subtopology>::new();
     let configs = topic_configs(&[
         ("cleanup.policy", "delete"),
         ("retention.ms", "-1"),
         ("segment.bytes", "52428800"),
     ]);
 
-    for (index, group) in groups(graph).into_iter().enumerate() {
-        let part = parts.entry(group).or_default();
+    for (index, root) in subtopology_roots(graph).into_iter().enumerate() {
+        let subtopology = by_root.entry(root).or_default();
         let node = &graph.nodes[index];
-        part.nodes.push(index);
+        subtopology.nodes.push(index);
 
         match &node.operator {
             Operator::Source(source) => {
-                let repartition = source.repartition.map(|partitions| Repartition {
-                    partitions,
+                let repartition = source.is_repartition.then(|| Repartition {
+                    partitions: source.partitions,
                     configs: configs.clone(),
                 });
-                part.sources.push(Source {
+                subtopology.sources.push(Source {
                     topic: source.topic.clone(),
                     repartition,
                     is_looked_up: is_looked_up(graph, index),
@@ -265,35 +270,38 @@ fn divide(graph: &Graph) -> Result<Vec<Subtopology>, String> {
                 });
             }
             Operator::Sink(sink) if sink.source.is_some() => {
-                part.repartition_sinks.insert(sink.topic.clone());
+                subtopology.repartition_sinks.insert(sink.topic.clone());
             }
             Operator::Sink(sink) => {
-                part.sinks.insert(sink.topic.clone());
+                subtopology.sinks.insert(sink.topic.clone());
             }
             _ => {}
         }
 
         for store in node.stores.iter().map(|store| &graph.stores[*store]) {
-            let is_listed = part.stores.iter().any(|other| other.name == store.name);
+            let is_listed = subtopology
+                .stores
+                .iter()
+                .any(|other| other.name == store.name);
             if store.used && !store.global && !is_listed {
-                part.stores.push(store.clone());
+                subtopology.stores.push(store.clone());
             }
         }
     }
 
-    parts
+    by_root
         .into_values()
-        .map(|part| copartition(part, &graph.copartitioned))
+        .map(|subtopology| copartition(subtopology, &graph.copartitioned))
         .collect()
 }
 
-/// Adds the sets of joined topics that `part` reads; sets that overlap become one.
+/// Adds the sets of joined topics that `subtopology` reads; sets that overlap become one.
 fn copartition(
-    mut part: Subtopology,
+    mut subtopology: Subtopology,
     joined: &[BTreeSet<TopicName>],
 ) -> Result<Subtopology, String> {
     for topics in joined {
-        let is_read_here = part
+        let is_read_here = subtopology
             .sources
             .iter()
             .any(|source| topics.contains(&source.topic));
@@ -301,20 +309,20 @@ fn copartition(
             continue;
         }
 
-        let overlapping = part
+        let mut merged = topics.clone();
+        for overlapping in subtopology
             .copartitioned
-            .extract_if(.., |other| !other.is_disjoint(topics));
-        let merged = overlapping
-            .flatten()
-            .chain(topics.iter().cloned())
-            .collect();
-        part.copartitioned.push(merged);
+            .extract_if(.., |other| !other.is_disjoint(topics))
+        {
+            merged.extend(overlapping);
+        }
+        subtopology.copartitioned.push(merged);
     }
 
     // Joined repartition topics must not ask for different numbers of partitions.
-    for topics in &part.copartitioned {
+    for topics in &subtopology.copartitioned {
         let mut expected = None;
-        for source in &part.sources {
+        for source in &subtopology.sources {
             if topics.contains(&source.topic)
                 && let Some(repartition) = &source.repartition
                 && let Some(count) = repartition.partitions
@@ -331,5 +339,5 @@ fn copartition(
         }
     }
 
-    Ok(part)
+    Ok(subtopology)
 }

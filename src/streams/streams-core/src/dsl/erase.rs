@@ -50,6 +50,7 @@ pub(super) fn fold<K: Data, V: Data, A: Data>(
     })
 }
 
+/// The first value becomes the aggregate, and `reduce` adds each later one.
 pub(super) fn reduce<V: Data>(reduce: impl Fn(V, &V) -> V + Function) -> Fold {
     Arc::new(
         move |_, value, aggregate| match (aggregate.typed(), value.get()) {

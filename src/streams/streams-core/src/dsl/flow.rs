@@ -63,6 +63,7 @@ impl Flow {
         [self.keys.clone(), self.values.clone()]
     }
 
+    /// Adds a node after this one.
     pub fn then_named(&self, name: String, operator: Operator, stores: &[usize]) -> Flow {
         Flow {
             node: self.graph().add(name, operator, &[self.node], stores),
@@ -70,6 +71,7 @@ impl Flow {
         }
     }
 
+    /// As `then_named`, with the next generated name.
     pub fn then(&self, prefix: &str, operator: Operator, stores: &[usize]) -> Flow {
         let name = self.graph().name(prefix);
         self.then_named(name, operator, stores)
@@ -83,6 +85,7 @@ impl Flow {
         self.then(prefix, Operator::Map(Arc::new(map)), &[])
     }
 
+    /// The flow after an operator that replaces the keys by some of type `K`.
     pub fn new_keys<K: Data>(self) -> Flow {
         let keys = self.graph().codec::<K>();
         Flow {
@@ -92,26 +95,28 @@ impl Flow {
         }
     }
 
+    /// The flow after an operator that replaces the values by some of type `V`.
     pub fn new_values<V: Data>(self) -> Flow {
         let values = self.graph().codec::<V>();
         Flow { values, ..self }
     }
 
-    /// Whether both belong to the same builder. If not, the mistake is noted.
+    /// Whether both belong to the same builder. If not, `build` will fail.
     pub fn same_builder(&self, other: &Flow) -> bool {
         let same = Rc::ptr_eq(&self.graph, &other.graph);
         if !same {
-            let mistake = format!(
+            let error = format!(
                 "{} is combined with a stream or table of another builder",
                 self.name()
             );
-            self.graph().refuse(mistake);
+            self.graph().refuse(error);
         }
 
         same
     }
 
-    /// `other`, or `self` in its place if it belongs to another builder.
+    /// `other`. If that belongs to another builder, `build` will fail, and until then `self`
+    /// stands in for it.
     pub fn partner<'a>(&'a self, other: &'a Flow) -> &'a Flow {
         if self.same_builder(other) {
             other
@@ -148,6 +153,7 @@ impl Flow {
         }
     }
 
+    /// Adds a node that writes the records to `topic`, and returns its position.
     pub fn sink(&self, name: String, topic: TopicName, values: Values) -> usize {
         let sink = Sink {
             topic,
@@ -159,19 +165,24 @@ impl Flow {
         self.then_named(name, Operator::Sink(sink), &[]).node
     }
 
-    /// Sends the records through an internal topic.
-    pub fn through(&self, topic: &str, [sink, source]: [String; 2], values: Values) -> Flow {
+    /// Sends the records through an internal topic. It adds a sink, and directly after it a source.
+    pub fn through(
+        &self,
+        topic: &str,
+        [sink_name, source_name]: [String; 2],
+        values: Values,
+    ) -> Flow {
         let topic = self.graph().internal_topic(topic);
-        let sink = self.sink(sink, topic.clone(), values.clone());
+        let sink_node = self.sink(sink_name, topic.clone(), values.clone());
 
         let mut graph = self.graph();
-        let node = graph.add_source(source, topic.clone(), self.keys.clone(), values);
-        if let Operator::Sink(sink) = &mut graph.nodes[sink].operator {
+        let node = graph.add_source(source_name, topic.clone(), self.keys.clone(), values);
+        if let Operator::Sink(sink) = &mut graph.nodes[sink_node].operator {
             sink.source = Some(node);
         }
 
         if let Operator::Source(source) = &mut graph.nodes[node].operator {
-            source.repartition = Some(None);
+            source.is_repartition = true;
         }
 
         Flow {
@@ -193,6 +204,8 @@ impl Flow {
         let source = self.graph().name("KSTREAM-SOURCE");
 
         let flow = self.through(&topic, [sink, source], Values::Plain(self.values.clone()));
+
+        // `through` has added the sink directly before the source.
         let sink_node = flow.node - 1;
         if let Operator::Sink(sink) = &mut self.graph().nodes[sink_node].operator {
             sink.needs_key = true;
@@ -271,7 +284,7 @@ impl Flow {
         let name = node.name.clone();
 
         match &mut graph.nodes[source_node].operator {
-            Operator::Source(source) if source.repartition.is_none() => {
+            Operator::Source(source) if !source.is_repartition => {
                 source.extractor = Some(extractor)
             }
             _ => graph.refuse(format!(

@@ -38,8 +38,8 @@ pub(super) struct Graph {
     /// Topics that are joined.
     pub copartitioned: Vec<BTreeSet<TopicName>>,
     pub options: Options,
-    /// The first mistake. Building goes on, so that the methods of the DSL need not return errors.
-    pub mistake: Option<String>,
+    /// Building goes on after an error, so that the methods of the DSL need not return one.
+    pub first_error: Option<String>,
     /// Kafka Streams numbers nodes and stores with one counter, and the numbers appear in the names
     /// of topics.
     next_number: u32,
@@ -86,7 +86,7 @@ impl Graph {
             ],
             copartitioned: Vec::new(),
             options: Options::default(),
-            mistake: None,
+            first_error: None,
             next_number: 0,
         };
 
@@ -99,10 +99,12 @@ impl Graph {
         graph
     }
 
-    pub fn refuse(&mut self, mistake: String) {
-        self.mistake.get_or_insert(mistake);
+    /// Makes `build` fail with `error`, unless there was an earlier one.
+    pub fn refuse(&mut self, error: String) {
+        self.first_error.get_or_insert(error);
     }
 
+    /// The default serde of `T` that was added last, or else a codec that is missing.
     pub fn codec<T: Data>(&self) -> Codec {
         self.default_for(Codec::missing::<T>())
     }
@@ -135,6 +137,7 @@ impl Graph {
         }
     }
 
+    /// An invalid name makes `build` fail. Until then, a placeholder stands in for it.
     pub fn topic(&mut self, name: &str) -> TopicName {
         TopicName::new(name).unwrap_or_else(|error| {
             self.refuse(format!("{name:?} is not a valid topic name: {error}"));
@@ -182,7 +185,8 @@ impl Graph {
             keys,
             values,
             extractor: None,
-            repartition: None,
+            is_repartition: false,
+            partitions: None,
         };
         self.add(name, Operator::Source(source), &[], &[])
     }
@@ -245,7 +249,7 @@ impl Graph {
         store
     }
 
-    /// The position of a store; `None`, after a mistake is noted, if it belongs to another builder.
+    /// The position of a store. If it belongs to another builder, `build` will fail.
     pub fn resolve(&mut self, handle: &Handle) -> Option<usize> {
         if let Some(spec) = self.stores.get(handle.store)
             && handle.is(spec)
@@ -260,39 +264,66 @@ impl Graph {
         None
     }
 
-    /// Makes a table send the values that its updates replace. Without `force` no store is added
-    /// for it. Returns whether it does now.
-    pub fn send_old(&mut self, node: usize, force: bool) -> bool {
+    /// Makes the table at `node` send the values that its updates replace. A store upstream that
+    /// was not used so far then keeps them.
+    pub fn require_old_values(&mut self, node: usize) {
         let parents = self.nodes[node].parents.clone();
         match &mut self.nodes[node].operator {
-            Operator::TableStore(table) if !force && !self.stores[table.store].used => false,
+            // These read the old value from their store.
             Operator::TableStore(_) | Operator::Aggregate(_) | Operator::TableAggregate(_) => {
                 let store = &mut self.stores[self.nodes[node].stores[0]];
                 store.used = true;
                 store.send_old = true;
+            }
+            // These compute it from the old values of their inputs.
+            Operator::TableMap(map) => {
+                map.send_old = true;
+                self.require_old_values(parents[0]);
+            }
+            Operator::TableJoin { join, send_old, .. } => {
+                if *send_old {
+                    return;
+                }
+                *send_old = true;
+                for table in join.tables {
+                    self.require_old_values(table);
+                }
+            }
+            Operator::Merge => {
+                for parent in parents {
+                    self.require_old_values(parent);
+                }
+            }
+            // The only other table is a suppression, which always sends old values.
+            _ => {}
+        }
+    }
+
+    /// As `require_old_values`, but gives up if the values would come from a table whose store is
+    /// not used. Returns whether the table sends them.
+    pub fn request_old_values(&mut self, node: usize) -> bool {
+        let parents = self.nodes[node].parents.clone();
+        match &self.nodes[node].operator {
+            Operator::TableStore(table) if !self.stores[table.store].used => false,
+            Operator::TableMap(_) => {
+                let parent_sends = self.request_old_values(parents[0]);
+                if parent_sends && let Operator::TableMap(map) = &mut self.nodes[node].operator {
+                    map.send_old = true;
+                }
+                parent_sends
+            }
+            Operator::Merge => {
+                for parent in parents {
+                    if !self.request_old_values(parent) {
+                        return false;
+                    }
+                }
                 true
             }
-            Operator::TableMap(_) => {
-                let sends = self.send_old(parents[0], force);
-                if let Operator::TableMap(map) = &mut self.nodes[node].operator {
-                    map.send_old |= sends;
-                }
-                sends
+            _ => {
+                self.require_old_values(node);
+                true
             }
-            Operator::TableJoin {
-                join,
-                send_old: sends @ false,
-                ..
-            } => {
-                *sends = true;
-                join.tables
-                    .into_iter()
-                    .all(|table| self.send_old(table, true))
-            }
-            Operator::Merge => parents
-                .into_iter()
-                .all(|parent| self.send_old(parent, force)),
-            _ => true,
         }
     }
 
@@ -311,7 +342,10 @@ impl Graph {
             Operator::Suppress(suppress) => {
                 Getter::Suppressed(Arc::new(self.getter(parents[0])), suppress.store)
             }
+            // The parents of a merge are the sides of one join or the inputs of one cogroup, so
+            // each gives the same value.
             Operator::Merge => self.getter(parents[0]),
+            // Every other table has a store of its own.
             _ => {
                 self.stores[stores[0]].used = true;
                 Getter::Store(stores[0])

@@ -313,14 +313,20 @@ impl Shape {
         }
     }
 
-    /// Adds the store for `inputs` operators, whose updates leave through the node `last`.
-    fn store(&self, flow: &Flow, name: String, inputs: usize, last: usize) -> usize {
+    /// Adds the store for `input_count` operators, whose updates leave through `output_node`.
+    fn add_store(
+        &self,
+        flow: &Flow,
+        name: String,
+        input_count: usize,
+        output_node: usize,
+    ) -> usize {
         let mut graph = flow.graph();
         let rule = self.rule;
         let retention = self.options.retention.unwrap_or(rule.retention());
 
-        if let Some(mistake) = rule.mistake() {
-            graph.refuse(format!("{name}: {mistake}"));
+        if let Some(error) = rule.validation_error() {
+            graph.refuse(format!("{name}: {error}"));
         } else if retention < rule.retention() {
             let needed = rule.retention();
             graph.refuse(format!(
@@ -344,14 +350,15 @@ impl Shape {
         // The other rules read ranges, which the cache cannot answer.
         let can_cache = matches!(rule, WindowRule::None | WindowRule::Time(_)) && !self.on_close;
         let spec = &mut graph.stores[store];
-        spec.cached_for = (can_cache && !self.options.uncached).then_some(last);
+        spec.cached_for = (can_cache && !self.options.uncached).then_some(output_node);
         spec.timestamped = !matches!(rule, WindowRule::Session(_));
         spec.windowed = is_windowed.then_some(self.windowed);
-        spec.clocks = inputs;
+        spec.clocks = input_count;
         store
     }
 
-    fn operator(
+    /// Adds the operator for one input. `clock` is the number of that input.
+    fn add_operator(
         &self,
         flow: &Flow,
         name: String,
@@ -390,8 +397,8 @@ fn aggregate(group: &Group, prefix: &str, folds: Folds, shape: &Shape) -> Flow {
     let flow = group.flow.by_key(topic);
 
     let next_node = flow.graph().nodes.len();
-    let store = shape.store(&flow, store_name, 1, next_node);
-    shape.operator(&flow, name, store, 0, folds)
+    let store = shape.add_store(&flow, store_name, 1, next_node);
+    shape.add_operator(&flow, name, store, 0, folds)
 }
 
 fn cogroup(inputs: &[(Group, Fold)], merge: Option<Fold>, shape: &Shape) -> Flow {
@@ -411,7 +418,7 @@ fn cogroup(inputs: &[(Group, Fold)], merge: Option<Fold>, shape: &Shape) -> Flow
 
     // One operator for each input comes first, and then the node that merges their results.
     let merge_node = first.graph().nodes.len() + inputs.len();
-    let store = shape.store(first, store_name, inputs.len(), merge_node);
+    let store = shape.add_store(first, store_name, inputs.len(), merge_node);
 
     let mut parts = Vec::new();
     for (clock, (flow, (_, add))) in flows.iter().zip(inputs).enumerate() {
@@ -421,7 +428,7 @@ fn cogroup(inputs: &[(Group, Fold)], merge: Option<Fold>, shape: &Shape) -> Flow
             merge: merge.clone(),
             counts: false,
         };
-        parts.push(shape.operator(flow, name, store, clock, folds));
+        parts.push(shape.add_operator(flow, name, store, clock, folds));
     }
 
     let name = first.graph().name("COGROUPKSTREAM-MERGE");

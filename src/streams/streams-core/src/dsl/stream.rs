@@ -267,7 +267,8 @@ impl<K: Data, V: Data> Stream<K, V> {
         stores: &[&dyn StoreHandle],
         create: impl Fn() -> P + Function,
     ) -> Stream<P::Key, P::Value> {
-        let create = processor::erase(create, false);
+        let keeps_keys = false;
+        let create = processor::erase(create, keeps_keys);
         let flow = process(&self.0, "KSTREAM-PROCESSOR", stores, create);
         Stream::new(flow.new_keys::<P::Key>().new_values::<P::Value>())
     }
@@ -280,7 +281,8 @@ impl<K: Data, V: Data> Stream<K, V> {
         stores: &[&dyn StoreHandle],
         create: impl Fn() -> P + Function,
     ) -> Stream<K, P::Value> {
-        let create = processor::erase(create, true);
+        let keeps_keys = true;
+        let create = processor::erase(create, keeps_keys);
         let flow = process(&self.0, "KSTREAM-PROCESSVALUES", stores, create);
         Stream::new(flow.new_values::<P::Value>())
     }
@@ -300,7 +302,7 @@ fn repartition(flow: &Flow, Repartitioned { name, partitions }: Repartitioned) -
     }
 
     if let Operator::Source(source) = &mut graph.nodes[repartitioned.node].operator {
-        source.repartition = Some(partitions);
+        source.partitions = partitions;
     }
 
     repartitioned

@@ -148,6 +148,7 @@ fn join(left: &Flow, right: &Flow, windows: JoinWindows, kind: JoinKind, joiner:
         indexed: false,
     });
 
+    // Each side has a window store. Records that wait for a partner share a third store.
     let mut add_store = |name: &str, layout, flow: &Flow| {
         let codecs = [left.keys.clone(), flow.values.clone()];
         let options = StoreOptions::default();
@@ -157,6 +158,8 @@ fn join(left: &Flow, right: &Flow, windows: JoinWindows, kind: JoinKind, joiner:
     let right_store = add_store(&right_name, layout, &right);
     let waits_for_partners = kind != JoinKind::Inner && !windows.eager;
     let waiting = waits_for_partners.then(|| add_store(&shared_name, Layout::Internal, &left));
+
+    // The left store keeps the stream time of the whole join.
     graph.stores[left_store].clocks = 1;
     drop(graph);
 

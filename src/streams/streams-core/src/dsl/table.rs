@@ -52,7 +52,8 @@ impl<K: Data, V: Data> Table<K, V> {
             _ => Datum::Null,
         });
 
-        let send_old = self.0.graph().send_old(self.0.node, false);
+        // With old values, the filter can drop the deletes of rows that it never passed on.
+        let send_old = self.0.graph().request_old_values(self.0.node);
         let filter = TableMap {
             map,
             is_filter: true,
@@ -114,7 +115,7 @@ impl<K: Data, V: Data> Table<K, V> {
         &self,
         select: impl Fn(&K, &V) -> (K2, V2) + Function,
     ) -> GroupedTable<K2, V2> {
-        self.0.graph().send_old(self.0.node, true);
+        self.0.graph().require_old_values(self.0.node);
         let flow = self.0.map("KTABLE-SELECT", move |message, out| {
             let regroup = |value: &Datum| Some(select(message.key.get()?, value.get()?));
             let mut emit = |key: K2, new: Option<V2>, old: Option<V2>| {
@@ -194,7 +195,7 @@ fn suppress(flow: &Flow, delay: i64, windows: Option<WindowedKeys>, buffer: Buff
         ));
     }
 
-    graph.send_old(flow.node, true);
+    graph.require_old_values(flow.node);
     let store = graph.add_store(
         store_name,
         Layout::Buffer,
@@ -301,6 +302,7 @@ fn aggregate(
     let source = flow.graph().name("KSTREAM-SOURCE");
     let name = flow.graph().name(prefix);
 
+    // Aggregations of the same grouped table that name the same topic share it.
     let topic = format!("{}-repartition", topic.unwrap_or(&store_name));
     let full_name = format!("{}-{topic}", flow.graph().application_id);
     let flow = match flow.shared(&full_name) {

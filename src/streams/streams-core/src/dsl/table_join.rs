@@ -8,7 +8,7 @@ use super::options::{ForeignKeyJoin, StoreOptions};
 use super::typed::Table;
 use crate::data::Data;
 use crate::operator::{
-    Binary, ForeignJoin, ForeignStep, JoinKind, Operator, Part, Side, TableJoin, Values,
+    Binary, ForeignJoin, ForeignStep, JoinKind, Operator, Side, TableJoin, TopicCodec, Values,
 };
 use crate::serdes::{Codec, Serde};
 use crate::store::Layout;
@@ -101,7 +101,7 @@ fn join(left: &Flow, right: &Flow, kind: JoinKind, joiner: Binary) -> Flow {
     let tables = flows.map(|flow| flow.node);
     for side in [Side::Left, Side::Right] {
         if kind.keeps(side) {
-            graph.send_old(tables[side as usize], true);
+            graph.require_old_values(tables[side as usize]);
         }
     }
 
@@ -114,7 +114,7 @@ fn join(left: &Flow, right: &Flow, kind: JoinKind, joiner: Binary) -> Flow {
         getters,
     });
 
-    let side = |name: String, side: Side| {
+    let add_side = |name: String, side: Side| {
         let operator = Operator::TableJoin {
             join: join.clone(),
             side,
@@ -123,10 +123,12 @@ fn join(left: &Flow, right: &Flow, kind: JoinKind, joiner: Binary) -> Flow {
         let other_stores = join.getters[side.other() as usize].stores();
         flows[side as usize].then_named(name, operator, &other_stores)
     };
-    Flow::merged(merge, &[side(this, Side::Left), side(other, Side::Right)])
+    let sides = [add_side(this, Side::Left), add_side(other, Side::Right)];
+    Flow::merged(merge, &sides)
 }
 
-/// The names in a foreign-key join.
+/// The names of the nodes, topics and stores of a foreign-key join. The `ends` of a topic are its
+/// sink and its source.
 struct Names {
     registrations: String,
     subscribe: String,
@@ -190,10 +192,10 @@ fn foreign_join(
 ) -> Flow {
     let mut graph = left.graph();
     let bytes = Serde::bytes().codec;
-    let [left_getter, right_getter] = [left.node, right.node].map(|table| {
-        graph.send_old(table, true);
-        graph.uncached_getter(table)
-    });
+    graph.require_old_values(left.node);
+    let left_getter = graph.uncached_getter(left.node);
+    graph.require_old_values(right.node);
+    let right_getter = graph.uncached_getter(right.node);
 
     let codecs = [bytes.clone(), bytes.clone()];
     let subscriptions = graph.add_store(
@@ -207,6 +209,7 @@ fn foreign_join(
     let right_stores = [right_getter.stores(), vec![subscriptions]].concat();
 
     let topic = format!("{}-{}", graph.application_id, names.registrations);
+    let response_topic = format!("{}-{}", graph.application_id, names.responses);
     let join = Arc::new(ForeignJoin {
         kind,
         extract,
@@ -214,13 +217,10 @@ fn foreign_join(
         left: left_getter,
         right: right_getter,
         subscriptions,
-        primary_keys: Part(left.keys.clone(), format!("{topic}-pk")),
-        foreign_keys: Part(right.keys.clone(), format!("{topic}-fk")),
-        left_values: Part(left.values.clone(), format!("{topic}-vh")),
-        right_values: Part(
-            right.values.clone(),
-            format!("{}-{}", graph.application_id, names.responses),
-        ),
+        primary_keys: TopicCodec::new(&left.keys, format!("{topic}-pk")),
+        foreign_keys: TopicCodec::new(&right.keys, format!("{topic}-fk")),
+        left_values: TopicCodec::new(&left.values, format!("{topic}-vh")),
+        right_values: TopicCodec::new(&right.values, response_topic),
     });
 
     drop(graph);

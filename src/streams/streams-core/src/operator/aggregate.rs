@@ -1,8 +1,6 @@
 //! Aggregations of streams: without windows, in time windows and in sessions; and the emission of
 //! closed windows.
 
-use bytes::Bytes;
-
 use super::Fold;
 use crate::context::{Context, Skip};
 use crate::data::{Datum, Message};
@@ -45,22 +43,20 @@ impl Aggregate {
         }
 
         context.stores[self.store].select(key)?;
-        let may_close = match self.rule {
+        match self.rule {
             WindowRule::None => return self.unwindowed(context, message).await,
             WindowRule::Time(windows) => self.time_windows(context, &message, windows).await?,
-            WindowRule::Sliding(windows) => {
-                self.sliding_windows(context, &message, windows).await?
-            }
             WindowRule::Session(windows) => self.sessions(context, &message, windows).await?,
-        };
+            WindowRule::Sliding(windows) => {
+                let should_emit = self.sliding_windows(context, &message, windows).await?;
+                if !should_emit {
+                    return Ok(());
+                }
+            }
+        }
 
-        if may_close && self.on_close {
-            // `emit_closed` takes `old` as the place at which to continue.
-            let first_page = Message {
-                old: Datum::Null,
-                ..message
-            };
-            return self.emit_closed(context, first_page).await;
+        if self.on_close {
+            return self.emit_closed(context, message.without_cursor()).await;
         }
 
         Ok(())
@@ -137,10 +133,10 @@ impl Aggregate {
         context: &mut Context,
         message: &Message,
         windows: TimeWindows,
-    ) -> Result<bool, Fault> {
-        let close = self.advance(context, message.timestamp);
+    ) -> Result<(), Fault> {
+        let close_time = self.advance(context, message.timestamp);
         for window in windows.containing(message.timestamp) {
-            if window.end > close {
+            if window.end > close_time {
                 context.stores[self.store].select_window(window);
                 let stored = context.stores[self.store].read().await?;
                 self.add(context, message, window, stored)?;
@@ -149,7 +145,7 @@ impl Aggregate {
             }
         }
 
-        Ok(true)
+        Ok(())
     }
 
     async fn sessions(
@@ -157,9 +153,9 @@ impl Aggregate {
         context: &mut Context,
         message: &Message,
         SessionWindows { gap, .. }: SessionWindows,
-    ) -> Result<bool, Fault> {
+    ) -> Result<(), Fault> {
         let time = message.timestamp;
-        let close = self.advance(context, time);
+        let close_time = self.advance(context, time);
 
         // The record merges all sessions that are at most `gap` away.
         let mut near = context.stores[self.store]
@@ -176,9 +172,9 @@ impl Aggregate {
             merged.start = merged.start.min(session.start);
             merged.end = merged.end.max(session.end);
         }
-        if merged.end < close {
+        if merged.end < close_time {
             self.late(context, merged);
-            return Ok(true);
+            return Ok(());
         }
 
         let mut aggregate = Datum::Null;
@@ -201,6 +197,9 @@ impl Aggregate {
             key: message.key.clone(),
             ..Message::default()
         };
+
+        // The merged sessions are deleted. But if the result spans only the time of the record, the
+        // one session that it found has the same window, and is replaced.
         let mut replaced = Datum::Null;
         for (session, (old, _)) in near {
             if merged == alone {
@@ -211,17 +210,22 @@ impl Aggregate {
         }
 
         self.put(context, &bare, merged, (value, merged.end), replaced)?;
-        Ok(true)
+        Ok(())
     }
 
-    /// The times in the index of the windows that are closed and not yet emitted.
-    fn closed(&self, emitted: i64, close: i64) -> Option<(i64, i64)> {
+    /// The first and the last time in the index of the windows that have closed after the close
+    /// time `emitted` and up to `close_time`. `None` if there can be no such window.
+    fn newly_closed(&self, emitted: i64, close_time: i64) -> Option<(i64, i64)> {
+        // A window closes when the close time is `span` past its time in the index. Sliding windows
+        // and sessions include their end, so they close 1 ms later.
         let span = match self.rule {
             WindowRule::Time(windows) => windows.size,
             rule => rule.size().unwrap_or(0).saturating_add(1),
         };
         let from = emitted.saturating_sub(span).saturating_add(1).max(0);
-        let to = close.saturating_sub(span);
+        let to = close_time.saturating_sub(span);
+
+        // Time windows start only at multiples of their advance.
         let last_start = match self.rule {
             WindowRule::Time(windows) if to > 0 => to - to % windows.advance,
             _ => to,
@@ -232,33 +236,33 @@ impl Aggregate {
     /// Emits one page of closed windows, oldest first.
     pub async fn emit_closed(&self, context: &mut Context, message: Message) -> Result<(), Fault> {
         let state = &mut context.stores[self.store];
-        let close = state.clocks[self.clock].saturating_sub(self.rule.grace().unwrap_or(0));
-        let Some(times) = self.closed(state.emitted, close) else {
+        let close_time = state.clocks[self.clock].saturating_sub(self.rule.grace().unwrap_or(0));
+        let Some(times) = self.newly_closed(state.emitted, close_time) else {
             return Ok(());
         };
         let Some(segments) = state.spec.segments() else {
             return Ok(());
         };
 
-        let cursor = message.old.get::<Bytes>();
-        let mut page = segments.index_page(&*state.raw, cursor, times).await?;
+        let mut page = segments
+            .index_page(&*state.raw, message.cursor(), times)
+            .await?;
         for (key, slot) in page.iter().filter_map(|index| segments.split_index(index)) {
             let entry = segments.entry(key, slot);
             if let Some(value) = state.raw.get(&entry).await? {
                 let (value, timestamp) = state.spec.value(&value)?;
+                // A session has no timestamp of its own, and gets the time of its end.
                 let timestamp = if timestamp < 0 { slot.time } else { timestamp };
                 let key = state.spec.key(&entry)?;
                 context.emitted.push(message.derive(key, value, timestamp));
             }
         }
 
+        // Only an empty page shows that all closed windows were emitted.
         match page.pop() {
-            Some(cursor) => context.resume_later(Message {
-                old: Datum::new(cursor),
-                ..message
-            }),
+            Some(last_key) => context.resume_later(message.with_cursor(last_key)),
             None => {
-                state.emitted = close;
+                state.emitted = close_time;
                 state.expire();
             }
         }

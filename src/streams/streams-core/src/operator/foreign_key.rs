@@ -22,7 +22,7 @@ use crate::data::{Datum, Message};
 use crate::error::{ErrorKind, Fault};
 use crate::fields::{Fields, put_nullable};
 use crate::serdes::Codec;
-use crate::store::{PAGE, page_after};
+use crate::store::{next_cursor, page_after};
 
 /// The flag in the version byte of a message without a hash.
 const NO_HASH: u8 = 0x80;
@@ -57,18 +57,32 @@ pub(crate) struct ForeignJoin {
     pub left: Getter,
     pub right: Getter,
     pub subscriptions: usize,
-    pub primary_keys: Part,
-    pub foreign_keys: Part,
-    pub left_values: Part,
-    pub right_values: Part,
+    pub primary_keys: TopicCodec,
+    pub foreign_keys: TopicCodec,
+    pub left_values: TopicCodec,
+    pub right_values: TopicCodec,
 }
 
 /// A serde, and the topic that it is told.
-pub(crate) struct Part(pub Codec, pub String);
+pub(crate) struct TopicCodec {
+    pub codec: Codec,
+    topic: String,
+}
 
-impl Part {
+impl TopicCodec {
+    pub fn new(codec: &Codec, topic: String) -> TopicCodec {
+        TopicCodec {
+            codec: codec.clone(),
+            topic,
+        }
+    }
+
     fn bytes(&self, datum: &Datum) -> Result<Option<Vec<u8>>, Fault> {
-        self.0.to_vec(&self.1, datum)
+        self.codec.to_vec(&self.topic, datum)
+    }
+
+    fn parse(&self, what: &str, bytes: Option<&[u8]>) -> Result<Datum, Fault> {
+        self.codec.parse(&self.topic, what, bytes)
     }
 }
 
@@ -155,14 +169,7 @@ impl ForeignJoin {
         match step {
             ForeignStep::Subscribe => self.subscribe(context, &message),
             ForeignStep::Register => self.register(context, message).await,
-            ForeignStep::Notify => {
-                // `notify` takes `old` as the place at which to continue.
-                let first_page = Message {
-                    old: Datum::Null,
-                    ..message
-                };
-                self.notify(context, first_page).await
-            }
+            ForeignStep::Notify => self.notify(context, message.without_cursor()).await,
             ForeignStep::Resolve => self.resolve(context, message).await,
         }
     }
@@ -181,29 +188,38 @@ impl ForeignJoin {
             }
         };
 
-        let old = extract(&message.old);
-        let new = extract(&message.value);
-        let moved =
-            !old.is_null() && self.foreign_keys.bytes(&old)? != self.foreign_keys.bytes(&new)?;
+        let old_key = extract(&message.old);
+        let new_key = extract(&message.value);
+        let has_moved = !old_key.is_null()
+            && self.foreign_keys.bytes(&old_key)? != self.foreign_keys.bytes(&new_key)?;
+        let is_left_join = self.kind == JoinKind::Left;
 
-        // A row that has left a foreign key unsubscribes from it, and then subscribes to its new
-        // one.
-        let (unsubscribe, subscribe) = if self.kind == JoinKind::Left {
-            let changed = !(message.old.is_null() && message.value.is_null());
-            (DELETE, changed.then_some(ANSWER_ALWAYS))
-        } else if new.is_null() {
+        // A row subscribes to its new foreign key. It needs an answer even without a partner if it
+        // has a result anyway (left join), or if its earlier result may have to be deleted.
+        let subscribe = if is_left_join {
+            let stays_absent = message.old.is_null() && message.value.is_null();
+            (!stays_absent).then_some(ANSWER_ALWAYS)
+        } else if new_key.is_null() {
             if !message.value.is_null() {
                 context.skip(Skip::NullKey);
             }
-            (DELETE_AND_ANSWER, None)
-        } else if moved {
-            (DELETE, Some(ANSWER_ALWAYS))
+            None
+        } else if has_moved {
+            Some(ANSWER_ALWAYS)
         } else {
-            (DELETE, Some(ANSWER_IF_PRESENT))
+            Some(ANSWER_IF_PRESENT)
+        };
+
+        // Before that, it unsubscribes from a foreign key that it has left. If no new subscription
+        // follows in an inner join, the answer to this one deletes the result.
+        let unsubscribe = if !is_left_join && new_key.is_null() {
+            DELETE_AND_ANSWER
+        } else {
+            DELETE
         };
         let requests = [
-            moved.then_some((old, unsubscribe)),
-            subscribe.map(|instruction| (new, instruction)),
+            has_moved.then_some((old_key, unsubscribe)),
+            subscribe.map(|instruction| (new_key, instruction)),
         ];
 
         let hash = self.hash(&message.value)?;
@@ -236,8 +252,7 @@ impl ForeignJoin {
         value: &[u8],
         message: &Message,
     ) -> Result<Message, Fault> {
-        let Part(codec, topic) = &self.primary_keys;
-        let key = codec.parse(topic, "primary key", Some(to.key))?;
+        let key = self.primary_keys.parse("primary key", Some(to.key))?;
 
         let mut bytes = vec![if to.hash.is_some() { 0 } else { NO_HASH }];
         bytes.extend(to.hash.iter().flatten().chain(value));
@@ -249,6 +264,7 @@ impl ForeignJoin {
         })
     }
 
+    /// Stores or deletes a subscription, and answers it as its instruction says.
     async fn register(&self, context: &mut Context, mut message: Message) -> Result<(), Fault> {
         let bytes = message.value.take().typed::<Bytes>().unwrap_or_default();
         let subscription = read_subscription(&bytes).ok_or_else(|| malformed("subscription"))?;
@@ -259,6 +275,7 @@ impl ForeignJoin {
             return Ok(());
         }
 
+        // The response is built first, so that a failure leaves the store unchanged.
         let (value, timestamp) = self.right.get(context, &message.key).await?;
         let must_answer = match instruction {
             DELETE => false,
@@ -273,6 +290,7 @@ impl ForeignJoin {
         message.timestamp = time.max(timestamp);
         let response = self.response(&subscription, &value.unwrap_or_default(), &message)?;
 
+        // A null foreign key never gets a value, so its subscription is not stored.
         if !message.key.is_null() {
             let key = [&self.prefix(&message.key)?, subscription.key].concat();
             let is_delete = matches!(instruction, DELETE | DELETE_AND_ANSWER);
@@ -300,7 +318,7 @@ impl ForeignJoin {
         let end = prefix_end(&prefix);
         let page = page_after(
             &*state.raw,
-            message.old.get(),
+            message.cursor(),
             Bound::Included(&prefix),
             Bound::Excluded(&end),
         )
@@ -317,22 +335,19 @@ impl ForeignJoin {
             context.emitted.push(response);
         }
 
-        if let Some((last, _)) = page.get(PAGE - 1) {
-            context.resume_later(Message {
-                old: Datum::new(last.clone()),
-                ..message
-            });
+        if let Some(last_key) = next_cursor(&page) {
+            context.resume_later(message.with_cursor(last_key.clone()));
         }
 
         Ok(())
     }
 
+    /// Joins a response with the current left value. Without a result, it emits a delete.
     async fn resolve(&self, context: &mut Context, mut message: Message) -> Result<(), Fault> {
         let bytes = message.value.take().typed::<Bytes>().unwrap_or_default();
         let (hash, foreign) = read_response(&bytes).ok_or_else(|| malformed("response"))?;
-        let Part(codec, topic) = &self.right_values;
         let foreign = (!foreign.is_empty()).then_some(foreign);
-        let foreign = codec.parse(topic, "foreign value", foreign)?;
+        let foreign = self.right_values.parse("foreign value", foreign)?;
 
         let (current, _) = self.left.get(context, &message.key).await?;
         if hash != self.hash(&current)? {

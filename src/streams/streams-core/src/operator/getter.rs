@@ -8,9 +8,7 @@ use super::{Binary, JoinKind, Side, suppress};
 use crate::context::Context;
 use crate::data::Datum;
 use crate::error::Fault;
-use crate::store::Stored;
-
-const ABSENT: Stored = (Datum::Null, -1);
+use crate::store::{ABSENT, Stored};
 
 #[derive(Clone)]
 pub(crate) enum Getter {

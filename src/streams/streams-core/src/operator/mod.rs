@@ -14,7 +14,7 @@ mod topic;
 use std::sync::Arc;
 
 pub(crate) use aggregate::{Aggregate, Folds};
-pub(crate) use foreign_key::{ForeignJoin, ForeignStep, Part};
+pub(crate) use foreign_key::{ForeignJoin, ForeignStep, TopicCodec};
 pub(crate) use getter::{Getter, TableJoin};
 pub(crate) use stream_join::StreamJoin;
 pub(crate) use suppress::Suppress;
@@ -154,8 +154,7 @@ impl Operator {
         }
     }
 
-    /// Continues after `Context::resume_later`. The `old` of `message` says where the last page
-    /// ended.
+    /// Continues after `Context::resume_later`, at the cursor of `message`.
     pub async fn resume(&self, context: &mut Context, message: Message) -> Result<(), Fault> {
         match self {
             Operator::Aggregate(aggregate) => aggregate.emit_closed(context, message).await,

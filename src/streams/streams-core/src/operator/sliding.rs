@@ -6,7 +6,7 @@ use super::Aggregate;
 use crate::context::Context;
 use crate::data::{Datum, Message};
 use crate::error::Fault;
-use crate::store::Stored;
+use crate::store::{ABSENT, Stored};
 use crate::window::{SlidingWindows, Window};
 
 /// The work on one record.
@@ -16,7 +16,7 @@ struct Slide<'a> {
     message: &'a Message,
     size: i64,
     /// Windows that end before this time are closed.
-    close: i64,
+    close_time: i64,
     /// The starts of the windows that were found.
     starts: Vec<i64>,
     /// The latest window that contains the record, before the record was added.
@@ -35,12 +35,14 @@ impl Aggregate {
     ) -> Result<bool, Fault> {
         let size = windows.difference;
         let time = message.timestamp;
-        let close = self.advance(context, time);
-        if time.saturating_add(size) < close {
+        let close_time = self.advance(context, time);
+        if time.saturating_add(size) < close_time {
             self.late(context, Window::sized(time, size));
             return Ok(false);
         }
 
+        // These are the windows that contain the record, its right window, and the left windows of
+        // the records that can be in its own left window.
         let from = time.saturating_sub(size.saturating_mul(2));
         let found = context.stores[self.store]
             .fetch(from, time.saturating_add(1))
@@ -51,7 +53,7 @@ impl Aggregate {
             context,
             message,
             size,
-            close,
+            close_time,
             starts,
             right: None,
             previous: None,
@@ -77,7 +79,7 @@ impl Slide<'_> {
     fn add(&mut self, start: i64, base: Stored) -> Result<(), Fault> {
         let operator = self.operator;
         let window = Window::sized(start, self.size);
-        if window.end < self.close {
+        if window.end < self.close_time {
             operator.late(self.context, window);
             Ok(())
         } else if self.exists(start) {
@@ -91,7 +93,7 @@ impl Slide<'_> {
     }
 
     /// Creates the right window of the previous record, if this record is the first in it.
-    fn previous_right(&mut self) -> Result<(), Fault> {
+    fn create_previous_right_window(&mut self) -> Result<(), Fault> {
         let Some(previous) = self.previous else {
             return Ok(());
         };
@@ -99,13 +101,13 @@ impl Slide<'_> {
         let start = previous.saturating_add(1);
         let contains_record = start.saturating_add(self.size) >= self.message.timestamp;
         if contains_record && !self.exists(start) {
-            self.add(start, (Datum::Null, -1))?;
+            self.add(start, ABSENT)?;
         }
         Ok(())
     }
 
     /// Creates the right window of this record, if later records are in it.
-    fn own_right(&mut self) -> Result<(), Fault> {
+    fn create_right_window(&mut self) -> Result<(), Fault> {
         let Some((aggregate, latest)) = self.right.take() else {
             return Ok(());
         };
@@ -127,12 +129,14 @@ impl Slide<'_> {
         // The aggregate of the earlier records in the left window, in case that is new.
         let mut before = Datum::Null;
 
+        // Go back in time. The timestamp of a window is that of the `latest` record in it.
         for (window, stored) in found.into_iter().rev() {
             if window.start > time {
                 continue;
             }
 
             let (_, latest) = stored;
+            // The first window that ends before the record is the last that matters.
             if window.end < time {
                 self.previous = Some(latest);
                 if latest >= time - self.size {
@@ -156,17 +160,19 @@ impl Slide<'_> {
             }
         }
 
-        self.previous_right()?;
+        self.create_previous_right_window()?;
         if !has_left {
             self.add(time - self.size, (before, -1))?;
         }
 
-        self.own_right()
+        self.create_right_window()
     }
 
     /// Adds a record whose time is less than the size of a window.
     fn early(mut self, found: Vec<(Window, Stored)>) -> Result<(), Fault> {
         let time = self.message.timestamp;
+
+        // The window that starts at 0 serves as the left window, and gets the record last.
         let mut first = None;
         for (window, stored) in found {
             if window.start > time {
@@ -187,8 +193,8 @@ impl Slide<'_> {
             self.right.clone_from(&first);
         }
 
-        self.own_right()?;
-        self.previous_right()?;
-        self.add(0, first.unwrap_or((Datum::Null, -1)))
+        self.create_right_window()?;
+        self.create_previous_right_window()?;
+        self.add(0, first.unwrap_or(ABSENT))
     }
 }

@@ -17,7 +17,7 @@ use crate::context::{Context, Skip};
 use crate::data::{Datum, Message};
 use crate::error::Fault;
 use crate::fields::{Fields, length, put_nullable};
-use crate::store::{PAGE, Slot, State, page_after};
+use crate::store::{Slot, State, last_key, next_cursor, page_after};
 use crate::window::JoinWindows;
 
 /// Kafka's list serde begins with this byte if the items have different sizes.
@@ -130,13 +130,13 @@ impl StreamJoin {
         if let Some(waiting) = self.waiting
             && message.timestamp == now
         {
-            let next = context.stores[waiting].emitted;
-            if next < 0 || !self.is_open(next, side, now) {
-                let first_page = Message {
-                    old: Datum::Null,
-                    ..message
-                };
-                return self.emit_unjoined(context, first_page, side).await;
+            let next_to_close = context.stores[waiting].emitted;
+            let is_unknown = next_to_close < 0;
+            if is_unknown || !self.is_open(next_to_close, side, now) {
+                // This joins the message too, after the results of the closed windows.
+                return self
+                    .emit_unjoined(context, message.without_cursor(), side)
+                    .await;
             }
         }
 
@@ -152,7 +152,8 @@ impl StreamJoin {
         let state = &mut context.stores[self.stores[side as usize]];
         state.select(key)?;
 
-        // The sequence number keeps records with the same key and time apart.
+        // The sequence number keeps records with the same key and time apart. It wraps around
+        // within 31 bits.
         state.sequence = (state.sequence.max(0) & i64::from(i32::MAX)) + 1;
         state.select_slot(Slot {
             time: message.timestamp,
@@ -174,6 +175,7 @@ impl StreamJoin {
         Ok(())
     }
 
+    /// Stores a record, and emits a result for each of its partners.
     async fn join(&self, context: &mut Context, message: Message, side: Side) -> Result<(), Fault> {
         // This comes first, so that a record that cannot be serialised has no effect.
         self.keep(context, &message, side)?;
@@ -181,13 +183,15 @@ impl StreamJoin {
         let (before, after) = self.reach(side);
         let time = message.timestamp;
         let other = self.stores[side.other() as usize];
-        let last = time.saturating_add(after);
+        let latest_partner_time = time.saturating_add(after);
         let Some(key) = message.key.any() else {
             return Ok(());
         };
 
         context.stores[other].select(key)?;
-        let partners = context.stores[other].fetch(time - before, last).await?;
+        let partners = context.stores[other]
+            .fetch(time - before, latest_partner_time)
+            .await?;
         for (window, (partner, _)) in &partners {
             // The partner no longer waits.
             if let Some(waiting) = self.waiting
@@ -203,9 +207,11 @@ impl StreamJoin {
             context.emit(message.derive(message.key.clone(), value, time.max(window.start)));
         }
 
+        // In a left or outer join, a record without a partner waits if one can still come.
+        // Otherwise it has its result at once.
         if partners.is_empty() && self.kind.keeps(side) {
             if let Some(waiting) = self.waiting
-                && last >= self.stream_time(context)
+                && latest_partner_time >= self.stream_time(context)
             {
                 return self.wait(context, &message, side, waiting).await;
             }
@@ -251,6 +257,7 @@ impl StreamJoin {
         state.check_size(&key, Some(&list))?;
         state.put_raw(&key, Some(&list), time);
 
+        // The next search must be due in time for this record, and must not start behind it.
         state.emitted = if state.emitted < 0 {
             time
         } else {
@@ -291,13 +298,14 @@ impl StreamJoin {
         )
         .await?;
 
+        // A new search finds both times anew.
         if cursor.is_none() {
             state.emitted = i64::MAX;
             state.front = i64::MAX;
         }
 
-        // Only a full page can have a successor.
-        let mut continue_after = page.get(PAGE - 1).map(|(key, _)| key);
+        let mut continue_after = next_cursor(&page);
+        // Whether later pages can have closed windows, of this or the other side.
         let mut closed_may_follow = false;
         for (raw, list) in &page {
             let state = &mut context.stores[waiting];
@@ -327,26 +335,20 @@ impl StreamJoin {
             }
         }
 
-        if let Some(last_key) = continue_after {
+        if let Some(page_end) = continue_after {
             if closed_may_follow || seen_open == [true; 2] {
                 let cursor = SearchCursor {
-                    last_key: last_key.clone(),
+                    last_key: page_end.clone(),
                     seen_open,
                 };
-                context.resume_later(Message {
-                    old: Datum::new(cursor),
-                    ..message
-                });
+                context.resume_later(message.with_cursor(cursor));
                 return Ok(());
             }
 
             // A whole page of one side is open, so all later records are, and need not be read.
+            // The search would have ended at the last of them.
             let state = &mut context.stores[waiting];
-            let newest = state
-                .raw
-                .scan(Bound::Unbounded, Bound::Unbounded, true, 1)
-                .await?;
-            for (key, _) in newest {
+            if let Some(key) = last_key(&*state.raw).await? {
                 let (time, _, _) = split_key(state, &key)?;
                 state.emitted = time;
             }
@@ -371,6 +373,7 @@ impl StreamJoin {
 
         for item in items {
             let values = &context.stores[self.stores[side as usize]].spec.values;
+            // An item begins with the flag of its side.
             let value = context.stores[waiting].spec.decode(values, &item[1..])?;
             let result = side.join(&self.joiner, &value, &Datum::Null);
             context.emit(message.derive(key.clone(), result, time));

@@ -17,7 +17,7 @@ use crate::context::{BufferIndex, Context, Skip};
 use crate::data::{Datum, Message};
 use crate::error::{ErrorKind, Fault};
 use crate::fields::{Fields, put_headers, put_nullable};
-use crate::store::{PAGE, State, page_after};
+use crate::store::{PAGE, State, next_cursor, page_after};
 use crate::window::WindowedKeys;
 
 /// In place of the length of the old value: it equals the prior value.
@@ -175,7 +175,7 @@ async fn load(state: &State) -> Result<BufferIndex, Fault> {
             index.insert(key, &Buffered::parse(state, raw)?);
         }
 
-        cursor = page.get(PAGE - 1).map(|(key, _)| key.clone());
+        cursor = next_cursor(&page).cloned();
         if cursor.is_none() {
             return Ok(index);
         }
@@ -268,7 +268,10 @@ impl Suppress {
             let update = Buffered::parse(state, &raw)?;
 
             state.put_raw(&key, None, now);
-            if update.new.is_some() || self.windows.is_none() {
+
+            // A final result that is a delete has nothing to retract downstream.
+            let is_final_delete = self.windows.is_some() && update.new.is_none();
+            if !is_final_delete {
                 context.emitted.push(Message {
                     key: state.spec.key(&key)?,
                     value: decode(state, update.new)?,

@@ -30,6 +30,9 @@ impl TableStore {
         }
 
         state.select(key)?;
+
+        // A cache finds the old value when it is flushed. After a filter it is needed now, to drop
+        // the delete of a key that has no value.
         if state.spec.send_old && (self.after_filter || !state.is_cached()) {
             (message.old, _) = state.read().await?;
             if self.after_filter && message.old.is_null() && message.value.is_null() {
@@ -120,8 +123,11 @@ impl TableJoin {
     ) -> Result<(), Fault> {
         let other_table = &self.getters[side.other() as usize];
         let (other, timestamp) = other_table.get(context, &message.key).await?;
-        let unchanged = message.value.is_null() && message.old.is_null();
-        if other.is_null() && (unchanged || !self.kind.keeps(side)) {
+
+        // Without a partner, only a side that the join keeps has a result, and only if it has a
+        // value or had one.
+        let stays_absent = message.value.is_null() && message.old.is_null();
+        if other.is_null() && (stays_absent || !self.kind.keeps(side)) {
             return Ok(());
         }
 

@@ -39,8 +39,9 @@ pub(crate) struct Source {
     pub keys: Codec,
     pub values: Values,
     pub extractor: Option<Extractor>,
+    pub is_repartition: bool,
     /// For a repartition topic: the number of partitions, if the application chose it.
-    pub repartition: Option<Option<i32>>,
+    pub partitions: Option<i32>,
 }
 
 impl Source {
@@ -114,6 +115,7 @@ fn split_change(bytes: &[u8]) -> Option<[Option<&[u8]>; 2]> {
     }
 }
 
+/// The counterpart of `split_change`.
 fn put_change(out: &mut Vec<u8>, new: Option<Vec<u8>>, old: Option<Vec<u8>>) {
     if let (Some(new), Some(_)) = (&new, &old) {
         let mut zigzag = new.len() * 2;

@@ -93,6 +93,7 @@ impl Access<'_> {
             }
         }
 
+        // Records with a negative timestamp are dropped, and the first of them becomes an error.
         let negative_timestamp = emitted
             .iter()
             .map(|message| message.timestamp)
@@ -200,6 +201,7 @@ impl<K: Data, V: Data, P: Processor<K, V>> AnyProcessor for Typed<P, K, V> {
     }
 }
 
+/// With `keeps_keys`, what the processor forwards for a record gets the key of that record.
 pub(crate) fn erase<K: Data, V: Data, P: Processor<K, V>>(
     create: impl Fn() -> P + Send + Sync + 'static,
     keeps_keys: bool,

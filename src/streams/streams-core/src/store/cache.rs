@@ -100,7 +100,8 @@ impl Cache {
             + self.buckets.capacity() * size_of::<Bucket>()
     }
 
-    fn update(&self, index: usize) -> Option<Update<'_>> {
+    /// The update in the item at `index`.
+    pub fn update_at(&self, index: usize) -> Option<Update<'_>> {
         let item = self.items.get(index)?;
         let (key, rest) = self.buffer[item.start..].split_at(item.key_len);
         let (value, rest) = rest.split_at(item.value_len);
@@ -118,7 +119,8 @@ impl Cache {
             .is_some_and(|item| self.buffer[item.start..item.start + item.key_len] == *key)
     }
 
-    /// The item of `key`, or else its hash.
+    /// The index of the item of `key`. If there is none, the error is the hash with which to `add`
+    /// it.
     fn find(&self, key: &[u8]) -> Result<usize, u32> {
         if self.has_key(self.last, key) {
             return Ok(self.last);
@@ -177,7 +179,7 @@ impl Cache {
 
     pub fn get(&mut self, key: &[u8]) -> Option<Update<'_>> {
         self.last = self.find(key).ok()?;
-        self.update(self.last)
+        self.update_at(self.last)
     }
 
     pub fn put(
@@ -193,7 +195,10 @@ impl Cache {
             put_headers(&mut self.scratch, headers);
         }
 
-        let index = self.find(key).unwrap_or_else(|hash| self.add(hash));
+        let index = match self.find(key) {
+            Ok(index) => index,
+            Err(hash) => self.add(hash),
+        };
         let item = &mut self.items[index];
         let value = value.unwrap_or_default();
         let needed = key.len() + value.len() + self.scratch.len();
@@ -220,6 +225,7 @@ impl Cache {
         item.update = self.updates;
         self.last = index;
 
+        // `origins` grows only when there is an origin to keep.
         if origin.is_some() {
             self.origins.resize(self.items.len(), None);
         }
@@ -232,7 +238,8 @@ impl Cache {
         self.origins.get(index)?.clone()
     }
 
-    /// The next update to flush, as a number for `flushed`. After the last one, the cache is empty.
+    /// The next update to flush, as an index for `update_at`. After the last one, the cache is
+    /// empty.
     ///
     /// Updates leave in the order in which they were made, so that the update that closed a window
     /// does not overtake the last update of that window. They stay readable until all have left.
@@ -248,9 +255,5 @@ impl Cache {
             *self = Cache::new(self.seed);
         }
         next.map(|index| index as usize)
-    }
-
-    pub fn flushed(&self, index: usize) -> Option<Update<'_>> {
-        self.update(index)
     }
 }

@@ -9,10 +9,10 @@ mod state;
 mod view;
 
 pub use raw::{MemoryStore, Read, Store};
-pub(crate) use raw::{PAGE, page_after};
+pub(crate) use raw::{PAGE, last_key, next_cursor, page_after};
 pub(crate) use segments::{Segments, Slot, SlotKind};
 pub(crate) use spec::Layout;
 pub use spec::{Changelog, ChangelogRecord, StoreSpec};
-pub(crate) use state::{State, Stored};
+pub(crate) use state::{ABSENT, State, Stored};
 pub(crate) use view::Row;
 pub use view::{Entry, KeyValueView, SessionView, WindowView};

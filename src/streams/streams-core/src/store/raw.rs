@@ -26,7 +26,9 @@ impl<T: Unpin> Future for Read<'_, T> {
     fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
         match self.get_mut() {
             Read::Ready(result) => {
-                Poll::Ready(std::mem::replace(result, Err(StoreError(String::new()))))
+                // A future is not polled again, so nobody sees the error that is left behind.
+                let placeholder = Err(StoreError(String::new()));
+                Poll::Ready(std::mem::replace(result, placeholder))
             }
             Read::Wait(future) => future.as_mut().poll(context),
         }
@@ -81,6 +83,21 @@ pub(crate) fn page_after<'a>(
     } else {
         store.scan(from, to, false, PAGE)
     }
+}
+
+/// The key after which the next page starts. Only a full page can have a successor.
+pub(crate) fn next_cursor(page: &[(Bytes, Bytes)]) -> Option<&Bytes> {
+    let (key, _) = page.get(PAGE - 1)?;
+    Some(key)
+}
+
+/// The highest key of a store.
+pub(crate) async fn last_key(store: &dyn Store) -> Result<Option<Bytes>, StoreError> {
+    let reverse = true;
+    let mut entries = store
+        .scan(Bound::Unbounded, Bound::Unbounded, reverse, 1)
+        .await?;
+    Ok(entries.pop().map(|(key, _)| key))
 }
 
 /// A store in memory, without a limit.

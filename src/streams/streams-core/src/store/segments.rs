@@ -10,11 +10,11 @@
 //! is its end and the tail its start (8). So an entry ends with the key of its changelog record.
 //! Only stores that emit on close have the index, whose values are empty.
 
-use std::ops::Bound;
+use std::ops::{Bound, Range};
 
 use bytes::{BufMut, Bytes};
 
-use super::raw::{PAGE, Store, page_after};
+use super::raw::{Store, last_key, next_cursor, page_after};
 use crate::error::StoreError;
 use crate::fields::{Fields, length};
 use crate::window::Window;
@@ -151,21 +151,21 @@ impl Segments {
 
     /// The highest segment that has entries; 0 if there is none.
     pub async fn newest(store: &dyn Store) -> Result<u64, StoreError> {
-        let last = store
-            .scan(Bound::Unbounded, Bound::Unbounded, true, 1)
-            .await?;
-        Ok(last
-            .first()
-            .and_then(|(key, _)| segment_of(key))
-            .unwrap_or(0))
+        let Some(key) = last_key(store).await? else {
+            return Ok(0);
+        };
+        Ok(segment_of(&key).unwrap_or(0))
     }
 
     /// The segments that can have live entries with a time from `from` to `to`.
-    fn between(&self, newest: u64, from: i64, to: i64) -> impl Iterator<Item = u64> + use<> {
+    fn between(&self, newest: u64, from: i64, to: i64) -> Range<u64> {
+        if from.max(0) > to {
+            return 0..0;
+        }
+
         let first = self.segment(from).max(newest.saturating_sub(LIVE_SEGMENTS));
         let last = self.segment(to).min(newest);
-        let has_times = from.max(0) <= to;
-        (first..=last).take_while(move |_| has_times)
+        first..last + 1
     }
 
     /// The entries of `key` with a time from `from` to `to`, in the order of time.
@@ -190,6 +190,7 @@ impl Segments {
 
         let mut found = Vec::new();
         for segment in self.between(newest, from, to) {
+            // The bounds differ from segment to segment only in their first field.
             low[..8].copy_from_slice(&segment.to_be_bytes());
             high[..8].copy_from_slice(&segment.to_be_bytes());
 
@@ -198,7 +199,7 @@ impl Segments {
                 let start = Bound::Included(&low[..]);
                 let end = Bound::Included(&high[..]);
                 let page = page_after(store, cursor.as_ref(), start, end).await?;
-                cursor = page.get(PAGE - 1).map(|(key, _)| key.clone());
+                cursor = next_cursor(&page).cloned();
                 for (raw, value) in page {
                     if let Some((_, slot)) = self.split_entry(&raw) {
                         found.push((slot, value));
@@ -237,7 +238,7 @@ impl Segments {
                 let start = Bound::Included(&low[..]);
                 let end = Bound::Excluded(&high[..]);
                 let page = page_after(store, cursor.as_ref(), start, end).await?;
-                cursor = page.get(PAGE - 1).map(|(key, _)| key.clone());
+                cursor = next_cursor(&page).cloned();
                 found.extend(page.into_iter().filter(|(raw, _)| wanted(raw)));
                 if cursor.is_none() {
                     break;
@@ -280,10 +281,10 @@ impl Segments {
             let next = store
                 .scan(Bound::Included(&next), Bound::Unbounded, false, 1)
                 .await?;
-            segment = next
-                .first()
-                .and_then(|(key, _)| segment_of(key))
-                .unwrap_or(u64::MAX);
+            match next.first().and_then(|(key, _)| segment_of(key)) {
+                Some(next_segment) => segment = next_segment,
+                None => break,
+            }
         }
 
         Ok(Vec::new())

@@ -133,6 +133,7 @@ impl StoreSpec {
             return Ok(());
         };
 
+        // Users write the topic of a global table, so its records may not parse.
         if self.global {
             self.keys.parse(&self.topic, "key", Some(key))?;
             self.values
@@ -155,6 +156,7 @@ impl StoreSpec {
                     .ok_or_else(|| self.damaged("a key has no window"))?;
                 store.put(&segments.entry(key, slot), value);
                 if segments.indexed {
+                    // The index has an empty value for each entry, and loses it with the entry.
                     store.put(&segments.index(key, slot), value.map(|_| &[][..]));
                 }
 

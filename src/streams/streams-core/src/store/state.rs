@@ -19,6 +19,9 @@ use crate::window::Window;
 /// A value, which is null if there is none, and its timestamp, which is -1 if there is none.
 pub(crate) type Stored = (Datum, i64);
 
+/// What a store has for a key without a value.
+pub(crate) const ABSENT: Stored = (Datum::Null, -1);
+
 pub(crate) struct State {
     pub spec: Arc<StoreSpec>,
     pub raw: Box<dyn Store>,
@@ -100,6 +103,7 @@ impl State {
         self.clocks[clock]
     }
 
+    /// Where the serialised key begins in `key`.
     fn key_at(&self) -> usize {
         if self.spec.segments().is_some() {
             KEY_AT
@@ -150,8 +154,9 @@ impl State {
 
     /// The value of the selected key.
     pub async fn read(&mut self) -> Result<Stored, Fault> {
-        if self.slot.time < self.horizon() {
-            return Ok((Datum::Null, -1));
+        let is_expired = self.slot.time < self.horizon();
+        if is_expired {
+            return Ok(ABSENT);
         }
         if let Some(cache) = &mut self.cache
             && let Some(update) = cache.get(&self.key)
@@ -194,7 +199,7 @@ impl State {
             .map_err(|reason| Fault::refusal(&self.spec.topic, &reason))
     }
 
-    /// Serialises a value for the selected key, and fails if it cannot be stored.
+    /// Serialises a value for the selected key into `self.value`, and fails if it cannot be stored.
     pub fn encode(&mut self, value: Option<&dyn Any>, timestamp: i64) -> Result<(), Fault> {
         self.value.clear();
         if let Some(value) = value {
@@ -231,6 +236,7 @@ impl State {
             ),
         }
 
+        // A window or session store also tracks its latest time, and drops what has expired.
         if let Some(segments) = self.spec.segments().copied() {
             self.observed = self.observed.max(self.slot.time);
             if let Some(newest) = &mut self.newest {
@@ -282,15 +288,16 @@ impl State {
         }
     }
 
-    /// Writes the next update of the cache to the store, and returns it if an operator downstream
-    /// `wants` it.
-    pub async fn flush_next(&mut self, wants: bool) -> Result<Option<Message>, Fault> {
+    /// Writes the next update of the cache to the store. Returns it as a message if the operator of
+    /// the store `has_children`.
+    pub async fn flush_next(&mut self, has_children: bool) -> Result<Option<Message>, Fault> {
         let Some(cache) = &mut self.cache else {
             return Ok(None);
         };
 
         self.flushing = cache.next_to_flush();
-        let Some(update) = self.flushing.and_then(|index| cache.flushed(index)) else {
+        let Some(update) = self.flushing.and_then(|index| cache.update_at(index)) else {
+            // The flush is over, so no old value is needed any more.
             self.expire();
             return Ok(None);
         };
@@ -309,7 +316,7 @@ impl State {
             update.timestamp,
         );
 
-        if !wants {
+        if !has_children {
             return Ok(None);
         }
 
@@ -333,13 +340,13 @@ impl State {
 
     /// The update that is being flushed, for a dead letter.
     pub fn flushing(&self) -> Option<ChangelogRecord> {
-        let update = self.cache.as_ref()?.flushed(self.flushing?)?;
+        let update = self.cache.as_ref()?.update_at(self.flushing?)?;
         changelog(&self.spec, update.key, update.value)
     }
 }
 
 fn stored(spec: &StoreSpec, raw: Option<&[u8]>) -> Result<Stored, Fault> {
-    raw.map_or(Ok((Datum::Null, -1)), |raw| spec.value(raw))
+    raw.map_or(Ok(ABSENT), |raw| spec.value(raw))
 }
 
 fn changelog(spec: &StoreSpec, key: &[u8], value: Option<&[u8]>) -> Option<ChangelogRecord> {

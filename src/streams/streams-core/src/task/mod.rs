@@ -78,6 +78,22 @@ impl Input {
     }
 }
 
+/// A store that can have a cache. The order of nodes puts upstream stores first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct CachedStore {
+    /// The node that passes its updates on.
+    node: usize,
+    store: usize,
+}
+
+/// A punctuation that is due.
+struct Punctuation {
+    /// The node of its processor.
+    node: usize,
+    timer: Timer,
+    time: i64,
+}
+
 /// The operators of one subtopology at work on one partition.
 ///
 /// A future of a task must run to its end. After an error, or after a future was dropped, the task
@@ -87,9 +103,8 @@ pub struct Task {
     operators: Arc<[Operator]>,
     pub(crate) context: Context,
     processors: BTreeMap<usize, Box<dyn AnyProcessor>>,
-    /// The stores that can have a cache, upstream first, with the node that passes their updates
-    /// on.
-    cached: Vec<(usize, usize)>,
+    /// Upstream first.
+    cached: Vec<CachedStore>,
     options: TaskOptions,
     /// The clock whose punctuations are due when the stack is empty.
     punctuating: Option<Clock>,
@@ -131,7 +146,7 @@ impl Task {
             stores[index].raw = open(spec);
             options.progress.apply(&mut stores[index]);
             if let Some(node) = spec.cached_for {
-                cached.push((node, index));
+                cached.push(CachedStore { node, store: index });
             }
         }
         cached.sort_unstable();
@@ -272,13 +287,19 @@ impl Task {
                 return Ok(());
             }
 
+            if self.context.stack.is_empty() {
+                // The record is done, so later errors and warnings must not name it.
+                self.context.current = None;
+                self.context.traced = None;
+            }
+
             // Records come first, then punctuations, and then the flush of the cache.
             let result = if let Some(step) = self.context.stack.pop() {
                 self.run_step(step).await
-            } else if let Some((timer, time)) = self.due_timer() {
-                self.run_punctuation(timer, time).await
-            } else if let Some(store) = self.store_to_flush() {
-                self.flush_one_update(store).await
+            } else if let Some(punctuation) = self.take_due_punctuation() {
+                self.run_punctuation(punctuation).await
+            } else if let Some(cached) = self.store_to_flush() {
+                self.flush_one_update(cached).await
             } else {
                 return Ok(());
             };
@@ -308,16 +329,19 @@ impl Task {
         }
     }
 
-    async fn run_punctuation(&mut self, timer: Timer, time: i64) -> Result<(), Fault> {
-        let Some(processor) = self.processors.get_mut(&self.context.node) else {
+    async fn run_punctuation(&mut self, punctuation: Punctuation) -> Result<(), Fault> {
+        let Punctuation { node, timer, time } = punctuation;
+        self.context.node = node;
+        let Some(processor) = self.processors.get_mut(&node) else {
             return Ok(());
         };
         processor.punctuate(&mut self.context, timer, time).await
     }
 
-    async fn flush_one_update(&mut self, store: usize) -> Result<(), Fault> {
-        let has_children = !self.plan.nodes[self.context.node].children.is_empty();
-        let state = &mut self.context.stores[store];
+    async fn flush_one_update(&mut self, cached: CachedStore) -> Result<(), Fault> {
+        self.context.node = cached.node;
+        let has_children = !self.plan.nodes[cached.node].children.is_empty();
+        let state = &mut self.context.stores[cached.store];
         let update = state.flush_next(has_children).await;
 
         // The origin is set first, so that an error names it too.
@@ -326,40 +350,35 @@ impl Task {
         Ok(())
     }
 
-    /// The next punctuation that is due, and its time. It is called when the stack is empty, so the
-    /// current record is done.
-    fn due_timer(&mut self) -> Option<(Timer, i64)> {
-        let context = &mut self.context;
-        context.current = None;
-        context.traced = None;
-
-        let clock = self.punctuating.take()?;
+    /// The next punctuation that is due. When none is left, the task stops `punctuating`.
+    fn take_due_punctuation(&mut self) -> Option<Punctuation> {
+        let clock = self.punctuating?;
         let time = match clock {
-            Clock::StreamTime => context.stream_time,
-            Clock::WallClock => context.wall_clock,
+            Clock::StreamTime => self.context.stream_time,
+            Clock::WallClock => self.context.wall_clock,
         };
-        let (timer, node) = context.timers.take_due(clock, time)?;
-        context.node = node;
-        self.punctuating = Some(clock);
-        Some((timer, time))
+
+        let Some((timer, node)) = self.context.timers.take_due(clock, time) else {
+            self.punctuating = None;
+            return None;
+        };
+        Some(Punctuation { node, timer, time })
     }
 
     /// The first store with cached updates, if a flush is due. A flush goes on until all caches are
     /// empty.
-    fn store_to_flush(&mut self) -> Option<usize> {
+    fn store_to_flush(&mut self) -> Option<CachedStore> {
         if !self.flushing && self.cache_bytes() <= self.options.cache_bytes {
             return None;
         }
 
+        let stores = &self.context.stores;
         let next = self
             .cached
             .iter()
-            .find(|(_, store)| self.context.stores[*store].is_dirty());
+            .find(|cached| stores[cached.store].is_dirty());
         self.flushing = next.is_some();
-
-        let &(node, store) = next?;
-        self.context.node = node;
-        Some(store)
+        next.copied()
     }
 
     /// Counts an error, and applies the error policy.
@@ -408,8 +427,8 @@ impl Task {
     pub fn set_cache_limit(&mut self, bytes: usize) {
         self.options.cache_bytes = bytes;
         if bytes > 0 && !self.busy {
-            for &(_, store) in &self.cached {
-                self.context.stores[store].enable_cache(self.options.hash_seed);
+            for cached in &self.cached {
+                self.context.stores[cached.store].enable_cache(self.options.hash_seed);
             }
         }
     }
@@ -448,7 +467,7 @@ impl Task {
     pub fn cache_bytes(&self) -> usize {
         self.cached
             .iter()
-            .map(|(_, store)| self.context.stores[*store].cache_bytes())
+            .map(|cached| self.context.stores[cached.store].cache_bytes())
             .sum()
     }
 

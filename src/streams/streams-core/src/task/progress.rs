@@ -81,6 +81,7 @@ impl Progress {
 
     /// Combines the progress that was committed with the offsets of different topics of one task.
     pub fn merge(&mut self, other: Progress) {
+        // Where both have a mark, that of the later stream time counts.
         let is_newer = other.stream_time > self.stream_time;
         self.stream_time = self.stream_time.max(other.stream_time);
         for (name, time) in other.marks {

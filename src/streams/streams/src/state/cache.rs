@@ -44,7 +44,8 @@ impl<K: Ord, V: Clone> Cache<K, V> {
             return;
         }
 
-        if self.young_bytes + bytes > self.limit - self.limit / 4 {
+        let young_limit = self.limit - self.limit / 4;
+        if self.young_bytes + bytes > young_limit {
             self.old = take(&mut self.young);
             self.old_bytes = take(&mut self.young_bytes);
         }

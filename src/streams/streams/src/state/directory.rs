@@ -111,6 +111,7 @@ impl Directory {
             .map(|run| run.id)
             .collect();
 
+        // Finish the deletions that an earlier process has begun.
         for entry in entries.iter().filter(|entry| is_deleted_dir(&entry.name)) {
             self.points
                 .deletion_queue()

@@ -27,6 +27,14 @@ pub(super) struct Keeper {
     pub(super) options: StateOptions,
 }
 
+/// What a save writes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum SaveScope {
+    ManifestOnly,
+    /// The table as a new run, and then the manifest.
+    TableAndManifest,
+}
+
 /// A merge that is due in a store.
 struct PlannedMerge {
     store: Arc<LocalStore>,
@@ -70,7 +78,7 @@ impl Keeper {
         while !common.is_closed() {
             let mut due = Vec::new();
             let work = common.changed.until(|| {
-                due = self.due();
+                due = self.due_saves();
                 !due.is_empty() || common.is_closed()
             });
 
@@ -79,9 +87,7 @@ impl Keeper {
             _ = common.runtime.timeout(tick, work).await;
 
             for stores in due.chunks(SAVES_MAX) {
-                let saves = stores
-                    .iter()
-                    .map(|(store, with_table)| self.save(store, *with_table));
+                let saves = stores.iter().map(|(store, scope)| self.save(store, *scope));
                 for garbage in join_all(saves).await {
                     self.remove(garbage?).await?;
                 }
@@ -91,8 +97,8 @@ impl Keeper {
         Ok(())
     }
 
-    /// The stores that need a new manifest, and whether their table is saved first.
-    fn due(&self) -> Vec<(Arc<LocalStore>, bool)> {
+    /// The stores that need a new manifest.
+    fn due_saves(&self) -> Vec<(Arc<LocalStore>, SaveScope)> {
         let common = &self.state.common;
         let stores = self.state.all();
         let now = common.runtime.clock.now();
@@ -113,11 +119,15 @@ impl Keeper {
 
         let mut due = Vec::new();
         for store in &stores {
-            let is_large = largest.is_some_and(|largest| savable_bytes(store) > Some(largest / 2));
+            let is_large = match largest {
+                Some(largest) => savable_bytes(store).is_some_and(|bytes| bytes > largest / 2),
+                None => false,
+            };
             store.layers.with_now(|layers| {
-                let with_table = is_large || layers.is_save_due(now, self.options.save_interval);
-                if with_table || layers.is_manifest_stale || self.is_abandoned(layers) {
-                    due.push((store.clone(), with_table));
+                if is_large || layers.is_save_due(now, self.options.save_interval) {
+                    due.push((store.clone(), SaveScope::TableAndManifest));
+                } else if layers.is_manifest_stale || self.is_abandoned(layers) {
+                    due.push((store.clone(), SaveScope::ManifestOnly));
                 }
             });
         }
@@ -131,6 +141,7 @@ impl Keeper {
         layers.role.is_none() && unused >= self.options.cleanup_delay && !layers.is_empty()
     }
 
+    /// Saves every store. A damaged one is saved as empty, so that the next start restores it.
     async fn save_for_exit(&self) -> Result<(), DiskError> {
         for store in self.state.all() {
             store.change(|layers| {
@@ -138,14 +149,14 @@ impl Keeper {
                     layers.wipe();
                 }
             });
-            let garbage = self.save(&store, true).await?;
+            let garbage = self.save(&store, SaveScope::TableAndManifest).await?;
             self.remove(garbage).await?;
         }
         Ok(())
     }
 
     /// Returns the runs that the store's manifest no longer lists.
-    async fn save(&self, store: &LocalStore, with_table: bool) -> Result<Vec<u64>, DiskError> {
+    async fn save(&self, store: &LocalStore, scope: SaveScope) -> Result<Vec<u64>, DiskError> {
         let frozen = store.change(|layers| {
             if self.is_abandoned(layers) {
                 tracing::info!(
@@ -155,7 +166,10 @@ impl Keeper {
                 layers.wipe();
             }
 
-            if with_table { layers.freeze() } else { None }
+            match scope {
+                SaveScope::TableAndManifest => layers.freeze(),
+                SaveScope::ManifestOnly => None,
+            }
         });
 
         if let Some(frozen) = frozen {

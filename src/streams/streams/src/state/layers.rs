@@ -81,6 +81,7 @@ impl Layers {
         for entry in entries {
             *count += 1;
             match entry {
+                // A delete needs an entry only to hide the key in older layers.
                 (key, None) if is_only_layer => self.table.forget(&key),
                 entry => self.table.put(entry),
             }
@@ -132,6 +133,7 @@ impl Layers {
 
     /// Ends a save.
     pub(super) fn saved(&mut self, frozen: &Frozen, run: Option<Run>) {
+        // If the store was emptied meanwhile, the save is void, and `replace` discards its run.
         if frozen.generation == self.generation {
             self.saving = None;
             self.saved = frozen.position.clone();
@@ -139,7 +141,7 @@ impl Layers {
         self.replace(frozen.generation, &[], run);
     }
 
-    /// The next merge, if one is due. Drops the runs that have expired as a whole.
+    /// The next merge, if one is due. First it drops a run that has expired as a whole.
     pub(super) fn plan_merge(&mut self) -> Option<Merge> {
         let expired_run = self
             .runs

@@ -34,7 +34,7 @@ use keeper::Keeper;
 use layers::Layers;
 use run::IndexCache;
 pub(crate) use store::{Changes, Claim, LocalStore, View};
-pub(crate) use table::{Entry, Small};
+pub(crate) use table::{Entry, SmallBytes};
 
 /// The settings of the local state.
 #[derive(Clone)]

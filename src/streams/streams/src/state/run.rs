@@ -16,7 +16,7 @@ use milena_types::Offset;
 
 use super::block::{Blocks, Damaged, KeyHash};
 use super::cache::Cache;
-use super::table::{Entry, Small, Span};
+use super::table::{Entry, SmallBytes, Span};
 
 /// Lookups use the sections, so the log's own index is sparse.
 pub(super) const LOG_CONFIG: LogConfig = LogConfig {
@@ -90,7 +90,7 @@ impl Place {
 pub(super) struct Index {
     filter: Vec<u8>,
     /// For each block, a key that is above those of the earlier blocks and not above its own.
-    firsts: Vec<Small>,
+    firsts: Vec<SmallBytes>,
     /// Where each block starts in the section, and where the last one ends.
     starts: Vec<u64>,
 }
@@ -109,7 +109,7 @@ impl Index {
         while entries.advance()? {
             let mut value = entries.value().ok_or(Damaged)?;
             let block_end = value.try_get_u64().map_err(|_| Damaged)?;
-            index.firsts.push(Small::new(entries.key()));
+            index.firsts.push(SmallBytes::new(entries.key()));
             index.starts.push(block_end);
         }
 
@@ -120,8 +120,10 @@ impl Index {
     }
 
     fn bytes(&self) -> usize {
-        let keys = self.firsts.iter().map(Small::allocated).sum::<usize>();
-        self.filter.len() + keys + self.starts.capacity() * (size_of::<Small>() + size_of::<u64>())
+        let keys = self.firsts.iter().map(SmallBytes::allocated).sum::<usize>();
+        self.filter.len()
+            + keys
+            + self.starts.capacity() * (size_of::<SmallBytes>() + size_of::<u64>())
     }
 }
 
@@ -134,9 +136,9 @@ pub(super) struct Run {
     /// Its size on the disk.
     pub(super) bytes: u64,
     /// Its highest key.
-    pub(super) last: Small,
+    pub(super) last: SmallBytes,
     /// For each section, a key as in [`Index::firsts`].
-    firsts: Vec<Small>,
+    firsts: Vec<SmallBytes>,
     places: Vec<Place>,
     segments: BTreeMap<Offset, Arc<dyn File>>,
     cache: IndexCache,
@@ -146,6 +148,7 @@ impl Run {
     /// Reads the list of sections at the end of a complete log.
     pub(super) async fn read(cache: &IndexCache, id: u64, log: &LogView) -> Result<Run, DiskError> {
         let end = log.log_end_offset.offset();
+        // With a limit of one byte, a read returns just the batch at `offset`.
         let batch_at = |offset| async move {
             log.read(offset, 1, end, true)
                 .await
@@ -162,7 +165,7 @@ impl Run {
         let mut run = Run {
             id,
             bytes: log.bytes(),
-            last: Small::new(list.key()),
+            last: SmallBytes::new(list.key()),
             firsts: Vec::new(),
             places: Vec::new(),
             segments: BTreeMap::new(),
@@ -171,22 +174,23 @@ impl Run {
 
         while list.advance()? {
             let place = Place::decode(list.value().ok_or(Damaged)?)?;
+            // The first section of each segment opens the file of that segment.
             if place.position == 0 {
                 let file = batch_at(place.segment).await?.file;
                 run.segments.insert(place.segment, file);
             }
 
-            run.firsts.push(Small::new(list.key()));
+            run.firsts.push(SmallBytes::new(list.key()));
             run.places.push(place);
         }
 
         Ok(run)
     }
 
-    /// `None` if the run knows nothing about `key`.
+    /// `None` if the run knows nothing about `key`, and `Some(None)` if the key was deleted.
     pub(super) async fn get(
         &self,
-        key: &Small,
+        key: &SmallBytes,
         hash: KeyHash,
     ) -> Result<Option<Option<Bytes>>, DiskError> {
         if *key > self.last {
@@ -230,7 +234,10 @@ impl Run {
                 let mut found = Vec::new();
                 while entries.advance()? {
                     if span.contains(entries.key()) {
-                        found.push((Small::new(entries.key()), entries.value().map(Small::new)));
+                        found.push((
+                            SmallBytes::new(entries.key()),
+                            entries.value().map(SmallBytes::new),
+                        ));
                     }
                 }
 
@@ -293,7 +300,7 @@ impl Run {
 }
 
 /// The section or block that may hold `key`, given the first key of each.
-fn part_with(firsts: &[Small], key: &Small) -> Option<usize> {
+fn part_with(firsts: &[SmallBytes], key: &SmallBytes) -> Option<usize> {
     firsts.partition_point(|first| first <= key).checked_sub(1)
 }
 
@@ -323,6 +330,7 @@ impl Cursor {
     pub(super) async fn advance(&mut self) -> Result<bool, DiskError> {
         while !self.entries.advance()? {
             match &self.index {
+                // The section has more blocks.
                 Some(index) if self.next_block < index.firsts.len() => {
                     let limit = index.starts[self.next_block].saturating_add(READ_AHEAD_BYTES);
                     let fitting = index.starts.partition_point(|start| *start <= limit) - 1;
@@ -333,6 +341,7 @@ impl Cursor {
                         .await?;
                     self.next_block = to;
                 }
+                // The section is read to its end.
                 Some(_) => {
                     self.section += 1;
                     self.index = None;

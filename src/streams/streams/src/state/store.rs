@@ -13,7 +13,7 @@ use super::block::KeyHash;
 use super::layers::Layers;
 use super::manifest::Position;
 use super::run::{DiskError, Run};
-use super::table::{Entry, Small, Span, Table};
+use super::table::{Entry, SmallBytes, Span, Table};
 use crate::{Role, StreamsError};
 
 /// A scan takes at most this many entries from each layer at once.
@@ -53,7 +53,7 @@ impl LocalStore {
         self.layers.with_now(|layers| layers.role)
     }
 
-    fn get(&self, key: Small) -> Read<'_, Option<Bytes>> {
+    fn get(&self, key: SmallBytes) -> Read<'_, Option<Bytes>> {
         let found = self.layers.with_now(|layers| {
             if let Some(value) = layers.table.get(&key) {
                 return Lookup::Known(value);
@@ -116,6 +116,7 @@ impl LocalStore {
         Ok(found)
     }
 
+    /// Fails the instance. If the files are damaged, the store is emptied when the instance stops.
     fn read_failed(&self, error: DiskError) -> StoreError {
         let is_damaged = match &error {
             DiskError::Io(error) => error.kind() == io::ErrorKind::UnexpectedEof,
@@ -138,7 +139,7 @@ impl LocalStore {
     }
 }
 
-async fn get_from_runs(runs: &[Arc<Run>], key: &Small) -> Result<Option<Bytes>, DiskError> {
+async fn get_from_runs(runs: &[Arc<Run>], key: &SmallBytes) -> Result<Option<Bytes>, DiskError> {
     let hash = KeyHash::of(key);
     for run in runs {
         if let Some(value) = run.get(key, hash).await? {
@@ -189,7 +190,7 @@ impl View {
 
 impl Store for View {
     fn get(&self, key: &[u8]) -> Read<'_, Option<Bytes>> {
-        let key = Small::new(key);
+        let key = SmallBytes::new(key);
         let uncommitted = self.with_changes(|changes| changes.table.get(&key));
         match uncommitted.flatten() {
             Some(value) => Read::Ready(Ok(value)),
@@ -210,7 +211,11 @@ impl Store for View {
     }
 
     fn put(&mut self, key: &[u8], value: Option<&[u8]>) {
-        self.with_changes(|changes| changes.table.put((Small::new(key), value.map(Small::new))));
+        self.with_changes(|changes| {
+            changes
+                .table
+                .put((SmallBytes::new(key), value.map(SmallBytes::new)))
+        });
     }
 
     fn expire(&mut self, segment: u64) {
@@ -276,6 +281,11 @@ impl Claim {
             layers.expired = layers.expired.max(expired);
             layers.position.offsets.extend(end);
         });
+    }
+
+    /// Moves the position in a partition of the changelog, without any changes.
+    pub(crate) fn advance_to(&self, partition: i32, offset: i64) {
+        self.apply(std::iter::empty(), 0, Some((partition, offset)));
     }
 }
 

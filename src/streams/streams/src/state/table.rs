@@ -19,20 +19,20 @@ const SHARED_BYTES_MAX: usize = 16 << 10;
 /// A key or value. Short ones are stored in place, so that a search touches only the nodes of the
 /// tree.
 #[derive(Clone, Debug)]
-pub(crate) enum Small {
+pub(crate) enum SmallBytes {
     Inline(u8, [u8; INLINE_MAX]),
     Boxed(Box<[u8]>),
 }
 
-impl Small {
-    pub(crate) fn new(bytes: &[u8]) -> Small {
+impl SmallBytes {
+    pub(crate) fn new(bytes: &[u8]) -> SmallBytes {
         if bytes.len() > INLINE_MAX {
-            return Small::Boxed(bytes.into());
+            return SmallBytes::Boxed(bytes.into());
         }
 
         let mut inline = [0; INLINE_MAX];
         inline[..bytes.len()].copy_from_slice(bytes);
-        Small::Inline(bytes.len() as u8, inline)
+        SmallBytes::Inline(bytes.len() as u8, inline)
     }
 
     pub(crate) fn to_bytes(&self) -> Bytes {
@@ -42,36 +42,36 @@ impl Small {
     /// The memory outside the value itself.
     pub(crate) fn allocated(&self) -> usize {
         match self {
-            Small::Inline(..) => 0,
-            Small::Boxed(bytes) => bytes.len() + ALLOCATION_BYTES,
+            SmallBytes::Inline(..) => 0,
+            SmallBytes::Boxed(bytes) => bytes.len() + ALLOCATION_BYTES,
         }
     }
 }
 
-impl Deref for Small {
+impl Deref for SmallBytes {
     type Target = [u8];
 
     fn deref(&self) -> &[u8] {
         match self {
-            Small::Inline(len, bytes) => &bytes[..usize::from(*len)],
-            Small::Boxed(bytes) => bytes,
+            SmallBytes::Inline(len, bytes) => &bytes[..usize::from(*len)],
+            SmallBytes::Boxed(bytes) => bytes,
         }
     }
 }
 
-impl Borrow<[u8]> for Small {
+impl Borrow<[u8]> for SmallBytes {
     fn borrow(&self) -> &[u8] {
         self
     }
 }
 
-impl Ord for Small {
+impl Ord for SmallBytes {
     #[inline]
-    fn cmp(&self, other: &Small) -> Ordering {
+    fn cmp(&self, other: &SmallBytes) -> Ordering {
         // The padding is zero, so the first 16 bytes can be compared as one number.
         let head =
             |bytes: &[u8; INLINE_MAX]| bytes.first_chunk().map(|head| u128::from_be_bytes(*head));
-        if let (Small::Inline(_, left), Small::Inline(_, right)) = (self, other)
+        if let (SmallBytes::Inline(_, left), SmallBytes::Inline(_, right)) = (self, other)
             && head(left) != head(right)
         {
             return head(left).cmp(&head(right));
@@ -80,22 +80,22 @@ impl Ord for Small {
     }
 }
 
-impl PartialOrd for Small {
-    fn partial_cmp(&self, other: &Small) -> Option<Ordering> {
+impl PartialOrd for SmallBytes {
+    fn partial_cmp(&self, other: &SmallBytes) -> Option<Ordering> {
         Some(self.cmp(other))
     }
 }
 
-impl PartialEq for Small {
-    fn eq(&self, other: &Small) -> bool {
+impl PartialEq for SmallBytes {
+    fn eq(&self, other: &SmallBytes) -> bool {
         **self == **other
     }
 }
 
-impl Eq for Small {}
+impl Eq for SmallBytes {}
 
 /// A key with its value, or with `None` if it was deleted.
-pub(crate) type Entry = (Small, Option<Small>);
+pub(crate) type Entry = (SmallBytes, Option<SmallBytes>);
 
 /// Whether `key` of a window or session store belongs to a segment below `segment`.
 pub(crate) fn is_expired(key: &[u8], segment: u64) -> bool {
@@ -106,16 +106,16 @@ pub(crate) fn is_expired(key: &[u8], segment: u64) -> bool {
 /// The latest change of each key.
 #[derive(Default, Debug)]
 pub(crate) struct Table {
-    entries: BTreeMap<Small, Option<Small>>,
+    entries: BTreeMap<SmallBytes, Option<SmallBytes>>,
     bytes: usize,
 }
 
 impl Table {
     /// `None` if the table knows nothing about `key`.
-    pub(crate) fn get(&self, key: &Small) -> Option<Option<Bytes>> {
+    pub(crate) fn get(&self, key: &SmallBytes) -> Option<Option<Bytes>> {
         self.entries
             .get(key)
-            .map(|value| value.as_ref().map(Small::to_bytes))
+            .map(|value| value.as_ref().map(SmallBytes::to_bytes))
     }
 
     pub(crate) fn put(&mut self, (key, value): Entry) {
@@ -130,7 +130,7 @@ impl Table {
     }
 
     /// Forgets `key`, which uncovers it in older layers.
-    pub(crate) fn forget(&mut self, key: &Small) {
+    pub(crate) fn forget(&mut self, key: &SmallBytes) {
         if let Some(value) = self.entries.remove(key) {
             self.bytes -= ENTRY_BYTES + key.allocated() + allocated(&value);
         }
@@ -145,7 +145,7 @@ impl Table {
         self.entries.len()
     }
 
-    pub(crate) fn iter(&self) -> impl Iterator<Item = (&Small, &Option<Small>)> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&SmallBytes, &Option<SmallBytes>)> {
         self.entries.iter()
     }
 
@@ -153,7 +153,7 @@ impl Table {
     pub(crate) fn shared_entries(&self) -> impl Iterator<Item = (Bytes, Option<Bytes>)> {
         let mut buffer = BytesMut::new();
         let step = self.bytes.min(SHARED_BYTES_MAX);
-        let mut copy = move |bytes: &Small| {
+        let mut copy = move |bytes: &SmallBytes| {
             if buffer.capacity() < bytes.len() {
                 buffer = BytesMut::with_capacity(step.max(bytes.len()));
             }
@@ -181,8 +181,8 @@ impl Table {
     }
 }
 
-fn allocated(value: &Option<Small>) -> usize {
-    value.as_ref().map_or(0, Small::allocated)
+fn allocated(value: &Option<SmallBytes>) -> usize {
+    value.as_ref().map_or(0, SmallBytes::allocated)
 }
 
 /// The keys that a scan has yet to visit. It is never empty.
@@ -236,7 +236,7 @@ impl Span {
 
     /// The indexes of the parts that may have keys of the span, in its direction. Each part has the
     /// keys from its entry of `firsts` up to the next entry.
-    pub(crate) fn parts(&self, firsts: &[Small]) -> impl Iterator<Item = usize> + use<> {
+    pub(crate) fn parts(&self, firsts: &[SmallBytes]) -> impl Iterator<Item = usize> + use<> {
         let start = firsts
             .partition_point(|first| **first <= *self.from)
             .saturating_sub(1);

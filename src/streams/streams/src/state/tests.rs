@@ -60,7 +60,12 @@ impl Place {
     async fn fill(&self) {
         let state = self.open().await.unwrap();
         let claim = state.claim("s", Role::Active).await;
-        let entry = |n: u64| (Small::new(&n.to_be_bytes()), Some(Small::new(b"value")));
+        let entry = |n: u64| {
+            (
+                SmallBytes::new(&n.to_be_bytes()),
+                Some(SmallBytes::new(b"value")),
+            )
+        };
         claim.apply((0..300).map(entry), 0, Some((0, 300)));
         drop(claim);
         state.close().await;

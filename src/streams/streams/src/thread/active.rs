@@ -20,7 +20,7 @@ use super::input::Reader;
 use super::outbox::Outbox;
 use super::upstream::Upstream;
 use super::writer::CommitUnit;
-use crate::error::RetriableError;
+use crate::error::AttemptError;
 use crate::fetcher::Fetcher;
 use crate::instance::{Instance, store_name};
 use crate::restore::{InputStart, Prepared, reset_offset};
@@ -179,7 +179,7 @@ impl ActiveTask {
         context: &mut ThreadContext,
         unit: &mut CommitUnit<'_>,
         room: usize,
-    ) -> Result<Option<Instant>, RetriableError> {
+    ) -> Result<Option<Instant>, AttemptError> {
         let start = context.instance.runtime.now();
         let now = start.monotonic;
         let wall = start.wall.get();
@@ -213,12 +213,12 @@ impl ActiveTask {
         context: &mut ThreadContext,
         unit: &mut CommitUnit<'_>,
         wall: i64,
-    ) -> Result<(), RetriableError> {
+    ) -> Result<(), AttemptError> {
         self.task.set_limits(&context.instance.limits());
         if self.task.next_punctuation().is_some_and(|due| due <= wall) {
             self.is_dirty = true;
-            self.task.punctuate(wall).await.map_err(failed)?;
-            self.pass_on(context, unit, None).await?;
+            self.task.punctuate(wall).await.map_err(fatal)?;
+            self.drain_output(context, unit, None).await?;
         }
         Ok(())
     }
@@ -237,17 +237,17 @@ impl ActiveTask {
         context: &mut ThreadContext,
         unit: &mut CommitUnit<'_>,
         wall: i64,
-    ) -> Result<(), RetriableError> {
+    ) -> Result<(), AttemptError> {
         let Some(input) = self.readers[index].take() else {
             return Ok(());
         };
         self.is_dirty = true;
-        self.task.process(input, wall).await.map_err(failed)?;
-        self.pass_on(context, unit, Some(index)).await
+        self.task.process(input, wall).await.map_err(fatal)?;
+        self.drain_output(context, unit, Some(index)).await
     }
 
     /// Lets each reader parse its next record.
-    pub(super) async fn fill(&mut self, context: &mut ThreadContext) -> Result<(), RetriableError> {
+    pub(super) async fn fill(&mut self, context: &mut ThreadContext) -> Result<(), AttemptError> {
         for index in 0..self.readers.len() {
             self.fill_reader(index, context).await?;
         }
@@ -258,7 +258,7 @@ impl ActiveTask {
         &mut self,
         index: usize,
         context: &mut ThreadContext,
-    ) -> Result<(), RetriableError> {
+    ) -> Result<(), AttemptError> {
         let reader = &mut self.readers[index];
         let before = reader.position();
 
@@ -290,14 +290,14 @@ impl ActiveTask {
         Ok(())
     }
 
-    /// Moves the output to the outbox, until the task has finished its step. `reader` had the last
-    /// record.
-    async fn pass_on(
+    /// Moves the output to the outbox, until the task has finished its step. `reader` is the index
+    /// of the reader whose record caused the output, if a record did.
+    async fn drain_output(
         &mut self,
         context: &mut ThreadContext,
         unit: &mut CommitUnit<'_>,
         reader: Option<usize>,
-    ) -> Result<(), RetriableError> {
+    ) -> Result<(), AttemptError> {
         loop {
             let mut refused = Vec::new();
             for output in self.task.drain() {
@@ -306,7 +306,7 @@ impl ActiveTask {
                 }
             }
             for message in refused {
-                self.refuse(context, message, reader)?;
+                self.handle_refused_output(context, message, reader)?;
             }
 
             if context.outbox.is_full() {
@@ -317,18 +317,18 @@ impl ActiveTask {
                 return Ok(());
             }
 
-            self.task.resume().await.map_err(failed)?;
+            self.task.resume().await.map_err(fatal)?;
         }
     }
 
     /// Applies `production.exception.handler`. The dead letter has only headers, since the record
     /// may be too large.
-    fn refuse(
+    fn handle_refused_output(
         &mut self,
         context: &mut ThreadContext,
         message: String,
         reader: Option<usize>,
-    ) -> Result<(), RetriableError> {
+    ) -> Result<(), AttemptError> {
         let origin = reader.map(|index| {
             let reader = &self.readers[index];
             Origin {
@@ -347,7 +347,7 @@ impl ActiveTask {
 
         let instance = &context.instance;
         if instance.config.on_production_error == Handler::Fail {
-            return Err(failed(error));
+            return Err(fatal(error));
         }
 
         instance
@@ -380,9 +380,9 @@ impl ActiveTask {
         &mut self,
         context: &mut ThreadContext,
         unit: &mut CommitUnit<'_>,
-    ) -> Result<(), RetriableError> {
-        self.task.flush().await.map_err(failed)?;
-        self.pass_on(context, unit, None).await
+    ) -> Result<(), AttemptError> {
+        self.task.flush().await.map_err(fatal)?;
+        self.drain_output(context, unit, None).await
     }
 
     /// The second step, for the store at `index` if there is one: sends a changelog record for each
@@ -392,7 +392,7 @@ impl ActiveTask {
         index: usize,
         context: &mut ThreadContext,
         unit: &mut CommitUnit<'_>,
-    ) -> Result<(), RetriableError> {
+    ) -> Result<(), AttemptError> {
         let stream_time = self.task.stream_time();
         let size_max = context.instance.config.max_request_bytes;
         let wall = context.instance.runtime.clock.wall().get();
@@ -466,10 +466,12 @@ impl ActiveTask {
     pub(super) async fn add_offsets(
         &mut self,
         offsets: &mut CommittedOffsets,
-    ) -> Result<(), RetriableError> {
+    ) -> Result<(), AttemptError> {
         let mut progress = self.task.progress();
         let without_stores = progress.encode();
 
+        // The commit notes the end of each changelog, so that a restore can tell if it is too
+        // short.
         for store in &mut self.stores {
             if let Some(delivery) = store.delivery.take() {
                 store.end = delivery.await?.offset.map(|last| last.next().get());
@@ -536,6 +538,7 @@ impl ActiveTask {
     }
 }
 
-fn failed(error: TaskError) -> RetriableError {
+/// The handlers have had their turn, so the error of a task stops the instance.
+fn fatal(error: TaskError) -> AttemptError {
     StreamsError::Record(error.to_string()).into()
 }

@@ -34,22 +34,34 @@ pub(super) fn choose(
     max_idle: Option<Duration>,
     now: Instant,
 ) -> Choice {
-    let mut lowest = None;
-    let mut until = now;
+    // The lowest timestamp, and the index of the first input that has it.
+    let mut oldest = None;
+    let mut idle_until = now;
     for (index, head) in heads.enumerate() {
-        match (head, max_idle) {
-            (Head::Record(timestamp), _) if lowest.is_none_or(|(lowest, _)| timestamp < lowest) => {
-                lowest = Some((timestamp, index));
+        match head {
+            Head::Record(timestamp) => {
+                if oldest.is_none_or(|(lowest, _)| timestamp < lowest) {
+                    oldest = Some((timestamp, index));
+                }
             }
-            (Head::Unfetched, Some(_)) => return Choice::Wait(None),
-            (Head::Drained(since), Some(idle)) => until = until.max(since.after(idle)),
-            _ => {}
+            // The broker may have an older record.
+            Head::Unfetched => {
+                if max_idle.is_some() {
+                    return Choice::Wait(None);
+                }
+            }
+            // A producer may still send an older record.
+            Head::Drained(since) => {
+                if let Some(max_idle) = max_idle {
+                    idle_until = idle_until.max(since.after(max_idle));
+                }
+            }
         }
     }
 
-    match lowest {
+    match oldest {
         None => Choice::Wait(None),
-        Some(_) if until > now => Choice::Wait(Some(until)),
+        Some(_) if idle_until > now => Choice::Wait(Some(idle_until)),
         Some((_, index)) => Choice::Input(index),
     }
 }

@@ -20,7 +20,8 @@ use super::active::{ActiveTask, SLICE_RECORDS_MAX, SLICE_TIME, ThreadContext};
 use super::choice::{Choice, choose, earliest};
 use super::input::Reader;
 use super::writer::CommitUnit;
-use crate::error::RetriableError;
+use crate::error::AttemptError;
+use crate::instance::Instance;
 
 /// The next record of a reader. The fields are in the order in which they decide.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -35,12 +36,30 @@ struct Next {
 
 /// Ranks the records of one subtopology.
 struct Ranking<'a> {
-    part: &'a Subtopology,
+    subtopology: &'a Subtopology,
     /// The internal topics refuse later timestamps.
     latest_timestamp: i64,
 }
 
-impl Ranking<'_> {
+impl<'a> Ranking<'a> {
+    fn new(instance: &'a Instance, index: usize, wall: i64) -> Ranking<'a> {
+        let subtopology = &instance.topology.subtopologies()[index];
+        let limits = instance.limits();
+
+        let mut latest_timestamp = i64::MAX;
+        for topic in subtopology.internal_outputs() {
+            if let Some(limits) = limits.get(topic) {
+                latest_timestamp = latest_timestamp.min(limits.nearest_timestamp(i64::MAX, wall));
+            }
+        }
+        Ranking {
+            subtopology,
+            latest_timestamp,
+        }
+    }
+
+    /// The rank of the next record of `input`, which is reader number `reader` of task number
+    /// `task`.
     fn next_of(&self, input: &Reader, task: usize, reader: usize) -> Option<Reverse<Next>> {
         let mut timestamp = input.next_timestamp()?;
         if timestamp > self.latest_timestamp {
@@ -50,7 +69,7 @@ impl Ranking<'_> {
 
         Some(Reverse(Next {
             timestamp,
-            looks_up: !self.part.sources[input.source].is_looked_up,
+            looks_up: !self.subtopology.sources[input.source].is_looked_up,
             source: input.source,
             task,
             reader,
@@ -64,7 +83,7 @@ pub(super) async fn work_in_order(
     context: &mut ThreadContext,
     unit: &mut CommitUnit<'_>,
     mut room: usize,
-) -> Result<Option<Instant>, RetriableError> {
+) -> Result<Option<Instant>, AttemptError> {
     let instance = context.instance.clone();
     let start = instance.runtime.now();
     let now = start.monotonic;
@@ -87,18 +106,7 @@ pub(super) async fn work_in_order(
         return Ok(earliest(until, punctuation));
     }
 
-    let part = &instance.topology.subtopologies()[tasks[0].subtopology];
-    let limits = instance.limits();
-    let internal_limits = part
-        .internal_outputs()
-        .filter_map(|topic| limits.get(topic));
-    let latest_timestamp = internal_limits
-        .map(|limits| limits.nearest_timestamp(i64::MAX, wall))
-        .min();
-    let ranking = Ranking {
-        part,
-        latest_timestamp: latest_timestamp.unwrap_or(i64::MAX),
-    };
+    let ranking = Ranking::new(&instance, tasks[0].subtopology, wall);
 
     // Each reader now has a record or is at the end of its partition.
     let mut oldest_first = BinaryHeap::new();
@@ -115,6 +123,8 @@ pub(super) async fn work_in_order(
             }
         }
     }
+
+    // The input that is least known to be complete comes first.
     drained.sort();
 
     for _ in 0..SLICE_RECORDS_MAX {
@@ -127,7 +137,8 @@ pub(super) async fn work_in_order(
         // check that began after this record existed has ruled that out.
         if let Some((complete_before, _)) = drained.first() {
             let existed_at = task.readers[next.reader].next_existed_at(&instance.runtime);
-            if *complete_before <= Some(existed_at) {
+            let is_ruled_out = complete_before.is_some_and(|time| time > existed_at);
+            if !is_ruled_out {
                 for (_, topic) in &drained {
                     context.upstream.request(topic, existed_at);
                 }

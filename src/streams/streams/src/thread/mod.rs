@@ -18,14 +18,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use milena_batch::Codecs;
-use milena_client::{Client, CommittedOffsets, StreamsMemberConfig, TaskId, Tasks};
+use milena_client::{Client, CommittedOffsets, GroupMetadata, StreamsMemberConfig, TaskId, Tasks};
 use milena_probe::{always, reachable};
 use milena_runtime::sync::{Notify, oneshot};
 use milena_streams_core::Counters;
 use milena_types::Instant;
 
-use crate::control::Orders;
-use crate::error::RetriableError;
+use crate::control::ControlFlags;
+use crate::error::AttemptError;
 use crate::fetcher::Fetcher;
 use crate::instance::{Instance, Job};
 use crate::membership::Membership;
@@ -75,13 +75,15 @@ pub(crate) async fn run(instance: Arc<Instance>, number: usize) {
     // its place.
     let member_id = format!("{}-{number}", instance.state.process_id);
     let transactional_id = format!("{}-{member_id}", instance.topology.application_id());
+
+    // If the writer cannot start, it has failed the instance, and the first branch ends the wait.
     let mut writer = milena_runtime::select! {
         () = control.until_stopping() => return,
         Some(writer) = start_writer(&instance, &client, &transactional_id) => writer,
     };
 
     let mut thread = Thread::join(&instance, client, number, member_id);
-    while !control.orders().is_stopping {
+    while !control.flags().is_stopping {
         thread.reassign();
         let limits = instance.limits();
 
@@ -90,18 +92,18 @@ pub(crate) async fn run(instance: Arc<Instance>, number: usize) {
         };
 
         // A record that a broker has refused can be skipped once the limits of its topic are known.
-        if let RetriableError::Fatal(error) = &failure
+        if let AttemptError::Fatal(error) = &failure
             && instance.learn_from_refusal(error, &limits).await
         {
             reachable!("streams: a refused record has taught a thread new limits");
-            failure = RetriableError::Retry(error.to_string());
+            failure = AttemptError::Retriable(error.to_string());
         }
 
         // An instance that stops will not repeat the work, so its user must learn of the failure.
         let is_last_commit =
-            control.orders().is_stopping && thread.running.values().any(|task| task.is_dirty);
+            control.flags().is_stopping && thread.running.values().any(|task| task.is_dirty);
         let failure = match failure {
-            RetriableError::Retry(reason) if is_last_commit => {
+            AttemptError::Retriable(reason) if is_last_commit => {
                 StreamsError::LastCommit(reason).into()
             }
             failure => failure,
@@ -111,7 +113,11 @@ pub(crate) async fn run(instance: Arc<Instance>, number: usize) {
         thread.drop_active_tasks();
 
         let what = format!("the work of thread {number} since its last commit");
-        if instance.may_retry(&what, failure).await {
+        if instance
+            .back_off_or_fail(&what, failure)
+            .await
+            .is_continue()
+        {
             reachable!("streams: a thread starts again from its last commit");
             writer.recover(&thread.client).await;
         }
@@ -141,12 +147,28 @@ async fn start_writer(
         match Writer::start(client, &instance.config, transactional_id).await {
             Ok(writer) => return Some(writer),
             Err(failure) => {
-                if !instance.may_retry("the producer", failure).await {
+                if instance
+                    .back_off_or_fail("the producer", failure)
+                    .await
+                    .is_break()
+                {
                     return None;
                 }
             }
         }
     }
+}
+
+/// The membership with which to commit. Fails if the instance has failed, or the member is no
+/// longer in the group.
+fn member_for_commit(
+    instance: &Instance,
+    membership: &Membership,
+) -> Result<GroupMetadata, AttemptError> {
+    instance.control.outcome()?;
+    membership
+        .member()
+        .ok_or_else(|| AttemptError::Retriable("the group has removed this member".to_owned()))
 }
 
 impl Thread {
@@ -182,7 +204,7 @@ impl Thread {
             running: BTreeMap::new(),
             starting: BTreeMap::new(),
             standby: BTreeMap::new(),
-            topics_version: instance.control.orders().topics_version,
+            topics_version: instance.control.flags().topics_version,
             last_commit: instance.runtime.clock.now(),
             last_turn: 0,
             report: ThreadReport::default(),
@@ -192,7 +214,7 @@ impl Thread {
     /// Makes the tasks those that the group has assigned. Nothing is uncommitted.
     fn reassign(&mut self) {
         let instance = self.context.instance.clone();
-        let version = instance.control.orders().topics_version;
+        let version = instance.control.flags().topics_version;
         if self.topics_version != version {
             self.topics_version = version;
             self.drop_active_tasks();
@@ -201,6 +223,7 @@ impl Thread {
         let assigned = self.membership.accept();
         self.is_assigned = assigned.is_some();
         let mut tasks = assigned.unwrap_or_default();
+        // A warm-up task runs like a standby task.
         tasks.standby.append(&mut tasks.warmup);
         self.keep_only(&tasks);
 
@@ -268,6 +291,7 @@ impl Thread {
         self.publish();
     }
 
+    /// Divides the memory for caches among the tasks that have stores.
     fn share_cache(&mut self) {
         let stateful = self
             .running
@@ -280,7 +304,7 @@ impl Thread {
         }
     }
 
-    fn start_restored_tasks(&mut self) -> Result<(), RetriableError> {
+    fn start_restored_tasks(&mut self) -> Result<(), AttemptError> {
         let mut restored = Vec::new();
         for (id, starting) in &mut self.starting {
             if let Ok(prepared) = starting.prepared.try_recv() {
@@ -306,22 +330,22 @@ impl Thread {
     }
 
     /// Works until a commit is due or the tasks change, and commits.
-    async fn cycle(&mut self, writer: &mut Writer) -> Result<(), RetriableError> {
+    async fn cycle(&mut self, writer: &mut Writer) -> Result<(), AttemptError> {
         let instance = self.context.instance.clone();
         let runtime = &instance.runtime;
 
         let mut unit = writer.begin().await?;
         loop {
-            let orders = instance.control.orders();
-            if orders.is_stopping
-                || orders.topics_version != self.topics_version
+            let flags = instance.control.flags();
+            if flags.is_stopping
+                || flags.topics_version != self.topics_version
                 || self.membership.has_news()
             {
                 break;
             }
 
             self.start_restored_tasks()?;
-            let more_at = if orders.is_paused {
+            let more_at = if flags.is_paused {
                 None
             } else {
                 self.work(&mut unit).await?
@@ -334,12 +358,13 @@ impl Thread {
                 break;
             }
 
+            // Go on at once if there is more work. Otherwise send the output, and wait.
             if more_at.is_some_and(|due| due <= now) {
                 runtime.tasks.yield_now().await;
             } else {
                 self.context.outbox.send(&mut unit).await?;
                 self.publish();
-                self.wait(orders, earliest(more_at, commit_at)).await;
+                self.wait(flags, earliest(more_at, commit_at)).await;
             }
         }
 
@@ -357,7 +382,7 @@ impl Thread {
     }
 
     /// Gives each task a turn, unless a commit has to come first. Returns when there is more to do.
-    async fn work(&mut self, unit: &mut CommitUnit<'_>) -> Result<Option<Instant>, RetriableError> {
+    async fn work(&mut self, unit: &mut CommitUnit<'_>) -> Result<Option<Instant>, AttemptError> {
         let instance = self.context.instance.clone();
         let commit_at = self.next_commit();
         let mut room = instance
@@ -393,6 +418,8 @@ impl Thread {
                 .map(|task| task.uncommitted_bytes())
                 .sum::<usize>()
         };
+
+        // The round continues where the last one ended, so that commits starve no task.
         let mut more_at = None;
         for _ in 0..turns.len() {
             self.last_turn = (self.last_turn + 1) % turns.len();
@@ -410,10 +437,13 @@ impl Thread {
             more_at = earliest(turn_more_at, more_at);
             room = room.saturating_sub(uncommitted(turn).saturating_sub(before));
 
+            // The round ends early only if more work is ready: then the caller does not go to
+            // sleep, and the remaining tasks get their turns next.
             let now = instance.runtime.clock.now();
             let is_dirty = turn.iter().any(|task| task.is_dirty);
             let is_commit_due = is_dirty && (now >= commit_at || room == 0);
-            if is_commit_due && more_at.is_some_and(|due| due <= now) {
+            let has_more_now = more_at.is_some_and(|due| due <= now);
+            if is_commit_due && has_more_now {
                 break;
             }
         }
@@ -431,8 +461,8 @@ impl Thread {
         self.uncommitted_bytes() >= self.context.instance.budget.uncommitted
     }
 
-    /// Waits until the thread is woken, `orders` are replaced, or the time is `until`.
-    async fn wait(&mut self, orders: Orders, until: Option<Instant>) {
+    /// Waits until the thread is woken, `flags` are replaced, or the time is `until`.
+    async fn wait(&mut self, flags: ControlFlags, until: Option<Instant>) {
         let Instance {
             runtime, control, ..
         } = &*self.context.instance;
@@ -442,12 +472,12 @@ impl Thread {
         };
         milena_runtime::select! {
             () = self.context.wake.notified() => {}
-            () = control.changed.until(|| control.orders() != orders) => {}
+            () = control.changed.until(|| control.flags() != flags) => {}
             () = timer => {}
         }
     }
 
-    async fn commit(&mut self, mut unit: CommitUnit<'_>) -> Result<(), RetriableError> {
+    async fn commit(&mut self, mut unit: CommitUnit<'_>) -> Result<(), AttemptError> {
         let instance = self.context.instance.clone();
         let mut dirty: Vec<&mut ActiveTask> = self
             .running
@@ -458,15 +488,8 @@ impl Thread {
             return Ok(());
         }
 
-        // The instance must not have failed and the member must be in the group, now and again when
-        // the offsets are sent.
-        let member = || {
-            instance.control.outcome()?;
-            self.membership.member().ok_or_else(|| {
-                RetriableError::Retry("the group has removed this member".to_owned())
-            })
-        };
-        member()?;
+        // The check is repeated when the offsets are sent. This one saves sending in vain.
+        member_for_commit(&instance, &self.membership)?;
 
         for task in &mut dirty {
             self.membership.set_busy(Some(instance.runtime.clock.now()));
@@ -498,7 +521,8 @@ impl Thread {
             .iter()
             .flat_map(|task| task.assumed_offsets())
             .collect();
-        unit.commit(&self.client, &member()?, &offsets, &assumed)
+        let member = member_for_commit(&instance, &self.membership)?;
+        unit.commit(&self.client, &member, &offsets, &assumed)
             .await?;
 
         for task in &mut dirty {
@@ -509,6 +533,7 @@ impl Thread {
         Ok(())
     }
 
+    /// Reports the tasks and counters of the thread to the instance.
     fn publish(&self) {
         let metrics = |role, records, lag| TaskMetrics {
             thread: self.number,

@@ -10,7 +10,7 @@ use milena_client::{
 use milena_streams_core::Output;
 
 use super::writer::CommitUnit;
-use crate::error::RetriableError;
+use crate::error::AttemptError;
 use crate::instance::Instance;
 
 /// More records than this are not worth collecting.
@@ -101,7 +101,7 @@ impl Outbox {
         Ok(())
     }
 
-    pub(super) async fn send(&mut self, unit: &mut CommitUnit<'_>) -> Result<(), RetriableError> {
+    pub(super) async fn send(&mut self, unit: &mut CommitUnit<'_>) -> Result<(), AttemptError> {
         if take(&mut self.bytes) == 0 {
             return Ok(());
         }

@@ -15,7 +15,7 @@ use milena_streams_core::Source;
 use milena_types::Instant;
 
 use crate::backlog::{ends_of, until_processed, upstream_of};
-use crate::error::RetriableError;
+use crate::error::AttemptError;
 use crate::instance::{Instance, Job};
 
 /// The checks of one thread.
@@ -41,7 +41,10 @@ struct Checks {
 
 impl Checks {
     fn is_due(&self) -> bool {
-        self.wanted_after.is_some() && self.began <= self.wanted_after
+        let Some(wanted_after) = self.wanted_after else {
+            return false;
+        };
+        self.began.is_none_or(|began| began <= wanted_after)
     }
 }
 
@@ -57,8 +60,8 @@ impl Upstream {
             .topology
             .subtopologies()
             .iter()
-            .filter(|part| part.sources.len() > 1);
-        for source in joins.flat_map(|part| &part.sources) {
+            .filter(|subtopology| subtopology.sources.len() > 1);
+        for source in joins.flat_map(|subtopology| &subtopology.sources) {
             if source.repartition.is_none() {
                 continue;
             }
@@ -138,7 +141,7 @@ impl Checker {
                 }
                 Err(failure) => {
                     let what = format!("the wait for the writers of {}", source.topic);
-                    if !instance.may_retry(&what, failure).await {
+                    if instance.back_off_or_fail(&what, failure).await.is_break() {
                         return;
                     }
                 }
@@ -150,7 +153,7 @@ impl Checker {
 async fn check(
     instance: &Instance,
     source: &Source,
-) -> Result<BTreeMap<TopicPartition, Offset>, RetriableError> {
+) -> Result<BTreeMap<TopicPartition, Offset>, AttemptError> {
     let Instance {
         client, topology, ..
     } = instance;
@@ -159,7 +162,7 @@ async fn check(
 
     let ends = ends_of(client, source).await?;
     if ends.is_empty() {
-        return Err(RetriableError::Retry(
+        return Err(AttemptError::Retriable(
             "the broker does not know the topic yet".to_owned(),
         ));
     }

@@ -8,7 +8,7 @@ use milena_client::{
 };
 use milena_probe::reachable;
 
-use crate::error::RetriableError;
+use crate::error::AttemptError;
 use crate::{Guarantee, StreamsConfig};
 
 /// How long a thread that stops tries to abort its transaction.
@@ -33,7 +33,7 @@ impl Writer {
         client: &Client,
         config: &StreamsConfig,
         transactional_id: &str,
-    ) -> Result<Writer, RetriableError> {
+    ) -> Result<Writer, AttemptError> {
         if config.guarantee == Guarantee::AtLeastOnce {
             let producer = Producer::new(client, config.producer());
             return Ok(Writer::Plain(producer, config.producer()));
@@ -46,7 +46,7 @@ impl Writer {
         Ok(Writer::Transactional(producer, settings))
     }
 
-    pub(super) async fn begin(&mut self) -> Result<CommitUnit<'_>, RetriableError> {
+    pub(super) async fn begin(&mut self) -> Result<CommitUnit<'_>, AttemptError> {
         Ok(match self {
             Writer::Transactional(producer, _) => {
                 CommitUnit::Transaction(Box::new(producer.begin().await?))
@@ -96,7 +96,7 @@ impl CommitUnit<'_> {
         &mut self,
         partition: &TopicPartition,
         records: Vec<Payload>,
-    ) -> Result<Option<Delivery>, RetriableError> {
+    ) -> Result<Option<Delivery>, AttemptError> {
         Ok(match self {
             CommitUnit::Transaction(transaction) => {
                 transaction.send_all(partition, records).await?
@@ -106,7 +106,7 @@ impl CommitUnit<'_> {
     }
 
     /// Waits until all records are acknowledged.
-    pub(super) async fn flush(&mut self) -> Result<(), RetriableError> {
+    pub(super) async fn flush(&mut self) -> Result<(), AttemptError> {
         match self {
             CommitUnit::Transaction(transaction) => transaction.flush().await?,
             CommitUnit::Plain(producer) => producer.flush_all().await?,
@@ -115,7 +115,7 @@ impl CommitUnit<'_> {
     }
 
     /// Makes sure that a crash cannot keep later records and lose earlier ones.
-    pub(super) async fn barrier(&mut self) -> Result<(), RetriableError> {
+    pub(super) async fn barrier(&mut self) -> Result<(), AttemptError> {
         match self {
             CommitUnit::Transaction(_) => Ok(()),
             CommitUnit::Plain(_) => self.flush().await,
@@ -130,7 +130,7 @@ impl CommitUnit<'_> {
         member: &GroupMetadata,
         offsets: &CommittedOffsets,
         assumed: &[(TopicPartition, Option<Offset>)],
-    ) -> Result<(), RetriableError> {
+    ) -> Result<(), AttemptError> {
         match self {
             CommitUnit::Transaction(mut transaction) => {
                 transaction.send_offsets(member, offsets).await?;
@@ -153,14 +153,14 @@ async fn check_start(
     client: &Client,
     group: &str,
     assumed: &[(TopicPartition, Option<Offset>)],
-) -> Result<(), RetriableError> {
+) -> Result<(), AttemptError> {
     let mut by_group = client.committed_offsets(&[group]).await?;
     let committed = by_group.remove(group).transpose()?.unwrap_or_default();
 
     for (partition, assumed_offset) in assumed {
         let offset = committed.get(partition).map(|committed| committed.offset);
         if offset != *assumed_offset {
-            return Err(RetriableError::Retry(format!(
+            return Err(AttemptError::Retriable(format!(
                 "the task of {partition} has started from an outdated offset"
             )));
         }

@@ -53,9 +53,10 @@ pub fn protocol(root: &Path, messages: &[(String, Message)]) -> Result<String, S
             high: known.high - i16::from(request.latest_is_unstable),
         };
 
-        // librdkafka derives a broker's features from the oldest version of Produce (KAFKA-18659)
+        // librdkafka derives a broker's features from the oldest version of Produce (KAFKA-18659).
+        let is_produce = key == 0;
         let advertised = Versions {
-            low: if key == 0 { 0 } else { stable.low },
+            low: if is_produce { 0 } else { stable.low },
             high: stable.high,
         };
         let flexible = if request.flexible.is_empty() {

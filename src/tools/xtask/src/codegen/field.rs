@@ -25,7 +25,8 @@ impl<'a> Lines<'a> {
         format!("\"{}.{}\"", self.structure.name, field.name)
     }
 
-    /// An expression for whether the field is compact in the versions `possible`.
+    /// An expression for whether the field is compact in the versions `possible`. A field without
+    /// flexible versions of its own uses the variable `flexible`.
     fn compact(&self, field: &Field, possible: Versions) -> String {
         let flexible = field.flexible.unwrap_or(self.message.flexible);
         match condition(flexible, possible) {
@@ -37,7 +38,7 @@ impl<'a> Lines<'a> {
     /// Adds `let flexible = …;` if `lines` use it.
     fn with_flexible(&self, lines: String) -> String {
         match condition(self.message.flexible, self.structure.versions) {
-            Condition::If(text) if lines.contains("flexible") && uses_flexible(&lines) => {
+            Condition::If(text) if uses_flexible(&lines) => {
                 format!("let flexible = {text};\n{lines}")
             }
             _ => lines,
@@ -226,8 +227,8 @@ impl<'a> Lines<'a> {
                 continue;
             }
 
-            // a field that is only in tags writes nothing here and does not end the run
-            if !self.untagged(field).and(self.structure.versions).is_empty() {
+            // A field that is only in tags writes nothing here, and does not end the run.
+            if !self.untagged(field).is_empty() {
                 self.write_run(&mut out, &std::mem::take(&mut run));
             }
             self.write_field(&mut out, field);
@@ -318,24 +319,23 @@ impl<'a> Lines<'a> {
 
         // In a version that lacks the field, a value other than the default would be lost. That is
         // an error, unless the field is ignorable.
-        let is_untagged = condition(untagged, self.structure.versions);
         let is_present = condition(present, self.structure.versions);
-        let _ = match (is_untagged, is_present) {
-            (Condition::Always, _) => writeln!(out, "{write}"),
-            (Condition::Never, Condition::Always) => Ok(()),
-            (Condition::Never, _) if field.ignorable => Ok(()),
-            (Condition::Never, here) => writeln!(out, "if {} {{ {lost} }}", here.negated().text()),
-            (Condition::If(test), _) if field.ignorable => writeln!(out, "if {test} {{ {write} }}"),
-            (Condition::If(test), here) if tagged.is_empty() => {
-                assert_eq!(Condition::If(test.clone()), here);
+        let can_be_lost = is_present != Condition::Always && !field.ignorable;
+        let is_absent = is_present.negated().text();
+
+        let _ = match condition(untagged, self.structure.versions) {
+            Condition::Always => writeln!(out, "{write}"),
+            Condition::Never if !can_be_lost => Ok(()),
+            Condition::Never => writeln!(out, "if {is_absent} {{ {lost} }}"),
+            Condition::If(test) if !can_be_lost => writeln!(out, "if {test} {{ {write} }}"),
+            // A field that is never tagged is absent wherever it is not written here.
+            Condition::If(test) if tagged.is_empty() => {
                 writeln!(out, "if {test} {{ {write} }} else {{ {lost} }}")
             }
-            (Condition::If(test), Condition::Always) => writeln!(out, "if {test} {{ {write} }}"),
-            (Condition::If(test), here) => {
+            Condition::If(test) => {
                 writeln!(
                     out,
-                    "if {test} {{ {write} }} else if {} {{ {lost} }}",
-                    here.negated().text()
+                    "if {test} {{ {write} }} else if {is_absent} {{ {lost} }}"
                 )
             }
         };
@@ -467,7 +467,7 @@ impl<'a> Lines<'a> {
         let mut known = String::new();
         for field in sorted_by_tag(fields, self.structure.versions) {
             let present = field.tagged.and(self.structure.versions);
-            let here = match condition(present, possible) {
+            let version_test = match condition(present, possible) {
                 Condition::If(test) => format!("{test} && "),
                 _ => String::new(),
             };
@@ -482,7 +482,7 @@ impl<'a> Lines<'a> {
             let set = is_set(&self.is_default(field));
             let _ = writeln!(
                 known,
-                "if {here}{set} {{ tags.field(e, {}, |e| {write})?; }}",
+                "if {version_test}{set} {{ tags.field(e, {}, |e| {write})?; }}",
                 field.tag
             );
         }

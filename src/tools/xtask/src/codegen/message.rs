@@ -85,7 +85,7 @@ fn mentions(body: &str, word: &str) -> bool {
 }
 
 fn imports(body: &str, message: &Message) -> String {
-    // words in doc comments need no import
+    // Words in doc comments need no import.
     let code: String = body
         .lines()
         .filter(|line| !line.trim_start().starts_with("///"))
@@ -106,6 +106,7 @@ fn imports(body: &str, message: &Message) -> String {
     ];
     ours.retain(|word| mentions(&code, word));
 
+    // These are for `role_impl`, whose code is not in `body`.
     match (message.role.as_str(), message.key) {
         ("request", Some(_)) => ours.extend(["ApiKey", "Request"]),
         ("response", _) | (_, None) => {}
@@ -287,7 +288,7 @@ fn codec_impl(out: &mut String, message: &Message, structure: &Struct, is_top: b
     let d = "d: &mut Decoder";
     let e = "e: &mut Encoder";
 
-    // inlined into the loop over an array, so that an element is created in place
+    // A nested struct is inlined into the loop over its array, so that it is created in place.
     let inline = if is_top { "" } else { "#[inline]\n" };
     let _ = writeln!(
         out,

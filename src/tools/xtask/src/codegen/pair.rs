@@ -41,12 +41,12 @@ pub fn record_enum(name: &str, topic: &str, keys: &[&Message]) -> String {
     );
 
     for record in &keys {
-        let short = short(record);
+        let record_name = record_name(record);
         let key = path(&record.name);
-        let value = path(&value(record));
+        let value = path(&value_name(record));
         let _ = writeln!(
             out,
-            "    /// `{short}`.\n    {short}({key}, Option<{value}>),"
+            "    /// `{record_name}`.\n    {record_name}({key}, Option<{value}>),"
         );
     }
 
@@ -56,7 +56,7 @@ pub fn record_enum(name: &str, topic: &str, keys: &[&Message]) -> String {
             doc: "Kafka's name of the record.",
             signature: "fn name(&self) -> &'static str",
             binding: "..",
-            arm: |key| format!("{:?}", short(key)),
+            arm: |key| format!("{:?}", record_name(key)),
         },
         Method {
             doc: "The number of its type.",
@@ -68,7 +68,7 @@ pub fn record_enum(name: &str, topic: &str, keys: &[&Message]) -> String {
             doc: "The newest version of its value. Older brokers may not be able to read it.",
             signature: "fn version_newest(&self) -> i16",
             binding: "..",
-            arm: |key| format!("*{}::VERSIONS.end()", path(&value(key))),
+            arm: |key| format!("*{}::VERSIONS.end()", path(&value_name(key))),
         },
         Method {
             doc: "Encodes the record, with its value in `version`.",
@@ -78,7 +78,7 @@ pub fn record_enum(name: &str, topic: &str, keys: &[&Message]) -> String {
         },
     ];
     for method in methods {
-        method.write(&mut out, name, &keys, short);
+        method.write(&mut out, name, &keys, record_name);
     }
 
     decode(&mut out, name, topic, &keys);
@@ -104,7 +104,7 @@ fn decode(out: &mut String, name: &str, topic: &str, keys: &[&Message]) {
             out,
             "{key} => {{ let (key, value) = coordinator::decode(d, value)?; {name}::{}(key, value) \
              }}",
-            short(record)
+            record_name(record)
         );
     }
 
@@ -112,13 +112,13 @@ fn decode(out: &mut String, name: &str, topic: &str, keys: &[&Message]) {
 }
 
 /// The name of the record whose key is `key`.
-fn short(key: &Message) -> String {
+fn record_name(key: &Message) -> String {
     key.name.trim_end_matches("Key").to_owned()
 }
 
 /// The name of the value that belongs to `key`.
-fn value(key: &Message) -> String {
-    format!("{}Value", short(key))
+fn value_name(key: &Message) -> String {
+    format!("{}Value", record_name(key))
 }
 
 fn path(name: &str) -> String {

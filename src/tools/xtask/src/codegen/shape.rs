@@ -56,8 +56,7 @@ pub fn default_value(field: &Field, possible: Versions) -> String {
         Type::String if field.default.is_empty() => "Str::new()".into(),
         Type::String => format!("Str::from_static({:?})", field.default),
         Type::Bytes => "Bytes::new()".into(),
-        // Kafka's default for records is always null; if they may not be null, empty records are
-        // used
+        // Kafka's default for records is always null. If they may not be null, they are empty.
         Type::Records if optional => return "None".into(),
         Type::Records => "Records::new()".into(),
         Type::Struct(name) => format!("{name}::default()"),
@@ -71,6 +70,7 @@ pub fn default_value(field: &Field, possible: Versions) -> String {
     }
 }
 
+/// A number as Rust code, with names for the extremes.
 fn number(text: &str) -> String {
     match text {
         "2147483647" | "0x7fffffff" => "i32::MAX".into(),

@@ -43,6 +43,7 @@ pub enum Condition {
     If(String),
 }
 
+/// The simplest test for whether a version is `inside`, given that it is one of `possible`.
 pub fn condition(inside: Versions, possible: Versions) -> Condition {
     let both = inside.and(possible);
     if both.is_empty() {
