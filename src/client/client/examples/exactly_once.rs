@@ -38,7 +38,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         let mut producer =
             TransactionalProducer::init(&client, TransactionConfig::new(worker)).await?;
 
-        // as a static member, a restarted worker gets its partitions back at once
+        // As a static member, a restarted worker gets its partitions back at once.
         let config = ConsumerConfig {
             instance: Some(worker.clone()),
             ..ConsumerConfig::transactional("capitalize")

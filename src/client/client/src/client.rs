@@ -49,7 +49,7 @@ struct Known {
     /// The bootstrap server whose turn is next, by position.
     next_bootstrap: usize,
     /// The broker that got each question the last time.
-    last_asked: BTreeMap<Question, HostPort>,
+    last_broker: BTreeMap<Question, HostPort>,
 }
 
 /// Something that any broker can answer, and that is asked again if the answer was of no use.
@@ -191,14 +191,14 @@ impl Client {
     ) -> Result<RpcClient, ClientError> {
         let last = self
             .known
-            .with_now(|known| known.last_asked.get(&question).cloned());
+            .with_now(|known| known.last_broker.get(&question).cloned());
         let (address, connection) = self.reach_any(last).await?;
 
         self.known.with_now(|known| {
-            if known.last_asked.len() >= QUESTIONS_MAX {
-                known.last_asked.clear();
+            if known.last_broker.len() >= QUESTIONS_MAX {
+                known.last_broker.clear();
             }
-            known.last_asked.insert(question, address);
+            known.last_broker.insert(question, address);
         });
         Ok(connection)
     }
@@ -209,11 +209,14 @@ impl Client {
         avoided: Option<HostPort>,
     ) -> Result<(HostPort, RpcClient), ClientError> {
         let brokers = self.known.with(|known| known.broker_addresses()).await;
-        let is_avoided =
-            |address: &HostPort| brokers.len() > 1 && avoided.as_ref() == Some(address);
-        let (last_choice, mut candidates): (Vec<_>, Vec<_>) =
-            brokers.iter().cloned().partition(is_avoided);
+        let mut candidates = brokers;
+        let mut last_choice = Vec::new();
+        if candidates.len() > 1 {
+            last_choice
+                .extend(candidates.extract_if(.., |address| avoided.as_ref() == Some(address)));
+        }
 
+        // Start at a random known broker, or else at the bootstrap server whose turn it is.
         let first = if candidates.is_empty() {
             candidates.extend_from_slice(&self.bootstrap);
             self.known
@@ -295,6 +298,7 @@ impl Client {
                     known.fetched.remove(topic);
                 }
 
+                // The reply has refreshed the requested topics, or all of them if none were named.
                 for topic in known.cluster.topics.keys() {
                     if topics.is_none_or(|requested| requested.contains(topic)) {
                         known.fetched.insert(topic.clone(), now);

@@ -158,6 +158,8 @@ pub async fn replication_factor(client: &Client, chosen: Option<i16>) -> Result<
     let broker = cluster.brokers.into_keys().next().unwrap_or(NodeId::NONE);
     let key = "offsets.topic.replication.factor";
     let factor = setting(client, Configured::Broker(broker), key).await?;
+
+    // With -1, the brokers use their default.
     Ok(factor.parse().unwrap_or(-1))
 }
 

@@ -172,6 +172,7 @@ impl Side for ClientConfig {
 
     fn build(settings: &TlsSettings, parts: Parts) -> Result<ClientConfig, TlsError> {
         let Some(trust) = parts.trust else {
+            // Trust is missing only for `Peers::Itself`, which takes it from the key store.
             return Err(TlsError("ssl.keystore.location is not set".into()));
         };
         let verifier = Arc::new(OfServers {
@@ -190,7 +191,7 @@ impl Side for ClientConfig {
     }
 }
 
-/// Without one, the system's CAs are trusted.
+/// Whether the settings name a trust store. Without one, the system's CAs are trusted.
 fn has_trust_store(settings: &TlsSettings) -> bool {
     settings.truststore_location.is_some() || settings.truststore_certificates.is_some()
 }

@@ -8,6 +8,22 @@ use rustls::{AlertDescription, CertificateError, Error, InvalidMessage, PeerInco
 #[error("{0}")]
 pub struct TlsError(pub(crate) String);
 
+/// A certificate that fails a check.
+#[derive(Debug, thiserror::Error)]
+#[error("the certificate of {subject} {predicate}")]
+pub(crate) struct InvalidCertificate {
+    /// Its distinguished name, as messages show it.
+    pub(crate) subject: String,
+    /// What is wrong with it, such as "expired on …".
+    pub(crate) predicate: String,
+}
+
+impl From<InvalidCertificate> for TlsError {
+    fn from(error: InvalidCertificate) -> TlsError {
+        TlsError(error.to_string())
+    }
+}
+
 /// Why a store, or a key in it, cannot be read.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum StoreError {

@@ -148,13 +148,17 @@ fn signer(key: &PrivateKeyDer<'_>, certificate: &Certificate<'_>) -> Option<Arc<
 /// Java stores an ECDSA key without its public point, which ring needs (RFC 5915). ring checks that
 /// both match.
 fn with_public_point(key: &PrivateKeyDer<'_>, point: &[u8]) -> Option<PrivateKeyDer<'static>> {
+    // These are the positions of the field `privateKey` in the two structures.
+    const PKCS8_PRIVATE_KEY: usize = 2;
+    const SEC1_PRIVATE_KEY: usize = 1;
+
     let sec1 = match key {
-        PrivateKeyDer::Pkcs8(key) => der::element(key.secret_pkcs8_der(), 2)?,
+        PrivateKeyDer::Pkcs8(key) => der::element(key.secret_pkcs8_der(), PKCS8_PRIVATE_KEY)?,
         key => key.secret_der(),
     };
 
     let version = der::value(INTEGER, &[&[1]]);
-    let scalar = der::value(OCTET_STRING, &[der::element(sec1, 1)?]);
+    let scalar = der::value(OCTET_STRING, &[der::element(sec1, SEC1_PRIVATE_KEY)?]);
     let point = der::value(BIT_STRING, &[&[0], point]);
     let public = der::value(EXPLICIT + 1, &[&point]);
     let completed = der::value(SEQUENCE, &[&version, &scalar, &public]);

@@ -138,7 +138,12 @@ impl<C: Side> Reloading<C> {
     ) -> Result<Arc<Loaded<C>>, TlsError> {
         let peers = self.peers;
         let needs_trust = match peers {
-            Peers::Trusted | Peers::Nodes => C::checks_others(&settings)? || peers == Peers::Nodes,
+            Peers::Trusted => C::checks_others(&settings)?,
+            Peers::Nodes => {
+                // A node always checks its own certificate. The call only rejects invalid settings.
+                C::checks_others(&settings)?;
+                true
+            }
             Peers::Itself | Peers::Unchecked => false,
         };
         let contents = Contents::read(runtime, &settings, needs_trust).await?;
@@ -186,18 +191,18 @@ fn check_same_names(
 
     if !settings.allows_dn_changes && !old.subject().eq_ignore_ascii_case(&new.subject()) {
         let name = old.subject();
-        return Err(new.refuse(&format!(
-            "cannot replace that of {name} without ssl.allow.dn.changes=true"
-        )));
+        let predicate = format!("cannot replace that of {name} without ssl.allow.dn.changes=true");
+        return Err(new.refuse(&predicate).into());
     }
 
     if !settings.allows_san_changes {
         let new_names = new.alternative_names();
         for name in old.alternative_names() {
             if !new_names.contains(&name) {
-                return Err(new.refuse(&format!(
+                let predicate = format!(
                     "lacks the earlier name {name}, which needs ssl.allow.san.changes=true"
-                )));
+                );
+                return Err(new.refuse(&predicate).into());
             }
         }
     }

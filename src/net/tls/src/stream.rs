@@ -114,6 +114,7 @@ impl TlsRead {
                         out.put_slice(&plain[..len]);
                         reader.consume(len);
                     }
+                    // rustls has no plain text left, and needs more encrypted bytes.
                     Err(_) if self.incoming.is_empty() || self.failure.is_some() => break,
                     Err(_) => self.failure = self.incoming.feed(tls).err(),
                 }

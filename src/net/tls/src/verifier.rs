@@ -173,13 +173,15 @@ fn check_host(
 
     let known: Vec<String> = known.iter().map(HostName::to_string).collect();
     let known = names::shown(&known.join(", "));
-    Err(leaf.refuse(&format!(
+    let predicate = format!(
         "is for [{known}], not for {host}: add it to the subject alternative names, or set \
          ssl.endpoint.identification.algorithm to nothing"
-    )))
+    );
+    Err(leaf.refuse(&predicate).into())
 }
 
-/// The functions of rustls for this parse the certificate with webpki, which knows only version 3.
+/// Checks the signature of a TLS 1.2 handshake. The function of rustls for this parses the
+/// certificate with webpki, which knows only version 3.
 fn tls12_signature(
     trust: &Trust,
     message: &[u8],

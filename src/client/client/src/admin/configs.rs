@@ -9,6 +9,7 @@ use milena_wire::messages::incremental_alter_configs_request::{
     AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
 };
 
+use super::acls::check;
 use crate::{Client, ClientError};
 
 // Kafka's codes for resource types, for the sources of values, and for changes.
@@ -123,17 +124,22 @@ impl Client {
 
         let mut retry = self.retry_change("altering a configuration");
         loop {
-            let error = match self.call_any(&request).await {
-                Ok(reply) => match reply.responses.first() {
-                    Some(result) if result.error_code == 0 => return Ok(()),
-                    Some(result) => {
-                        check_retriable(&what, result.error_code, result.error_message.as_ref())?
-                    }
-                    None => return Err(missing_result(&what)),
-                },
-                Err(error) => error,
+            let reply = match self.call_any(&request).await {
+                Ok(reply) => reply,
+                Err(error) => {
+                    retry.after(error, None).await?;
+                    continue;
+                }
             };
-            retry.after(error, None).await?;
+
+            let result = reply
+                .responses
+                .first()
+                .ok_or_else(|| missing_result(&what))?;
+            match check(&what, result.error_code, result.error_message.as_ref()) {
+                Err(error) if is_transient(&error) => retry.after(error, None).await?,
+                outcome => return outcome,
+            }
         }
     }
 
@@ -158,7 +164,7 @@ impl Client {
             let attempt = async {
                 let connection = match of {
                     Configured::Broker(id) => {
-                        // a broker that has just started may be missing from the last metadata
+                        // A broker that has just started may be missing from the last metadata.
                         self.describe_cluster().await?;
                         self.connection(id).await?
                     }
@@ -167,48 +173,37 @@ impl Client {
                 Ok(connection.call(&request).await?)
             };
 
-            let error = match attempt.await {
-                Ok(reply) => match reply.results.first() {
-                    Some(result) if result.error_code == 0 => {
-                        let settings = result.configs.iter().map(|config| ConfigSetting {
-                            name: config.name.to_string(),
-                            value: config.value.as_ref().map(Str::to_string),
-                            is_own: config.config_source == of.source(),
-                        });
-                        return Ok(settings.collect());
-                    }
-                    Some(result) => {
-                        check_retriable(&what, result.error_code, result.error_message.as_ref())?
-                    }
-                    None => return Err(missing_result(&what)),
-                },
-                Err(error) => error,
+            let reply = match attempt.await {
+                Ok(reply) => reply,
+                Err(error) => {
+                    retry.after(error, None).await?;
+                    continue;
+                }
             };
-            retry.after(error, None).await?;
+
+            let result = reply.results.first().ok_or_else(|| missing_result(&what))?;
+            match check(&what, result.error_code, result.error_message.as_ref()) {
+                Ok(()) => {
+                    let settings = result.configs.iter().map(|config| ConfigSetting {
+                        name: config.name.to_string(),
+                        value: config.value.as_ref().map(Str::to_string),
+                        is_own: config.config_source == of.source(),
+                    });
+                    return Ok(settings.collect());
+                }
+                Err(error) if is_transient(&error) => retry.after(error, None).await?,
+                Err(error) => return Err(error),
+            }
         }
     }
 }
 
-/// Returns `Ok` with the error if the request should be repeated, and `Err` if the error is final.
-fn check_retriable(
-    what: &str,
-    code: i16,
-    message: Option<&Str>,
-) -> Result<ClientError, ClientError> {
-    let code = ErrorCode::from_wire(code).unwrap_or(ErrorCode::UnknownServerError);
-    let message = message.map(|text| text.to_string());
-    let error = ClientError::Api {
-        what: what.to_owned(),
-        code,
-        message,
-    };
-
-    // Kafka counts an unknown topic as retriable, but here it means that the topic does not exist.
-    if code.is_retriable() && code != ErrorCode::UnknownTopicOrPartition {
-        Ok(error)
-    } else {
-        Err(error)
-    }
+/// Whether the request should be repeated after this error of a resource. Kafka counts an unknown
+/// topic as retriable, but here it means that the topic does not exist.
+fn is_transient(error: &ClientError) -> bool {
+    error
+        .code()
+        .is_some_and(|code| code.is_retriable() && code != ErrorCode::UnknownTopicOrPartition)
 }
 
 fn missing_result(what: &str) -> ClientError {

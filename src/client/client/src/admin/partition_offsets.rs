@@ -69,6 +69,7 @@ impl Client {
 
             let Some(last_error) = last_error else { break };
             if let Err(error) = retry.after(last_error, None).await {
+                // The retries have ended. The partitions that have an answer keep it.
                 if found.is_empty() {
                     return Err(error);
                 }
@@ -129,7 +130,7 @@ impl Client {
             Some(code) => ClientError::api(format!("asking about topic {}", at.topic), code.code()),
             None => match self.known_leader(at).await {
                 Err(error) => error,
-                // the metadata became outdated again
+                // The metadata has become outdated again.
                 Ok(_) => ClientError::api(what(at), ErrorCode::LeaderNotAvailable.code()),
             },
         }

@@ -71,21 +71,21 @@ impl Client {
         };
 
         let mut retry = self.retry_change("creating topics");
-        let mut repeated = false;
+        let mut may_be_duplicate = false;
         loop {
             let error = match self.call_any(&request).await {
                 Ok(reply) => {
                     let topics = &reply.topics;
                     let Some(failed) = topics.iter().find(|topic| is_transient(topic.error_code))
                     else {
-                        let results = topics.iter().map(|topic| created(topic, repeated));
+                        let results = topics.iter().map(|topic| created(topic, may_be_duplicate));
                         return Ok(results.collect());
                     };
                     ClientError::api(format!("creating topic {}", failed.name), failed.error_code)
                 }
                 Err(error) => error,
             };
-            repeated |= may_have_arrived(&error);
+            may_be_duplicate |= may_have_arrived(&error);
             retry.after(error, None).await?;
         }
     }
@@ -114,7 +114,7 @@ impl Client {
         };
 
         let mut retry = self.retry_change("deleting topics");
-        let mut repeated = false;
+        let mut may_be_duplicate = false;
         loop {
             let error = match self.call_any(&request).await {
                 Ok(reply) => {
@@ -123,14 +123,14 @@ impl Client {
                         .iter()
                         .find(|topic| is_transient_deletion(topic.error_code));
                     let Some(failed) = transient else {
-                        let results = topics.iter().map(|topic| deleted(topic, repeated));
+                        let results = topics.iter().map(|topic| deleted(topic, may_be_duplicate));
                         return Ok(results.collect());
                     };
                     ClientError::api("deleting topics", failed.error_code)
                 }
                 Err(error) => error,
             };
-            repeated |= may_have_arrived(&error);
+            may_be_duplicate |= may_have_arrived(&error);
             retry.after(error, None).await?;
         }
     }
@@ -161,6 +161,7 @@ impl Client {
                         return Ok(cluster);
                     };
 
+                    // Kafka counts an unknown topic as retriable, but here it is the answer.
                     let error = ClientError::api(format!("describing topic {topic}"), code.code());
                     if *code == ErrorCode::UnknownTopicOrPartition {
                         return Err(error);
@@ -216,11 +217,12 @@ fn is_transient_deletion(code: i16) -> bool {
         && code != ErrorCode::UnknownTopicId.code()
 }
 
-fn deleted(topic: &DeletableTopicResult, repeated: bool) -> TopicDeleted {
+/// The result for one topic. If the request may be a duplicate, an earlier one may have deleted it.
+fn deleted(topic: &DeletableTopicResult, may_be_duplicate: bool) -> TopicDeleted {
     let name = topic.name.as_ref().map(Str::to_string).unwrap_or_default();
 
     let is_unknown = topic.error_code == ErrorCode::UnknownTopicOrPartition.code();
-    let result = if is_unknown && repeated {
+    let result = if is_unknown && may_be_duplicate {
         Ok(())
     } else {
         let what = format!("deleting topic {name}");
@@ -230,9 +232,10 @@ fn deleted(topic: &DeletableTopicResult, repeated: bool) -> TopicDeleted {
     TopicDeleted { name, result }
 }
 
-fn created(topic: &CreatableTopicResult, repeated: bool) -> TopicCreated {
+/// The result for one topic. If the request may be a duplicate, an earlier one may have created it.
+fn created(topic: &CreatableTopicResult, may_be_duplicate: bool) -> TopicCreated {
     let exists = topic.error_code == ErrorCode::TopicAlreadyExists.code();
-    let result = if exists && repeated {
+    let result = if exists && may_be_duplicate {
         Ok(topic.topic_id)
     } else {
         let what = format!("creating topic {}", topic.name);

@@ -13,6 +13,7 @@ use milena_wire::messages::offset_commit_request::{
 use milena_wire::messages::offset_commit_response::OffsetCommitResponse;
 
 use super::Inner;
+use super::inbox::{Selection, UpTo};
 use super::membership::{Identity, Standing};
 use super::partition::Position;
 use super::protocol::NO_GENERATION;
@@ -43,20 +44,30 @@ pub(super) async fn commit(inner: &Inner, what: What) -> Result<(), ConsumerErro
     let _order = inner.commit_order.lock().await;
     let is_chosen = matches!(what, What::Chosen(_));
     let is_received = matches!(what, What::Received);
+    let up_to = if is_received {
+        UpTo::Received
+    } else {
+        UpTo::Processed
+    };
 
     // If no group assigns the partitions, other consumers may commit the same ones. Then positions
     // that have not changed are committed too.
-    let only_changed = inner
+    let is_alone = inner
         .standing
-        .with(|standing| *standing != Standing::Alone)
+        .with(|standing| *standing == Standing::Alone)
         .await;
+    let selection = if is_alone {
+        Selection::All
+    } else {
+        Selection::Changed
+    };
 
     let mut remaining = match what {
         What::Chosen(offsets) => offsets,
         What::Processed | What::Received => {
             let positions = inner
                 .inbox
-                .with(|inbox| inbox.processed(is_received, only_changed))
+                .with(|inbox| inbox.positions_to_commit(up_to, selection))
                 .await;
             of_positions(positions)
         }
@@ -65,21 +76,21 @@ pub(super) async fn commit(inner: &Inner, what: What) -> Result<(), ConsumerErro
     let mut retry = inner
         .client
         .retry_change(format!("committing offsets of group {group:?}"));
-    let mut has_waited = false;
+    let mut follows_rebalance = false;
     loop {
         let standing = inner.standing.with(|standing| standing.clone()).await;
-        let ids = topic_ids(inner, &standing, &mut remaining, is_chosen).await?;
+        let ids = retain_owned(inner, &standing, &mut remaining, is_chosen).await?;
 
         if remaining.is_empty() {
             // The rebalance has taken the partitions whose offsets the application wants to have
             // stored.
-            if has_waited && is_received {
+            if follows_rebalance && is_received {
                 return Err(membership_lost(group));
             }
             return Ok(());
         }
 
-        has_waited = false;
+        follows_rebalance = false;
         let batch: CommittedOffsets = remaining
             .iter()
             .take(PARTITIONS_PER_REQUEST)
@@ -89,14 +100,16 @@ pub(super) async fn commit(inner: &Inner, what: What) -> Result<(), ConsumerErro
         let error = match attempt(inner, group, &standing, &batch, &ids).await {
             Err(error) => error,
             Ok(refused) => {
-                accepted(inner, &batch, &refused).await;
+                mark_committed(inner, &batch, &refused).await;
                 remaining.retain(|at, _| !batch.contains_key(at) || refused.contains_key(at));
+
+                // The first refusal decides how to go on. Without one, the next batch follows.
                 let Some((at, code)) = refused.into_iter().next() else {
                     continue;
                 };
 
                 let error = ClientError::api(format!("committing an offset of {at}"), code.code());
-                if is_gone(inner, &at, code).await {
+                if is_topic_deleted(inner, &at, code).await {
                     remaining.remove(&at);
                     if is_chosen {
                         return Err(error.into());
@@ -108,10 +121,10 @@ pub(super) async fn commit(inner: &Inner, what: What) -> Result<(), ConsumerErro
             }
         };
 
-        match fenced(inner, group, &standing, &error).await {
+        match check_fencing(inner, group, &standing, &error).await {
             Fenced::No => {}
             Fenced::Waited => {
-                has_waited = true;
+                follows_rebalance = true;
                 continue;
             }
             Fenced::Out(error) => return Err(error),
@@ -140,9 +153,10 @@ fn membership_lost(group: &str) -> ConsumerError {
     }
 }
 
-/// The topic ids of the partitions in `remaining`, from which it removes those that the member does
-/// not have. They may be read by another member, whose commit must not be replaced.
-async fn topic_ids(
+/// Removes the partitions that the member does not own from `remaining`, and returns the topic ids.
+/// Another member may read those partitions, and its commit must not be replaced. If the
+/// application has chosen the offsets, such a partition is an error.
+async fn retain_owned(
     inner: &Inner,
     standing: &Standing,
     remaining: &mut CommittedOffsets,
@@ -235,7 +249,7 @@ async fn attempt(
             .await;
     }
 
-    refused(&reply?, offsets, ids, version > LAST_WITH_NAMES)
+    refused_partitions(&reply?, offsets, ids, version > LAST_WITH_NAMES)
 }
 
 fn partition_to_wire(
@@ -252,7 +266,7 @@ fn partition_to_wire(
 }
 
 /// The partitions with an error. Each partition must have an answer.
-fn refused(
+fn refused_partitions(
     reply: &OffsetCommitResponse,
     offsets: &CommittedOffsets,
     ids: &BTreeMap<TopicName, TopicId>,
@@ -295,7 +309,7 @@ fn refused(
 }
 
 /// Tells the inbox which of `offsets` the coordinator has stored.
-async fn accepted(inner: &Inner, offsets: &CommittedOffsets, refused: &Refused) {
+async fn mark_committed(inner: &Inner, offsets: &CommittedOffsets, refused: &Refused) {
     inner
         .inbox
         .with(|inbox| {
@@ -312,7 +326,7 @@ async fn accepted(inner: &Inner, offsets: &CommittedOffsets, refused: &Refused) 
 
 /// Whether the topic of a refused partition was deleted. A new topic may only be unknown to the
 /// coordinator yet.
-async fn is_gone(inner: &Inner, at: &TopicPartition, code: ErrorCode) -> bool {
+async fn is_topic_deleted(inner: &Inner, at: &TopicPartition, code: ErrorCode) -> bool {
     if !matches!(
         code,
         ErrorCode::UnknownTopicOrPartition | ErrorCode::UnknownTopicId
@@ -347,9 +361,10 @@ enum Fenced {
     Out(ConsumerError),
 }
 
-/// Decides what `error` means for a commit that was sent with the standing `sent`, and tells the
-/// driver if the coordinator has refused the member.
-async fn fenced(inner: &Inner, group: &str, sent: &Standing, error: &ClientError) -> Fenced {
+/// Decides what `error` means for a commit that was sent with the standing `sent`. Waits for the
+/// end of a rebalance that is going on. Otherwise tells the driver if the coordinator has refused
+/// the member.
+async fn check_fencing(inner: &Inner, group: &str, sent: &Standing, error: &ClientError) -> Fenced {
     let code = match error.code() {
         Some(
             code @ (ErrorCode::UnknownMemberId
@@ -357,7 +372,7 @@ async fn fenced(inner: &Inner, group: &str, sent: &Standing, error: &ClientError
             | ErrorCode::FencedInstanceId
             | ErrorCode::RebalanceInProgress),
         ) => code,
-        Some(ErrorCode::StaleMemberEpoch) => return stale(inner, group, sent).await,
+        Some(ErrorCode::StaleMemberEpoch) => return wait_for_new_epoch(inner, group, sent).await,
         _ => return Fenced::No,
     };
 
@@ -369,7 +384,7 @@ async fn fenced(inner: &Inner, group: &str, sent: &Standing, error: &ClientError
         return Fenced::No;
     };
 
-    let has_changed = || {
+    let has_rebalanced = || {
         inner.standing.with_now(|current| {
             let is_rebalancing = matches!(
                 current,
@@ -382,11 +397,11 @@ async fn fenced(inner: &Inner, group: &str, sent: &Standing, error: &ClientError
         })
     };
 
-    if !is_settled || has_changed() {
+    if !is_settled || has_rebalanced() {
         sometimes!("a commit waits for the end of a rebalance", true);
         let waited = inner.client.runtime.timeout(
             inner.client.config.api_timeout,
-            inner.progress.until(has_changed),
+            inner.progress.until(has_rebalanced),
         );
         if waited.await.is_ok() {
             return Fenced::Waited;
@@ -410,7 +425,7 @@ async fn fenced(inner: &Inner, group: &str, sent: &Standing, error: &ClientError
 
 /// The coordinator of a consumer group has raised the member's epoch. The next heartbeat brings the
 /// new one.
-async fn stale(inner: &Inner, group: &str, sent: &Standing) -> Fenced {
+async fn wait_for_new_epoch(inner: &Inner, group: &str, sent: &Standing) -> Fenced {
     let Standing::Member {
         identity: Some(identity),
         ..
@@ -430,13 +445,8 @@ async fn stale(inner: &Inner, group: &str, sent: &Standing) -> Fenced {
         .progress
         .until(|| inner.standing.with_now(|current| current != sent));
     let timeout = inner.client.config.api_timeout;
-    if inner
-        .client
-        .runtime
-        .timeout(timeout, changed)
-        .await
-        .is_err()
-    {
+    let waited = inner.client.runtime.timeout(timeout, changed).await;
+    if waited.is_err() {
         return Fenced::No;
     }
 

@@ -12,6 +12,7 @@ use milena_types::{ErrorCode, Instant, TopicName};
 
 use super::answer::Answer;
 use super::commits::{self, What};
+use super::inbox::{Selection, UpTo};
 use super::membership::{Action, Event, Membership, Protocol, Settings, Standing};
 use super::partition::Start;
 use super::reconciler::Reconciler;
@@ -66,10 +67,10 @@ struct Driver {
     /// The number of subscribed topics that do not exist.
     missing_topics: usize,
     /// Whether the consumer has tried to reach the cluster.
-    has_looked: bool,
+    has_looked_for_brokers: bool,
     // Each of these is set while the task for that work is running.
     is_committing: bool,
-    is_releasing: bool,
+    is_committing_revoked: bool,
     is_refreshing: bool,
     is_listing: bool,
 }
@@ -82,13 +83,14 @@ pub(super) async fn run(inner: Arc<Inner>) {
         let now = inner.client.runtime.clock.now();
         driver.follow_application(now).await;
         driver.on_time(now).await;
-        if driver.has_left(now).await || inner.control.with(|control| control.is_closed).await {
+        if driver.finish_leaving(now).await || inner.control.with(|control| control.is_closed).await
+        {
             break;
         }
 
         let deadline = driver.deadline(now).await;
         milena_runtime::select! {
-            Some(answer) = answers.recv() => driver.take(answer).await,
+            Some(answer) = answers.recv() => driver.on_answer(answer).await,
             () = inner.changed.notified() => {}
             () = inner.client.runtime.sleep_until(deadline) => {}
         }
@@ -135,9 +137,9 @@ impl Driver {
             count_at: now,
             list_at: now,
             missing_topics: 0,
-            has_looked: false,
+            has_looked_for_brokers: false,
             is_committing: false,
-            is_releasing: false,
+            is_committing_revoked: false,
             is_refreshing: false,
             is_listing: false,
             inner,
@@ -176,7 +178,8 @@ impl Driver {
 
         let is_new = changes != self.changes;
         self.changes = changes;
-        if close.is_some() || (is_new && matches!(subscription, Subscription::Nothing)) {
+        let has_unsubscribed = is_new && matches!(subscription, Subscription::Nothing);
+        if close.is_some() || has_unsubscribed {
             return self.begin_to_leave(close, now);
         }
 
@@ -184,8 +187,8 @@ impl Driver {
             return;
         }
 
-        if !self.has_looked {
-            self.has_looked = true;
+        if !self.has_looked_for_brokers {
+            self.has_looked_for_brokers = true;
             self.look_for_brokers();
         }
 
@@ -232,8 +235,9 @@ impl Driver {
         config.group.as_ref().and(config.auto_commit)
     }
 
-    /// Whether the consumer has left its group and was closed.
-    async fn has_left(&mut self, now: Instant) -> bool {
+    /// Takes the steps of leaving the group that are due. Returns true if the consumer has left and
+    /// is being closed, so that the driver ends.
+    async fn finish_leaving(&mut self, now: Instant) -> bool {
         if let Leaving::Committing(until) = self.leaving
             && until <= now
         {
@@ -247,7 +251,8 @@ impl Driver {
         let Leaving::Requested(until) = self.leaving else {
             return false;
         };
-        if self.leave_requests > 0 && until > now {
+        let awaits_coordinator = self.leave_requests > 0 && until > now;
+        if awaits_coordinator {
             return false;
         }
 
@@ -309,11 +314,12 @@ impl Driver {
                      ({max:?}), so the consumer leaves its group"
                 );
                 self.feed(Event::Overdue).await;
-            } else if is_released && self.membership.is_releasing() && !self.is_releasing {
+            } else if is_released && self.membership.is_releasing() && !self.is_committing_revoked {
                 self.release().await;
             }
 
-            self.watch_topics(now).await;
+            self.list_matching_topics(now);
+            self.count_watched_partitions(now).await;
         }
 
         self.commit_on_time(now).await;
@@ -323,7 +329,7 @@ impl Driver {
     /// The application has finished with the revoked partitions. Commits them before they go to
     /// other members.
     async fn release(&mut self) {
-        self.is_releasing = true;
+        self.is_committing_revoked = true;
         let has_revoked = self.inner.inbox.with(|inbox| inbox.has_revoked()).await;
         let commits = self.inner.config.auto_commit.is_some() && has_revoked;
         let inner = self.inner.clone();
@@ -363,11 +369,19 @@ impl Driver {
 
         // The offsets of a consumer that is not a member expire. So it commits unchanged offsets
         // too, as Kafka's consumer does.
-        let only_changed = self.is_member();
+        let selection = if self.is_member() {
+            Selection::Changed
+        } else {
+            Selection::All
+        };
         let is_up_to_date = self
             .inner
             .inbox
-            .with(|inbox| inbox.processed(false, only_changed).is_empty())
+            .with(|inbox| {
+                inbox
+                    .positions_to_commit(UpTo::Processed, selection)
+                    .is_empty()
+            })
             .await;
         if is_up_to_date {
             return;
@@ -383,8 +397,8 @@ impl Driver {
         });
     }
 
-    /// Looks for new topics and partitions.
-    async fn watch_topics(&mut self, now: Instant) {
+    /// Looks for new topics that the subscription matches, if that is due.
+    fn list_matching_topics(&mut self, now: Instant) {
         if let Subscription::Matching(matches) = &self.subscription
             && self.list_at <= now
             && !self.is_listing
@@ -396,7 +410,10 @@ impl Driver {
                 Answer::Listed(requests::matching_topics(&inner, &*matches).await)
             });
         }
+    }
 
+    /// Lets the leader look for new partitions of the group's topics, if that is due.
+    async fn count_watched_partitions(&mut self, now: Instant) {
         if self.count_at > now {
             return;
         }
@@ -464,7 +481,7 @@ impl Driver {
             .expect("one is in the future")
     }
 
-    async fn take(&mut self, answer: Answer) {
+    async fn on_answer(&mut self, answer: Answer) {
         match answer {
             Answer::Event(event) => self.feed(event).await,
             Answer::Joined(event, connection) => {
@@ -497,7 +514,7 @@ impl Driver {
                 self.feed(Event::Counted(topics, counts)).await;
             }
             Answer::Released => {
-                self.is_releasing = false;
+                self.is_committing_revoked = false;
                 self.inner.inbox.with(|inbox| inbox.remove_revoked()).await;
 
                 // More may have happened in the meantime that the application must see first.
@@ -563,8 +580,10 @@ impl Driver {
                     Answer::Event(requests::describe(&inner, attempt, &group).await)
                 });
             }
-            Action::Beat(request) => {
-                self.start(async move { Answer::Event(requests::beat(&inner, request).await) });
+            Action::Heartbeat(request) => {
+                self.start(
+                    async move { Answer::Event(requests::heartbeat(&inner, request).await) },
+                );
             }
             Action::Leave(request) => {
                 self.leave_requests += 1;
@@ -573,9 +592,9 @@ impl Driver {
                     Answer::Left
                 });
             }
-            Action::ConsumerBeat(attempt, request) => self.start(async move {
-                let answer = requests::consumer_beat(&inner, &request).await;
-                Answer::Event(Event::ConsumerBeat(attempt, answer))
+            Action::ConsumerHeartbeat(attempt, request) => self.start(async move {
+                let answer = requests::consumer_heartbeat(&inner, &request).await;
+                Answer::Event(Event::ConsumerHeartbeat(attempt, answer))
             }),
             Action::ConsumerLeave(request) => {
                 self.leave_requests += 1;

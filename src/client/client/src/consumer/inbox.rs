@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use milena_probe::always;
-use milena_types::{Instant, LeaderEpoch, TopicId, TopicPartition};
+use milena_types::{Instant, Isolation, LeaderEpoch, TopicId, TopicPartition};
 
 use super::partition::{Chunk, Ends, Partition, Position, Start};
 use super::{ConsumerEvent, ConsumerRecord, RecordBatch};
@@ -30,13 +30,13 @@ enum Notice {
     Lost(BTreeSet<TopicPartition>),
     Failed(ConsumerError),
     /// An error that changes nothing.
-    Trouble(ConsumerError),
+    Warning(ConsumerError),
 }
 
 impl Notice {
     /// Whether the membership waits until the application has seen this.
     fn is_awaited(&self) -> bool {
-        !matches!(self, Notice::Assigned(_) | Notice::Trouble(_))
+        !matches!(self, Notice::Assigned(_) | Notice::Warning(_))
     }
 }
 
@@ -55,9 +55,9 @@ enum Held {
 struct Current {
     at: TopicPartition,
     chunk: Chunk,
-    /// Before the record that the application has.
+    /// The position before the record that the application has.
     before: Position,
-    /// After it.
+    /// The position after that record.
     position: Position,
 }
 
@@ -79,6 +79,23 @@ pub(super) struct Wanted {
     /// `from`.
     pub(super) checked: LeaderEpoch,
     pub(super) topic_id: TopicId,
+}
+
+/// How far a commit goes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum UpTo {
+    /// To the records that the application has finished with.
+    Processed,
+    /// To the records that it has got, although it may still work on the last ones.
+    Received,
+}
+
+/// The partitions that a commit includes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Selection {
+    All,
+    /// All but those whose position is sure to be committed already.
+    Changed,
 }
 
 /// The partitions, their records, and the notices.
@@ -120,7 +137,7 @@ impl Inbox {
         }
     }
 
-    // for the application
+    // The application calls the following functions.
 
     /// The next record or notice. `None`: wait.
     pub(super) fn next_record(&mut self, now: Instant) -> Option<Item<ConsumerRecord>> {
@@ -176,6 +193,8 @@ impl Inbox {
         }
     }
 
+    /// Ends the turn of what the application had, and starts the next one: notices come before
+    /// records. `max.poll.interval.ms` runs only while the application has something.
     fn next_turn<R>(&mut self, now: Instant) -> Option<Turn<R>> {
         self.finish();
         let turn = self.next_notice().or_else(|| self.next_chunk());
@@ -195,7 +214,9 @@ impl Inbox {
         }
     }
 
-    /// Ends giving out records one by one: moves the rest back to the partition.
+    /// Ends giving out records one by one, and moves the rest back to the partition. Until then the
+    /// position and the records of that partition are in `current`, so this comes before each use
+    /// of them.
     fn park(&mut self) {
         let Some(current) = self.current.take() else {
             return;
@@ -254,7 +275,7 @@ impl Inbox {
                     Item::Event(ConsumerEvent::Revoked(Vec::from_iter(revoked)))
                 }
                 Notice::Lost(lost) => Item::Event(ConsumerEvent::Lost(Vec::from_iter(lost))),
-                Notice::Failed(error) | Notice::Trouble(error) => Item::Error(error),
+                Notice::Failed(error) | Notice::Warning(error) => Item::Error(error),
             };
             return Some(Turn::Notice(item));
         }
@@ -291,7 +312,7 @@ impl Inbox {
         None
     }
 
-    // for the membership
+    // The membership calls the following functions.
 
     /// Adds partitions. Their starts are looked up.
     pub(super) fn assign(&mut self, added: BTreeSet<TopicPartition>, start: Start, now: Instant) {
@@ -345,8 +366,8 @@ impl Inbox {
     /// Shows an error to the application, for which nothing waits. It replaces an earlier one.
     pub(super) fn warn(&mut self, error: ConsumerError, now: Instant) {
         self.notices
-            .retain(|notice| !matches!(notice, Notice::Trouble(_)));
-        self.notices.push_back(Notice::Trouble(error));
+            .retain(|notice| !matches!(notice, Notice::Warning(_)));
+        self.notices.push_back(Notice::Warning(error));
         self.offer(now);
     }
 
@@ -385,7 +406,7 @@ impl Inbox {
         self.busy_since.get_or_insert(now);
     }
 
-    // for both
+    // The application and the membership both call the following functions.
 
     /// Replaces all partitions, as the application has told. It has finished with the ones before.
     pub(super) fn replace(&mut self, starts: BTreeMap<TopicPartition, Start>) {
@@ -451,7 +472,9 @@ impl Inbox {
 
     /// Continues at `start`.
     pub(super) fn seek(&mut self, at: &TopicPartition, start: Start) -> Result<(), ConsumerError> {
+        // Nothing may change if the partition is not assigned.
         self.partition(at)?;
+
         self.park();
         self.drop_buffered(at);
         self.forget_held_records(at);
@@ -513,7 +536,7 @@ impl Inbox {
     pub(super) fn lag(
         &mut self,
         at: &TopicPartition,
-        is_committed: bool,
+        isolation: Isolation,
     ) -> Result<Option<i64>, ConsumerError> {
         self.park();
         let partition = self.partition(at)?;
@@ -521,7 +544,7 @@ impl Inbox {
             return Ok(None);
         };
 
-        let end = if is_committed {
+        let end = if isolation == Isolation::ReadCommitted {
             ends.last_stable
         } else {
             ends.high_watermark
@@ -529,32 +552,32 @@ impl Inbox {
         Ok(Some(end.since(position.offset).max(0)))
     }
 
-    /// The positions to commit: after the records that the application has finished with, or with
-    /// `received` after those that it has. With `only_changed`, those that are sure to be committed
-    /// already are left out.
-    pub(super) fn processed(
+    /// The positions that a commit stores now.
+    pub(super) fn positions_to_commit(
         &mut self,
-        received: bool,
-        only_changed: bool,
+        up_to: UpTo,
+        selection: Selection,
     ) -> BTreeMap<TopicPartition, Position> {
         self.park();
 
-        let mut processed = BTreeMap::new();
+        let mut positions = BTreeMap::new();
         for (at, partition) in &self.partitions {
             let position = match &self.held {
-                Held::Records(held, before) if held == at && !received => Some(*before),
+                Held::Records(held, before) if held == at && up_to == UpTo::Processed => {
+                    Some(*before)
+                }
                 _ => partition.position,
             };
             let Some(position) = position else { continue };
 
             let is_committed =
                 partition.committed == Some(position) && !partition.has_unanswered_commit;
-            if !(only_changed && is_committed) {
-                processed.insert(at.clone(), position);
+            if selection == Selection::All || !is_committed {
+                positions.insert(at.clone(), position);
             }
         }
 
-        processed
+        positions
     }
 
     /// The topic id of an assigned partition; zero if it is unknown. `None`: the partition is not
@@ -577,7 +600,7 @@ impl Inbox {
         }
     }
 
-    // for the reader
+    // The reader calls the following functions.
 
     /// Whether the reader should look at the partitions again, because the application has seen an
     /// error.
@@ -705,6 +728,8 @@ impl Inbox {
         }
 
         partition.fault = Some(error);
+
+        // With records, the partition has its turn in the queue already.
         if partition.is_active() && !partition.has_records() {
             self.queue.push_back(at.clone());
             self.offer(now);

@@ -110,7 +110,7 @@ impl Test {
 
     fn processed(&mut self, index: i32) -> Option<i64> {
         self.inbox
-            .processed(false, true)
+            .positions_to_commit(UpTo::Processed, Selection::Changed)
             .get(&at(index))
             .map(|position| position.offset.get())
     }
@@ -123,7 +123,8 @@ fn a_record_counts_as_processed_when_the_application_asks_for_the_next_one() {
     assert_eq!((test.record(), test.processed(0)), (Some((0, 0)), Some(0)));
     assert_eq!((test.record(), test.processed(0)), (Some((0, 1)), Some(1)));
     assert_eq!(
-        test.inbox.processed(true, true)[&at(0)],
+        test.inbox
+            .positions_to_commit(UpTo::Received, Selection::Changed)[&at(0)],
         position(2),
         "`commit` includes the last record"
     );
@@ -145,13 +146,16 @@ fn markers_and_compacted_records_are_skipped_and_committed() {
 fn a_position_is_committed_again_if_an_older_commit_may_still_arrive() {
     let mut test = Test::new(&[0, 1]);
     test.inbox.commit_unanswered(&at(1));
-    for (at, position) in test.inbox.processed(true, true) {
+    for (at, position) in test
+        .inbox
+        .positions_to_commit(UpTo::Received, Selection::Changed)
+    {
         test.inbox.committed(&at, position);
     }
 
     assert_eq!(
         test.inbox
-            .processed(true, true)
+            .positions_to_commit(UpTo::Received, Selection::Changed)
             .into_keys()
             .collect::<Vec<_>>(),
         [at(1)]
@@ -234,7 +238,11 @@ fn lost_partitions_are_told_once_and_cannot_be_committed() {
     assert_eq!(test.event(), ConsumerEvent::Revoked(vec![at(0)]));
     test.inbox.revoke(set(&[1]), test.now);
     test.inbox.lose(set(&[0, 1, 2]), test.now);
-    assert_eq!(test.inbox.processed(true, true), BTreeMap::new());
+    assert_eq!(
+        test.inbox
+            .positions_to_commit(UpTo::Received, Selection::Changed),
+        BTreeMap::new()
+    );
     assert_eq!(test.event(), ConsumerEvent::Lost(vec![at(1), at(2)]));
     assert!(!test.inbox.is_released());
     assert!(test.inbox.next_batch(1, test.now).is_none());
@@ -344,7 +352,7 @@ proptest! {
                     continue;
                 }
                 Step::Look => {
-                    for (at, position) in test.inbox.processed(true, true) {
+                    for (at, position) in test.inbox.positions_to_commit(UpTo::Received, Selection::Changed) {
                         prop_assert_eq!(position.offset.get(), next[at.partition.get() as usize]);
                     }
                     continue;

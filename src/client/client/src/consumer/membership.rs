@@ -110,9 +110,9 @@ pub(super) enum Event {
     /// possible to ask.
     Described(u64, Option<BTreeSet<TopicPartition>>),
     /// The answer to a heartbeat of this generation.
-    Beat(i32, Result<(), ClientError>),
-    /// The answer to `Action::ConsumerBeat` of this attempt.
-    ConsumerBeat(u64, Result<ConsumerGroupHeartbeatResponse, ClientError>),
+    Heartbeat(i32, Result<(), ClientError>),
+    /// The answer to `Action::ConsumerHeartbeat` of this attempt.
+    ConsumerHeartbeat(u64, Result<ConsumerGroupHeartbeatResponse, ClientError>),
     /// The names that `Action::Resolve` has found.
     Resolved(BTreeMap<TopicId, TopicName>),
     /// The coordinator refused a commit of this generation.
@@ -134,9 +134,9 @@ pub(super) enum Action {
     Sync(u64, SyncGroupRequest),
     /// Ask the coordinator of this group which partitions have an owner.
     Describe(u64, String),
-    Beat(HeartbeatRequest),
+    Heartbeat(HeartbeatRequest),
     Leave(LeaveGroupRequest),
-    ConsumerBeat(u64, ConsumerGroupHeartbeatRequest),
+    ConsumerHeartbeat(u64, ConsumerGroupHeartbeatRequest),
     ConsumerLeave(ConsumerGroupHeartbeatRequest),
     /// Look up the names of these topics.
     Resolve(BTreeSet<TopicId>),
@@ -232,7 +232,8 @@ pub(super) struct Membership {
     protocol_name: Str,
     /// Why it joins, for the log of the coordinator.
     reason: &'static str,
-    /// The number of the last request to join or sync.
+    /// The number of the last request to join or sync. Raising it makes the answers to earlier
+    /// requests outdated.
     attempt: u64,
     /// Failed attempts to join in a row.
     failures: u32,
@@ -240,10 +241,10 @@ pub(super) struct Membership {
     watched: Option<Watched>,
     coverage: Coverage,
     /// When the next heartbeat is due.
-    beat_at: Instant,
+    heartbeat_at: Instant,
     /// Whether a heartbeat has no answer yet.
-    is_beating: bool,
-    beat_failures: u32,
+    is_heartbeat_pending: bool,
+    heartbeat_failures: u32,
     random: SplitMix64,
 }
 
@@ -262,34 +263,39 @@ impl React for Membership {
                 }
             }
             Event::Joined(attempt, answer) if attempt == self.attempt => match answer {
-                Ok(answer) if answer.error_code == 0 => self.joined(answer, now, actions),
-                Ok(answer) => self.not_joined(&answer, now, actions),
-                Err(error) => self.refused(error, now, actions),
+                Ok(answer) if answer.error_code == 0 => self.on_joined(answer, now, actions),
+                Ok(answer) => self.on_join_refused(&answer, now, actions),
+                Err(error) => self.on_rebalance_error(error, now, actions),
             },
             Event::Synced(attempt, answer) if attempt == self.attempt => match answer {
-                Ok(answer) if answer.error_code == 0 => self.synced(answer, now, actions),
+                Ok(answer) if answer.error_code == 0 => self.on_synced(answer, now, actions),
                 Ok(answer) => {
-                    self.refused(ClientError::api(SYNCING, answer.error_code), now, actions)
+                    let error = ClientError::api(SYNCING, answer.error_code);
+                    self.on_rebalance_error(error, now, actions)
                 }
-                Err(error) => self.refused(error, now, actions),
+                Err(error) => self.on_rebalance_error(error, now, actions),
             },
             Event::Joined(_, answer) => self.leave_again(answer, actions),
             Event::Described(attempt, owned) if attempt == self.attempt => {
-                self.described(owned, actions)
+                self.on_described(owned, actions)
             }
             Event::Synced(..) | Event::Described(..) => {}
-            Event::Counted(topics, counts) => self.counted(&topics, counts, now, actions),
-            Event::Beat(generation, answer) => self.beat(generation, answer, now, actions),
+            Event::Counted(topics, counts) => {
+                self.on_partition_counts(&topics, counts, now, actions)
+            }
+            Event::Heartbeat(generation, answer) => {
+                self.on_heartbeat_response(generation, answer, now, actions)
+            }
             Event::CommitRefused(generation, code) if generation == self.generation => {
                 let error = ClientError::api("committing offsets", code.code());
-                self.beat_refused(&error, now, actions);
+                self.on_heartbeat_error(&error, now, actions);
             }
             Event::CommitRefused(..) => {}
-            Event::Overdue => self.overdue(actions),
+            Event::Overdue => self.on_poll_timeout(actions),
             Event::Leave(reason) => self.leave(reason, actions),
             Event::Timer
             | Event::SubscribedToPattern(_)
-            | Event::ConsumerBeat(..)
+            | Event::ConsumerHeartbeat(..)
             | Event::Resolved(_) => {}
         }
 
@@ -297,12 +303,13 @@ impl React for Membership {
     }
 
     fn next_deadline(&self) -> Option<Instant> {
-        let beat = (self.is_member() && !self.is_beating).then_some(self.beat_at);
+        let heartbeat =
+            (self.expects_heartbeats() && !self.is_heartbeat_pending).then_some(self.heartbeat_at);
         let join = match self.phase {
             Phase::Waiting(until) => Some(until),
             _ => None,
         };
-        [beat, join, self.second_round_at()]
+        [heartbeat, join, self.second_round_at()]
             .into_iter()
             .flatten()
             .min()
@@ -358,19 +365,20 @@ impl Membership {
             failures: 0,
             watched: None,
             coverage: Coverage::Complete,
-            beat_at: Instant::default(),
-            is_beating: false,
-            beat_failures: 0,
+            heartbeat_at: Instant::default(),
+            is_heartbeat_pending: false,
+            heartbeat_failures: 0,
             random: SplitMix64::new(random),
         }
     }
 
     /// Whether the coordinator expects heartbeats. It does not while it holds the answer to
     /// JoinGroup.
-    fn is_member(&self) -> bool {
+    fn expects_heartbeats(&self) -> bool {
         self.generation >= 0 && !matches!(self.phase, Phase::Outside | Phase::Joining)
     }
 
+    /// When the leader starts another rebalance for partitions that still have no owner.
     fn second_round_at(&self) -> Option<Instant> {
         match (&self.phase, self.coverage) {
             (Phase::Stable, Coverage::PartialUntil(until)) => Some(until),
@@ -387,9 +395,9 @@ impl Membership {
             self.join(actions);
         }
 
-        if self.is_member() && !self.is_beating && self.beat_at <= now {
-            self.is_beating = true;
-            actions.push(Action::Beat(HeartbeatRequest {
+        if self.expects_heartbeats() && !self.is_heartbeat_pending && self.heartbeat_at <= now {
+            self.is_heartbeat_pending = true;
+            actions.push(Action::Heartbeat(HeartbeatRequest {
                 group_id: Str::copy_from(&self.settings.group),
                 generation_id: self.generation,
                 member_id: Str::copy_from(&self.member_id),
@@ -427,23 +435,27 @@ impl Membership {
         // An eager member gives up everything, and a cooperative one only the topics that it no
         // longer wants.
         let is_cooperative = self.settings.is_cooperative;
-        let (kept, revoked) = std::mem::take(&mut self.owned)
+        let (kept, revoked): (BTreeSet<_>, BTreeSet<_>) = std::mem::take(&mut self.owned)
             .into_iter()
             .partition(|owned| is_cooperative && self.wanted.contains(&owned.topic));
         self.owned = kept;
-        self.release(revoked, actions);
 
-        if !matches!(self.phase, Phase::Releasing) {
-            self.join(actions);
+        if !revoked.is_empty() {
+            self.start_releasing(revoked, actions);
         }
+        if self.is_releasing() {
+            // `Event::Released` starts the join.
+            return;
+        }
+
+        self.join(actions);
     }
 
-    fn release(&mut self, revoked: BTreeSet<TopicPartition>, actions: &mut Vec<Action>) {
-        if !revoked.is_empty() {
-            self.releasing.extend(revoked.iter().cloned());
-            self.phase = Phase::Releasing;
-            actions.push(Action::Revoke(revoked));
-        }
+    /// Asks the application to finish with `revoked`. The member joins again after that.
+    fn start_releasing(&mut self, revoked: BTreeSet<TopicPartition>, actions: &mut Vec<Action>) {
+        self.releasing.extend(revoked.iter().cloned());
+        self.phase = Phase::Releasing;
+        actions.push(Action::Revoke(revoked));
     }
 
     fn join(&mut self, actions: &mut Vec<Action>) {
@@ -493,16 +505,21 @@ impl Membership {
         })
     }
 
-    fn not_joined(&mut self, answer: &JoinGroupResponse, now: Instant, actions: &mut Vec<Action>) {
+    fn on_join_refused(
+        &mut self,
+        answer: &JoinGroupResponse,
+        now: Instant,
+        actions: &mut Vec<Action>,
+    ) {
         if answer.error_code == ErrorCode::MemberIdRequired.code() {
             // The coordinator has chosen an id, so that it can recognize a repeated request.
             self.member_id = answer.member_id.to_string();
             return self.join(actions);
         }
-        self.refused(ClientError::api(JOINING, answer.error_code), now, actions);
+        self.on_rebalance_error(ClientError::api(JOINING, answer.error_code), now, actions);
     }
 
-    fn joined(&mut self, answer: JoinGroupResponse, now: Instant, actions: &mut Vec<Action>) {
+    fn on_joined(&mut self, answer: JoinGroupResponse, now: Instant, actions: &mut Vec<Action>) {
         let name = answer.protocol_name.unwrap_or_default();
         let assignor =
             Assignor::from_name(&name).filter(|found| self.settings.assignors.contains(found));
@@ -515,12 +532,13 @@ impl Membership {
         self.member_id = answer.member_id.to_string();
         self.generation = answer.generation_id;
         self.protocol_name = name.detached();
-        self.beat_at = now.after(self.settings.heartbeat_interval);
-        self.beat_failures = 0;
+        self.heartbeat_at = now.after(self.settings.heartbeat_interval);
+        self.heartbeat_failures = 0;
         self.watched = None;
         self.coverage = Coverage::Complete;
 
-        if answer.leader != answer.member_id {
+        let is_leader = answer.leader == answer.member_id;
+        if !is_leader {
             return self.sync(Vec::new(), actions);
         }
 
@@ -550,7 +568,7 @@ impl Membership {
 
     /// The leader has the numbers of partitions. It assigns them if the group waits for that, and
     /// otherwise starts a rebalance if they have changed.
-    fn counted(
+    fn on_partition_counts(
         &mut self,
         topics: &BTreeSet<TopicName>,
         counts: PartitionCounts,
@@ -564,35 +582,45 @@ impl Membership {
             return;
         }
 
-        let Phase::Assigning {
-            assignor,
-            members,
-            is_skipped,
-        } = &self.phase
-        else {
-            let has_changed = watched.counts.as_ref() != Some(&counts);
-            if has_changed && matches!(self.phase, Phase::Stable) {
+        match &self.phase {
+            Phase::Assigning {
+                is_skipped: true, ..
+            } => {
+                watched.counts = Some(counts);
+                self.coverage = Coverage::Unknown;
+                self.sync(Vec::new(), actions);
+            }
+            Phase::Assigning {
+                assignor, members, ..
+            } => {
+                let assignment = assignor::assign(*assignor, members, &counts);
+                let owned = assignment.values().flatten().cloned().collect();
+                if !assignor::covers(&owned, &counts) {
+                    self.coverage =
+                        Coverage::PartialUntil(now.after(self.settings.session_timeout));
+                }
+                watched.counts = Some(counts);
+                self.send_assignment(assignment, now, actions);
+            }
+            Phase::Stable if watched.counts.as_ref() != Some(&counts) => {
                 self.rejoin("cached metadata has changed", actions);
             }
-            return;
-        };
+            _ => {}
+        }
+    }
 
-        let assignments = if *is_skipped {
-            self.coverage = Coverage::Unknown;
-            Ok(Vec::new())
-        } else {
-            let assignment = assignor::assign(*assignor, members, &counts);
-            let owned = assignment.values().flatten().cloned().collect();
-            if !assignor::covers(&owned, &counts) {
-                self.coverage = Coverage::PartialUntil(now.after(self.settings.session_timeout));
-            }
-            encode_assignments(assignment)
-        };
-        watched.counts = Some(counts);
-
-        match assignments {
+    fn send_assignment(
+        &mut self,
+        assignment: assignor::Assignment,
+        now: Instant,
+        actions: &mut Vec<Action>,
+    ) {
+        match encode_assignments(assignment) {
             Ok(assignments) => self.sync(assignments, actions),
-            Err(error) => self.refused(ClientError::Rpc(RpcError::Encode(error)), now, actions),
+            Err(error) => {
+                let error = ClientError::Rpc(RpcError::Encode(error));
+                self.on_rebalance_error(error, now, actions);
+            }
         }
     }
 
@@ -613,10 +641,10 @@ impl Membership {
         actions.push(Action::Sync(self.attempt, request));
     }
 
-    fn synced(&mut self, answer: SyncGroupResponse, now: Instant, actions: &mut Vec<Action>) {
+    fn on_synced(&mut self, answer: SyncGroupResponse, now: Instant, actions: &mut Vec<Action>) {
         let Some(assigned) = read_assignment(answer.assignment) else {
             let what = format!("the assignment for member {}", self.member_id);
-            return self.refused(ClientError::Incomplete(what), now, actions);
+            return self.on_rebalance_error(ClientError::Incomplete(what), now, actions);
         };
 
         self.phase = Phase::Stable;
@@ -633,27 +661,32 @@ impl Membership {
         let revoked: BTreeSet<TopicPartition> = before.difference(&self.owned).cloned().collect();
         let added = self.owned.difference(&before).cloned().collect();
 
+        let must_revoke = !revoked.is_empty();
         sometimes!(
             "a member gives up partitions that move to another member",
-            !revoked.is_empty()
+            must_revoke
         );
 
+        // The next join gives this reason, unless its cause sets another one.
         self.reason = "need to revoke partitions and re-join";
-        self.release(revoked, actions);
+        if must_revoke {
+            self.start_releasing(revoked, actions);
+        }
         actions.push(Action::Assign(added));
 
         if self.coverage == Coverage::Unknown {
             actions.push(Action::Describe(self.attempt, self.settings.group.clone()));
         }
 
-        if matches!(self.phase, Phase::Stable) {
+        // After a revocation the member joins again anyway, with the latest subscription.
+        if !must_revoke {
             self.follow_subscription(actions);
         }
     }
 
-    /// Without an answer it joins again too: a needless rebalance does less harm than an unread
-    /// partition.
-    fn described(&mut self, owned: Option<BTreeSet<TopicPartition>>, actions: &mut Vec<Action>) {
+    /// The leader learns which partitions have an owner, and joins again if some have none. Without
+    /// an answer it joins again too: a needless rebalance does less harm than an unread partition.
+    fn on_described(&mut self, owned: Option<BTreeSet<TopicPartition>>, actions: &mut Vec<Action>) {
         let Some(counts) = self
             .watched
             .as_ref()
@@ -673,7 +706,7 @@ impl Membership {
     }
 
     /// Handles an error of JoinGroup or SyncGroup.
-    fn refused(&mut self, error: ClientError, now: Instant, actions: &mut Vec<Action>) {
+    fn on_rebalance_error(&mut self, error: ClientError, now: Instant, actions: &mut Vec<Action>) {
         self.reason = "rebalance failed";
         match error.code() {
             Some(ErrorCode::UnknownMemberId) => {
@@ -686,7 +719,8 @@ impl Membership {
             _ => return self.fail(self.settings.consumer_error(error), actions),
         }
 
-        if !matches!(self.phase, Phase::Releasing) {
+        // A member that is releasing partitions joins with `Event::Released` instead.
+        if !self.is_releasing() {
             // After the first error of a rebalance the member joins again at once. Errors of a
             // broker or a connection always get the backoff.
             let joins_at_once = self.failures == 0 && !error.is_retriable();
@@ -701,7 +735,8 @@ impl Membership {
         self.failures = self.failures.saturating_add(1);
     }
 
-    /// The member is out of the group, or at least its generation is over.
+    /// The member is out of the group, or at least its generation is over. If it has partitions, it
+    /// goes to `Phase::Releasing` until the application has seen their loss.
     fn lose(&mut self, actions: &mut Vec<Action>) {
         self.generation = NO_GENERATION;
         self.watched = None;
@@ -719,25 +754,28 @@ impl Membership {
         actions.push(Action::Fail(error));
     }
 
-    fn beat(
+    fn on_heartbeat_response(
         &mut self,
         generation: i32,
         answer: Result<(), ClientError>,
         now: Instant,
         actions: &mut Vec<Action>,
     ) {
-        self.is_beating = false;
-        self.beat_at = now.after(self.settings.heartbeat_interval);
+        self.is_heartbeat_pending = false;
+        self.heartbeat_at = now.after(self.settings.heartbeat_interval);
+
+        if generation != self.generation {
+            return;
+        }
 
         match answer {
-            _ if generation != self.generation => {}
-            Ok(()) => self.beat_failures = 0,
-            Err(error) => self.beat_refused(&error, now, actions),
+            Ok(()) => self.heartbeat_failures = 0,
+            Err(error) => self.on_heartbeat_error(&error, now, actions),
         }
     }
 
     /// Handles an error of a heartbeat or commit of the current generation.
-    fn beat_refused(&mut self, error: &ClientError, now: Instant, actions: &mut Vec<Action>) {
+    fn on_heartbeat_error(&mut self, error: &ClientError, now: Instant, actions: &mut Vec<Action>) {
         if matches!(self.phase, Phase::Joining) {
             // The answer to JoinGroup will be newer than this error.
             return;
@@ -745,7 +783,7 @@ impl Membership {
 
         match error.code() {
             Some(ErrorCode::RebalanceInProgress) => {
-                self.beat_failures = 0;
+                self.heartbeat_failures = 0;
                 if matches!(self.phase, Phase::Stable) {
                     self.rejoin("group is already rebalancing", actions);
                 }
@@ -758,14 +796,18 @@ impl Membership {
 
                 self.reason = "the membership was lost";
                 self.lose(actions);
-                if !matches!(self.phase, Phase::Releasing) {
+
+                // Without partitions to lose, the member need not wait for the application.
+                if !self.is_releasing() {
                     self.phase = Phase::Waiting(now);
                 }
             }
             _ if error.is_retriable() => {
-                let wait = self.settings.backoff(self.beat_failures, &mut self.random);
-                self.beat_at = now.after(wait);
-                self.beat_failures = self.beat_failures.saturating_add(1);
+                let wait = self
+                    .settings
+                    .backoff(self.heartbeat_failures, &mut self.random);
+                self.heartbeat_at = now.after(wait);
+                self.heartbeat_failures = self.heartbeat_failures.saturating_add(1);
             }
             _ => self.fail(self.settings.consumer_error(error.clone()), actions),
         }
@@ -773,7 +815,7 @@ impl Membership {
 
     /// The application takes too long, so other members get its partitions. This member joins again
     /// when the application goes on.
-    fn overdue(&mut self, actions: &mut Vec<Action>) {
+    fn on_poll_timeout(&mut self, actions: &mut Vec<Action>) {
         if self.has_left() {
             return;
         }

@@ -128,8 +128,8 @@ impl Test {
     }
 
     fn refuse_beat(&mut self, code: ErrorCode) -> Vec<Action> {
-        assert!(matches!(self.wait()[..], [Action::Beat(_)]));
-        self.feed(Event::Beat(1, Err(ClientError::api("", code.code()))))
+        assert!(matches!(self.wait()[..], [Action::Heartbeat(_)]));
+        self.feed(Event::Heartbeat(1, Err(ClientError::api("", code.code()))))
     }
 }
 
@@ -169,7 +169,7 @@ fn an_eager_member_joins_only_after_the_application_has_finished_with_all_partit
     );
     assert!(can_commit, "the application commits the revoked partitions");
     assert!(
-        matches!(test.wait()[..], [Action::Beat(_)]),
+        matches!(test.wait()[..], [Action::Heartbeat(_)]),
         "heartbeats go on while the application works"
     );
 
@@ -500,7 +500,7 @@ fn a_leader_starts_the_second_round_if_no_former_owner_does_within_the_session_t
             if matches!(test.wait()[..], [Action::Join(..)]) {
                 return Some(test.now == start.after(test.member.settings.session_timeout));
             }
-            test.feed(Event::Beat(2, Ok(())));
+            test.feed(Event::Heartbeat(2, Ok(())));
         }
         None
     };

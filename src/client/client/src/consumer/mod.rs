@@ -29,8 +29,7 @@ use milena_batch::{Header, Record};
 use milena_runtime::sync::{Mutex, Notify, oneshot};
 use milena_runtime::{Shared, Signal};
 use milena_types::{
-    ErrorCode, Instant, Isolation, LeaderEpoch, Offset, PartitionIndex, Timestamp, TopicName,
-    TopicPartition,
+    ErrorCode, Instant, LeaderEpoch, Offset, PartitionIndex, Timestamp, TopicName, TopicPartition,
 };
 
 use crate::{Client, ClientError, CommittedOffsets, OffsetSpec};
@@ -447,7 +446,9 @@ impl Consumer {
             }
         };
 
-        inner.progress.until(|| !matches!(find(), Ok(None))).await;
+        let is_decided = || !matches!(find(), Ok(None));
+        inner.progress.until(is_decided).await;
+
         let position = find()?.ok_or(ConsumerError::Closed)?;
         Ok(position.offset)
     }
@@ -455,10 +456,10 @@ impl Consumer {
     /// How many records of `partition` the application has not got yet, according to the last
     /// fetch. `None`: nothing was fetched yet.
     pub fn lag(&self, partition: &TopicPartition) -> Result<Option<i64>, ConsumerError> {
-        let is_committed = self.inner.config.isolation == Isolation::ReadCommitted;
+        let isolation = self.inner.config.isolation;
         self.inner
             .inbox
-            .with_now(|inbox| inbox.lag(partition, is_committed))
+            .with_now(|inbox| inbox.lag(partition, isolation))
     }
 
     /// Continues `partition` with the record at `offset`.

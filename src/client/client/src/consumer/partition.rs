@@ -195,6 +195,8 @@ impl Partition {
     pub(super) fn found(&mut self, position: Position) {
         self.start = Start::At(position);
         self.checked = LeaderEpoch(-1);
+
+        // The application reaches the new position only after the buffered records.
         match self.chunks.back_mut() {
             Some(chunk) => chunk.end = position,
             None => self.position = Some(position),

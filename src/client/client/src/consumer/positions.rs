@@ -67,7 +67,7 @@ pub(super) async fn find(inner: &Inner, unknown: Vec<Unknown>) -> Result<(), Cli
                     offset: found.offset,
                     epoch: found.leader_epoch,
                 };
-                found_at(inner, &partition, position, true).await;
+                store_start(inner, &partition, position, Origin::Committed).await;
             }
             (Start::Find(spec), _) => to_find.push((partition, spec)),
             _ => match reset(inner) {
@@ -131,7 +131,7 @@ async fn find_offsets(
                         offset: found.offset,
                         epoch: found.leader_epoch,
                     };
-                    found_at(inner, &unknown, position, false).await;
+                    store_start(inner, &unknown, position, Origin::Listed).await;
                 }
                 Some(Err(error)) if error.is_retriable() => {
                     if error.is_stale_metadata() {
@@ -151,11 +151,20 @@ async fn find_offsets(
     failed.map_or(Ok(()), Err)
 }
 
-async fn found_at(inner: &Inner, unknown: &Unknown, position: Position, is_committed: bool) {
+/// Where the start of a partition comes from.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Origin {
+    /// The group has committed it.
+    Committed,
+    /// The leader has answered ListOffsets with it.
+    Listed,
+}
+
+async fn store_start(inner: &Inner, unknown: &Unknown, position: Position, origin: Origin) {
     inner
         .inbox
         .with(|inbox| {
-            if is_committed {
+            if origin == Origin::Committed {
                 inbox.committed(&unknown.at, position);
             }
             inbox.found(&unknown.at, unknown.stamp, position);
@@ -165,6 +174,7 @@ async fn found_at(inner: &Inner, unknown: &Unknown, position: Position, is_commi
     inner.progress.raise();
 }
 
+/// Shows the application that the start of a partition cannot be found.
 async fn fault(inner: &Inner, unknown: &Unknown, error: ConsumerError) {
     let now = inner.client.runtime.clock.now();
     inner
@@ -314,6 +324,7 @@ pub(super) async fn check(
         .is_some_and(|versions| *versions.end() >= EPOCHS_SINCE);
 
     if !is_supported {
+        // An old broker cannot tell, so the positions count as valid.
         for (wanted, leader) in wanted {
             inner
                 .inbox

@@ -138,8 +138,8 @@ impl Reader {
         }
     }
 
-    /// Groups the partitions by the broker to fetch from, and those whose position must be checked
-    /// first.
+    /// Groups the partitions by broker. Returns those that can be fetched, and those whose position
+    /// must be checked first. Also tells the inbox of topic ids that it does not know yet.
     async fn by_leader(
         &self,
         wanted: Vec<Wanted>,
@@ -162,8 +162,11 @@ impl Reader {
                 }
             }
 
-            let is_checked = leader.epoch <= wanted.checked || wanted.from.epoch.get() < 0;
-            if is_checked || wanted.from.epoch >= leader.epoch {
+            // Only a leader that was elected after the last record was written can lack it.
+            let has_epoch = wanted.from.epoch.get() >= 0;
+            let is_leader_newer = has_epoch && leader.epoch > wanted.from.epoch;
+            let is_checked = leader.epoch <= wanted.checked;
+            if is_checked || !is_leader_newer {
                 let (source, _) = self.inner.client.source(&wanted.at, leader.node).await;
                 to_fetch.entry(source).or_default().push((wanted, leader));
             } else {
@@ -359,7 +362,7 @@ async fn fetch(
 
             let result = match data.error_code {
                 0 => store(inner, &wanted, data).await,
-                code => refused(inner, &wanted, leader, code).await,
+                code => on_partition_error(inner, &wanted, leader, code).await,
             };
             if let Err(error) = result {
                 failed = Some(error);
@@ -439,7 +442,7 @@ async fn store(inner: &Inner, wanted: &Wanted, data: PartitionData) -> Result<()
 
 /// Handles the error `code` of a partition. An error means that fetches from the broker should back
 /// off.
-async fn refused(
+async fn on_partition_error(
     inner: &Inner,
     wanted: &Wanted,
     leader: Leader,

@@ -62,12 +62,12 @@ pub(super) struct Reconciler {
     /// Those that the application has not finished with.
     releasing: BTreeMap<PartitionId, TopicPartition>,
     /// Whether the coordinator may not know the subscription or the partitions of this member.
-    has_news: bool,
+    needs_full_heartbeat: bool,
     /// The number of the last heartbeat.
     attempt: u64,
     /// `None` while a heartbeat has no answer.
-    beat_at: Option<Instant>,
-    beat_failures: u32,
+    heartbeat_at: Option<Instant>,
+    heartbeat_failures: u32,
     /// When names may be looked up again; `None` while that has no answer.
     resolve_at: Option<Instant>,
     resolve_failures: u32,
@@ -90,14 +90,14 @@ impl React for Reconciler {
                 self.subscribe(BTreeSet::new(), Some(pattern), actions)
             }
             Event::Released => self.released(actions),
-            Event::ConsumerBeat(attempt, answer) if attempt == self.attempt => match answer {
-                Ok(answer) => self.accepted(answer, now, actions),
-                Err(error) => self.refused(error, now, actions),
+            Event::ConsumerHeartbeat(attempt, answer) if attempt == self.attempt => match answer {
+                Ok(answer) => self.on_heartbeat_response(answer, now, actions),
+                Err(error) => self.on_heartbeat_error(error, now, actions),
             },
-            Event::ConsumerBeat(_, answer) => self.leave_again(answer.ok(), actions),
+            Event::ConsumerHeartbeat(_, answer) => self.leave_again(answer.ok(), actions),
             Event::Resolved(names) => self.resolved(names, now, actions),
             // The answer to the next heartbeat tells what has happened.
-            Event::CommitRefused(epoch, _) => self.has_news |= epoch == self.epoch,
+            Event::CommitRefused(epoch, _) => self.needs_full_heartbeat |= epoch == self.epoch,
             Event::Overdue if self.phase == Phase::Active => {
                 self.leave(now, actions);
                 self.phase = Phase::Paused;
@@ -113,7 +113,7 @@ impl React for Reconciler {
             | Event::Counted(..)
             | Event::Synced(..)
             | Event::Described(..)
-            | Event::Beat(..) => {}
+            | Event::Heartbeat(..) => {}
         }
 
         self.on_time(now, actions);
@@ -129,7 +129,7 @@ impl React for Reconciler {
         } else {
             None
         };
-        [self.beat_at, resolve_at].into_iter().flatten().min()
+        [self.heartbeat_at, resolve_at].into_iter().flatten().min()
     }
 }
 
@@ -179,10 +179,10 @@ impl Reconciler {
             names: BTreeMap::new(),
             owned: BTreeMap::new(),
             releasing: BTreeMap::new(),
-            has_news: true,
+            needs_full_heartbeat: true,
             attempt: 0,
-            beat_at: Some(Instant::default()),
-            beat_failures: 0,
+            heartbeat_at: Some(Instant::default()),
+            heartbeat_failures: 0,
             resolve_at: Some(Instant::default()),
             resolve_failures: 0,
             random,
@@ -195,18 +195,18 @@ impl Reconciler {
         }
 
         // Other members may wait for the news, so it is sent at once unless heartbeats are failing.
-        let is_urgent = self.has_news && self.beat_failures == 0;
-        if let Some(beat_at) = self.beat_at
-            && (beat_at <= now || is_urgent)
+        let is_urgent = self.needs_full_heartbeat && self.heartbeat_failures == 0;
+        if let Some(heartbeat_at) = self.heartbeat_at
+            && (heartbeat_at <= now || is_urgent)
         {
-            self.beat_at = None;
+            self.heartbeat_at = None;
             self.attempt += 1;
-            let request = if std::mem::take(&mut self.has_news) {
+            let request = if std::mem::take(&mut self.needs_full_heartbeat) {
                 self.full_request()
             } else {
                 self.request(&self.member_id, self.epoch)
             };
-            actions.push(Action::ConsumerBeat(self.attempt, request));
+            actions.push(Action::ConsumerHeartbeat(self.attempt, request));
         }
 
         if self.has_unnamed() && self.resolve_at.is_some_and(|due| due <= now) {
@@ -286,7 +286,7 @@ impl Reconciler {
             actions.push(Action::Count(topics.clone()));
             self.topics = topics;
             self.pattern = pattern;
-            self.has_news = true;
+            self.needs_full_heartbeat = true;
             self.reconcile(actions);
         }
     }
@@ -296,11 +296,11 @@ impl Reconciler {
             self.phase = Phase::Active;
         }
         self.releasing.clear();
-        self.has_news = true;
+        self.needs_full_heartbeat = true;
         self.reconcile(actions);
     }
 
-    fn accepted(
+    fn on_heartbeat_response(
         &mut self,
         answer: ConsumerGroupHeartbeatResponse,
         now: Instant,
@@ -308,8 +308,8 @@ impl Reconciler {
     ) {
         let interval =
             Duration::from_millis(answer.heartbeat_interval_ms.max(1).unsigned_abs().into());
-        self.beat_at = Some(now.after(interval));
-        self.beat_failures = 0;
+        self.heartbeat_at = Some(now.after(interval));
+        self.heartbeat_failures = 0;
         self.epoch = answer.member_epoch;
 
         let Some(assignment) = answer.assignment else {
@@ -328,7 +328,7 @@ impl Reconciler {
             self.names.retain(|topic, _| topics.contains(topic));
             self.assigned = assigned;
             self.is_announced = false;
-            self.has_news = true;
+            self.needs_full_heartbeat = true;
         }
 
         self.reconcile(actions);
@@ -363,6 +363,7 @@ impl Reconciler {
             return;
         }
 
+        // With a pattern, only the coordinator knows which topics are wanted.
         let has_pattern = self
             .pattern
             .as_ref()
@@ -378,6 +379,7 @@ impl Reconciler {
             }
         }
 
+        // An owned partition that is still assigned needs no adding. The others must be given up.
         for (id, partition) in std::mem::take(&mut self.owned) {
             if to_add.remove(&id).is_some() {
                 self.owned.insert(id, partition);
@@ -388,20 +390,27 @@ impl Reconciler {
 
         if !self.releasing.is_empty() {
             actions.push(Action::Revoke(self.releasing.values().cloned().collect()));
-        } else if !to_add.is_empty() || (!self.is_announced && !self.has_unnamed()) {
+            return;
+        }
+
+        // The application hears of each new assignment, even if it adds no partition.
+        let must_announce = !self.is_announced && !self.has_unnamed();
+        if !to_add.is_empty() || must_announce {
             self.is_announced = true;
             actions.push(Action::Assign(to_add.values().cloned().collect()));
             self.owned.append(&mut to_add);
         }
     }
 
-    fn refused(&mut self, error: ClientError, now: Instant, actions: &mut Vec<Action>) {
-        let wait = self.settings.backoff(self.beat_failures, &mut self.random);
-        self.beat_at = Some(now.after(wait));
-        self.beat_failures = self.beat_failures.saturating_add(1);
+    fn on_heartbeat_error(&mut self, error: ClientError, now: Instant, actions: &mut Vec<Action>) {
+        let wait = self
+            .settings
+            .backoff(self.heartbeat_failures, &mut self.random);
+        self.heartbeat_at = Some(now.after(wait));
+        self.heartbeat_failures = self.heartbeat_failures.saturating_add(1);
 
         // The request or its answer may be lost.
-        self.has_news = true;
+        self.needs_full_heartbeat = true;
 
         let is_fenced = match error.code() {
             Some(ErrorCode::UnknownMemberId | ErrorCode::FencedMemberEpoch) => true,
@@ -417,6 +426,7 @@ impl Reconciler {
             actions.push(Action::Lose(lost));
         }
 
+        // A fenced member just joins again. The application must see any other error first.
         if !is_fenced {
             self.phase = Phase::Paused;
             actions.push(Action::Fail(self.settings.consumer_error(error)));
@@ -427,7 +437,7 @@ impl Reconciler {
     /// still has.
     fn reset(&mut self) -> BTreeSet<TopicPartition> {
         self.epoch = JOIN;
-        self.has_news = true;
+        self.needs_full_heartbeat = true;
         self.is_announced = false;
         self.assigned.clear();
         self.releasing.append(&mut self.owned);
@@ -445,8 +455,8 @@ impl Reconciler {
         }
 
         self.attempt += 1;
-        self.beat_at = Some(now);
-        self.beat_failures = 0;
+        self.heartbeat_at = Some(now);
+        self.heartbeat_failures = 0;
     }
 
     /// An answer arrived after this consumer had left. Its request may have joined the group after

@@ -20,7 +20,7 @@ fn show(action: &Action) -> Option<String> {
         all.iter().map(|at| at.partition.get()).collect::<Vec<_>>()
     };
     Some(match action {
-        Action::ConsumerBeat(_, request) => match &request.topic_partitions {
+        Action::ConsumerHeartbeat(_, request) => match &request.topic_partitions {
             None => format!("beat {}", request.member_epoch),
             Some(held) => {
                 let held: Vec<_> = held.iter().flat_map(|topic| &topic.partitions).collect();
@@ -109,11 +109,11 @@ impl Test {
             }),
             ..Default::default()
         };
-        self.feed(Event::ConsumerBeat(self.member.attempt, Ok(answer)))
+        self.feed(Event::ConsumerHeartbeat(self.member.attempt, Ok(answer)))
     }
 
     fn refuse(&mut self, code: ErrorCode) -> String {
-        self.feed(Event::ConsumerBeat(
+        self.feed(Event::ConsumerHeartbeat(
             self.member.attempt,
             Err(ClientError::api("", code.code())),
         ))

@@ -148,7 +148,7 @@ async fn forget_coordinator(client: &Client, group: &str, error: Option<&ClientE
 }
 
 /// Sends a heartbeat to a classic group.
-pub(super) async fn beat(inner: &Inner, request: HeartbeatRequest) -> Event {
+pub(super) async fn heartbeat(inner: &Inner, request: HeartbeatRequest) -> Event {
     let group = request.group_id.to_string();
     let answer = async {
         let connection = inner.client.coordinator(&group).await?;
@@ -158,12 +158,12 @@ pub(super) async fn beat(inner: &Inner, request: HeartbeatRequest) -> Event {
         }
     };
 
-    let answer = wait_for_beat(inner, &group, answer).await;
-    Event::Beat(request.generation_id, answer)
+    let answer = wait_for_heartbeat(inner, &group, answer).await;
+    Event::Heartbeat(request.generation_id, answer)
 }
 
 /// Sends a heartbeat to a consumer group.
-pub(super) async fn consumer_beat(
+pub(super) async fn consumer_heartbeat(
     inner: &Inner,
     request: &ConsumerGroupHeartbeatRequest,
 ) -> Result<ConsumerGroupHeartbeatResponse, ClientError> {
@@ -174,11 +174,11 @@ pub(super) async fn consumer_beat(
         check(what, reply.error_code, reply.error_message.as_ref())?;
         Ok(reply)
     };
-    wait_for_beat(inner, group, answer).await
+    wait_for_heartbeat(inner, group, answer).await
 }
 
 /// Without an answer within a third of the session timeout, another coordinator is looked for.
-async fn wait_for_beat<T>(
+async fn wait_for_heartbeat<T>(
     inner: &Inner,
     group: &str,
     answer: impl Future<Output = Result<T, ClientError>>,
@@ -203,7 +203,7 @@ pub(super) async fn consumer_leave(inner: &Inner, request: ConsumerGroupHeartbea
     let mut retry = inner
         .client
         .retry_change(format!("leaving group {:?}", &*request.group_id));
-    while let Err(error) = consumer_beat(inner, &request).await {
+    while let Err(error) = consumer_heartbeat(inner, &request).await {
         if let Err(error) = retry.after(error, None).await {
             tracing::debug!("{error}");
             return;
@@ -313,6 +313,7 @@ pub(super) async fn count(inner: &Inner, topics: BTreeSet<TopicName>) -> Event {
         }
 
         if inner.control.with(|control| control.is_closed).await {
+            // The driver has ended, so nobody reads this event.
             return Event::Timer;
         }
 

@@ -401,6 +401,7 @@ pub(crate) fn visit_batches(
             open_aborted.insert(ProducerId(begun.producer_id));
         }
 
+        // The reader is past all records of this batch.
         if header.next_offset() <= next {
             continue;
         }

@@ -81,8 +81,11 @@ pub(crate) async fn fetch(
         .await?;
 
     let error = ErrorCode::from_wire(reply.error_code).unwrap_or(ErrorCode::UnknownServerError);
-    if by_id && !session.handle_response(reply.session_id, error) {
-        return Ok(FetchResponse::default());
+    if by_id {
+        let is_usable = session.handle_response(reply.session_id, error);
+        if !is_usable {
+            return Ok(FetchResponse::default());
+        }
     }
 
     if error.is_error() {

@@ -80,7 +80,7 @@ impl SessionReader {
         };
 
         match fetched {
-            Ok(reply) => Ok(self.take(&positions, reply, options).await),
+            Ok(reply) => Ok(self.read_response(&positions, reply, options).await),
             Err(error) => {
                 // The broker may no longer be the leader.
                 if error.is_stale_metadata() {
@@ -94,7 +94,7 @@ impl SessionReader {
     }
 
     /// Decodes the response and advances the positions.
-    async fn take(
+    async fn read_response(
         &mut self,
         requested: &BTreeMap<Key, FetchPosition>,
         reply: FetchResponse,

@@ -69,9 +69,8 @@ impl Client {
 
         while !remaining.is_empty() {
             let groups: Vec<String> = remaining.iter().cloned().collect();
-            let mut failed = None;
-            match self.find_coordinators(&groups).await {
-                Err(error) => failed = Some(error),
+            let last_error = match self.find_coordinators(&groups).await {
+                Err(error) => Some(error),
                 Ok(found) => {
                     let (coordinators, unknown) = by_coordinator(found);
                     let answered = self.ask_batches(&coordinators, &ask).await;
@@ -81,11 +80,12 @@ impl Client {
                         }
                     }
 
+                    let mut last_error = None;
                     for (group, answer) in answered.into_iter().chain(unknown) {
                         match answer {
                             Err(error) if is_retriable(&error) => {
                                 self.coordinator_failed(&group, &error).await;
-                                failed = Some(error);
+                                last_error = Some(error);
                             }
                             answer => {
                                 remaining.remove(&group);
@@ -93,11 +93,13 @@ impl Client {
                             }
                         }
                     }
+                    last_error
                 }
-            }
+            };
+            let Some(last_error) = last_error else { break };
 
-            let Some(failed) = failed else { break };
-            if let Err(error) = retry.after(failed, None).await {
+            if let Err(error) = retry.after(last_error, None).await {
+                // The retries have ended. The groups that have an answer keep it.
                 if answers.by_group.is_empty() {
                     return Err(error);
                 }

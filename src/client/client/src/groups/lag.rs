@@ -119,12 +119,14 @@ fn of_partitions(
         let committed = committed.remove(&partition);
         let start = offset_in(starts, &partition);
         let end = offset_in(ends, &partition);
-        let lag = match (&committed, start, end) {
+        let lag = match (&committed, &start, &end) {
             (None, ..) => Lag::NoCommit,
             (Some(committed), Ok(start), Ok(end)) => {
-                compare(committed.offset, start, end, isolation)
+                compare(committed.offset, *start, *end, isolation)
             }
-            (_, Err(Some(error)), _) | (_, _, Err(Some(error))) => Lag::Unknown(error.clone()),
+            (_, Err(OffsetError::Failed(error)), _) | (_, _, Err(OffsetError::Failed(error))) => {
+                Lag::Unknown(ClientError::clone(error))
+            }
             _ => Lag::Unknown(ClientError::Incomplete(format!(
                 "listing offsets of {partition}"
             ))),
@@ -142,15 +144,21 @@ fn of_partitions(
     lags
 }
 
-/// The offset of `partition`, or the reason why it is missing, if there is one.
+/// Why the start or the end of a log is not known.
+enum OffsetError<'a> {
+    Failed(&'a ClientError),
+    /// The results do not have the partition.
+    Missing,
+}
+
 fn offset_in<'a>(
     offsets: &'a PerPartition<OffsetAt>,
     partition: &TopicPartition,
-) -> Result<Offset, Option<&'a ClientError>> {
+) -> Result<Offset, OffsetError<'a>> {
     match offsets.get(partition) {
         Some(Ok(found)) => Ok(found.offset),
-        Some(Err(error)) => Err(Some(error)),
-        None => Err(None),
+        Some(Err(error)) => Err(OffsetError::Failed(error)),
+        None => Err(OffsetError::Missing),
     }
 }
 

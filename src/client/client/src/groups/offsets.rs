@@ -103,12 +103,13 @@ impl Client {
                     let mut refused = Vec::new();
                     for topic in &reply.topics {
                         for result in &topic.partitions {
-                            refused.extend(refusal(
+                            let refusal = refusal(
                                 &what,
                                 &topic.name,
                                 result.partition_index,
                                 result.error_code,
-                            )?);
+                            )?;
+                            refused.extend(refusal);
                         }
                     }
                     Ok(refused)
@@ -143,12 +144,13 @@ impl Client {
                     let mut refused = Vec::new();
                     for topic in &reply.topics {
                         for result in &topic.partitions {
-                            refused.extend(refusal(
+                            let refusal = refusal(
                                 &what,
                                 &topic.name,
                                 result.partition_index,
                                 result.error_code,
-                            )?);
+                            )?;
+                            refused.extend(refusal);
                         }
                     }
                     Ok(refused)
@@ -251,6 +253,7 @@ struct WireOffset<'a> {
     metadata: Option<&'a str>,
 }
 
+/// The offsets in the answer about one group. A group that does not exist has none.
 fn committed<'a>(
     group: &str,
     error_code: i16,

@@ -40,6 +40,7 @@ impl Producer {
                 return Err(ProduceError::Closed);
             }
 
+            // Queue as many records as fit. Only the last of all gets the token.
             let append = |core: &mut Core<Option<Token>>| {
                 while let Some(next) = records.as_slice().first()
                     && !core.has_ended()
@@ -54,6 +55,7 @@ impl Producer {
             inner.core.with(append).await;
             inner.changed.notify_one();
 
+            // Wait for room for the next record, if there is one.
             let Some(size) = records.as_slice().first().map(Payload::size_max) else {
                 return Ok(Some(Delivery(receiver)));
             };

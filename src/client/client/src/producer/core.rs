@@ -30,6 +30,9 @@ use super::batch::{Batch, Payload, Stamp};
 use super::partition::{Identity, IdentityState, Partition};
 use crate::{Acks, ClientError, ProduceError, ProducerConfig};
 
+/// An offset or an append time that the broker has not reported.
+pub const UNKNOWN: i64 = -1;
+
 /// A successful result for a record.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Acknowledged {
@@ -329,7 +332,7 @@ impl<T> Core<T> {
 
     /// Makes a request with one batch of each of `partitions`, as far as they fit.
     fn send(&mut self, node: NodeId, partitions: Vec<TopicPartition>, now: Instant) -> Outgoing {
-        let ordered = self.sends_one_at_a_time();
+        let one_at_a_time = self.sends_one_at_a_time();
 
         let mut batches = Vec::new();
         let mut in_flight = Vec::new();
@@ -340,8 +343,10 @@ impl<T> Core<T> {
                 .get_mut(&at)
                 .expect("the partition has a queued batch");
             let index = partition
-                .sendable(now, self.identity, ordered)
+                .sendable(now, self.identity, one_at_a_time)
                 .expect("the batch is still sendable");
+
+            // The first batch always fits.
             if bytes > 0 && bytes + partition.queue[index].bytes > self.config.max_request_bytes {
                 break;
             }
@@ -393,14 +398,16 @@ impl<T> Core<T> {
         now: Instant,
     ) -> Vec<Completion<T>> {
         let mut done = Vec::new();
-        for (at, batch) in self.end_request(request) {
+        for (at, mut batch) in self.end_request(request) {
             match answers.get(&at) {
                 Some(answer) => self.handle_answer(at, batch, answer, now, &mut done),
                 None => {
                     let error = ProduceError::Disconnected(
                         "the response does not contain the partition".to_owned(),
                     );
-                    self.retry_or_fail(at, batch, error, true, now, &mut done);
+                    // The broker got the request, so it may have appended the batch.
+                    batch.ambiguous = true;
+                    self.retry_or_fail(at, batch, error, now, &mut done);
                 }
             }
         }
@@ -418,8 +425,9 @@ impl<T> Core<T> {
         now: Instant,
     ) -> Vec<Completion<T>> {
         let mut done = Vec::new();
-        for (at, batch) in self.end_request(request) {
-            self.retry_or_fail(at, batch, error.clone(), ambiguous, now, &mut done);
+        for (at, mut batch) in self.end_request(request) {
+            batch.ambiguous |= ambiguous;
+            self.retry_or_fail(at, batch, error.clone(), now, &mut done);
         }
         self.forget_idle();
         done
@@ -461,7 +469,7 @@ impl<T> Core<T> {
         match answer.code {
             ErrorCode::None => self.accept(at, batch, answer.base_offset, answer.append_time, done),
             // An earlier attempt was appended, but the broker no longer knows where and when.
-            ErrorCode::DuplicateSequenceNumber => self.accept(at, batch, -1, -1, done),
+            ErrorCode::DuplicateSequenceNumber => self.accept(at, batch, UNKNOWN, UNKNOWN, done),
             ErrorCode::MessageTooLarge if batch.records.len() > 1 && !batch.is_expired() => {
                 sometimes!("a batch is split because it is too large");
                 batch.not_before = now;
@@ -473,7 +481,8 @@ impl<T> Core<T> {
             ErrorCode::OutOfOrderSequenceNumber | ErrorCode::UnknownProducerId
                 if batch.stamp.is_some() =>
             {
-                self.out_of_order(at, batch, refused(true), now, done);
+                let maybe_appended = true;
+                self.out_of_order(at, batch, refused(maybe_appended), now, done);
             }
             code if code.is_retriable() => {
                 // A leader that loses its leadership while it waits for replicas answers with the
@@ -485,14 +494,16 @@ impl<T> Core<T> {
                         | ErrorCode::CorruptMessage
                         | ErrorCode::LeaderNotAvailable
                 );
-                let error = refused(batch.ambiguous || maybe_appended);
+                batch.ambiguous |= maybe_appended;
                 batch.refusal = Some(code);
-                self.retry_or_fail(at, batch, error, maybe_appended, now, done);
+
+                let error = refused(batch.ambiguous);
+                self.retry_or_fail(at, batch, error, now, done);
             }
             _ => {
-                let error =
-                    refused(batch.ambiguous || answer.code == ErrorCode::UnknownServerError);
-                self.fail(at, batch, error, done);
+                let maybe_appended =
+                    batch.ambiguous || answer.code == ErrorCode::UnknownServerError;
+                self.fail(at, batch, refused(maybe_appended), done);
             }
         }
     }
@@ -509,7 +520,11 @@ impl<T> Core<T> {
         self.release(&batch);
 
         for (index, token) in batch.tokens.into_iter().enumerate() {
-            let offset = if base < 0 { -1 } else { base + index as i64 };
+            let offset = if base < 0 {
+                UNKNOWN
+            } else {
+                base + index as i64
+            };
             let acknowledged = Acknowledged {
                 offset,
                 append_time,
@@ -561,11 +576,9 @@ impl<T> Core<T> {
         at: TopicPartition,
         mut batch: Batch<T>,
         error: ProduceError,
-        ambiguous: bool,
         now: Instant,
         done: &mut Vec<Completion<T>>,
     ) {
-        batch.ambiguous |= ambiguous;
         let out_of_time = now >= batch.created.after(self.config.delivery_timeout);
         if batch.is_expired() || out_of_time || batch.attempts > self.config.retries {
             return self.fail(at, batch, error, done);
@@ -590,6 +603,7 @@ impl<T> Core<T> {
         error: ProduceError,
         done: &mut Vec<Completion<T>>,
     ) {
+        // The sequences of the batch are used up, although the broker may lack them.
         self.partition_mut(&at).gap |= batch.stamp.is_some();
         self.failure.get_or_insert_with(|| error.clone());
         self.release(&batch);
@@ -601,13 +615,15 @@ impl<T> Core<T> {
         self.close_gap(&at);
     }
 
+    /// Frees the buffer space of `batch`.
     fn release(&mut self, batch: &Batch<T>) {
         let bytes: usize = batch.records.iter().map(Payload::size_max).sum();
         always!(bytes <= self.buffered, "only buffered bytes are released");
         self.buffered -= bytes;
     }
 
-    /// When `at` has a gap and no unresolved batch, raises the epoch.
+    /// Closes the gap of a partition, once all its batches with sequences are resolved. If the
+    /// broker lacks sequences, that takes a new epoch.
     fn close_gap(&mut self, at: &TopicPartition) {
         if self.is_transactional {
             // The gap stays, so the transaction can only be aborted.
@@ -619,7 +635,11 @@ impl<T> Core<T> {
             .get_mut(at)
             .expect("the partition had a batch");
 
-        if !partition.needs_new_epoch() {
+        if !partition.is_gap_decided() {
+            return;
+        }
+        if !partition.broker_lacks_sequences() {
+            partition.gap = false;
             return;
         }
 
@@ -767,6 +787,8 @@ impl<T> Core<T> {
                 if due > now {
                     consider(due);
                 }
+
+                // A retry does not linger, so the end of its backoff counts by itself.
                 if batch.not_before > now {
                     consider(batch.not_before);
                 }

@@ -25,7 +25,7 @@ use milena_types::{Offset, PartitionIndex, Timestamp, TopicName, TopicPartition}
 use self::partitioner::{Sticky, partition_of_key};
 use crate::{Client, ProduceError, ProducerConfig};
 pub use batch::Payload;
-use core::{Completion, Core};
+use core::{Completion, Core, UNKNOWN};
 use missing::MissingPartitions;
 pub(crate) use partition::Identity;
 pub(crate) use transactional::InTransaction;
@@ -157,6 +157,13 @@ impl Drop for Handle {
 
 impl Producer {
     /// Creates a producer with its own buffer and, if idempotent, its own producer id.
+    ///
+    /// # Panics
+    ///
+    /// If `config` contradicts itself: `max_in_flight` is 0, or `idempotent` is set while `acks` is
+    /// not [`Acks::All`](crate::Acks::All) or `max_in_flight` is above 5.
+    /// [`ProducerProperties::parse`](crate::ProducerProperties::parse) returns an error for such
+    /// settings instead.
     pub fn new(client: &Client, config: ProducerConfig) -> Producer {
         Producer::start(client, config, None)
     }
@@ -338,7 +345,7 @@ impl Inner {
         token: Token,
     ) -> Result<(), ProduceError> {
         let size = payload.size_max();
-        let mut record = Some((at, payload, token));
+        let mut unqueued = Some((at, payload, token));
         loop {
             let now = self.client.runtime.clock.now();
             if self.status.with(|status| status.closed).await {
@@ -349,7 +356,8 @@ impl Inner {
                 .core
                 .with(|core| {
                     if !core.has_ended() && core.has_room(size) {
-                        let (at, payload, token) = record.take().expect("a record is queued once");
+                        let (at, payload, token) =
+                            unqueued.take().expect("a record is queued once");
                         core.append(at, payload, Some(token), now);
                     }
                     core.has_ended()
@@ -360,7 +368,8 @@ impl Inner {
             }
 
             self.changed.notify_one();
-            if record.is_none() {
+            let is_queued = unqueued.is_none();
+            if is_queued {
                 return Ok(());
             }
 
@@ -376,12 +385,14 @@ impl Inner {
     /// Reports the results of records.
     fn complete(&self, done: Vec<Completion<Option<Token>>>) {
         for (token, result) in done {
+            // Of the records of `send_all`, only the last has a caller that waits.
             let Some(token) = token else { continue };
+
             let delivered = result.map(|acknowledged| Delivered {
                 partition: token.partition,
                 offset: (acknowledged.offset >= 0).then_some(Offset(acknowledged.offset)),
                 timestamp: match acknowledged.append_time {
-                    -1 => token.timestamp,
+                    UNKNOWN => token.timestamp,
                     appended => Timestamp(appended),
                 },
             });

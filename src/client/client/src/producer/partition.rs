@@ -25,6 +25,9 @@ pub(super) enum IdentityState {
 /// more unresolved ones.
 pub(super) const UNRESOLVED_MAX: usize = 5;
 
+/// How many sequence numbers there are before they start again at 0.
+const SEQUENCE_COUNT: i64 = 1 << 31;
+
 /// A producer id and its epoch.
 pub(crate) type Identity = (ProducerId, ProducerEpoch);
 
@@ -93,14 +96,15 @@ impl<T> Partition<T> {
     }
 
     /// The queue index of the batch that may be sent now. With idempotence, only the first
-    /// unresolved batch is retried, and no new batch is sent while there is a gap.
+    /// unresolved batch is retried, and no new batch is sent while there is a gap. With
+    /// `one_at_a_time`, nothing is sent while a batch is in flight.
     pub(super) fn sendable(
         &self,
         now: Instant,
         identity: IdentityState,
-        ordered: bool,
+        one_at_a_time: bool,
     ) -> Option<usize> {
-        if ordered && !self.in_flight.is_empty() {
+        if one_at_a_time && !self.in_flight.is_empty() {
             return None;
         }
 
@@ -113,7 +117,8 @@ impl<T> Partition<T> {
             return Some(index);
         }
 
-        if batch.stamp.is_some() {
+        let is_retry = batch.stamp.is_some();
+        if is_retry {
             let is_first = self.first_unresolved() == Some(batch.number);
             return is_first.then_some(index);
         }
@@ -172,26 +177,23 @@ impl<T> Partition<T> {
         let end = stamp.base.plus(batch.count());
 
         // Sequences wrap around, so their distance tells which one is later.
-        let ahead = (i64::from(end.get()) - i64::from(self.acked.get())).rem_euclid(1 << 31);
-        if ahead < 1 << 30 {
+        let distance = i64::from(end.get()) - i64::from(self.acked.get());
+        let is_later = distance.rem_euclid(SEQUENCE_COUNT) < SEQUENCE_COUNT / 2;
+        if is_later {
             self.acked = end;
         }
     }
 
-    /// Whether the broker lacks sequences. That is decided once every batch with sequences is
-    /// resolved. If the broker turns out to have them all, the gap is closed.
-    pub(super) fn needs_new_epoch(&mut self) -> bool {
-        if !self.gap || !self.in_flight.is_empty() || self.first_unresolved().is_some() {
-            return false;
-        }
+    /// Whether there is a gap, and every batch with sequences is resolved. Only then is it known
+    /// whether the broker lacks sequences.
+    pub(super) fn is_gap_decided(&self) -> bool {
+        self.gap && self.in_flight.is_empty() && self.first_unresolved().is_none()
+    }
 
+    /// Whether the broker has reported missing sequences, or has not acknowledged the last ones.
+    pub(super) fn broker_lacks_sequences(&self) -> bool {
         let has_held = self.queue.iter().any(|batch| batch.held);
-        if has_held || self.acked != self.next {
-            return true;
-        }
-
-        self.gap = false;
-        false
+        has_held || self.acked != self.next
     }
 
     /// Whether the current sequences belong to `identity`.

@@ -20,7 +20,7 @@ use milena_wire::messages::produce_response::{PartitionProduceResponse, ProduceR
 use milena_wire::{Records, Str};
 
 use super::batch::encode;
-use super::core::{Answer, Core, Outgoing};
+use super::core::{Answer, Core, Outgoing, UNKNOWN};
 use super::{Inner, Status};
 use crate::client::Question;
 use crate::error::{is_forbidden, is_stale_metadata};
@@ -215,7 +215,9 @@ async fn refuse_missing_partitions(
     for at in waiting {
         let is_missing = match errors.get(&at.topic) {
             Some(code) => *code == ErrorCode::UnknownTopicOrPartition,
-            None => requested.binary_search(&at.topic).is_ok() && inner.client.lacks_partition(&at),
+            // The answer says nothing about a topic that began to wait after the request.
+            None if requested.binary_search(&at.topic).is_err() => false,
+            None => inner.client.lacks_partition(&at),
         };
         if is_missing {
             missing.push(at);
@@ -395,8 +397,8 @@ async fn send(
         let success = Answer {
             code: ErrorCode::None,
             message: None,
-            base_offset: -1,
-            append_time: -1,
+            base_offset: UNKNOWN,
+            append_time: UNKNOWN,
         };
         answers.insert(batch.partition.clone(), success);
     }
@@ -513,6 +515,8 @@ fn explanation(partition: &PartitionProduceResponse) -> Option<String> {
             .as_deref()
             .unwrap_or("refused");
         let record = format!("record {}: {reason}", error.batch_index);
+
+        // The broker's message may quote this error already.
         if !parts.iter().any(|text| text.contains(&record)) {
             parts.push(record);
         }

@@ -322,10 +322,12 @@ impl Registry {
             dependency: None,
         }];
         while let Some(open) = stack.last_mut() {
+            // Each name is fetched once, even if several schemas refer to it.
             let unseen = open
                 .references
                 .find(|reference| seen.insert(reference.name.clone()));
             let Some(reference) = unseen else {
+                // All that this schema refers to is in `dependencies` now, so it follows them.
                 dependencies.extend(open.dependency.take());
                 stack.pop();
                 continue;
@@ -425,8 +427,8 @@ impl Registry {
 }
 
 /// A subject without `:.context:` is in the context of the subject that refers to it.
-fn in_context_of(user: &str, subject: &str) -> String {
-    let qualified = user.strip_prefix(":.");
+fn in_context_of(referrer: &str, subject: &str) -> String {
+    let qualified = referrer.strip_prefix(":.");
     match qualified.and_then(|rest| rest.split_once(':')) {
         Some((context, _)) if !subject.starts_with(":.") => format!(":.{context}:{subject}"),
         _ => subject.to_owned(),

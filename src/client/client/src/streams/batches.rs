@@ -113,6 +113,7 @@ impl Client {
             return Err(ClientError::api("fetching partitions", reply.error_code));
         }
 
+        let is_response_shared = wanted.len() > 1;
         let mut found = PerPartition::new();
         for topic in reply.responses {
             let mut requested = BTreeMap::new();
@@ -133,7 +134,7 @@ impl Client {
                 };
 
                 let read = match data.error_code {
-                    0 => read(data, from, options.isolation, wanted.len() > 1),
+                    0 => read(data, from, options.isolation, is_response_shared),
                     code => Err(ClientError::api(
                         format!("fetching {at} from offset {from}"),
                         code,
@@ -147,12 +148,13 @@ impl Client {
     }
 }
 
-/// With `copy`, each batch gets its own memory, so that it does not keep the whole response alive.
+/// If the response is shared with other partitions, each batch gets its own memory, so that it does
+/// not keep the whole response alive.
 fn read(
     data: PartitionData,
     from: Offset,
     isolation: Isolation,
-    copy: bool,
+    is_response_shared: bool,
 ) -> Result<FetchedBatches, ClientError> {
     let bytes = data
         .records
@@ -169,7 +171,7 @@ fn read(
 
     let mut batches = Vec::new();
     let next_offset = visit_batches(bytes, from, aborted, &mut Vec::new(), |mut batch| {
-        if copy {
+        if is_response_shared {
             batch.bytes = Bytes::copy_from_slice(&batch.bytes);
         }
         batches.push(batch);

@@ -161,7 +161,7 @@ impl StreamsMember {
         let request = if self.epoch == JOIN {
             self.join_request()
         } else {
-            self.report(running)
+            self.heartbeat_request(running)
         };
 
         let answer = self.send(request).await;
@@ -239,7 +239,7 @@ impl StreamsMember {
 
         let request = StreamsGroupHeartbeatRequest {
             member_epoch,
-            ..self.report(&Tasks::default())
+            ..self.heartbeat_request(&Tasks::default())
         };
         match self.send(request).await {
             Err(error) if !is_removed(&error) => Err(error),
@@ -270,8 +270,9 @@ impl StreamsMember {
         answer.await
     }
 
-    /// Assigned tasks count as running, because the application may start them at any time.
-    fn report(&self, running: &Tasks) -> StreamsGroupHeartbeatRequest {
+    /// A heartbeat that reports the `running` tasks. Assigned tasks count as running, because the
+    /// application may start them at any time.
+    fn heartbeat_request(&self, running: &Tasks) -> StreamsGroupHeartbeatRequest {
         let assigned = &self.last.tasks;
         StreamsGroupHeartbeatRequest {
             group_id: Str::copy_from(&self.config.group),
@@ -312,7 +313,7 @@ impl StreamsMember {
             process_id: Some(Str::copy_from(&self.config.process)),
             user_endpoint,
             client_tags: Some(Vec::new()),
-            ..self.report(&Tasks::default())
+            ..self.heartbeat_request(&Tasks::default())
         }
     }
 }

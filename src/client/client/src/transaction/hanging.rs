@@ -158,7 +158,7 @@ impl Client {
             }
 
             let producers = suspects.iter().map(|open| open.producer.id).collect();
-            let coordinated = self.coordinated(producers).await?;
+            let coordinated = self.coordinated_partitions(producers).await?;
             suspects.retain(|open| match coordinated.get(&open.producer.id) {
                 Some(partitions) => !partitions.contains(&open.partition),
                 None => true,
@@ -178,7 +178,7 @@ impl Client {
     }
 
     /// The partitions in which coordinators will end a transaction of these producers.
-    async fn coordinated(
+    async fn coordinated_partitions(
         &self,
         producers: BTreeSet<ProducerId>,
     ) -> Result<BTreeMap<ProducerId, BTreeSet<TopicPartition>>, ClientError> {

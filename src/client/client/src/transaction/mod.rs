@@ -120,6 +120,14 @@ struct Input {
     offsets: CommittedOffsets,
 }
 
+impl Input {
+    fn has_read_any(&self, partitions: &[TopicPartition]) -> bool {
+        partitions
+            .iter()
+            .any(|partition| self.offsets.contains_key(partition))
+    }
+}
+
 impl Transaction<'_> {
     /// Queues `record`, like [`Producer::send`]. There is no need to wait for the [`Delivery`]: the
     /// commit does.
@@ -176,7 +184,7 @@ impl Transaction<'_> {
     ) -> Result<RecordBatch, TransactionError> {
         self.check()?;
         let source = Source::new(consumer)?;
-        let known = self
+        let input_index = self
             .inputs
             .iter()
             .position(|input| input.source.is(consumer));
@@ -187,19 +195,18 @@ impl Transaction<'_> {
                 ConsumerEvent::Assigned(_) => {}
                 ConsumerEvent::Revoked(gone) | ConsumerEvent::Lost(gone) => {
                     // The new owner of a partition will process the same records again.
-                    if let Some(index) = known
-                        && gone
-                            .iter()
-                            .any(|at| self.inputs[index].offsets.contains_key(at))
-                    {
+                    let input = input_index.map(|index| &self.inputs[index]);
+                    if input.is_some_and(|input| input.has_read_any(&gone)) {
                         reachable!("a transaction loses a partition that it has read from");
-                        return self.end_step(Err(TransactionError::Rebalanced));
+                        self.failure = Some(TransactionError::Rebalanced);
+                        return Err(TransactionError::Rebalanced);
                     }
                 }
             }
         };
 
-        let index = known.unwrap_or_else(|| {
+        // The first records of a consumer make it an input of this transaction.
+        let index = input_index.unwrap_or_else(|| {
             self.inputs.push(Input {
                 source,
                 member: consumer.committing_member(),
@@ -264,6 +271,7 @@ impl Transaction<'_> {
         Ok(self.producer.session.lock().await.abort().await?)
     }
 
+    /// Fails if the transaction cannot be committed any more.
     fn check(&self) -> Result<(), TransactionError> {
         self.failure.clone().map_or(Ok(()), Err)
     }
@@ -275,6 +283,7 @@ impl Transaction<'_> {
         Ok(())
     }
 
+    /// Replaces the presumed cancellation with the real result of the step.
     fn end_step<T>(&mut self, result: Result<T, TransactionError>) -> Result<T, TransactionError> {
         self.failure = result.as_ref().err().cloned();
         result

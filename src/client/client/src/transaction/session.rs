@@ -346,8 +346,10 @@ impl Session {
 
         // A refusal proves only that the last attempt did not commit. An earlier one may have
         // committed before the producer was fenced.
-        let refused_attempts = u32::from(error.code().is_some_and(needs_new_epoch));
-        if self.link.attempts > refused_attempts {
+        let is_refusal = error.code().is_some_and(needs_new_epoch);
+        let refused_attempts = u32::from(is_refusal);
+        let may_have_committed = self.link.attempts > refused_attempts;
+        if may_have_committed {
             reachable!("a producer does not know whether its transaction is committed");
             return Err(TransactionError::InDoubt(error));
         }

@@ -19,6 +19,10 @@ use crate::x509::certificate::Certificate;
 /// The most private keys of a key store. Each may cost the derivation of a key from a password.
 const KEYS_MAX: usize = 100;
 
+/// How many certificates of each key [`Store::read_jks`] takes.
+const WHOLE_CHAIN: usize = usize::MAX;
+const LEAF_ONLY: usize = 1;
+
 /// The content of a store, in its order.
 pub(crate) struct Store {
     /// The start of a sentence about it.
@@ -45,7 +49,7 @@ impl<'a> Password<'a> {
     }
 
     /// This password, unless only `other` is set.
-    fn or(self, other: Password<'a>) -> Password<'a> {
+    fn or_if_unset(self, other: Password<'a>) -> Password<'a> {
         if self.text.is_none() && other.text.is_some() {
             other
         } else {
@@ -61,20 +65,21 @@ impl Store {
             Some(path) => format!("the key store {path}"),
             None => "ssl.keystore.key".into(),
         });
-        let of_store = Password::new("ssl.keystore.password", settings.keystore_password.as_ref());
-        let of_key = Password::new("ssl.key.password", settings.key_password.as_ref());
+        let store_password =
+            Password::new("ssl.keystore.password", settings.keystore_password.as_ref());
+        let key_password = Password::new("ssl.key.password", settings.key_password.as_ref());
 
         if jks::is_jks(bytes) {
-            store.read_jks(bytes, of_store, usize::MAX)?;
+            store.read_jks(bytes, store_password, WHOLE_CHAIN)?;
         } else if pfx::is_pfx(bytes) {
-            store.read_pkcs12(bytes, of_store.or(of_key))?;
+            store.read_pkcs12(bytes, store_password.or_if_unset(key_password))?;
         } else if path.is_none() || pem::is_pem(bytes) {
             store.read_pem(bytes)?;
         } else {
             return Err(store.unknown_format(bytes));
         }
 
-        store.decrypt_keys(of_key, of_store)?;
+        store.decrypt_keys(key_password, store_password)?;
         Ok(store)
     }
 
@@ -92,7 +97,7 @@ impl Store {
 
         if jks::is_jks(bytes) {
             // Java trusts the certificate of a key, but not the CAs that are stored with it.
-            store.read_jks(bytes, password, 1)?;
+            store.read_jks(bytes, password, LEAF_ONLY)?;
         } else if pfx::is_pfx(bytes) {
             store.read_pkcs12(bytes, password)?;
         } else if path.is_none() || pem::is_pem(bytes) {
@@ -183,24 +188,32 @@ impl Store {
         Ok(())
     }
 
-    /// Turns `encrypted_keys` into `keys`.
+    /// Turns `encrypted_keys` into `keys`. Tries the password of the key if there is one, and then
+    /// that of the store. An error always names `ssl.key.password` as the setting to change.
     fn decrypt_keys(
         &mut self,
-        of_key: Password<'_>,
-        of_store: Password<'_>,
+        key_password: Password<'_>,
+        store_password: Password<'_>,
     ) -> Result<(), TlsError> {
         if self.keys.len() + self.encrypted_keys.len() > KEYS_MAX {
             return Err(self.refuse(&format!("has more than {KEYS_MAX} private keys")));
         }
 
-        let has_only_store_password = of_key.text.is_none() && of_store.text.is_some();
+        let first_choice = key_password.or_if_unset(store_password);
+        let has_only_store_password = key_password.text.is_none() && store_password.text.is_some();
         for encrypted in std::mem::take(&mut self.encrypted_keys) {
             let decrypt = |password: Password<'_>| {
                 pbe::decrypt_key(&encrypted, password.text.unwrap_or_default())
             };
-            // keytool ignores `-keypass` for PKCS12, so the password of the store may be right
-            // although both are set.
-            match decrypt(of_key.or(of_store)).or_else(|_| decrypt(of_store)) {
+
+            let mut decrypted = decrypt(first_choice);
+            if decrypted.is_err() {
+                // keytool ignores `-keypass` for PKCS12, so the password of the store may be right
+                // although both are set.
+                decrypted = decrypt(store_password);
+            }
+
+            match decrypted {
                 Ok(key) => self.keys.push(PrivateKeyDer::Pkcs8(key.into())),
                 Err(StoreError::WrongPassword) if has_only_store_password => {
                     return Err(self.refuse(
@@ -208,13 +221,14 @@ impl Store {
                          set ssl.key.password",
                     ));
                 }
-                Err(error) => return Err(self.explain(error, of_key)),
+                Err(error) => return Err(self.explain(error, key_password)),
             }
         }
 
         Ok(())
     }
 
+    /// The message for `error`, which occurred with this password.
     fn explain(&self, error: StoreError, Password { setting, text }: Password<'_>) -> TlsError {
         self.refuse(&match error {
             StoreError::WrongPassword if text.is_none() => format!("is encrypted: set {setting}"),

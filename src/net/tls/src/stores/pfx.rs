@@ -35,6 +35,7 @@ pub(crate) fn is_pfx(bytes: &[u8]) -> bool {
         return false;
     };
 
+    // A length byte above 0x80 gives the number of further bytes that hold the length.
     let further_length_bytes = usize::from(length.saturating_sub(0x80));
     let first_field = rest.get(further_length_bytes..).and_then(Value::first);
     first_field.and_then(Value::integer) == Some(3)
@@ -44,6 +45,8 @@ pub(crate) fn is_pfx(bytes: &[u8]) -> bool {
 /// `password`.
 pub(crate) fn bags(bytes: &[u8], password: Option<&str>) -> Result<Vec<Bag>, StoreError> {
     let fields = Value::first(bytes).and_then(Value::parts).ok_or(Damaged)?;
+
+    // The fields are the version, the safes, and an optional MAC.
     let (kind, content) = typed(*fields.get(1).ok_or(Damaged)?)?;
     if kind != PLAIN_SAFE {
         return Err(protected_by_public_key());

@@ -11,6 +11,7 @@ use x509_parser::extensions::{GeneralName, ParsedExtension};
 use x509_parser::public_key::PublicKey;
 use x509_parser::x509::X509Version;
 
+use crate::error::InvalidCertificate;
 use crate::x509::algorithms::KeyKind;
 use crate::x509::names::{self, CanonicalName, HostName};
 use crate::{TlsError, der};
@@ -56,12 +57,17 @@ impl<'a> Certificate<'a> {
         names::rfc2253(self.x509.issuer())
     }
 
+    /// The distinguished name, made safe for a message.
+    pub(crate) fn shown_subject(&self) -> String {
+        names::shown(&self.subject())
+    }
+
     /// The error that says `predicate` about this certificate.
-    pub(crate) fn refuse(&self, predicate: &str) -> TlsError {
-        TlsError(format!(
-            "the certificate of {} {predicate}",
-            names::shown(&self.subject())
-        ))
+    pub(crate) fn refuse(&self, predicate: &str) -> InvalidCertificate {
+        InvalidCertificate {
+            subject: self.shown_subject(),
+            predicate: predicate.to_owned(),
+        }
     }
 
     /// Whether `other` has the name of this certificate's issuer.
@@ -100,7 +106,7 @@ impl<'a> Certificate<'a> {
 
     /// Checks that this certificate of a trust store may sign others. If all might, a client whose
     /// own certificate is trusted could give itself any name.
-    pub(crate) fn check_anchor(&self) -> Result<(), TlsError> {
+    pub(crate) fn check_anchor(&self) -> Result<(), InvalidCertificate> {
         // A root of version 1 cannot say that it is a CA.
         if self.x509.version() == X509Version::V1 && self.is_self_issued() {
             return Ok(());
@@ -109,7 +115,7 @@ impl<'a> Certificate<'a> {
     }
 
     /// Checks that this is a CA that may have `cas_below` other CAs between itself and a leaf.
-    pub(crate) fn check_issuer(&self, cas_below: u32) -> Result<(), TlsError> {
+    pub(crate) fn check_issuer(&self, cas_below: u32) -> Result<(), InvalidCertificate> {
         let constraints = match self.x509.basic_constraints() {
             Ok(Some(constraints)) if constraints.value.ca => constraints.value,
             _ => return Err(self.refuse("has signed another, but lacks basicConstraints=CA:TRUE")),
@@ -137,7 +143,7 @@ impl<'a> Certificate<'a> {
 
     /// Checks that [`crate::x509::chain`] understands every extension that the issuer does not
     /// allow to be ignored.
-    pub(crate) fn check_extensions(&self) -> Result<(), TlsError> {
+    pub(crate) fn check_extensions(&self) -> Result<(), InvalidCertificate> {
         let mut seen = BTreeSet::new();
         for extension in self.x509.extensions() {
             let is_understood = matches!(
@@ -169,7 +175,7 @@ impl<'a> Certificate<'a> {
         Ok(())
     }
 
-    pub(crate) fn check_validity(&self, now: UnixTime) -> Result<(), TlsError> {
+    pub(crate) fn check_validity(&self, now: UnixTime) -> Result<(), InvalidCertificate> {
         let validity = self.x509.validity();
         let now = i64::try_from(now.as_secs()).unwrap_or(i64::MAX);
         if now > validity.not_after.timestamp() {
@@ -182,7 +188,7 @@ impl<'a> Certificate<'a> {
     }
 
     /// Checks that the extended key usage, if there is one, allows `purpose`.
-    pub(crate) fn check_extended_usage(&self, purpose: Purpose) -> Result<(), TlsError> {
+    pub(crate) fn check_extended_usage(&self, purpose: Purpose) -> Result<(), InvalidCertificate> {
         let usage = self
             .x509
             .extended_key_usage()
@@ -200,7 +206,7 @@ impl<'a> Certificate<'a> {
     }
 
     /// Checks that a leaf may be used for `purpose`. Java does not ask this of its CAs.
-    pub(crate) fn check_purpose(&self, purpose: Purpose) -> Result<(), TlsError> {
+    pub(crate) fn check_purpose(&self, purpose: Purpose) -> Result<(), InvalidCertificate> {
         self.check_extended_usage(purpose)?;
 
         // With every supported cipher suite, a side proves its key by signing.
@@ -261,9 +267,9 @@ impl<'a> Certificate<'a> {
         signature: &[u8],
         mut algorithms: impl Iterator<Item = &'s &'static dyn SignatureVerificationAlgorithm>,
     ) -> bool {
-        let kind = der::element(self.public_key_info(), 0);
+        let key_algorithm = der::element(self.public_key_info(), 0);
         algorithms.any(|algorithm| {
-            kind == Some(algorithm.public_key_alg_id().as_ref())
+            key_algorithm == Some(algorithm.public_key_alg_id().as_ref())
                 && algorithm
                     .verify_signature(self.public_key(), message, signature)
                     .is_ok()

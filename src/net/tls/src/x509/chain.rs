@@ -7,7 +7,7 @@
 
 use rustls::pki_types::UnixTime;
 
-use crate::TlsError;
+use crate::error::InvalidCertificate;
 use crate::x509::certificate::{Certificate, Purpose};
 use crate::x509::name_constraints::{self, NameConstraints};
 use crate::x509::signature::{self, SignatureError};
@@ -38,10 +38,12 @@ pub(crate) struct Search<'a> {
     source: Source,
     purpose: Purpose,
     now: UnixTime,
+    /// How many signatures this search has checked.
     signatures: usize,
+    /// How often it has compared a name with a constraint.
     comparisons: usize,
     /// The best explanation so far.
-    failure: Option<(Progress, TlsError)>,
+    failure: Option<(Progress, InvalidCertificate)>,
 }
 
 /// How far an attempt came. The one that came furthest explains a refusal best.
@@ -50,6 +52,15 @@ enum Progress {
     NoIssuer,
     BadIssuer,
     ReachedTrust,
+}
+
+/// The names of a certificate to which the name constraints of a CA apply.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum ConstrainedNames {
+    /// The subject and the alternative names, as in the RFC.
+    Standard,
+    /// Also a host in the common name.
+    WithCommonName,
 }
 
 impl<'a> Search<'a> {
@@ -77,7 +88,7 @@ impl<'a> Search<'a> {
     pub(crate) fn run(
         mut self,
         leaf: &'a Certificate<'a>,
-    ) -> Result<Vec<&'a Certificate<'a>>, TlsError> {
+    ) -> Result<Vec<&'a Certificate<'a>>, InvalidCertificate> {
         let mut chain = vec![leaf];
         if self.complete(&mut chain) {
             return Ok(chain);
@@ -92,7 +103,8 @@ impl<'a> Search<'a> {
         Err(error)
     }
 
-    /// Extends `chain` until it is valid, or leaves it as it is.
+    /// Extends `chain` until it is valid, and returns whether that was possible. If not, `chain` is
+    /// as before, and `failure` says why.
     fn complete(&mut self, chain: &mut Vec<&'a Certificate<'a>>) -> bool {
         let last = chain[chain.len() - 1];
         let trusted = self.trusted;
@@ -128,6 +140,8 @@ impl<'a> Search<'a> {
         false
     }
 
+    /// Whether `issuer` has signed `certificate`. If not, the reason is recorded. Beyond
+    /// [`SIGNATURES_MAX`] checks, no signature counts.
     fn is_signed(&mut self, certificate: &Certificate<'_>, issuer: &Certificate<'_>) -> bool {
         self.signatures += 1;
         if self.signatures > SIGNATURES_MAX {
@@ -141,7 +155,8 @@ impl<'a> Search<'a> {
         false
     }
 
-    fn record(&mut self, progress: Progress, error: impl FnOnce() -> TlsError) {
+    /// Keeps `error` if this attempt came further than all before it.
+    fn record(&mut self, progress: Progress, error: impl FnOnce() -> InvalidCertificate) {
         let best = self.failure.as_ref().map(|(best, _)| *best);
         if best.is_none_or(|best| progress > best) {
             self.failure = Some((progress, error()));
@@ -154,7 +169,7 @@ impl<'a> Search<'a> {
         &mut self,
         chain: &[&Certificate<'_>],
         anchor: &Certificate<'_>,
-    ) -> Result<(), TlsError> {
+    ) -> Result<(), InvalidCertificate> {
         anchor.check_anchor()?;
 
         let mut cas_below = 0;
@@ -167,7 +182,11 @@ impl<'a> Search<'a> {
 
             if depth > 0 {
                 certificate.check_issuer(cas_below)?;
-                self.check_names(certificate, &chain[..depth], true)?;
+                self.check_names(
+                    certificate,
+                    &chain[..depth],
+                    ConstrainedNames::WithCommonName,
+                )?;
                 if !certificate.is_self_issued() {
                     cas_below += 1;
                 }
@@ -177,14 +196,14 @@ impl<'a> Search<'a> {
         // Java ignores the constraints of a trusted CA. They are kept here, but only for the names
         // that the RFC lists, so that a client `CN=ann` still passes a root that is restricted to
         // the hosts of a company.
-        self.check_names(anchor, chain, false)?;
+        self.check_names(anchor, chain, ConstrainedNames::Standard)?;
         policies::check(chain)
     }
 
     /// The further rules below the system's CAs. These certify the CAs of strangers, for example
     /// for email, and then only the extended key usage keeps such a CA from issuing certificates
     /// for any host.
-    fn check_public(&self, certificate: &Certificate<'_>) -> Result<(), TlsError> {
+    fn check_public(&self, certificate: &Certificate<'_>) -> Result<(), InvalidCertificate> {
         if signature::is_signed_with_sha1(certificate) {
             return Err(certificate
                 .refuse("is signed with SHA-1, which needs its CA in ssl.truststore.location"));
@@ -197,14 +216,15 @@ impl<'a> Search<'a> {
         &mut self,
         ca: &Certificate<'_>,
         below: &[&Certificate<'_>],
-        includes_common_name: bool,
-    ) -> Result<(), TlsError> {
+        constrained: ConstrainedNames,
+    ) -> Result<(), InvalidCertificate> {
         let Some(constraints) = NameConstraints::of(ca)? else {
             return Ok(());
         };
 
         for (depth, certificate) in below.iter().enumerate() {
-            if depth > 0 && certificate.is_self_issued() {
+            let is_renewed_ca = depth > 0 && certificate.is_self_issued();
+            if is_renewed_ca {
                 continue;
             }
 
@@ -213,7 +233,7 @@ impl<'a> Search<'a> {
                     certificate.refuse("has an invalid name, and its CA has nameConstraints")
                 );
             };
-            if includes_common_name {
+            if constrained == ConstrainedNames::WithCommonName {
                 all.extend(name_constraints::host_in_common_name(certificate));
             }
 
@@ -224,7 +244,7 @@ impl<'a> Search<'a> {
             }
 
             if let Some(name) = all.iter().find(|name| !constraints.allows(name)) {
-                let ca = names::shown(&ca.subject());
+                let ca = ca.shown_subject();
                 return Err(certificate.refuse(&format!(
                     "has {} outside the nameConstraints of {ca}",
                     name.describe()
@@ -235,7 +255,7 @@ impl<'a> Search<'a> {
     }
 }
 
-fn without_issuer(certificate: &Certificate<'_>) -> TlsError {
+fn without_issuer(certificate: &Certificate<'_>) -> InvalidCertificate {
     if certificate.is_self_issued() {
         return certificate.refuse("is self-signed and not in the trust store");
     }
@@ -246,7 +266,7 @@ fn without_issuer(certificate: &Certificate<'_>) -> TlsError {
     ))
 }
 
-fn badly_signed(certificate: &Certificate<'_>, error: SignatureError) -> TlsError {
+fn badly_signed(certificate: &Certificate<'_>, error: SignatureError) -> InvalidCertificate {
     let issuer = names::shown(&certificate.issuer());
     certificate.refuse(&match error {
         SignatureError::Wrong => {

@@ -9,8 +9,8 @@ use x509_parser::asn1_rs::FromDer;
 use x509_parser::extensions::GeneralName;
 use x509_parser::oid_registry::OID_X509_EXT_NAME_CONSTRAINTS;
 
-use crate::TlsError;
 use crate::der::{EXPLICIT, Value};
+use crate::error::InvalidCertificate;
 use crate::x509::certificate::Certificate;
 use crate::x509::names::{self, CanonicalName, HostName};
 
@@ -38,7 +38,7 @@ pub(crate) struct NameConstraints {
 }
 
 impl NameConstraints {
-    pub(crate) fn of(ca: &Certificate<'_>) -> Result<Option<NameConstraints>, TlsError> {
+    pub(crate) fn of(ca: &Certificate<'_>) -> Result<Option<NameConstraints>, InvalidCertificate> {
         let invalid =
             || ca.refuse("has nameConstraints that are invalid or have a minimum or maximum");
         let extension = ca.x509.get_extension_unique(&OID_X509_EXT_NAME_CONSTRAINTS);
@@ -197,6 +197,7 @@ impl Name {
                 .is_some_and(|(_, host)| is_host_in(host, base)),
             (Name::UriHost(host), Name::UriHost(base)) => is_host_in(host, base),
             (Name::Ip(address), Name::Ip(range)) if range.len() == 2 * address.len() => {
+                // The range is a network address, followed by its mask.
                 let (network, mask) = range.split_at(address.len());
                 (0..address.len()).all(|index| (address[index] ^ network[index]) & mask[index] == 0)
             }
@@ -212,6 +213,7 @@ impl Name {
                 self.is_in(subtree)
                     || HostName::Dns(pattern.clone()).covers(&HostName::Dns(base.clone()))
             }
+            // Names of this kind cannot be compared, so each may be the excluded one.
             (Name::Other(_), _) => true,
             _ => self.is_in(subtree),
         }

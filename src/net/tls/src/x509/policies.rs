@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 
 use x509_parser::extensions::{ParsedExtension, PolicyInformation, PolicyMapping};
 
-use crate::TlsError;
+use crate::error::InvalidCertificate;
 use crate::x509::certificate::Certificate;
 
 /// The encoded object identifier of `anyPolicy`, 2.5.29.32.0.
@@ -19,7 +19,7 @@ const ANY: &[u8] = &[0x55, 0x1D, 0x20, 0x00];
 type Policies<'a> = BTreeSet<&'a [u8]>;
 
 /// Checks `chain`, which starts with the leaf and ends below the trusted CA.
-pub(crate) fn check(chain: &[&Certificate<'_>]) -> Result<(), TlsError> {
+pub(crate) fn check(chain: &[&Certificate<'_>]) -> Result<(), InvalidCertificate> {
     // Each of these counts the certificates that may still follow before a restriction begins.
     let mut until_required = u32::MAX;
     let mut until_no_mapping = u32::MAX;
@@ -40,6 +40,7 @@ pub(crate) fn check(chain: &[&Certificate<'_>]) -> Result<(), TlsError> {
         let allows_any = until_no_any > 0 || is_renewal;
         valid = narrowed(&valid, extensions.policies, allows_any);
 
+        // For the leaf, the RFC counts down once more and reads its own constraint (6.1.5).
         let is_required = if is_leaf {
             until_required <= 1 || extensions.require_after == Some(0)
         } else {

@@ -7,6 +7,7 @@ use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms};
 use rustls::pki_types::{CertificateDer, UnixTime};
 
 use crate::TlsError;
+use crate::error::InvalidCertificate;
 use crate::x509::algorithms::KeyKind;
 use crate::x509::certificate::{Certificate, Purpose};
 use crate::x509::chain::{Search, Source};
@@ -23,7 +24,7 @@ pub(crate) struct Trust {
     /// those it needs.
     certificates: Vec<(CanonicalName, CertificateDer<'static>)>,
     /// Whether the CAs among them vouch for others.
-    vouches: bool,
+    trusts_issued: bool,
     source: Source,
     accepts_everything: bool,
     pub(crate) algorithms: WebPkiSupportedAlgorithms,
@@ -32,7 +33,7 @@ pub(crate) struct Trust {
 /// What is known of a certificate that is trusted.
 #[derive(Default)]
 pub(crate) struct Verified {
-    /// Of all CAs above it.
+    /// The name constraints of all CAs above it.
     constraints: Vec<NameConstraints>,
 }
 
@@ -63,7 +64,7 @@ impl Trust {
 
         Trust {
             certificates,
-            vouches: true,
+            trusts_issued: true,
             source,
             accepts_everything: false,
             algorithms: provider.signature_verification_algorithms,
@@ -76,7 +77,7 @@ impl Trust {
         provider: &Arc<CryptoProvider>,
     ) -> Trust {
         Trust {
-            vouches: false,
+            trusts_issued: false,
             ..Trust::new(vec![certificate], Source::Settings, provider)
         }
     }
@@ -110,7 +111,9 @@ impl Trust {
         let leaf = Certificate::parse(der)?;
         leaf.check_validity(now)?;
         if let KeyKind::Unsupported(kind) = leaf.key_kind() {
-            return Err(leaf.refuse(&format!("has an unsupported kind of key: {kind}")));
+            return Err(leaf
+                .refuse(&format!("has an unsupported kind of key: {kind}"))
+                .into());
         }
 
         let is_trusted_itself = self
@@ -123,26 +126,30 @@ impl Trust {
 
         leaf.check_purpose(purpose)?;
         if intermediates.len() > INTERMEDIATES_MAX {
-            return Err(leaf.refuse(&format!("comes with more than {INTERMEDIATES_MAX} others")));
+            let predicate = format!("comes with more than {INTERMEDIATES_MAX} others");
+            return Err(leaf.refuse(&predicate).into());
         }
 
         let sent: Vec<_> = intermediates
             .iter()
             .filter_map(|der| Certificate::parse(der).ok())
             .collect();
+
+        // Only a trusted certificate that one of the received ones names as its issuer can end the
+        // chain.
         let mut trusted = Vec::new();
         for (subject, der) in &self.certificates {
             let is_named = sent
                 .iter()
                 .chain([&leaf])
                 .any(|link| link.canonical_issuer == *subject);
-            if is_named && self.vouches {
+            if is_named && self.trusts_issued {
                 trusted.push(Certificate::parse(der)?);
             }
         }
 
         let chain = Search::new(&trusted, &sent, self.source, purpose, now).run(&leaf);
-        let chain = chain.map_err(|error| about(&leaf, error))?;
+        let chain = chain.map_err(|error| about_leaf(&leaf, error))?;
 
         let mut verified = Verified::default();
         for ca in &chain[1..] {
@@ -153,8 +160,8 @@ impl Trust {
 }
 
 /// `error` as a sentence that starts with `leaf`, even if one of its CAs is at fault.
-fn about(leaf: &Certificate<'_>, error: TlsError) -> TlsError {
-    if error.0.starts_with(&leaf.refuse("").0) {
+fn about_leaf(leaf: &Certificate<'_>, error: InvalidCertificate) -> InvalidCertificate {
+    if error.subject == leaf.shown_subject() {
         error
     } else {
         leaf.refuse(&format!("is not trusted: {error}"))

@@ -31,6 +31,10 @@ struct Move {
     to: Index,
 }
 
+/// The members that a search has reached, each with the topic that it can take and the member that
+/// gives it. `None`: the search started at this member.
+type ReachedBy<'t> = BTreeMap<Index, Option<(&'t TopicName, Index)>>;
+
 /// The newest claim to a partition.
 struct Claim {
     generation: i32,
@@ -59,6 +63,8 @@ pub(super) fn assign<'m>(
     let mut balancer = Balancer::new(members, counts);
     balancer.keep_owned();
     balancer.assign_free(counts);
+
+    // The cheapest moves come first: those of partitions that their member does not own yet.
     balancer.balance_by_chains(Movable::New);
     balancer.balance();
     balancer.balance_by_chains(Movable::All);
@@ -208,7 +214,7 @@ impl<'m> Balancer<'m> {
         // This is a breadth-first search from each member, the most loaded first. What was reached
         // in vain from one member is of no use to those with fewer partitions, so the searches
         // share what they have visited.
-        let mut reached_by: BTreeMap<Index, Option<(&TopicName, Index)>> = BTreeMap::new();
+        let mut reached_by = ReachedBy::new();
         let mut tried = BTreeSet::new();
         for (load, first) in self.loads.iter().rev().copied() {
             reached_by.entry(first).or_default();
@@ -228,19 +234,9 @@ impl<'m> Balancer<'m> {
                         };
 
                         entry.insert(Some((topic, from)));
-                        if self.load[to] + 1 < load {
-                            // Walk back to the member at which the search started.
-                            let mut chain = Vec::new();
-                            let mut to = to;
-                            while let Some((topic, from)) = reached_by[&to] {
-                                chain.push(Move {
-                                    topic: topic.clone(),
-                                    from,
-                                    to,
-                                });
-                                to = from;
-                            }
-                            return Some(chain);
+                        let evens_loads = self.load[to] + 1 < load;
+                        if evens_loads {
+                            return Some(chain_to(to, &reached_by));
                         }
 
                         givers.push_back(to);
@@ -301,6 +297,21 @@ impl<'m> Balancer<'m> {
 
         assigned
     }
+}
+
+/// The moves by which a search has reached the member `last`, from there back to its start.
+fn chain_to(last: Index, reached_by: &ReachedBy<'_>) -> Vec<Move> {
+    let mut chain = Vec::new();
+    let mut to = last;
+    while let Some((topic, from)) = reached_by[&to] {
+        chain.push(Move {
+            topic: topic.clone(),
+            from,
+            to,
+        });
+        to = from;
+    }
+    chain
 }
 
 /// The members that may keep the partitions that they claim. If several claim the same one, the
