@@ -407,11 +407,11 @@ impl Client {
             .await
     }
 
-    /// Whether the current metadata has the topic of `at`, but not this partition.
-    pub(crate) fn lacks_partition(&self, at: &TopicPartition) -> bool {
+    /// Whether the current metadata has the topic of `partition`, but not the partition itself.
+    pub(crate) fn lacks_partition(&self, partition: &TopicPartition) -> bool {
         self.known.with_now(|known| {
-            let topic = known.cluster.topics.get(&at.topic);
-            topic.is_some_and(|topic| !topic.partitions.contains_key(&at.partition))
+            let topic = known.cluster.topics.get(&partition.topic);
+            topic.is_some_and(|topic| !topic.partitions.contains_key(&partition.partition))
         })
     }
 

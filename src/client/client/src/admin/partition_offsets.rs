@@ -99,15 +99,18 @@ impl Client {
 
         let mut by_node = BTreeMap::<NodeId, Vec<_>>::new();
         let mut answers = Vec::new();
-        for at in partitions {
-            match leaders.get(at) {
+        for partition in partitions {
+            match leaders.get(partition) {
                 Some(leader) => by_node
                     .entry(leader.node)
                     .or_default()
-                    .push((at.clone(), *leader)),
+                    .push((partition.clone(), *leader)),
                 None => {
-                    let missing = missing.get(&at.topic).copied();
-                    answers.push((at.clone(), Err(self.leaderless(at, missing).await)));
+                    let missing = missing.get(&partition.topic).copied();
+                    answers.push((
+                        partition.clone(),
+                        Err(self.leaderless(partition, missing).await),
+                    ));
                 }
             }
         }
@@ -125,13 +128,20 @@ impl Client {
     }
 
     /// Why a partition has no leader. `missing` is the error of its topic.
-    async fn leaderless(&self, at: &TopicPartition, missing: Option<ErrorCode>) -> ClientError {
+    async fn leaderless(
+        &self,
+        partition: &TopicPartition,
+        missing: Option<ErrorCode>,
+    ) -> ClientError {
         match missing {
-            Some(code) => ClientError::api(format!("asking about topic {}", at.topic), code.code()),
-            None => match self.known_leader(at).await {
+            Some(code) => ClientError::api(
+                format!("asking about topic {}", partition.topic),
+                code.code(),
+            ),
+            None => match self.known_leader(partition).await {
                 Err(error) => error,
                 // The metadata has become outdated again.
-                Ok(_) => ClientError::api(what(at), ErrorCode::LeaderNotAvailable.code()),
+                Ok(_) => ClientError::api(what(partition), ErrorCode::LeaderNotAvailable.code()),
             },
         }
     }
@@ -152,7 +162,7 @@ impl Client {
             Err(error) => {
                 return partitions
                     .iter()
-                    .map(|(at, _)| (at.clone(), Err(error.clone())))
+                    .map(|(partition, _)| (partition.clone(), Err(error.clone())))
                     .collect();
             }
         };
@@ -173,21 +183,21 @@ impl Client {
         }
 
         let mut answers = Vec::with_capacity(partitions.len());
-        for (at, _) in partitions {
-            let PartitionIndex(index) = at.partition;
-            let answer = match found.get(&(at.topic.as_str(), index)) {
+        for (partition, _) in partitions {
+            let PartitionIndex(index) = partition.partition;
+            let answer = match found.get(&(partition.topic.as_str(), index)) {
                 Some(Ok(offset)) => Ok(*offset),
-                Some(Err(code)) => Err(ClientError::api(what(at), *code)),
-                None => Err(ClientError::Incomplete(what(at))),
+                Some(Err(code)) => Err(ClientError::api(what(partition), *code)),
+                None => Err(ClientError::Incomplete(what(partition))),
             };
-            answers.push((at.clone(), answer));
+            answers.push((partition.clone(), answer));
         }
         answers
     }
 }
 
-fn what(at: &TopicPartition) -> String {
-    format!("listing offsets of {at}")
+fn what(partition: &TopicPartition) -> String {
+    format!("listing offsets of {partition}")
 }
 
 /// Whether to ask again after `error`. For an existing cluster, an unknown topic does not exist.
@@ -208,12 +218,14 @@ fn request(
     let mut topics = Vec::new();
     for of_topic in partitions.chunk_by(|(left, _), (right, _)| left.topic == right.topic) {
         let (first, _) = &of_topic[0];
-        let partitions = of_topic.iter().map(|(at, leader)| ListOffsetsPartition {
-            partition_index: at.partition.get(),
-            current_leader_epoch: leader.epoch.get(),
-            timestamp: spec.to_wire(),
-            ..ListOffsetsPartition::default()
-        });
+        let partitions = of_topic
+            .iter()
+            .map(|(partition, leader)| ListOffsetsPartition {
+                partition_index: partition.partition.get(),
+                current_leader_epoch: leader.epoch.get(),
+                timestamp: spec.to_wire(),
+                ..ListOffsetsPartition::default()
+            });
         topics.push(ListOffsetsTopic {
             name: Str::from(&first.topic),
             partitions: partitions.collect(),

@@ -94,23 +94,26 @@ pub(super) async fn commit(inner: &Inner, what: What) -> Result<(), ConsumerErro
         let batch: CommittedOffsets = remaining
             .iter()
             .take(PARTITIONS_PER_REQUEST)
-            .map(|(at, offset)| (at.clone(), offset.clone()))
+            .map(|(partition, offset)| (partition.clone(), offset.clone()))
             .collect();
 
         let error = match attempt(inner, group, &standing, &batch, &ids).await {
             Err(error) => error,
             Ok(refused) => {
                 mark_committed(inner, &batch, &refused).await;
-                remaining.retain(|at, _| !batch.contains_key(at) || refused.contains_key(at));
+                remaining.retain(|partition, _| {
+                    !batch.contains_key(partition) || refused.contains_key(partition)
+                });
 
                 // The first refusal decides how to go on. Without one, the next batch follows.
-                let Some((at, code)) = refused.into_iter().next() else {
+                let Some((partition, code)) = refused.into_iter().next() else {
                     continue;
                 };
 
-                let error = ClientError::api(format!("committing an offset of {at}"), code.code());
-                if is_topic_deleted(inner, &at, code).await {
-                    remaining.remove(&at);
+                let error =
+                    ClientError::api(format!("committing an offset of {partition}"), code.code());
+                if is_topic_deleted(inner, &partition, code).await {
+                    remaining.remove(&partition);
                     if is_chosen {
                         return Err(error.into());
                     }
@@ -167,12 +170,12 @@ async fn retain_owned(
     inner
         .inbox
         .with(|inbox| {
-            remaining.retain(|at, _| {
-                let id = inbox.topic_id(at);
-                ids.insert(at.topic.clone(), id.unwrap_or(TopicId::ZERO));
+            remaining.retain(|topic_partition, _| {
+                let id = inbox.topic_id(topic_partition);
+                ids.insert(topic_partition.topic.clone(), id.unwrap_or(TopicId::ZERO));
                 let is_owned = id.is_some() || *standing == Standing::Alone;
                 if !is_owned {
-                    missing = Some(at.clone());
+                    missing = Some(topic_partition.clone());
                 }
                 is_owned
             });
@@ -211,7 +214,9 @@ async fn attempt(
     };
 
     let connection = inner.client.coordinator(group).await?;
-    let has_ids = offsets.keys().all(|at| !ids[&at.topic].is_zero());
+    let has_ids = offsets
+        .keys()
+        .all(|partition| !ids[&partition.topic].is_zero());
     let newest = if has_ids { i16::MAX } else { LAST_WITH_NAMES };
     let version = connection
         .versions()
@@ -226,7 +231,7 @@ async fn attempt(
             topic_id: ids[&first.topic],
             partitions: of_topic
                 .iter()
-                .map(|(at, offset)| partition_to_wire(at, offset))
+                .map(|(partition, offset)| partition_to_wire(partition, offset))
                 .collect(),
             ..Default::default()
         });
@@ -245,7 +250,11 @@ async fn attempt(
     if reply.is_err() {
         inner
             .inbox
-            .with(|inbox| offsets.keys().for_each(|at| inbox.commit_unanswered(at)))
+            .with(|inbox| {
+                offsets
+                    .keys()
+                    .for_each(|partition| inbox.commit_unanswered(partition))
+            })
             .await;
     }
 
@@ -253,11 +262,11 @@ async fn attempt(
 }
 
 fn partition_to_wire(
-    at: &TopicPartition,
+    partition: &TopicPartition,
     offset: &CommittedOffset,
 ) -> OffsetCommitRequestPartition {
     OffsetCommitRequestPartition {
-        partition_index: at.partition.get(),
+        partition_index: partition.partition.get(),
         committed_offset: offset.offset.get(),
         committed_leader_epoch: offset.leader_epoch.get(),
         committed_metadata: Some(Str::copy_from(&offset.metadata)),
@@ -290,16 +299,16 @@ fn refused_partitions(
     }
 
     let mut refused = Refused::new();
-    for at in offsets.keys() {
-        match answers.get(&(at.topic.as_str(), at.partition)) {
+    for partition in offsets.keys() {
+        match answers.get(&(partition.topic.as_str(), partition.partition)) {
             Some(0) => {}
             Some(code) => {
                 let code = ErrorCode::from_wire(*code).unwrap_or(ErrorCode::UnknownServerError);
-                refused.insert(at.clone(), code);
+                refused.insert(partition.clone(), code);
             }
             None => {
                 return Err(ClientError::Incomplete(format!(
-                    "committing an offset of {at}"
+                    "committing an offset of {partition}"
                 )));
             }
         }
@@ -313,12 +322,15 @@ async fn mark_committed(inner: &Inner, offsets: &CommittedOffsets, refused: &Ref
     inner
         .inbox
         .with(|inbox| {
-            for (at, offset) in offsets.iter().filter(|(at, _)| !refused.contains_key(at)) {
+            for (partition, offset) in offsets
+                .iter()
+                .filter(|(partition, _)| !refused.contains_key(partition))
+            {
                 let position = Position {
                     offset: offset.offset,
                     epoch: offset.leader_epoch,
                 };
-                inbox.committed(at, position);
+                inbox.committed(partition, position);
             }
         })
         .await;
@@ -326,7 +338,7 @@ async fn mark_committed(inner: &Inner, offsets: &CommittedOffsets, refused: &Ref
 
 /// Whether the topic of a refused partition was deleted. A new topic may only be unknown to the
 /// coordinator yet.
-async fn is_topic_deleted(inner: &Inner, at: &TopicPartition, code: ErrorCode) -> bool {
+async fn is_topic_deleted(inner: &Inner, partition: &TopicPartition, code: ErrorCode) -> bool {
     if !matches!(
         code,
         ErrorCode::UnknownTopicOrPartition | ErrorCode::UnknownTopicId
@@ -334,21 +346,21 @@ async fn is_topic_deleted(inner: &Inner, at: &TopicPartition, code: ErrorCode) -
         return false;
     }
 
-    let topics = [at.topic.clone()];
+    let topics = [partition.topic.clone()];
     let Ok((reply, missing)) = inner.client.ask_metadata(Some(&topics), false).await else {
         return false;
     };
 
     let id = inner
         .inbox
-        .with(|inbox| inbox.topic_id(at))
+        .with(|inbox| inbox.topic_id(partition))
         .await
         .filter(|id| !id.is_zero());
     let is_recreated = reply
         .topics
         .iter()
         .any(|topic| id.is_some_and(|id| id != topic.topic_id));
-    let is_deleted = missing.get(&at.topic) == Some(&ErrorCode::UnknownTopicOrPartition);
+    let is_deleted = missing.get(&partition.topic) == Some(&ErrorCode::UnknownTopicOrPartition);
     is_deleted || is_recreated
 }
 

@@ -53,7 +53,7 @@ enum Held {
 
 /// The partition whose records are given out one by one.
 struct Current {
-    at: TopicPartition,
+    topic_partition: TopicPartition,
     chunk: Chunk,
     /// The position before the record that the application has.
     before: Position,
@@ -64,7 +64,7 @@ struct Current {
 /// A partition without a known start, or whose start must be checked.
 #[derive(Clone, Debug)]
 pub(super) struct Unknown {
-    pub(super) at: TopicPartition,
+    pub(super) topic_partition: TopicPartition,
     pub(super) stamp: u64,
     pub(super) start: Start,
 }
@@ -72,7 +72,7 @@ pub(super) struct Unknown {
 /// A partition to fetch from.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Wanted {
-    pub(super) at: TopicPartition,
+    pub(super) topic_partition: TopicPartition,
     pub(super) stamp: u64,
     pub(super) from: Position,
     /// Fetch only from a leader whose epoch is not newer. A newer one may lack the records before
@@ -148,22 +148,25 @@ impl Inbox {
             current.before = current.position;
             current.position = position;
             self.busy_since = Some(now);
-            return Some(Item::Records(ConsumerRecord::new(&current.at, record)));
+            return Some(Item::Records(ConsumerRecord::new(
+                &current.topic_partition,
+                record,
+            )));
         }
 
         match self.next_turn(now)? {
             Turn::Notice(item) => Some(item),
             Turn::Records {
-                at,
+                topic_partition,
                 mut chunk,
                 before,
             } => {
                 let (record, position) = chunk
                     .next()
                     .expect("only partitions with records get a turn");
-                let item = Item::Records(ConsumerRecord::new(&at, record));
+                let item = Item::Records(ConsumerRecord::new(&topic_partition, record));
                 self.current = Some(Current {
-                    at,
+                    topic_partition,
                     chunk,
                     before,
                     position,
@@ -178,15 +181,15 @@ impl Inbox {
         match self.next_turn(now)? {
             Turn::Notice(item) => Some(item),
             Turn::Records {
-                at,
+                topic_partition,
                 mut chunk,
                 before,
             } => {
                 let (records, position) = chunk.take(max.max(1));
-                self.put_back(&at, chunk, position);
-                self.held = Held::Records(at.clone(), before);
+                self.put_back(&topic_partition, chunk, position);
+                self.held = Held::Records(topic_partition.clone(), before);
                 Some(Item::Records(RecordBatch {
-                    partition: at,
+                    partition: topic_partition,
                     records,
                 }))
             }
@@ -222,15 +225,15 @@ impl Inbox {
             return;
         };
 
-        self.put_back(&current.at, current.chunk, current.position);
-        self.held = Held::Records(current.at, current.before);
+        self.put_back(&current.topic_partition, current.chunk, current.position);
+        self.held = Held::Records(current.topic_partition, current.before);
     }
 
     /// Returns the rest of a chunk that got its turn.
-    fn put_back(&mut self, at: &TopicPartition, chunk: Chunk, position: Position) {
+    fn put_back(&mut self, topic_partition: &TopicPartition, chunk: Chunk, position: Position) {
         let partition = self
             .partitions
-            .get_mut(at)
+            .get_mut(topic_partition)
             .expect("the application has a record of the partition");
         partition.position = Some(position);
 
@@ -245,9 +248,9 @@ impl Inbox {
         if partition.is_active() && partition.has_items() {
             // Other partitions get a turn after each fetched chunk.
             if is_empty {
-                self.queue.push_back(at.clone())
+                self.queue.push_back(topic_partition.clone())
             } else {
-                self.queue.push_front(at.clone())
+                self.queue.push_front(topic_partition.clone())
             }
         }
     }
@@ -282,10 +285,10 @@ impl Inbox {
     }
 
     fn next_chunk<R>(&mut self) -> Option<Turn<R>> {
-        while let Some(at) = self.queue.pop_front() {
+        while let Some(topic_partition) = self.queue.pop_front() {
             let partition = self
                 .partitions
-                .get_mut(&at)
+                .get_mut(&topic_partition)
                 .expect("queued partitions are assigned");
 
             let Some(chunk) = partition.pop() else {
@@ -301,12 +304,16 @@ impl Inbox {
                 .position
                 .expect("a partition with records has a position");
             if !chunk.is_empty() {
-                return Some(Turn::Records { at, chunk, before });
+                return Some(Turn::Records {
+                    topic_partition,
+                    chunk,
+                    before,
+                });
             }
 
             // The chunk had only transaction markers, or records that compaction has removed.
             let end = chunk.end;
-            self.put_back(&at, chunk, end);
+            self.put_back(&topic_partition, chunk, end);
         }
 
         None
@@ -316,10 +323,10 @@ impl Inbox {
 
     /// Adds partitions. Their starts are looked up.
     pub(super) fn assign(&mut self, added: BTreeSet<TopicPartition>, start: Start, now: Instant) {
-        for at in &added {
+        for topic_partition in &added {
             self.stamp += 1;
             self.partitions
-                .insert(at.clone(), Partition::new(self.stamp, start));
+                .insert(topic_partition.clone(), Partition::new(self.stamp, start));
         }
 
         self.notices.push_back(Notice::Assigned(added));
@@ -329,9 +336,9 @@ impl Inbox {
     /// Stops giving out records of these partitions, and asks the application to finish with them.
     pub(super) fn revoke(&mut self, revoked: BTreeSet<TopicPartition>, now: Instant) {
         self.park();
-        for at in &revoked {
-            self.drop_buffered(at);
-            if let Some(partition) = self.partitions.get_mut(at) {
+        for topic_partition in &revoked {
+            self.drop_buffered(topic_partition);
+            if let Some(partition) = self.partitions.get_mut(topic_partition) {
                 partition.is_revoked = true;
             }
         }
@@ -341,8 +348,8 @@ impl Inbox {
     /// Removes partitions that may already belong to other members.
     pub(super) fn lose(&mut self, mut lost: BTreeSet<TopicPartition>, now: Instant) {
         self.park();
-        for at in &lost {
-            self.remove(at);
+        for topic_partition in &lost {
+            self.remove(topic_partition);
         }
 
         // Revocations that the application has not seen become losses. The one that it has seen
@@ -352,7 +359,7 @@ impl Inbox {
             .retain(|notice| !matches!(notice, Notice::Revoked(_)));
         self.awaited -= before - self.notices.len();
         if let Held::Notice(revoked) = &self.held {
-            lost.retain(|at| !revoked.contains(at));
+            lost.retain(|topic_partition| !revoked.contains(topic_partition));
         }
 
         self.push_awaited(Notice::Lost(lost), now);
@@ -411,10 +418,10 @@ impl Inbox {
     /// Replaces all partitions, as the application has told. It has finished with the ones before.
     pub(super) fn replace(&mut self, starts: BTreeMap<TopicPartition, Start>) {
         self.clear();
-        for (at, start) in starts {
+        for (topic_partition, start) in starts {
             self.stamp += 1;
             self.partitions
-                .insert(at, Partition::new(self.stamp, start));
+                .insert(topic_partition, Partition::new(self.stamp, start));
         }
     }
 
@@ -430,21 +437,21 @@ impl Inbox {
         self.busy_since = None;
     }
 
-    fn remove(&mut self, at: &TopicPartition) {
-        self.drop_buffered(at);
-        self.partitions.remove(at);
-        self.forget_held_records(at);
+    fn remove(&mut self, topic_partition: &TopicPartition) {
+        self.drop_buffered(topic_partition);
+        self.partitions.remove(topic_partition);
+        self.forget_held_records(topic_partition);
     }
 
-    fn forget_held_records(&mut self, at: &TopicPartition) {
-        if matches!(&self.held, Held::Records(partition, _) if partition == at) {
+    fn forget_held_records(&mut self, topic_partition: &TopicPartition) {
+        if matches!(&self.held, Held::Records(partition, _) if partition == topic_partition) {
             self.held = Held::Nothing;
         }
     }
 
     /// Drops the buffered records of a partition, and its error.
-    fn drop_buffered(&mut self, at: &TopicPartition) {
-        let Some(partition) = self.partitions.get_mut(at) else {
+    fn drop_buffered(&mut self, topic_partition: &TopicPartition) {
+        let Some(partition) = self.partitions.get_mut(topic_partition) else {
             return;
         };
 
@@ -454,7 +461,7 @@ impl Inbox {
 
         partition.clear();
         partition.fault = None;
-        self.queue.retain(|queued| queued != at);
+        self.queue.retain(|queued| queued != topic_partition);
     }
 
     /// The assigned partitions.
@@ -462,33 +469,44 @@ impl Inbox {
         self.partitions.keys().cloned().collect()
     }
 
-    fn partition(&mut self, at: &TopicPartition) -> Result<&mut Partition, ConsumerError> {
+    fn partition(
+        &mut self,
+        topic_partition: &TopicPartition,
+    ) -> Result<&mut Partition, ConsumerError> {
         self.partitions
-            .get_mut(at)
+            .get_mut(topic_partition)
             .ok_or_else(|| ConsumerError::NotAssigned {
-                partition: at.clone(),
+                partition: topic_partition.clone(),
             })
     }
 
     /// Continues at `start`.
-    pub(super) fn seek(&mut self, at: &TopicPartition, start: Start) -> Result<(), ConsumerError> {
+    pub(super) fn seek(
+        &mut self,
+        topic_partition: &TopicPartition,
+        start: Start,
+    ) -> Result<(), ConsumerError> {
         // Nothing may change if the partition is not assigned.
-        self.partition(at)?;
+        self.partition(topic_partition)?;
 
         self.park();
-        self.drop_buffered(at);
-        self.forget_held_records(at);
+        self.drop_buffered(topic_partition);
+        self.forget_held_records(topic_partition);
 
         self.stamp += 1;
         let stamp = self.stamp;
-        self.partition(at)?.seek(stamp, start);
+        self.partition(topic_partition)?.seek(stamp, start);
         Ok(())
     }
 
     /// Stops or continues to give out records of a partition. What was fetched is kept.
-    pub(super) fn pause(&mut self, at: &TopicPartition, pause: bool) -> Result<(), ConsumerError> {
+    pub(super) fn pause(
+        &mut self,
+        topic_partition: &TopicPartition,
+        pause: bool,
+    ) -> Result<(), ConsumerError> {
         self.park();
-        let partition = self.partition(at)?;
+        let partition = self.partition(topic_partition)?;
         if partition.is_paused == pause || partition.is_revoked {
             return Ok(());
         }
@@ -499,11 +517,11 @@ impl Inbox {
 
         if pause {
             self.buffered -= bytes;
-            self.queue.retain(|queued| queued != at);
+            self.queue.retain(|queued| queued != topic_partition);
         } else {
             self.buffered += bytes;
             if has_items {
-                self.queue.push_back(at.clone());
+                self.queue.push_back(topic_partition.clone());
             }
         }
 
@@ -515,17 +533,17 @@ impl Inbox {
         self.partitions
             .iter()
             .filter(|(_, partition)| partition.is_paused)
-            .map(|(at, _)| at.clone())
+            .map(|(topic_partition, _)| topic_partition.clone())
             .collect()
     }
 
     /// The position after the last record that the application got. `None`: not known yet.
     pub(super) fn position(
         &mut self,
-        at: &TopicPartition,
+        topic_partition: &TopicPartition,
     ) -> Result<Option<Position>, ConsumerError> {
         self.park();
-        let partition = self.partition(at)?;
+        let partition = self.partition(topic_partition)?;
         match (&partition.fault, partition.position) {
             (Some(error), None) => Err(error.clone()),
             (_, position) => Ok(position),
@@ -535,11 +553,11 @@ impl Inbox {
     /// How many records the application has not got yet, at the last fetch. `None`: not known yet.
     pub(super) fn lag(
         &mut self,
-        at: &TopicPartition,
+        topic_partition: &TopicPartition,
         isolation: Isolation,
     ) -> Result<Option<i64>, ConsumerError> {
         self.park();
-        let partition = self.partition(at)?;
+        let partition = self.partition(topic_partition)?;
         let (Some(ends), Some(position)) = (partition.ends, partition.position) else {
             return Ok(None);
         };
@@ -561,9 +579,11 @@ impl Inbox {
         self.park();
 
         let mut positions = BTreeMap::new();
-        for (at, partition) in &self.partitions {
+        for (topic_partition, partition) in &self.partitions {
             let position = match &self.held {
-                Held::Records(held, before) if held == at && up_to == UpTo::Processed => {
+                Held::Records(held, before)
+                    if held == topic_partition && up_to == UpTo::Processed =>
+                {
                     Some(*before)
                 }
                 _ => partition.position,
@@ -573,7 +593,7 @@ impl Inbox {
             let is_committed =
                 partition.committed == Some(position) && !partition.has_unanswered_commit;
             if selection == Selection::All || !is_committed {
-                positions.insert(at.clone(), position);
+                positions.insert(topic_partition.clone(), position);
             }
         }
 
@@ -582,20 +602,22 @@ impl Inbox {
 
     /// The topic id of an assigned partition; zero if it is unknown. `None`: the partition is not
     /// assigned.
-    pub(super) fn topic_id(&self, at: &TopicPartition) -> Option<TopicId> {
-        self.partitions.get(at).map(|partition| partition.topic_id)
+    pub(super) fn topic_id(&self, topic_partition: &TopicPartition) -> Option<TopicId> {
+        self.partitions
+            .get(topic_partition)
+            .map(|partition| partition.topic_id)
     }
 
     /// The group has committed `position`.
-    pub(super) fn committed(&mut self, at: &TopicPartition, position: Position) {
-        if let Some(partition) = self.partitions.get_mut(at) {
+    pub(super) fn committed(&mut self, topic_partition: &TopicPartition, position: Position) {
+        if let Some(partition) = self.partitions.get_mut(topic_partition) {
             partition.committed = Some(position);
         }
     }
 
-    /// A commit for `at` got no answer.
-    pub(super) fn commit_unanswered(&mut self, at: &TopicPartition) {
-        if let Some(partition) = self.partitions.get_mut(at) {
+    /// A commit for `topic_partition` got no answer.
+    pub(super) fn commit_unanswered(&mut self, topic_partition: &TopicPartition) {
+        if let Some(partition) = self.partitions.get_mut(topic_partition) {
             partition.has_unanswered_commit = true;
         }
     }
@@ -616,11 +638,11 @@ impl Inbox {
     /// The partitions whose start is not known.
     pub(super) fn unknown(&self) -> Vec<Unknown> {
         let mut unknown = Vec::new();
-        for (at, partition) in &self.partitions {
+        for (topic_partition, partition) in &self.partitions {
             let is_known = matches!(partition.start, Start::At(_));
             if !is_known && !partition.is_revoked && partition.fault.is_none() {
                 unknown.push(Unknown {
-                    at: at.clone(),
+                    topic_partition: topic_partition.clone(),
                     stamp: partition.stamp,
                     start: partition.start,
                 });
@@ -632,13 +654,13 @@ impl Inbox {
     /// The partitions to fetch from.
     pub(super) fn wanted(&self) -> Vec<Wanted> {
         let mut wanted = Vec::new();
-        for (at, partition) in &self.partitions {
+        for (topic_partition, partition) in &self.partitions {
             if let Start::At(from) = partition.start
                 && partition.is_active()
                 && partition.fault.is_none()
             {
                 wanted.push(Wanted {
-                    at: at.clone(),
+                    topic_partition: topic_partition.clone(),
                     stamp: partition.stamp,
                     from,
                     checked: partition.checked,
@@ -650,39 +672,58 @@ impl Inbox {
     }
 
     /// The partition, unless it was sought or assigned anew since it had `stamp`.
-    fn with_stamp(&mut self, at: &TopicPartition, stamp: u64) -> Option<&mut Partition> {
+    fn with_stamp(
+        &mut self,
+        topic_partition: &TopicPartition,
+        stamp: u64,
+    ) -> Option<&mut Partition> {
         self.partitions
-            .get_mut(at)
+            .get_mut(topic_partition)
             .filter(|partition| partition.stamp == stamp)
     }
 
     /// Looks for another start of the next fetch.
-    pub(super) fn restart(&mut self, at: &TopicPartition, stamp: u64, start: Start) {
-        if let Some(partition) = self.with_stamp(at, stamp) {
+    pub(super) fn restart(&mut self, topic_partition: &TopicPartition, stamp: u64, start: Start) {
+        if let Some(partition) = self.with_stamp(topic_partition, stamp) {
             partition.start = start;
         }
     }
 
     /// The start of the next fetch is known.
-    pub(super) fn found(&mut self, at: &TopicPartition, stamp: u64, position: Position) {
+    pub(super) fn found(
+        &mut self,
+        topic_partition: &TopicPartition,
+        stamp: u64,
+        position: Position,
+    ) {
         self.park();
-        if let Some(partition) = self.with_stamp(at, stamp) {
+        if let Some(partition) = self.with_stamp(topic_partition, stamp) {
             partition.found(position);
         }
     }
 
     /// The leader of epoch `checked` has the record before the start of the next fetch.
-    pub(super) fn checked(&mut self, at: &TopicPartition, stamp: u64, checked: LeaderEpoch) {
-        if let Some(partition) = self.with_stamp(at, stamp) {
+    pub(super) fn checked(
+        &mut self,
+        topic_partition: &TopicPartition,
+        stamp: u64,
+        checked: LeaderEpoch,
+    ) {
+        if let Some(partition) = self.with_stamp(topic_partition, stamp) {
             partition.checked = partition.checked.max(checked);
         }
     }
 
     /// The log of the partition was truncated, and has other records from `end` on. Continues
     /// there, or at the position if the application has not come so far.
-    pub(super) fn truncated(&mut self, at: &TopicPartition, stamp: u64, end: Position) {
+    pub(super) fn truncated(
+        &mut self,
+        topic_partition: &TopicPartition,
+        stamp: u64,
+        end: Position,
+    ) {
         self.park();
-        let Some(partition) = self.with_stamp(at, stamp) else {
+        let Some(partition) = self.with_stamp(topic_partition, stamp) else {
             return;
         };
 
@@ -690,14 +731,14 @@ impl Inbox {
             Some(position) if position.offset < end.offset => position,
             _ => end,
         };
-        let sought = self.seek(at, Start::At(position));
+        let sought = self.seek(topic_partition, Start::At(position));
         always!(sought.is_ok(), "the partition is assigned");
     }
 
     /// The partition belongs to the topic with this id. If it was another one before, the topic was
     /// deleted and created again, and the application gets all records of the new one.
-    pub(super) fn identify(&mut self, at: &TopicPartition, topic_id: TopicId) {
-        let Some(partition) = self.partitions.get_mut(at) else {
+    pub(super) fn identify(&mut self, topic_partition: &TopicPartition, topic_id: TopicId) {
+        let Some(partition) = self.partitions.get_mut(topic_partition) else {
             return;
         };
 
@@ -706,7 +747,7 @@ impl Inbox {
         } else if partition.topic_id != topic_id && !partition.is_revoked {
             partition.topic_id = topic_id;
             partition.committed = None;
-            let sought = self.seek(at, Start::Find(OffsetSpec::Earliest));
+            let sought = self.seek(topic_partition, Start::Find(OffsetSpec::Earliest));
             always!(sought.is_ok(), "the partition is assigned");
         }
     }
@@ -714,13 +755,13 @@ impl Inbox {
     /// The application gets an error from this partition, after the buffered records.
     pub(super) fn fault(
         &mut self,
-        at: &TopicPartition,
+        topic_partition: &TopicPartition,
         stamp: u64,
         error: ConsumerError,
         now: Instant,
     ) {
         self.park();
-        let Some(partition) = self.with_stamp(at, stamp) else {
+        let Some(partition) = self.with_stamp(topic_partition, stamp) else {
             return;
         };
         if partition.is_revoked {
@@ -731,7 +772,7 @@ impl Inbox {
 
         // With records, the partition has its turn in the queue already.
         if partition.is_active() && !partition.has_records() {
-            self.queue.push_back(at.clone());
+            self.queue.push_back(topic_partition.clone());
             self.offer(now);
         }
     }
@@ -744,7 +785,7 @@ impl Inbox {
         epochs: Epochs,
         now: Instant,
     ) -> bool {
-        let Some(partition) = self.with_stamp(&wanted.at, wanted.stamp) else {
+        let Some(partition) = self.with_stamp(&wanted.topic_partition, wanted.stamp) else {
             return false;
         };
         if partition.start != Start::At(wanted.from) || partition.is_revoked {
@@ -766,8 +807,8 @@ impl Inbox {
 
         if partition.is_active() {
             self.buffered += bytes;
-            if is_first && !self.is_current(&wanted.at) {
-                self.queue.push_back(wanted.at.clone());
+            if is_first && !self.is_current(&wanted.topic_partition) {
+                self.queue.push_back(wanted.topic_partition.clone());
             }
             self.offer(now);
         }
@@ -775,10 +816,10 @@ impl Inbox {
         true
     }
 
-    fn is_current(&self, at: &TopicPartition) -> bool {
+    fn is_current(&self, topic_partition: &TopicPartition) -> bool {
         self.current
             .as_ref()
-            .is_some_and(|current| current.at == *at)
+            .is_some_and(|current| current.topic_partition == *topic_partition)
     }
 }
 
@@ -786,7 +827,7 @@ impl Inbox {
 enum Turn<R> {
     Notice(Item<R>),
     Records {
-        at: TopicPartition,
+        topic_partition: TopicPartition,
         chunk: Chunk,
         /// The position before the chunk.
         before: Position,

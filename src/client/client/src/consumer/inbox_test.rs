@@ -72,7 +72,8 @@ impl Test {
         self.inbox
             .assign(set(partitions), Start::Committed, self.now);
         for unknown in self.inbox.unknown() {
-            self.inbox.found(&unknown.at, unknown.stamp, position(0));
+            self.inbox
+                .found(&unknown.topic_partition, unknown.stamp, position(0));
         }
     }
 
@@ -89,7 +90,7 @@ impl Test {
             .inbox
             .wanted()
             .into_iter()
-            .find(|wanted| wanted.at == at(index))
+            .find(|wanted| wanted.topic_partition == at(index))
             .unwrap();
         let from = wanted.from.offset.get();
         let epochs = vec![(wanted.from.offset, LeaderEpoch(3))];
@@ -334,7 +335,8 @@ proptest! {
         for step in steps {
             let taken: Vec<(i32, i64)> = match step {
                 Step::Fetch(index, count) => {
-                    if test.inbox.wanted().iter().any(|wanted| wanted.at == at(index)) {
+                    let all_wanted = test.inbox.wanted();
+                    if all_wanted.iter().any(|wanted| wanted.topic_partition == at(index)) {
                         test.fetch(index, count, &[]);
                         ends[index as usize] += count;
                     }
@@ -352,7 +354,9 @@ proptest! {
                     continue;
                 }
                 Step::Look => {
-                    for (at, position) in test.inbox.positions_to_commit(UpTo::Received, Selection::Changed) {
+                    let positions =
+                        test.inbox.positions_to_commit(UpTo::Received, Selection::Changed);
+                    for (at, position) in positions {
                         prop_assert_eq!(position.offset.get(), next[at.partition.get() as usize]);
                     }
                     continue;

@@ -650,7 +650,10 @@ impl Membership {
         self.phase = Phase::Stable;
         self.failures = 0;
 
-        if assigned.iter().any(|at| !self.wanted.contains(&at.topic)) {
+        if assigned
+            .iter()
+            .any(|partition| !self.wanted.contains(&partition.topic))
+        {
             return self.rejoin(
                 "received assignment does not match the current subscription",
                 actions,

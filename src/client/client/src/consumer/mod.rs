@@ -65,10 +65,10 @@ pub struct ConsumerRecord {
 }
 
 impl ConsumerRecord {
-    fn new(at: &TopicPartition, record: Record) -> ConsumerRecord {
+    fn new(partition: &TopicPartition, record: Record) -> ConsumerRecord {
         ConsumerRecord {
-            topic: at.topic.clone(),
-            partition: at.partition,
+            topic: partition.topic.clone(),
+            partition: partition.partition,
             offset: record.offset,
             timestamp: record.timestamp,
             key: record.key,

@@ -40,7 +40,7 @@ pub(super) async fn find(inner: &Inner, unknown: Vec<Unknown>) -> Result<(), Cli
     let from_group: BTreeSet<TopicPartition> = unknown
         .iter()
         .filter(|partition| partition.start == Start::Committed)
-        .map(|partition| partition.at.clone())
+        .map(|partition| partition.topic_partition.clone())
         .collect();
 
     let mut committed = CommittedOffsets::new();
@@ -50,7 +50,7 @@ pub(super) async fn find(inner: &Inner, unknown: Vec<Unknown>) -> Result<(), Cli
             Err(ConsumerError::Client(error)) if error.is_retriable() => return Err(error),
             Err(error) => {
                 for partition in &unknown {
-                    if from_group.contains(&partition.at) {
+                    if from_group.contains(&partition.topic_partition) {
                         fault(inner, partition, error.clone()).await;
                     }
                 }
@@ -61,7 +61,7 @@ pub(super) async fn find(inner: &Inner, unknown: Vec<Unknown>) -> Result<(), Cli
 
     let mut to_find: Vec<(Unknown, OffsetSpec)> = Vec::new();
     for partition in unknown {
-        match (partition.start, committed.get(&partition.at)) {
+        match (partition.start, committed.get(&partition.topic_partition)) {
             (Start::Committed, Some(found)) => {
                 let position = Position {
                     offset: found.offset,
@@ -74,7 +74,7 @@ pub(super) async fn find(inner: &Inner, unknown: Vec<Unknown>) -> Result<(), Cli
                 Some(spec) => to_find.push((partition, spec)),
                 None => {
                     let error = ConsumerError::NoOffset {
-                        partition: partition.at.clone(),
+                        partition: partition.topic_partition.clone(),
                     };
                     fault(inner, &partition, error).await;
                 }
@@ -111,7 +111,7 @@ async fn find_offsets(
             .collect();
         let partitions: Vec<TopicPartition> = round
             .iter()
-            .map(|(unknown, _)| unknown.at.clone())
+            .map(|(unknown, _)| unknown.topic_partition.clone())
             .collect();
         let found = inner
             .client
@@ -120,7 +120,7 @@ async fn find_offsets(
 
         let mut found: BTreeMap<_, _> = found.into_iter().collect();
         for (unknown, _) in round {
-            match found.remove(&unknown.at) {
+            match found.remove(&unknown.topic_partition) {
                 Some(Ok(found)) if found.offset < Offset::ZERO => {
                     // All records are older than the timestamp, so the first one that is not will
                     // come at the end.
@@ -135,13 +135,16 @@ async fn find_offsets(
                 }
                 Some(Err(error)) if error.is_retriable() => {
                     if error.is_stale_metadata() {
-                        inner.client.mark_stale(&unknown.at.topic).await;
+                        inner
+                            .client
+                            .mark_stale(&unknown.topic_partition.topic)
+                            .await;
                     }
                     failed = Some(error);
                 }
                 Some(Err(error)) => fault(inner, &unknown, error.into()).await,
                 None => {
-                    let what = format!("listing offsets of {}", unknown.at);
+                    let what = format!("listing offsets of {}", unknown.topic_partition);
                     failed = Some(ClientError::Incomplete(what));
                 }
             }
@@ -165,9 +168,9 @@ async fn store_start(inner: &Inner, unknown: &Unknown, position: Position, origi
         .inbox
         .with(|inbox| {
             if origin == Origin::Committed {
-                inbox.committed(&unknown.at, position);
+                inbox.committed(&unknown.topic_partition, position);
             }
-            inbox.found(&unknown.at, unknown.stamp, position);
+            inbox.found(&unknown.topic_partition, unknown.stamp, position);
         })
         .await;
 
@@ -179,7 +182,7 @@ async fn fault(inner: &Inner, unknown: &Unknown, error: ConsumerError) {
     let now = inner.client.runtime.clock.now();
     inner
         .inbox
-        .with(|inbox| inbox.fault(&unknown.at, unknown.stamp, error, now))
+        .with(|inbox| inbox.fault(&unknown.topic_partition, unknown.stamp, error, now))
         .await;
     inner.available.notify_one();
 }
@@ -328,25 +331,27 @@ pub(super) async fn check(
         for (wanted, leader) in wanted {
             inner
                 .inbox
-                .with(|inbox| inbox.checked(&wanted.at, wanted.stamp, leader.epoch))
+                .with(|inbox| inbox.checked(&wanted.topic_partition, wanted.stamp, leader.epoch))
                 .await;
         }
         return Ok(());
     }
 
     let mut topics = Vec::new();
-    for of_topic in wanted.chunk_by(|(left, _), (right, _)| left.at.topic == right.at.topic) {
+    for of_topic in wanted
+        .chunk_by(|(left, _), (right, _)| left.topic_partition.topic == right.topic_partition.topic)
+    {
         let (first, _) = &of_topic[0];
         let partitions = of_topic
             .iter()
             .map(|(wanted, leader)| OffsetForLeaderPartition {
-                partition: wanted.at.partition.get(),
+                partition: wanted.topic_partition.partition.get(),
                 current_leader_epoch: leader.epoch.get(),
                 leader_epoch: wanted.from.epoch.get(),
                 ..Default::default()
             });
         topics.push(OffsetForLeaderTopic {
-            topic: Str::from(&first.at.topic),
+            topic: Str::from(&first.topic_partition.topic),
             partitions: partitions.collect(),
             ..Default::default()
         });
@@ -361,15 +366,18 @@ pub(super) async fn check(
 
     let mut failed = None;
     for (wanted, leader) in wanted {
-        let at = &wanted.at;
-        let what = || format!("checking the position in {at}");
+        let topic_partition = &wanted.topic_partition;
+        let what = || format!("checking the position in {topic_partition}");
         let topic = reply
             .topics
             .iter()
-            .find(|topic| *topic.topic == *at.topic.as_str());
+            .find(|topic| *topic.topic == *topic_partition.topic.as_str());
         let ends = topic.map_or(&[][..], |topic| &topic.partitions);
 
-        match ends.iter().find(|end| end.partition == at.partition.get()) {
+        match ends
+            .iter()
+            .find(|end| end.partition == topic_partition.partition.get())
+        {
             Some(end) if end.error_code == 0 => {
                 let end = Position {
                     offset: Offset(end.end_offset),
@@ -380,7 +388,7 @@ pub(super) async fn check(
             Some(end) => {
                 let error = ClientError::api(what(), end.error_code);
                 if error.is_stale_metadata() {
-                    inner.client.mark_stale(&at.topic).await;
+                    inner.client.mark_stale(&topic_partition.topic).await;
                 }
                 failed = Some(error);
             }
@@ -399,7 +407,10 @@ async fn compare_with_end(
     end: Position,
 ) {
     let Wanted {
-        at, stamp, from, ..
+        topic_partition,
+        stamp,
+        from,
+        ..
     } = wanted;
 
     // A broker that knows no epochs, because the records are old, does not know of a truncation
@@ -409,7 +420,7 @@ async fn compare_with_end(
     if !is_truncated {
         return inner
             .inbox
-            .with(|inbox| inbox.checked(at, *stamp, leader_epoch))
+            .with(|inbox| inbox.checked(topic_partition, *stamp, leader_epoch))
             .await;
     }
 
@@ -418,7 +429,7 @@ async fn compare_with_end(
         true
     );
     tracing::warn!(
-        "{at} was truncated at offset {}, and this consumer has read up to {}",
+        "{topic_partition} was truncated at offset {}, and this consumer has read up to {}",
         end.offset,
         from.offset
     );
@@ -431,12 +442,12 @@ async fn compare_with_end(
         .with(|inbox| {
             if must_seek {
                 let error = ConsumerError::Truncated {
-                    partition: at.clone(),
+                    partition: topic_partition.clone(),
                     offset,
                 };
-                inbox.fault(at, *stamp, error, now);
+                inbox.fault(topic_partition, *stamp, error, now);
             } else {
-                inbox.truncated(at, *stamp, Position { offset, ..end });
+                inbox.truncated(topic_partition, *stamp, Position { offset, ..end });
             }
         })
         .await;

@@ -111,11 +111,11 @@ pub(super) fn decode_assignment(bytes: Bytes) -> Option<BTreeSet<TopicPartition>
 /// The partition indexes of each topic, as requests carry them.
 pub(super) fn by_topic(all: &BTreeSet<TopicPartition>) -> BTreeMap<Str, Vec<i32>> {
     let mut topics: BTreeMap<Str, Vec<i32>> = BTreeMap::new();
-    for at in all {
+    for partition in all {
         topics
-            .entry(Str::from(&at.topic))
+            .entry(Str::from(&partition.topic))
             .or_default()
-            .push(at.partition.get());
+            .push(partition.partition.get());
     }
     topics
 }

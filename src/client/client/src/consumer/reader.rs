@@ -114,8 +114,10 @@ impl Reader {
             });
         }
 
-        let partitions: Vec<TopicPartition> =
-            wanted.iter().map(|wanted| wanted.at.clone()).collect();
+        let partitions: Vec<TopicPartition> = wanted
+            .iter()
+            .map(|wanted| wanted.topic_partition.clone())
+            .collect();
         let (leaders, stale) = inner.client.known_leaders(&partitions).await;
         if !stale.is_empty() && self.may_start(Job::RefreshMetadata, now) {
             let topics = stale.into_iter().collect();
@@ -149,12 +151,12 @@ impl Reader {
         let mut to_check = BTreeMap::<_, Partitions>::new();
         let mut new_topic_ids = Vec::new();
         for wanted in wanted {
-            let Some(leader) = leaders.get(&wanted.at).copied() else {
+            let Some(leader) = leaders.get(&wanted.topic_partition).copied() else {
                 continue;
             };
 
             if wanted.topic_id != leader.topic_id {
-                new_topic_ids.push((wanted.at.clone(), leader.topic_id));
+                new_topic_ids.push((wanted.topic_partition.clone(), leader.topic_id));
 
                 // The topic was deleted and created again, so the position belongs to the old one.
                 if !wanted.topic_id.is_zero() {
@@ -167,7 +169,11 @@ impl Reader {
             let is_leader_newer = has_epoch && leader.epoch > wanted.from.epoch;
             let is_checked = leader.epoch <= wanted.checked;
             if is_checked || !is_leader_newer {
-                let (source, _) = self.inner.client.source(&wanted.at, leader.node).await;
+                let (source, _) = self
+                    .inner
+                    .client
+                    .source(&wanted.topic_partition, leader.node)
+                    .await;
                 to_fetch.entry(source).or_default().push((wanted, leader));
             } else {
                 to_check
@@ -308,7 +314,7 @@ async fn fetch(
             from: wanted.from.offset,
             leader_epoch: leader.epoch,
         };
-        positions.insert((leader.topic_id, wanted.at.clone()), position);
+        positions.insert((leader.topic_id, wanted.topic_partition.clone()), position);
     }
 
     let limits = limits(inner, node, &partitions).await;
@@ -323,10 +329,10 @@ async fn fetch(
             // If a follower has failed, the next fetch goes to the leader, whose metadata may still
             // be right.
             for (wanted, leader) in &partitions {
-                let is_follower =
-                    leader.node != node && inner.client.read_from_leader(&wanted.at).await;
+                let is_follower = leader.node != node
+                    && inner.client.read_from_leader(&wanted.topic_partition).await;
                 if !is_follower && error.is_stale_metadata() {
-                    inner.client.mark_stale(&wanted.at.topic).await;
+                    inner.client.mark_stale(&wanted.topic_partition.topic).await;
                 }
             }
 
@@ -337,8 +343,8 @@ async fn fetch(
     let mut names = BTreeMap::<TopicId, TopicName>::new();
     let mut requested = BTreeMap::new();
     for (wanted, leader) in partitions {
-        names.insert(leader.topic_id, wanted.at.topic.clone());
-        requested.insert(wanted.at.clone(), (wanted, leader));
+        names.insert(leader.topic_id, wanted.topic_partition.topic.clone());
+        requested.insert(wanted.topic_partition.clone(), (wanted, leader));
     }
 
     let mut failed = None;
@@ -351,12 +357,12 @@ async fn fetch(
         let Some(topic_name) = name else { continue };
 
         for data in topic.partitions {
-            let at = TopicPartition {
+            let topic_partition = TopicPartition {
                 topic: topic_name.clone(),
                 partition: PartitionIndex(data.partition_index),
             };
 
-            let Some((wanted, leader)) = requested.remove(&at) else {
+            let Some((wanted, leader)) = requested.remove(&topic_partition) else {
                 continue;
             };
 
@@ -379,7 +385,10 @@ async fn limits(inner: &Inner, node: NodeId, partitions: &Partitions) -> FetchLi
     let mut rack = inner.client.config.rack.as_ref();
     for (wanted, leader) in partitions {
         if rack.is_some() && leader.node == node {
-            let (_, may_redirect) = inner.client.source(&wanted.at, leader.node).await;
+            let (_, may_redirect) = inner
+                .client
+                .source(&wanted.topic_partition, leader.node)
+                .await;
             if !may_redirect {
                 rack = None;
             }
@@ -401,7 +410,10 @@ async fn limits(inner: &Inner, node: NodeId, partitions: &Partitions) -> FetchLi
 async fn store(inner: &Inner, wanted: &Wanted, data: PartitionData) -> Result<(), ClientError> {
     if data.preferred_read_replica >= 0 {
         let follower = NodeId(data.preferred_read_replica);
-        inner.client.set_read_replica(&wanted.at, follower).await;
+        inner
+            .client
+            .set_read_replica(&wanted.topic_partition, follower)
+            .await;
         return Ok(());
     }
 
@@ -428,7 +440,7 @@ async fn store(inner: &Inner, wanted: &Wanted, data: PartitionData) -> Result<()
             Ok((fetched, epochs)) => {
                 inbox.store(wanted, fetched, epochs, now);
             }
-            Err(error) => inbox.fault(&wanted.at, wanted.stamp, error.into(), now),
+            Err(error) => inbox.fault(&wanted.topic_partition, wanted.stamp, error.into(), now),
         })
         .await;
 
@@ -449,10 +461,16 @@ async fn on_partition_error(
     code: i16,
 ) -> Result<(), ClientError> {
     let Wanted {
-        at, stamp, from, ..
+        topic_partition,
+        stamp,
+        from,
+        ..
     } = wanted;
-    let error = ClientError::api(format!("fetching {at} from offset {}", from.offset), code);
-    if inner.client.read_from_leader(at).await {
+    let error = ClientError::api(
+        format!("fetching {topic_partition} from offset {}", from.offset),
+        code,
+    );
+    if inner.client.read_from_leader(topic_partition).await {
         // The follower may only be behind.
         return Ok(());
     }
@@ -462,35 +480,35 @@ async fn on_partition_error(
             // The broker is no longer the leader, so a reset would repeat or skip records.
             sometimes!("a consumer keeps its position although a replaced leader lacks it");
             tracing::warn!(
-                "offset {} of {at} is from leader epoch {}, and broker {} is still in {}; looking \
-                 for the new leader",
+                "offset {} of {topic_partition} is from leader epoch {}, and broker {} is still \
+                 in {}; looking for the new leader",
                 from.offset,
                 from.epoch,
                 leader.node,
                 leader.epoch
             );
 
-            inner.client.mark_stale(&at.topic).await;
+            inner.client.mark_stale(&topic_partition.topic).await;
             return Err(error);
         }
 
         let now = inner.client.runtime.clock.now();
         let reset = positions::reset(inner);
         tracing::info!(
-            "offset {} of {at} does not exist; the next one is chosen by {reset:?}",
+            "offset {} of {topic_partition} does not exist; the next one is chosen by {reset:?}",
             from.offset
         );
 
         inner
             .inbox
             .with(|inbox| match reset {
-                Some(spec) => inbox.restart(at, *stamp, Start::Find(spec)),
+                Some(spec) => inbox.restart(topic_partition, *stamp, Start::Find(spec)),
                 None => {
                     let error = ConsumerError::OffsetOutOfRange {
-                        partition: at.clone(),
+                        partition: topic_partition.clone(),
                         offset: from.offset,
                     };
-                    inbox.fault(at, *stamp, error, now);
+                    inbox.fault(topic_partition, *stamp, error, now);
                 }
             })
             .await;
@@ -500,7 +518,7 @@ async fn on_partition_error(
     }
 
     if error.is_stale_metadata() {
-        inner.client.mark_stale(&at.topic).await;
+        inner.client.mark_stale(&topic_partition.topic).await;
     }
 
     if error.is_retriable() || error.code() == Some(ErrorCode::UnknownServerError) {
@@ -510,7 +528,7 @@ async fn on_partition_error(
     let now = inner.client.runtime.clock.now();
     inner
         .inbox
-        .with(|inbox| inbox.fault(at, *stamp, error.into(), now))
+        .with(|inbox| inbox.fault(topic_partition, *stamp, error.into(), now))
         .await;
     inner.available.notify_one();
     Ok(())

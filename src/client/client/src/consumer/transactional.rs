@@ -54,18 +54,20 @@ impl Source {
     /// Continues these partitions at their committed offsets. The coordinator reports those only
     /// after the transaction has ended, so this is right for both outcomes.
     pub(crate) fn rewind<'p>(&self, partitions: impl IntoIterator<Item = &'p TopicPartition>) {
-        for at in partitions {
+        for partition in partitions {
             // This fails only for a partition that has gone to another member, which starts there
             // too.
-            let _ = self.0.change(|inbox| inbox.seek(at, Start::Committed));
+            let _ = self
+                .0
+                .change(|inbox| inbox.seek(partition, Start::Committed));
         }
     }
 }
 
 impl Consumer {
-    /// The leader epoch of the record before its position in `at`; -1: unknown.
-    pub(crate) fn epoch_at_position(&self, at: &TopicPartition) -> LeaderEpoch {
-        match self.inner.inbox.with_now(|inbox| inbox.position(at)) {
+    /// The leader epoch of the record before its position in `partition`; -1: unknown.
+    pub(crate) fn epoch_at_position(&self, partition: &TopicPartition) -> LeaderEpoch {
+        match self.inner.inbox.with_now(|inbox| inbox.position(partition)) {
             Ok(Some(position)) => position.epoch,
             _ => LeaderEpoch(-1),
         }

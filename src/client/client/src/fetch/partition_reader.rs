@@ -104,14 +104,17 @@ impl Client {
         spec: OffsetSpec,
         isolation: Isolation,
     ) -> Result<OffsetAt, ClientError> {
-        let at = TopicPartition {
+        let topic_partition = TopicPartition {
             topic: topic.clone(),
             partition,
         };
 
-        let mut retry = self.retry(format!("listing offsets of {at}"));
+        let mut retry = self.retry(format!("listing offsets of {topic_partition}"));
         loop {
-            match self.list_offsets_once(&at, spec, isolation).await {
+            match self
+                .list_offsets_once(&topic_partition, spec, isolation)
+                .await
+            {
                 Ok(found) => return Ok(found),
                 Err(error) => retry.after(error, Some(topic)).await?,
             }
@@ -120,19 +123,19 @@ impl Client {
 
     async fn list_offsets_once(
         &self,
-        at: &TopicPartition,
+        topic_partition: &TopicPartition,
         spec: OffsetSpec,
         isolation: Isolation,
     ) -> Result<OffsetAt, ClientError> {
-        let (leader, connection) = self.leader(at).await?;
+        let (leader, connection) = self.leader(topic_partition).await?;
         let partition = ListOffsetsPartition {
-            partition_index: at.partition.get(),
+            partition_index: topic_partition.partition.get(),
             current_leader_epoch: leader.epoch.get(),
             timestamp: spec.to_wire(),
             ..ListOffsetsPartition::default()
         };
         let topic = ListOffsetsTopic {
-            name: Str::from(&at.topic),
+            name: Str::from(&topic_partition.topic),
             partitions: vec![partition],
             ..Default::default()
         };
@@ -147,12 +150,12 @@ impl Client {
 
         let reply = connection.call(&request).await?;
 
-        let what = || format!("listing offsets of {at}");
+        let what = || format!("listing offsets of {topic_partition}");
         let found = reply
             .topics
             .iter()
             .flat_map(|topic| &topic.partitions)
-            .find(|found| found.partition_index == at.partition.get())
+            .find(|found| found.partition_index == topic_partition.partition.get())
             .ok_or_else(|| ClientError::Incomplete(what()))?;
         if found.error_code != 0 {
             return Err(ClientError::api(what(), found.error_code));
@@ -174,19 +177,19 @@ impl Client {
         offset: Offset,
         options: &FetchOptions,
     ) -> Result<Fetched, ClientError> {
-        let at = TopicPartition {
+        let topic_partition = TopicPartition {
             topic: topic.clone(),
             partition,
         };
 
-        let mut retry = self.retry(format!("fetching {at} from offset {offset}"));
+        let mut retry = self.retry(format!("fetching {topic_partition} from offset {offset}"));
         loop {
-            match self.fetch_once(&at, offset, options).await {
+            match self.fetch_once(&topic_partition, offset, options).await {
                 Ok(Some(fetched)) => return Ok(fetched),
                 // The fetch was throttled, or redirected to a follower in the same rack.
                 Ok(None) => {}
                 // A follower has failed, so the leader is asked at once.
-                Err(_) if self.read_from_leader(&at).await => {}
+                Err(_) if self.read_from_leader(&topic_partition).await => {}
                 Err(error) => retry.after(error, Some(topic)).await?,
             }
         }
@@ -194,13 +197,13 @@ impl Client {
 
     async fn fetch_once(
         &self,
-        at: &TopicPartition,
+        topic_partition: &TopicPartition,
         offset: Offset,
         options: &FetchOptions,
     ) -> Result<Option<Fetched>, ClientError> {
-        self.ensure_topic(&at.topic).await?;
-        let leader = self.known_leader(at).await?;
-        let (source, may_redirect) = self.source(at, leader.node).await;
+        self.ensure_topic(&topic_partition.topic).await?;
+        let leader = self.known_leader(topic_partition).await?;
+        let (source, may_redirect) = self.source(topic_partition, leader.node).await;
         let connection = self.connection(source).await?;
         let rack = match &self.config.rack {
             Some(rack) if may_redirect => rack.as_str(),
@@ -208,7 +211,7 @@ impl Client {
         };
 
         let partition = FetchPartition {
-            partition: at.partition.get(),
+            partition: topic_partition.partition.get(),
             current_leader_epoch: leader.epoch.get(),
             fetch_offset: offset.get(),
             partition_max_bytes: options.max_bytes,
@@ -216,7 +219,7 @@ impl Client {
         };
 
         let topic = FetchTopic {
-            topic: Str::from(&at.topic),
+            topic: Str::from(&topic_partition.topic),
             topic_id: leader.topic_id,
             partitions: vec![partition],
             ..FetchTopic::default()
@@ -241,7 +244,7 @@ impl Client {
         let version = connection.versions().pick_up_to::<FetchRequest>(newest)?;
         let reply = connection.call_at(version, &request).await?;
 
-        let what = || format!("fetching {at} from offset {offset}");
+        let what = || format!("fetching {topic_partition} from offset {offset}");
         if reply.error_code != 0 {
             return Err(ClientError::api(what(), reply.error_code));
         }
@@ -257,13 +260,13 @@ impl Client {
             .responses
             .into_iter()
             .flat_map(|topic| topic.partitions)
-            .find(|found| found.partition_index == at.partition.get())
+            .find(|found| found.partition_index == topic_partition.partition.get())
             .ok_or_else(|| ClientError::Incomplete(what()))?;
         if found.error_code != 0 {
             return Err(ClientError::api(what(), found.error_code));
         }
         if found.preferred_read_replica >= 0 {
-            self.set_read_replica(at, NodeId(found.preferred_read_replica))
+            self.set_read_replica(topic_partition, NodeId(found.preferred_read_replica))
                 .await;
             return Ok(None);
         }

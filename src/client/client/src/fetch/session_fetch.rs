@@ -82,8 +82,8 @@ pub(crate) async fn fetch(
 
     let error = ErrorCode::from_wire(reply.error_code).unwrap_or(ErrorCode::UnknownServerError);
     if by_id {
-        let is_usable = session.handle_response(reply.session_id, error);
-        if !is_usable {
+        let has_session = session.handle_response(reply.session_id, error);
+        if !has_session {
             return Ok(FetchResponse::default());
         }
     }
@@ -100,9 +100,9 @@ pub(crate) fn request(
     limits: &FetchLimits,
 ) -> FetchRequest {
     let mut topics: Vec<FetchTopic> = Vec::new();
-    for ((topic_id, at), position) in &changes.wanted {
+    for ((topic_id, topic_partition), position) in &changes.wanted {
         let partition = FetchPartition {
-            partition: at.partition.get(),
+            partition: topic_partition.partition.get(),
             current_leader_epoch: position.leader_epoch.get(),
             fetch_offset: position.from.get(),
             partition_max_bytes: limits.partition_max_bytes,
@@ -110,9 +110,11 @@ pub(crate) fn request(
         };
 
         match topics.last_mut() {
-            Some(last) if last.topic == at.topic.as_str() => last.partitions.push(partition),
+            Some(last) if last.topic == topic_partition.topic.as_str() => {
+                last.partitions.push(partition)
+            }
             _ => topics.push(FetchTopic {
-                topic: Str::from(&at.topic),
+                topic: Str::from(&topic_partition.topic),
                 topic_id: *topic_id,
                 partitions: vec![partition],
                 ..Default::default()
@@ -123,9 +125,9 @@ pub(crate) fn request(
     let forgotten: Vec<TopicIdPartition> = changes
         .forgotten
         .iter()
-        .map(|(topic_id, at)| TopicIdPartition {
+        .map(|(topic_id, topic_partition)| TopicIdPartition {
             topic_id: *topic_id,
-            partition: at.partition,
+            partition: topic_partition.partition,
         })
         .collect();
 

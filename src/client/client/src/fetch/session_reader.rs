@@ -84,8 +84,8 @@ impl SessionReader {
             Err(error) => {
                 // The broker may no longer be the leader.
                 if error.is_stale_metadata() {
-                    for (_, at) in positions.keys() {
-                        self.client.mark_stale(&at.topic).await;
+                    for (_, partition) in positions.keys() {
+                        self.client.mark_stale(&partition.topic).await;
                     }
                 }
                 Err(error)
@@ -100,8 +100,10 @@ impl SessionReader {
         reply: FetchResponse,
         options: &FetchOptions,
     ) -> Vec<FetchedPart> {
-        let names: BTreeMap<TopicId, &TopicName> =
-            requested.keys().map(|(id, at)| (*id, &at.topic)).collect();
+        let names: BTreeMap<TopicId, &TopicName> = requested
+            .keys()
+            .map(|(id, partition)| (*id, &partition.topic))
+            .collect();
 
         let mut parts = Vec::new();
         for topic in reply.responses {
@@ -113,36 +115,37 @@ impl SessionReader {
             let Some(name) = name else { continue };
 
             for data in topic.partitions {
-                let at = TopicPartition {
+                let partition = TopicPartition {
                     topic: name.clone(),
                     partition: PartitionIndex(data.partition_index),
                 };
 
                 // Partitions that were not requested are ignored.
-                let Some(from) = self.positions.get(&at).copied() else {
+                let Some(from) = self.positions.get(&partition).copied() else {
                     continue;
                 };
 
                 let fetched = match data.error_code {
                     0 => read(data, from, options.isolation),
                     code => Err(ClientError::api(
-                        format!("fetching {at} from offset {from}"),
+                        format!("fetching {partition} from offset {from}"),
                         code,
                     )),
                 };
 
                 match &fetched {
                     Ok(fetched) => {
-                        self.positions.insert(at.clone(), fetched.next_offset);
+                        self.positions
+                            .insert(partition.clone(), fetched.next_offset);
                     }
                     Err(error) if error.is_stale_metadata() => {
-                        self.client.mark_stale(&at.topic).await
+                        self.client.mark_stale(&partition.topic).await
                     }
                     Err(_) => {}
                 }
 
                 parts.push(FetchedPart {
-                    partition: at,
+                    partition,
                     from,
                     fetched,
                 });
@@ -166,15 +169,15 @@ impl SessionReader {
         }
 
         let mut by_broker: BTreeMap<NodeId, BTreeMap<Key, FetchPosition>> = BTreeMap::new();
-        for (at, leader) in leaders {
+        for (partition, leader) in leaders {
             let wanted = FetchPosition {
-                from: self.positions[&at],
+                from: self.positions[&partition],
                 leader_epoch: leader.epoch,
             };
             by_broker
                 .entry(leader.node)
                 .or_default()
-                .insert((leader.topic_id, at), wanted);
+                .insert((leader.topic_id, partition), wanted);
         }
 
         Ok(by_broker)

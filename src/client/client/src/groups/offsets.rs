@@ -305,15 +305,16 @@ fn commit_request(
     let mut topics = Vec::new();
     for of_topic in offsets.chunk_by(|(left, _), (right, _)| left.topic == right.topic) {
         let (first, _) = of_topic[0];
-        let partitions = of_topic
-            .iter()
-            .map(|(at, committed)| OffsetCommitRequestPartition {
-                partition_index: at.partition.get(),
-                committed_offset: committed.offset.get(),
-                committed_leader_epoch: committed.leader_epoch.get(),
-                committed_metadata: Some(Str::copy_from(&committed.metadata)),
-                ..Default::default()
-            });
+        let partitions =
+            of_topic
+                .iter()
+                .map(|(partition, committed)| OffsetCommitRequestPartition {
+                    partition_index: partition.partition.get(),
+                    committed_offset: committed.offset.get(),
+                    committed_leader_epoch: committed.leader_epoch.get(),
+                    committed_metadata: Some(Str::copy_from(&committed.metadata)),
+                    ..Default::default()
+                });
         topics.push(OffsetCommitRequestTopic {
             name: Str::from(&first.topic),
             partitions: partitions.collect(),
@@ -333,9 +334,11 @@ fn commit_request(
 fn delete_request(group: &str, partitions: &[&TopicPartition]) -> OffsetDeleteRequest {
     let mut topics = Vec::new();
     for of_topic in partitions.chunk_by(|left, right| left.topic == right.topic) {
-        let partitions = of_topic.iter().map(|at| OffsetDeleteRequestPartition {
-            partition_index: at.partition.get(),
-        });
+        let partitions = of_topic
+            .iter()
+            .map(|partition| OffsetDeleteRequestPartition {
+                partition_index: partition.partition.get(),
+            });
         topics.push(OffsetDeleteRequestTopic {
             name: Str::from(&of_topic[0].topic),
             partitions: partitions.collect(),

@@ -7,12 +7,12 @@ use super::{Core, Delivery, Payload, Producer, Token};
 use crate::ProduceError;
 
 impl Producer {
-    /// Queues `records` for partition `at`, in order. Returns the result of the last one, if there
+    /// Queues `records` for `partition`, in order. Returns the result of the last one, if there
     /// is one; [`Producer::flush_all`] reports a failure of any. Waits up to `max_block` for buffer
     /// space. After an error, the first records may have been queued.
     pub async fn send_all(
         &self,
-        at: &TopicPartition,
+        partition: &TopicPartition,
         records: Vec<Payload>,
     ) -> Result<Option<Delivery>, ProduceError> {
         let inner = &self.0.0;
@@ -28,7 +28,7 @@ impl Producer {
 
         let (sender, receiver) = oneshot::channel();
         let mut token = Some(Token {
-            partition: at.clone(),
+            partition: partition.clone(),
             timestamp,
             sender,
         });
@@ -49,7 +49,7 @@ impl Producer {
                     let record = records.next().expect("there is a next record");
                     let is_last = records.len() == 0;
                     let token = if is_last { token.take() } else { None };
-                    core.append(at.clone(), record, token, now);
+                    core.append(partition.clone(), record, token, now);
                 }
             };
             inner.core.with(append).await;

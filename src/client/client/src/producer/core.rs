@@ -207,7 +207,7 @@ impl<T> Core<T> {
         self.partitions
             .iter()
             .filter(|(_, partition)| !partition.queue.is_empty())
-            .map(|(at, _)| at)
+            .map(|(topic_partition, _)| topic_partition)
     }
 
     /// Sends batches without waiting until they are full, until `flush_ends` was called as often.
@@ -222,7 +222,13 @@ impl<T> Core<T> {
     }
 
     /// Adds a record to the queue.
-    pub fn append(&mut self, at: TopicPartition, payload: Payload, token: T, now: Instant) {
+    pub fn append(
+        &mut self,
+        topic_partition: TopicPartition,
+        payload: Payload,
+        token: T,
+        now: Instant,
+    ) {
         always!(
             !self.has_ended,
             "a producer that has ended accepts no records"
@@ -232,7 +238,7 @@ impl<T> Core<T> {
         let number = self.next_record;
         self.next_record += 1;
         self.buffered += size;
-        let partition = self.partitions.entry(at).or_default();
+        let partition = self.partitions.entry(topic_partition).or_default();
 
         // Batches may end anywhere, because order and sequences do not depend on it.
         if let Some(batch) = partition.queue.back_mut()
@@ -274,18 +280,18 @@ impl<T> Core<T> {
     ) -> Vec<Outgoing> {
         let mut order: Vec<TopicPartition> = self.waiting().cloned().collect();
         if let Some(cursor) = &self.cursor {
-            let start = order.partition_point(|at| at <= cursor);
+            let start = order.partition_point(|partition| partition <= cursor);
             order.rotate_left(start);
         }
 
         let mut by_node: BTreeMap<NodeId, Sendable> = BTreeMap::new();
-        for at in order {
-            if let Some(node) = leader(&at)
-                && let Some(batch) = self.sendable(&at, now)
+        for partition in order {
+            if let Some(node) = leader(&partition)
+                && let Some(batch) = self.sendable(&partition, now)
             {
                 let sendable = by_node.entry(node).or_default();
-                sendable.is_due |= self.is_due(&at, batch, now);
-                sendable.partitions.push(at);
+                sendable.is_due |= self.is_due(&partition, batch, now);
+                sendable.partitions.push(partition);
             }
         }
 
@@ -304,25 +310,26 @@ impl<T> Core<T> {
         outgoing
     }
 
-    /// The batch of `at` that may be sent now.
-    fn sendable(&self, at: &TopicPartition, now: Instant) -> Option<&Batch<T>> {
-        let partition = &self.partitions[at];
+    /// The batch of `topic_partition` that may be sent now.
+    fn sendable(&self, topic_partition: &TopicPartition, now: Instant) -> Option<&Batch<T>> {
+        let partition = &self.partitions[topic_partition];
         let index = partition.sendable(now, self.identity, self.sends_one_at_a_time())?;
         Some(&partition.queue[index])
     }
 
-    /// Whether `batch` of partition `at` should not wait for more records.
-    fn is_due(&self, at: &TopicPartition, batch: &Batch<T>, now: Instant) -> bool {
-        let is_full = self.partitions[at].queue.len() > 1 || batch.bytes >= self.config.batch_bytes;
+    /// Whether `batch` of `partition` should not wait for more records.
+    fn is_due(&self, partition: &TopicPartition, batch: &Batch<T>, now: Instant) -> bool {
+        let is_full =
+            self.partitions[partition].queue.len() > 1 || batch.bytes >= self.config.batch_bytes;
         let has_lingered = now >= batch.created.after(self.config.linger);
         let is_urgent = !self.has_room(1) || self.flushing > 0 || batch.attempts > 0;
         is_full || has_lingered || is_urgent
     }
 
     /// The partition of a batch that was just taken from its queue or its request.
-    fn partition_mut(&mut self, at: &TopicPartition) -> &mut Partition<T> {
+    fn partition_mut(&mut self, partition: &TopicPartition) -> &mut Partition<T> {
         self.partitions
-            .get_mut(at)
+            .get_mut(partition)
             .expect("a partition with a batch is kept")
     }
 
@@ -337,10 +344,10 @@ impl<T> Core<T> {
         let mut batches = Vec::new();
         let mut in_flight = Vec::new();
         let mut bytes = 0;
-        for at in partitions {
+        for topic_partition in partitions {
             let partition = self
                 .partitions
-                .get_mut(&at)
+                .get_mut(&topic_partition)
                 .expect("the partition has a queued batch");
             let index = partition
                 .sendable(now, self.identity, one_at_a_time)
@@ -360,16 +367,16 @@ impl<T> Core<T> {
 
             batch.attempts += 1;
             bytes += batch.bytes;
-            in_flight.push((at.clone(), batch.number));
+            in_flight.push((topic_partition.clone(), batch.number));
             batches.push(OutgoingBatch {
-                partition: at.clone(),
+                partition: topic_partition.clone(),
                 stamp: batch.stamp,
                 records: batch.records.clone(),
             });
 
             let other = partition.in_flight.insert(batch.number, batch);
             always!(other.is_none(), "a batch is in flight once");
-            self.cursor = Some(at);
+            self.cursor = Some(topic_partition);
         }
 
         always!(!batches.is_empty(), "a request has at least one batch");
@@ -398,16 +405,16 @@ impl<T> Core<T> {
         now: Instant,
     ) -> Vec<Completion<T>> {
         let mut done = Vec::new();
-        for (at, mut batch) in self.end_request(request) {
-            match answers.get(&at) {
-                Some(answer) => self.handle_answer(at, batch, answer, now, &mut done),
+        for (partition, mut batch) in self.end_request(request) {
+            match answers.get(&partition) {
+                Some(answer) => self.handle_answer(partition, batch, answer, now, &mut done),
                 None => {
                     let error = ProduceError::Disconnected(
                         "the response does not contain the partition".to_owned(),
                     );
                     // The broker got the request, so it may have appended the batch.
                     batch.ambiguous = true;
-                    self.retry_or_fail(at, batch, error, now, &mut done);
+                    self.retry_or_fail(partition, batch, error, now, &mut done);
                 }
             }
         }
@@ -425,9 +432,9 @@ impl<T> Core<T> {
         now: Instant,
     ) -> Vec<Completion<T>> {
         let mut done = Vec::new();
-        for (at, mut batch) in self.end_request(request) {
+        for (partition, mut batch) in self.end_request(request) {
             batch.ambiguous |= ambiguous;
-            self.retry_or_fail(at, batch, error.clone(), now, &mut done);
+            self.retry_or_fail(partition, batch, error.clone(), now, &mut done);
         }
         self.forget_idle();
         done
@@ -440,13 +447,13 @@ impl<T> Core<T> {
             .expect("each request ends once");
 
         let mut ended = Vec::new();
-        for (at, number) in request.batches {
+        for (partition, number) in request.batches {
             let batch = self
-                .partition_mut(&at)
+                .partition_mut(&partition)
                 .in_flight
                 .remove(&number)
                 .expect("a batch is in flight until its request ends");
-            ended.push((at, batch));
+            ended.push((partition, batch));
         }
 
         ended
@@ -454,7 +461,7 @@ impl<T> Core<T> {
 
     fn handle_answer(
         &mut self,
-        at: TopicPartition,
+        topic_partition: TopicPartition,
         mut batch: Batch<T>,
         answer: &Answer,
         now: Instant,
@@ -467,13 +474,21 @@ impl<T> Core<T> {
         };
 
         match answer.code {
-            ErrorCode::None => self.accept(at, batch, answer.base_offset, answer.append_time, done),
+            ErrorCode::None => self.accept(
+                topic_partition,
+                batch,
+                answer.base_offset,
+                answer.append_time,
+                done,
+            ),
             // An earlier attempt was appended, but the broker no longer knows where and when.
-            ErrorCode::DuplicateSequenceNumber => self.accept(at, batch, UNKNOWN, UNKNOWN, done),
+            ErrorCode::DuplicateSequenceNumber => {
+                self.accept(topic_partition, batch, UNKNOWN, UNKNOWN, done)
+            }
             ErrorCode::MessageTooLarge if batch.records.len() > 1 && !batch.is_expired() => {
                 sometimes!("a batch is split because it is too large");
                 batch.not_before = now;
-                let partition = self.partition_mut(&at);
+                let partition = self.partition_mut(&topic_partition);
                 for half in batch.split() {
                     partition.enqueue(half);
                 }
@@ -482,7 +497,7 @@ impl<T> Core<T> {
                 if batch.stamp.is_some() =>
             {
                 let maybe_appended = true;
-                self.out_of_order(at, batch, refused(maybe_appended), now, done);
+                self.out_of_order(topic_partition, batch, refused(maybe_appended), now, done);
             }
             code if code.is_retriable() => {
                 // A leader that loses its leadership while it waits for replicas answers with the
@@ -498,25 +513,25 @@ impl<T> Core<T> {
                 batch.refusal = Some(code);
 
                 let error = refused(batch.ambiguous);
-                self.retry_or_fail(at, batch, error, now, done);
+                self.retry_or_fail(topic_partition, batch, error, now, done);
             }
             _ => {
                 let maybe_appended =
                     batch.ambiguous || answer.code == ErrorCode::UnknownServerError;
-                self.fail(at, batch, refused(maybe_appended), done);
+                self.fail(topic_partition, batch, refused(maybe_appended), done);
             }
         }
     }
 
     fn accept(
         &mut self,
-        at: TopicPartition,
+        partition: TopicPartition,
         batch: Batch<T>,
         base: i64,
         append_time: i64,
         done: &mut Vec<Completion<T>>,
     ) {
-        self.partition_mut(&at).accepted(&batch);
+        self.partition_mut(&partition).accepted(&batch);
         self.release(&batch);
 
         for (index, token) in batch.tokens.into_iter().enumerate() {
@@ -532,13 +547,13 @@ impl<T> Core<T> {
             done.push((token, Ok(acknowledged)));
         }
 
-        self.close_gap(&at);
+        self.close_gap(&partition);
     }
 
     /// The broker reports missing sequences before `batch`.
     fn out_of_order(
         &mut self,
-        at: TopicPartition,
+        topic_partition: TopicPartition,
         mut batch: Batch<T>,
         error: ProduceError,
         now: Instant,
@@ -546,7 +561,7 @@ impl<T> Core<T> {
     ) {
         let retry_at = now.after(self.backoff(batch.attempts));
         let is_transactional = self.is_transactional;
-        let partition = self.partition_mut(&at);
+        let partition = self.partition_mut(&topic_partition);
 
         // While an earlier batch is unresolved, its retry may still fill the gap.
         let follows_unresolved = partition
@@ -559,7 +574,7 @@ impl<T> Core<T> {
 
         sometimes!("a broker lacks sequences that come before a batch");
         if batch.ambiguous || batch.is_expired() || is_transactional {
-            return self.fail(at, batch, error, done);
+            return self.fail(topic_partition, batch, error, done);
         }
 
         // The batch was certainly not appended, so it can wait for new sequences under the next
@@ -567,13 +582,13 @@ impl<T> Core<T> {
         partition.gap = true;
         batch.held = true;
         partition.enqueue(batch);
-        self.close_gap(&at);
+        self.close_gap(&topic_partition);
     }
 
     /// An attempt failed, but a retry may succeed.
     fn retry_or_fail(
         &mut self,
-        at: TopicPartition,
+        partition: TopicPartition,
         mut batch: Batch<T>,
         error: ProduceError,
         now: Instant,
@@ -581,11 +596,11 @@ impl<T> Core<T> {
     ) {
         let out_of_time = now >= batch.created.after(self.config.delivery_timeout);
         if batch.is_expired() || out_of_time || batch.attempts > self.config.retries {
-            return self.fail(at, batch, error, done);
+            return self.fail(partition, batch, error, done);
         }
 
         batch.not_before = now.after(self.backoff(batch.attempts));
-        self.partition_mut(&at).enqueue(batch);
+        self.partition_mut(&partition).enqueue(batch);
     }
 
     fn backoff(&self, attempts: u32) -> Duration {
@@ -598,13 +613,13 @@ impl<T> Core<T> {
 
     fn fail(
         &mut self,
-        at: TopicPartition,
+        partition: TopicPartition,
         batch: Batch<T>,
         error: ProduceError,
         done: &mut Vec<Completion<T>>,
     ) {
         // The sequences of the batch are used up, although the broker may lack them.
-        self.partition_mut(&at).gap |= batch.stamp.is_some();
+        self.partition_mut(&partition).gap |= batch.stamp.is_some();
         self.failure.get_or_insert_with(|| error.clone());
         self.release(&batch);
 
@@ -612,7 +627,7 @@ impl<T> Core<T> {
             done.push((token, Err(error.clone())));
         }
 
-        self.close_gap(&at);
+        self.close_gap(&partition);
     }
 
     /// Frees the buffer space of `batch`.
@@ -624,7 +639,7 @@ impl<T> Core<T> {
 
     /// Closes the gap of a partition, once all its batches with sequences are resolved. If the
     /// broker lacks sequences, that takes a new epoch.
-    fn close_gap(&mut self, at: &TopicPartition) {
+    fn close_gap(&mut self, topic_partition: &TopicPartition) {
         if self.is_transactional {
             // The gap stays, so the transaction can only be aborted.
             return;
@@ -632,7 +647,7 @@ impl<T> Core<T> {
 
         let partition = self
             .partitions
-            .get_mut(at)
+            .get_mut(topic_partition)
             .expect("the partition had a batch");
 
         if !partition.is_gap_decided() {
@@ -675,7 +690,7 @@ impl<T> Core<T> {
 
         let mut done = Vec::new();
         let mut failed = Vec::new();
-        for (at, partition) in &mut self.partitions {
+        for (topic_partition, partition) in &mut self.partitions {
             for batch in partition.in_flight.values_mut().filter(|batch| due(batch)) {
                 let error = ProduceError::TimedOut {
                     maybe_appended: true,
@@ -689,16 +704,16 @@ impl<T> Core<T> {
 
             while let Some(index) = partition.queue.iter().position(due) {
                 let batch = partition.queue.remove(index).expect("the index is valid");
-                failed.push((at.clone(), batch));
+                failed.push((topic_partition.clone(), batch));
             }
         }
 
-        for (at, batch) in failed {
+        for (topic_partition, batch) in failed {
             let error = ProduceError::TimedOut {
                 maybe_appended: batch.ambiguous,
                 refusal: batch.refusal,
             };
-            self.fail(at, batch, error, &mut done);
+            self.fail(topic_partition, batch, error, &mut done);
         }
 
         if self.is_transactional && self.failure.is_some() {
@@ -712,8 +727,8 @@ impl<T> Core<T> {
     /// Fails all queued batches with `error`, because the producer cannot continue.
     pub fn fail_queued(&mut self, error: &ProduceError) -> Vec<Completion<T>> {
         let mut done = Vec::new();
-        for (at, batch) in self.take_queued(|_| true) {
-            self.fail(at, batch, error.clone(), &mut done);
+        for (partition, batch) in self.take_queued(|_| true) {
+            self.fail(partition, batch, error.clone(), &mut done);
         }
         done
     }
@@ -721,9 +736,9 @@ impl<T> Core<T> {
     /// Fails the queued batches of `topic`, which the user may not send.
     pub fn deny_queued(&mut self, topic: &TopicName, denial: &ClientError) -> Vec<Completion<T>> {
         let mut done = Vec::new();
-        for (at, batch) in self.take_queued(|at| at.topic == *topic) {
+        for (partition, batch) in self.take_queued(|partition| partition.topic == *topic) {
             let error = denial.to_refusal(batch.ambiguous);
-            self.fail(at, batch, error, &mut done);
+            self.fail(partition, batch, error, &mut done);
         }
 
         done
@@ -735,17 +750,26 @@ impl<T> Core<T> {
         is_selected: impl Fn(&TopicPartition) -> bool,
     ) -> Vec<(TopicPartition, Batch<T>)> {
         let mut queued = Vec::new();
-        for (at, partition) in &mut self.partitions {
-            if is_selected(at) {
-                queued.extend(partition.queue.drain(..).map(|batch| (at.clone(), batch)));
+        for (topic_partition, partition) in &mut self.partitions {
+            if is_selected(topic_partition) {
+                queued.extend(
+                    partition
+                        .queue
+                        .drain(..)
+                        .map(|batch| (topic_partition.clone(), batch)),
+                );
             }
         }
         queued
     }
 
     /// Fails the queued batches of a partition that does not exist.
-    pub fn refuse_missing(&mut self, at: &TopicPartition, message: &str) -> Vec<Completion<T>> {
-        let Some(partition) = self.partitions.get_mut(at) else {
+    pub fn refuse_missing(
+        &mut self,
+        topic_partition: &TopicPartition,
+        message: &str,
+    ) -> Vec<Completion<T>> {
+        let Some(partition) = self.partitions.get_mut(topic_partition) else {
             return Vec::new();
         };
         let queued = std::mem::take(&mut partition.queue);
@@ -757,7 +781,7 @@ impl<T> Core<T> {
                 message: Some(message.to_owned()),
                 maybe_appended: batch.ambiguous,
             };
-            self.fail(at.clone(), batch, error, &mut done);
+            self.fail(topic_partition.clone(), batch, error, &mut done);
         }
         done
     }

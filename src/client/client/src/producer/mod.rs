@@ -228,13 +228,13 @@ impl Producer {
         let queued = async {
             let partition = inner.select_partition(&topic, partition, &payload).await?;
             let (sender, receiver) = oneshot::channel();
-            let at = TopicPartition { topic, partition };
+            let topic_partition = TopicPartition { topic, partition };
             let token = Token {
-                partition: at.clone(),
+                partition: topic_partition.clone(),
                 timestamp,
                 sender,
             };
-            inner.enqueue(at, payload, token).await?;
+            inner.enqueue(topic_partition, payload, token).await?;
             Ok(Delivery(receiver))
         };
 
@@ -340,12 +340,12 @@ impl Inner {
     /// Waits for room in the buffer, and queues the record.
     async fn enqueue(
         &self,
-        at: TopicPartition,
+        partition: TopicPartition,
         payload: Payload,
         token: Token,
     ) -> Result<(), ProduceError> {
         let size = payload.size_max();
-        let mut unqueued = Some((at, payload, token));
+        let mut unqueued = Some((partition, payload, token));
         loop {
             let now = self.client.runtime.clock.now();
             if self.status.with(|status| status.closed).await {
@@ -356,9 +356,9 @@ impl Inner {
                 .core
                 .with(|core| {
                     if !core.has_ended() && core.has_room(size) {
-                        let (at, payload, token) =
+                        let (partition, payload, token) =
                             unqueued.take().expect("a record is queued once");
-                        core.append(at, payload, Some(token), now);
+                        core.append(partition, payload, Some(token), now);
                     }
                     core.has_ended()
                 })

@@ -95,7 +95,7 @@ pub(super) async fn run(inner: Arc<Inner>) {
             );
         }
 
-        let node = |at: &TopicPartition| leaders.get(at).map(|leader| leader.node);
+        let node = |partition: &TopicPartition| leaders.get(partition).map(|leader| leader.node);
         for outgoing in inner.core.with(|core| core.drain(now, node)).await {
             let topic_ids = topic_ids(&outgoing, &leaders);
             let broker = brokers
@@ -212,15 +212,15 @@ async fn refuse_missing_partitions(
         .with_now(|core| core.waiting().cloned().collect());
 
     let mut missing = Vec::new();
-    for at in waiting {
-        let is_missing = match errors.get(&at.topic) {
+    for partition in waiting {
+        let is_missing = match errors.get(&partition.topic) {
             Some(code) => *code == ErrorCode::UnknownTopicOrPartition,
             // The answer says nothing about a topic that began to wait after the request.
-            None if requested.binary_search(&at.topic).is_err() => false,
-            None => inner.client.lacks_partition(&at),
+            None if requested.binary_search(&partition.topic).is_err() => false,
+            None => inner.client.lacks_partition(&partition),
         };
         if is_missing {
-            missing.push(at);
+            missing.push(partition);
         }
     }
 
@@ -228,20 +228,20 @@ async fn refuse_missing_partitions(
     let overdue = inner
         .status
         .with_now(|status| status.missing.observe(missing, now));
-    for at in overdue {
-        let topic = &at.topic;
+    for partition in overdue {
+        let topic = &partition.topic;
         let message = match inner.client.partitions(topic).await.len() {
             0 => format!("topic {topic} does not exist"),
             count => format!(
                 "topic {topic} has no partition {}; its last is {}",
-                at.partition,
+                partition.partition,
                 count - 1
             ),
         };
 
         let failed = inner
             .core
-            .with(|core| core.refuse_missing(&at, &message))
+            .with(|core| core.refuse_missing(&partition, &message))
             .await;
         inner.complete(failed);
     }
@@ -449,9 +449,9 @@ async fn receive_all(inner: Arc<Inner>, mut to_receive: mpsc::Receiver<Sent>) {
         match pending.await {
             Ok(reply) => {
                 let answers = answers(&ready, &reply);
-                for (at, answer) in &answers {
+                for (partition, answer) in &answers {
                     if is_stale_metadata(answer.code) {
-                        inner.client.mark_stale(&at.topic).await;
+                        inner.client.mark_stale(&partition.topic).await;
                     }
                 }
                 request_answered(&inner, ready.outgoing.request, &answers).await;
@@ -482,7 +482,7 @@ fn answers(ready: &Ready, reply: &ProduceResponse) -> BTreeMap<TopicPartition, A
         };
 
         for partition in &topic.partition_responses {
-            let at = TopicPartition {
+            let topic_partition = TopicPartition {
                 topic: name.clone(),
                 partition: PartitionIndex(partition.index),
             };
@@ -494,7 +494,7 @@ fn answers(ready: &Ready, reply: &ProduceResponse) -> BTreeMap<TopicPartition, A
                 base_offset: partition.base_offset,
                 append_time: partition.log_append_time_ms,
             };
-            answers.insert(at, answer);
+            answers.insert(topic_partition, answer);
         }
     }
 

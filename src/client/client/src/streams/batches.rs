@@ -38,13 +38,18 @@ impl Client {
         partitions: &[TopicPartition],
     ) -> (BTreeMap<TopicPartition, NodeId>, bool) {
         let (leaders, outdated) = self.known_leaders(partitions).await;
-        let nodes = leaders.into_iter().map(|(at, leader)| (at, leader.node));
+        let nodes = leaders
+            .into_iter()
+            .map(|(partition, leader)| (partition, leader.node));
         (nodes.collect(), !outdated.is_empty())
     }
 
     /// Asks a broker once for the metadata of `partitions`.
     pub async fn refresh_metadata(&self, partitions: &[TopicPartition]) -> Result<(), ClientError> {
-        let topics: BTreeSet<_> = partitions.iter().map(|at| at.topic.clone()).collect();
+        let topics: BTreeSet<_> = partitions
+            .iter()
+            .map(|partition| partition.topic.clone())
+            .collect();
         self.ask_metadata(Some(&Vec::from_iter(topics)), false)
             .await?;
         Ok(())
@@ -61,13 +66,15 @@ impl Client {
         options: &FetchOptions,
     ) -> Result<PerPartition<FetchedBatches>, ClientError> {
         let fetched = self.fetch_batches_once(node, wanted, options).await;
-        for (at, _) in wanted {
+        for (partition, _) in wanted {
             let error = match &fetched {
-                Ok(results) => results.get(at).and_then(|result| result.as_ref().err()),
+                Ok(results) => results
+                    .get(partition)
+                    .and_then(|result| result.as_ref().err()),
                 Err(error) => Some(error),
             };
             if error.is_some_and(ClientError::is_stale_metadata) {
-                self.mark_stale(&at.topic).await;
+                self.mark_stale(&partition.topic).await;
             }
         }
 
@@ -82,8 +89,8 @@ impl Client {
     ) -> Result<PerPartition<FetchedBatches>, ClientError> {
         let connection = self.connection_for(node, Purpose::Fetch).await?;
         let mut full = SessionRequest::without_session(Vec::new());
-        for (at, from) in wanted {
-            let Ok(leader) = self.known_leader(at).await else {
+        for (partition, from) in wanted {
+            let Ok(leader) = self.known_leader(partition).await else {
                 continue;
             };
 
@@ -91,7 +98,8 @@ impl Client {
                 from: *from,
                 leader_epoch: leader.epoch,
             };
-            full.wanted.push(((leader.topic_id, at.clone()), position));
+            full.wanted
+                .push(((leader.topic_id, partition.clone()), position));
         }
 
         let by_name = full.wanted.iter().any(|((id, _), _)| id.is_zero());
@@ -117,30 +125,30 @@ impl Client {
         let mut found = PerPartition::new();
         for topic in reply.responses {
             let mut requested = BTreeMap::new();
-            for ((id, at), position) in &full.wanted {
+            for ((id, partition), position) in &full.wanted {
                 let is_of_topic = if topic.topic_id.is_zero() {
-                    *at.topic.as_str() == *topic.topic
+                    *partition.topic.as_str() == *topic.topic
                 } else {
                     *id == topic.topic_id
                 };
                 if is_of_topic {
-                    requested.insert(at.partition.get(), (at, position.from));
+                    requested.insert(partition.partition.get(), (partition, position.from));
                 }
             }
 
             for data in topic.partitions {
-                let Some(&(at, from)) = requested.get(&data.partition_index) else {
+                let Some(&(partition, from)) = requested.get(&data.partition_index) else {
                     continue;
                 };
 
                 let read = match data.error_code {
                     0 => read(data, from, options.isolation, is_response_shared),
                     code => Err(ClientError::api(
-                        format!("fetching {at} from offset {from}"),
+                        format!("fetching {partition} from offset {from}"),
                         code,
                     )),
                 };
-                found.insert(at.clone(), read);
+                found.insert(partition.clone(), read);
             }
         }
 

@@ -48,10 +48,10 @@ impl Client {
         &self,
         below: &BTreeMap<TopicPartition, Offset>,
     ) -> Result<(), ClientError> {
-        for (at, offset) in below {
-            let mut retry = self.retry(format!("deleting records of {at}"));
-            while let Err(error) = self.delete_records_once(at, *offset).await {
-                retry.after(error, Some(&at.topic)).await?;
+        for (partition, offset) in below {
+            let mut retry = self.retry(format!("deleting records of {partition}"));
+            while let Err(error) = self.delete_records_once(partition, *offset).await {
+                retry.after(error, Some(&partition.topic)).await?;
             }
         }
         Ok(())
@@ -59,17 +59,17 @@ impl Client {
 
     async fn delete_records_once(
         &self,
-        at: &TopicPartition,
+        partition: &TopicPartition,
         below: Offset,
     ) -> Result<(), ClientError> {
         let partitions = vec![DeleteRecordsPartition {
-            partition_index: at.partition.get(),
+            partition_index: partition.partition.get(),
             offset: below.get(),
             ..Default::default()
         }];
         let request = DeleteRecordsRequest {
             topics: vec![DeleteRecordsTopic {
-                name: Str::from(&at.topic),
+                name: Str::from(&partition.topic),
                 partitions,
                 ..Default::default()
             }],
@@ -77,10 +77,10 @@ impl Client {
             ..Default::default()
         };
 
-        let (_, connection) = self.leader(at).await?;
+        let (_, connection) = self.leader(partition).await?;
         let reply = connection.call(&request).await?;
 
-        let what = format!("deleting records of {at}");
+        let what = format!("deleting records of {partition}");
         let mut results = reply.topics.iter().flat_map(|topic| &topic.partitions);
         match results.next().map(|result| result.error_code) {
             Some(0) => Ok(()),

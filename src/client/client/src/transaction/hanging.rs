@@ -79,16 +79,19 @@ impl Client {
         found: &mut Producers,
     ) -> Result<(), ClientError> {
         // Followers answer too, so old metadata would go unnoticed.
-        let mut topics: Vec<TopicName> = partitions.iter().map(|at| at.topic.clone()).collect();
+        let mut topics: Vec<TopicName> = partitions
+            .iter()
+            .map(|partition| partition.topic.clone())
+            .collect();
         topics.dedup();
         self.ask_metadata(Some(&topics), false).await?;
 
         let mut by_node: BTreeMap<NodeId, Vec<TopicRequest>> = BTreeMap::new();
-        for at in partitions {
-            let leader = self.known_leader(at).await?;
+        for partition in partitions {
+            let leader = self.known_leader(partition).await?;
             let topics = by_node.entry(leader.node).or_default();
-            let name = Str::from(&at.topic);
-            let index = at.partition.get();
+            let name = Str::from(&partition.topic);
+            let index = partition.partition.get();
 
             match topics.last_mut() {
                 Some(last) if last.name == name => last.partition_indexes.push(index),
@@ -100,7 +103,7 @@ impl Client {
             }
         }
 
-        let what = |at: &TopicPartition| format!("describing the producers of {at}");
+        let what = |partition: &TopicPartition| format!("describing the producers of {partition}");
         for (node, topics) in by_node {
             let request = DescribeProducersRequest {
                 topics,
@@ -114,23 +117,26 @@ impl Client {
                 };
 
                 for result in described.partitions {
-                    let at = TopicPartition {
+                    let partition = TopicPartition {
                         topic: topic.clone(),
                         partition: PartitionIndex(result.partition_index),
                     };
                     check(
-                        || what(&at),
+                        || what(&partition),
                         result.error_code,
                         result.error_message.as_ref(),
                     )?;
 
                     let producers = result.active_producers.iter().map(producer_state);
-                    found.insert(at, producers.collect());
+                    found.insert(partition, producers.collect());
                 }
             }
         }
 
-        match partitions.iter().find(|at| !found.contains_key(at)) {
+        match partitions
+            .iter()
+            .find(|partition| !found.contains_key(partition))
+        {
             Some(missing) => Err(ClientError::Incomplete(what(missing))),
             None => Ok(()),
         }
@@ -220,7 +226,7 @@ impl Client {
         hanging: &HangingTransaction,
     ) -> Result<(), ClientError> {
         let HangingTransaction {
-            partition: at,
+            partition,
             producer,
             start,
         } = hanging;
@@ -230,8 +236,8 @@ impl Client {
             producer_epoch: producer.epoch.get(),
             transaction_result: false,
             topics: vec![WritableTxnMarkerTopic {
-                name: Str::from(&at.topic),
-                partition_indexes: vec![at.partition.get()],
+                name: Str::from(&partition.topic),
+                partition_indexes: vec![partition.partition.get()],
                 ..Default::default()
             }],
             coordinator_epoch: producer.coordinator_epoch.max(0),
@@ -243,11 +249,11 @@ impl Client {
             ..Default::default()
         };
 
-        let what = || format!("aborting the transaction at offset {start} of {at}");
+        let what = || format!("aborting the transaction at offset {start} of {partition}");
         let mut retry = self.retry_change(what());
         loop {
             let attempt = async {
-                let (_, connection) = self.leader(at).await?;
+                let (_, connection) = self.leader(partition).await?;
                 let reply = connection.call(&request).await?;
                 let answer = reply
                     .markers
@@ -260,7 +266,7 @@ impl Client {
 
             match attempt.await {
                 Ok(()) => return Ok(()),
-                Err(error) => retry.after(error, Some(&at.topic)).await?,
+                Err(error) => retry.after(error, Some(&partition.topic)).await?,
             }
         }
     }

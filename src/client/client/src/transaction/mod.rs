@@ -134,11 +134,11 @@ impl Transaction<'_> {
     pub async fn send(&mut self, mut record: ProducerRecord) -> Result<Delivery, TransactionError> {
         self.start_step()?;
         let sent = async {
-            let at = self.records.place(&mut record).await?;
-            if !self.added.contains(&at) {
+            let partition = self.records.place(&mut record).await?;
+            if !self.added.contains(&partition) {
                 let session = &self.producer.session;
-                session.lock().await.add_partition(&at).await?;
-                self.added.insert(at);
+                session.lock().await.add_partition(&partition).await?;
+                self.added.insert(partition);
             }
 
             Ok(self.records.send(record).await?)
@@ -150,16 +150,21 @@ impl Transaction<'_> {
     /// Queues many records for one partition, like [`Producer::send_all`].
     pub async fn send_all(
         &mut self,
-        at: &TopicPartition,
+        partition: &TopicPartition,
         records: Vec<Payload>,
     ) -> Result<Option<Delivery>, TransactionError> {
         self.start_step()?;
         let sent = async {
-            if !records.is_empty() && !self.added.contains(at) {
-                self.producer.session.lock().await.add_partition(at).await?;
-                self.added.insert(at.clone());
+            if !records.is_empty() && !self.added.contains(partition) {
+                self.producer
+                    .session
+                    .lock()
+                    .await
+                    .add_partition(partition)
+                    .await?;
+                self.added.insert(partition.clone());
             }
-            Ok(self.records.send_all(at, records).await?)
+            Ok(self.records.send_all(partition, records).await?)
         };
         let sent = sent.await;
         self.end_step(sent)

@@ -45,15 +45,16 @@ fn by_topic(entries: &[Entry]) -> Vec<TxnOffsetCommitRequestTopic> {
     let mut topics = Vec::new();
     for of_topic in entries.chunk_by(|(left, _), (right, _)| left.topic == right.topic) {
         let (first, _) = of_topic[0];
-        let partitions = of_topic
-            .iter()
-            .map(|(at, offset)| TxnOffsetCommitRequestPartition {
-                partition_index: at.partition.get(),
-                committed_offset: offset.offset.get(),
-                committed_leader_epoch: offset.leader_epoch.get(),
-                committed_metadata: Some(Str::copy_from(&offset.metadata)),
-                ..Default::default()
-            });
+        let partitions =
+            of_topic
+                .iter()
+                .map(|(partition, offset)| TxnOffsetCommitRequestPartition {
+                    partition_index: partition.partition.get(),
+                    committed_offset: offset.offset.get(),
+                    committed_leader_epoch: offset.leader_epoch.get(),
+                    committed_metadata: Some(Str::copy_from(&offset.metadata)),
+                    ..Default::default()
+                });
         topics.push(TxnOffsetCommitRequestTopic {
             name: Str::from(&first.topic),
             partitions: partitions.collect(),

@@ -268,7 +268,10 @@ impl Session {
     }
 
     /// Comes before the first record for a partition.
-    pub(super) async fn add_partition(&mut self, at: &TopicPartition) -> Result<(), ClientError> {
+    pub(super) async fn add_partition(
+        &mut self,
+        partition: &TopicPartition,
+    ) -> Result<(), ClientError> {
         self.stage = Stage::Open;
         if self.protocol == VERSION_2 {
             // The leader of the partition adds it.
@@ -281,14 +284,14 @@ impl Session {
             v3_and_below_producer_id: producer_id.get(),
             v3_and_below_producer_epoch: producer_epoch.get(),
             v3_and_below_topics: vec![AddPartitionsToTxnTopic {
-                name: Str::from(&at.topic),
-                partitions: vec![at.partition.get()],
+                name: Str::from(&partition.topic),
+                partitions: vec![partition.partition.get()],
                 ..Default::default()
             }],
             ..Default::default()
         };
 
-        let doing = format!("adding {at} to the transaction");
+        let doing = format!("adding {partition} to the transaction");
         self.link
             .call(&doing, NEWEST_ADD_PARTITIONS, &request, |reply| {
                 let topic = reply.results_by_topic_v3_and_below.first()?;
