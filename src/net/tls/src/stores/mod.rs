@@ -189,7 +189,7 @@ impl Store {
     }
 
     /// Turns `encrypted_keys` into `keys`. Tries the password of the key if there is one, and then
-    /// that of the store. An error always names `ssl.key.password` as the setting to change.
+    /// that of the store. If both are wrong, the error names `ssl.key.password`.
     fn decrypt_keys(
         &mut self,
         key_password: Password<'_>,
