@@ -13,6 +13,7 @@ use milena_wire::messages::offset_commit_request::{
 use milena_wire::messages::offset_commit_response::OffsetCommitResponse;
 
 use super::Inner;
+use super::inbox::{Selection, UpTo};
 use super::membership::{Identity, Standing};
 use super::partition::Position;
 use super::protocol::NO_GENERATION;
@@ -43,20 +44,30 @@ pub(super) async fn commit(inner: &Inner, what: What) -> Result<(), ConsumerErro
     let _order = inner.commit_order.lock().await;
     let is_chosen = matches!(what, What::Chosen(_));
     let is_received = matches!(what, What::Received);
+    let up_to = if is_received {
+        UpTo::Received
+    } else {
+        UpTo::Processed
+    };
 
     // If no group assigns the partitions, other consumers may commit the same ones. Then positions
     // that have not changed are committed too.
-    let only_changed = inner
+    let is_alone = inner
         .standing
-        .with(|standing| *standing != Standing::Alone)
+        .with(|standing| *standing == Standing::Alone)
         .await;
+    let selection = if is_alone {
+        Selection::All
+    } else {
+        Selection::Changed
+    };
 
     let mut remaining = match what {
         What::Chosen(offsets) => offsets,
         What::Processed | What::Received => {
             let positions = inner
                 .inbox
-                .with(|inbox| inbox.processed(is_received, only_changed))
+                .with(|inbox| inbox.positions_to_commit(up_to, selection))
                 .await;
             of_positions(positions)
         }
@@ -65,39 +76,44 @@ pub(super) async fn commit(inner: &Inner, what: What) -> Result<(), ConsumerErro
     let mut retry = inner
         .client
         .retry_change(format!("committing offsets of group {group:?}"));
-    let mut has_waited = false;
+    let mut follows_rebalance = false;
     loop {
         let standing = inner.standing.with(|standing| standing.clone()).await;
-        let ids = topic_ids(inner, &standing, &mut remaining, is_chosen).await?;
+        let ids = retain_owned(inner, &standing, &mut remaining, is_chosen).await?;
 
         if remaining.is_empty() {
             // The rebalance has taken the partitions whose offsets the application wants to have
             // stored.
-            if has_waited && is_received {
+            if follows_rebalance && is_received {
                 return Err(membership_lost(group));
             }
             return Ok(());
         }
 
-        has_waited = false;
+        follows_rebalance = false;
         let batch: CommittedOffsets = remaining
             .iter()
             .take(PARTITIONS_PER_REQUEST)
-            .map(|(at, offset)| (at.clone(), offset.clone()))
+            .map(|(partition, offset)| (partition.clone(), offset.clone()))
             .collect();
 
         let error = match attempt(inner, group, &standing, &batch, &ids).await {
             Err(error) => error,
             Ok(refused) => {
-                accepted(inner, &batch, &refused).await;
-                remaining.retain(|at, _| !batch.contains_key(at) || refused.contains_key(at));
-                let Some((at, code)) = refused.into_iter().next() else {
+                mark_committed(inner, &batch, &refused).await;
+                remaining.retain(|partition, _| {
+                    !batch.contains_key(partition) || refused.contains_key(partition)
+                });
+
+                // The first refusal decides how to go on. Without one, the next batch follows.
+                let Some((partition, code)) = refused.into_iter().next() else {
                     continue;
                 };
 
-                let error = ClientError::api(format!("committing an offset of {at}"), code.code());
-                if is_gone(inner, &at, code).await {
-                    remaining.remove(&at);
+                let error =
+                    ClientError::api(format!("committing an offset of {partition}"), code.code());
+                if is_topic_deleted(inner, &partition, code).await {
+                    remaining.remove(&partition);
                     if is_chosen {
                         return Err(error.into());
                     }
@@ -108,10 +124,10 @@ pub(super) async fn commit(inner: &Inner, what: What) -> Result<(), ConsumerErro
             }
         };
 
-        match fenced(inner, group, &standing, &error).await {
+        match check_fencing(inner, group, &standing, &error).await {
             Fenced::No => {}
             Fenced::Waited => {
-                has_waited = true;
+                follows_rebalance = true;
                 continue;
             }
             Fenced::Out(error) => return Err(error),
@@ -140,9 +156,10 @@ fn membership_lost(group: &str) -> ConsumerError {
     }
 }
 
-/// The topic ids of the partitions in `remaining`, from which it removes those that the member does
-/// not have. They may be read by another member, whose commit must not be replaced.
-async fn topic_ids(
+/// Removes the partitions that the member does not own from `remaining`, and returns the topic ids.
+/// Another member may read those partitions, and its commit must not be replaced. If the
+/// application has chosen the offsets, such a partition is an error.
+async fn retain_owned(
     inner: &Inner,
     standing: &Standing,
     remaining: &mut CommittedOffsets,
@@ -153,12 +170,12 @@ async fn topic_ids(
     inner
         .inbox
         .with(|inbox| {
-            remaining.retain(|at, _| {
-                let id = inbox.topic_id(at);
-                ids.insert(at.topic.clone(), id.unwrap_or(TopicId::ZERO));
+            remaining.retain(|topic_partition, _| {
+                let id = inbox.topic_id(topic_partition);
+                ids.insert(topic_partition.topic.clone(), id.unwrap_or(TopicId::ZERO));
                 let is_owned = id.is_some() || *standing == Standing::Alone;
                 if !is_owned {
-                    missing = Some(at.clone());
+                    missing = Some(topic_partition.clone());
                 }
                 is_owned
             });
@@ -197,7 +214,9 @@ async fn attempt(
     };
 
     let connection = inner.client.coordinator(group).await?;
-    let has_ids = offsets.keys().all(|at| !ids[&at.topic].is_zero());
+    let has_ids = offsets
+        .keys()
+        .all(|partition| !ids[&partition.topic].is_zero());
     let newest = if has_ids { i16::MAX } else { LAST_WITH_NAMES };
     let version = connection
         .versions()
@@ -212,7 +231,7 @@ async fn attempt(
             topic_id: ids[&first.topic],
             partitions: of_topic
                 .iter()
-                .map(|(at, offset)| partition_to_wire(at, offset))
+                .map(|(partition, offset)| partition_to_wire(partition, offset))
                 .collect(),
             ..Default::default()
         });
@@ -231,19 +250,23 @@ async fn attempt(
     if reply.is_err() {
         inner
             .inbox
-            .with(|inbox| offsets.keys().for_each(|at| inbox.commit_unanswered(at)))
+            .with(|inbox| {
+                offsets
+                    .keys()
+                    .for_each(|partition| inbox.commit_unanswered(partition))
+            })
             .await;
     }
 
-    refused(&reply?, offsets, ids, version > LAST_WITH_NAMES)
+    refused_partitions(&reply?, offsets, ids, version > LAST_WITH_NAMES)
 }
 
 fn partition_to_wire(
-    at: &TopicPartition,
+    partition: &TopicPartition,
     offset: &CommittedOffset,
 ) -> OffsetCommitRequestPartition {
     OffsetCommitRequestPartition {
-        partition_index: at.partition.get(),
+        partition_index: partition.partition.get(),
         committed_offset: offset.offset.get(),
         committed_leader_epoch: offset.leader_epoch.get(),
         committed_metadata: Some(Str::copy_from(&offset.metadata)),
@@ -252,7 +275,7 @@ fn partition_to_wire(
 }
 
 /// The partitions with an error. Each partition must have an answer.
-fn refused(
+fn refused_partitions(
     reply: &OffsetCommitResponse,
     offsets: &CommittedOffsets,
     ids: &BTreeMap<TopicName, TopicId>,
@@ -276,16 +299,16 @@ fn refused(
     }
 
     let mut refused = Refused::new();
-    for at in offsets.keys() {
-        match answers.get(&(at.topic.as_str(), at.partition)) {
+    for partition in offsets.keys() {
+        match answers.get(&(partition.topic.as_str(), partition.partition)) {
             Some(0) => {}
             Some(code) => {
                 let code = ErrorCode::from_wire(*code).unwrap_or(ErrorCode::UnknownServerError);
-                refused.insert(at.clone(), code);
+                refused.insert(partition.clone(), code);
             }
             None => {
                 return Err(ClientError::Incomplete(format!(
-                    "committing an offset of {at}"
+                    "committing an offset of {partition}"
                 )));
             }
         }
@@ -295,16 +318,19 @@ fn refused(
 }
 
 /// Tells the inbox which of `offsets` the coordinator has stored.
-async fn accepted(inner: &Inner, offsets: &CommittedOffsets, refused: &Refused) {
+async fn mark_committed(inner: &Inner, offsets: &CommittedOffsets, refused: &Refused) {
     inner
         .inbox
         .with(|inbox| {
-            for (at, offset) in offsets.iter().filter(|(at, _)| !refused.contains_key(at)) {
+            for (partition, offset) in offsets
+                .iter()
+                .filter(|(partition, _)| !refused.contains_key(partition))
+            {
                 let position = Position {
                     offset: offset.offset,
                     epoch: offset.leader_epoch,
                 };
-                inbox.committed(at, position);
+                inbox.committed(partition, position);
             }
         })
         .await;
@@ -312,7 +338,7 @@ async fn accepted(inner: &Inner, offsets: &CommittedOffsets, refused: &Refused) 
 
 /// Whether the topic of a refused partition was deleted. A new topic may only be unknown to the
 /// coordinator yet.
-async fn is_gone(inner: &Inner, at: &TopicPartition, code: ErrorCode) -> bool {
+async fn is_topic_deleted(inner: &Inner, partition: &TopicPartition, code: ErrorCode) -> bool {
     if !matches!(
         code,
         ErrorCode::UnknownTopicOrPartition | ErrorCode::UnknownTopicId
@@ -320,21 +346,21 @@ async fn is_gone(inner: &Inner, at: &TopicPartition, code: ErrorCode) -> bool {
         return false;
     }
 
-    let topics = [at.topic.clone()];
+    let topics = [partition.topic.clone()];
     let Ok((reply, missing)) = inner.client.ask_metadata(Some(&topics), false).await else {
         return false;
     };
 
     let id = inner
         .inbox
-        .with(|inbox| inbox.topic_id(at))
+        .with(|inbox| inbox.topic_id(partition))
         .await
         .filter(|id| !id.is_zero());
     let is_recreated = reply
         .topics
         .iter()
         .any(|topic| id.is_some_and(|id| id != topic.topic_id));
-    let is_deleted = missing.get(&at.topic) == Some(&ErrorCode::UnknownTopicOrPartition);
+    let is_deleted = missing.get(&partition.topic) == Some(&ErrorCode::UnknownTopicOrPartition);
     is_deleted || is_recreated
 }
 
@@ -347,9 +373,10 @@ enum Fenced {
     Out(ConsumerError),
 }
 
-/// Decides what `error` means for a commit that was sent with the standing `sent`, and tells the
-/// driver if the coordinator has refused the member.
-async fn fenced(inner: &Inner, group: &str, sent: &Standing, error: &ClientError) -> Fenced {
+/// Decides what `error` means for a commit that was sent with the standing `sent`. Waits for the
+/// end of a rebalance that is going on. Otherwise tells the driver if the coordinator has refused
+/// the member.
+async fn check_fencing(inner: &Inner, group: &str, sent: &Standing, error: &ClientError) -> Fenced {
     let code = match error.code() {
         Some(
             code @ (ErrorCode::UnknownMemberId
@@ -357,7 +384,7 @@ async fn fenced(inner: &Inner, group: &str, sent: &Standing, error: &ClientError
             | ErrorCode::FencedInstanceId
             | ErrorCode::RebalanceInProgress),
         ) => code,
-        Some(ErrorCode::StaleMemberEpoch) => return stale(inner, group, sent).await,
+        Some(ErrorCode::StaleMemberEpoch) => return wait_for_new_epoch(inner, group, sent).await,
         _ => return Fenced::No,
     };
 
@@ -369,7 +396,7 @@ async fn fenced(inner: &Inner, group: &str, sent: &Standing, error: &ClientError
         return Fenced::No;
     };
 
-    let has_changed = || {
+    let has_rebalanced = || {
         inner.standing.with_now(|current| {
             let is_rebalancing = matches!(
                 current,
@@ -382,11 +409,11 @@ async fn fenced(inner: &Inner, group: &str, sent: &Standing, error: &ClientError
         })
     };
 
-    if !is_settled || has_changed() {
+    if !is_settled || has_rebalanced() {
         sometimes!("a commit waits for the end of a rebalance", true);
         let waited = inner.client.runtime.timeout(
             inner.client.config.api_timeout,
-            inner.progress.until(has_changed),
+            inner.progress.until(has_rebalanced),
         );
         if waited.await.is_ok() {
             return Fenced::Waited;
@@ -410,7 +437,7 @@ async fn fenced(inner: &Inner, group: &str, sent: &Standing, error: &ClientError
 
 /// The coordinator of a consumer group has raised the member's epoch. The next heartbeat brings the
 /// new one.
-async fn stale(inner: &Inner, group: &str, sent: &Standing) -> Fenced {
+async fn wait_for_new_epoch(inner: &Inner, group: &str, sent: &Standing) -> Fenced {
     let Standing::Member {
         identity: Some(identity),
         ..
@@ -430,13 +457,8 @@ async fn stale(inner: &Inner, group: &str, sent: &Standing) -> Fenced {
         .progress
         .until(|| inner.standing.with_now(|current| current != sent));
     let timeout = inner.client.config.api_timeout;
-    if inner
-        .client
-        .runtime
-        .timeout(timeout, changed)
-        .await
-        .is_err()
-    {
+    let waited = inner.client.runtime.timeout(timeout, changed).await;
+    if waited.is_err() {
         return Fenced::No;
     }
 

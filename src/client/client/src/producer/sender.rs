@@ -20,7 +20,7 @@ use milena_wire::messages::produce_response::{PartitionProduceResponse, ProduceR
 use milena_wire::{Records, Str};
 
 use super::batch::encode;
-use super::core::{Answer, Core, Outgoing};
+use super::core::{Answer, Core, Outgoing, UNKNOWN};
 use super::{Inner, Status};
 use crate::client::Question;
 use crate::error::{is_forbidden, is_stale_metadata};
@@ -95,7 +95,7 @@ pub(super) async fn run(inner: Arc<Inner>) {
             );
         }
 
-        let node = |at: &TopicPartition| leaders.get(at).map(|leader| leader.node);
+        let node = |partition: &TopicPartition| leaders.get(partition).map(|leader| leader.node);
         for outgoing in inner.core.with(|core| core.drain(now, node)).await {
             let topic_ids = topic_ids(&outgoing, &leaders);
             let broker = brokers
@@ -212,13 +212,15 @@ async fn refuse_missing_partitions(
         .with_now(|core| core.waiting().cloned().collect());
 
     let mut missing = Vec::new();
-    for at in waiting {
-        let is_missing = match errors.get(&at.topic) {
+    for partition in waiting {
+        let is_missing = match errors.get(&partition.topic) {
             Some(code) => *code == ErrorCode::UnknownTopicOrPartition,
-            None => requested.binary_search(&at.topic).is_ok() && inner.client.lacks_partition(&at),
+            // The answer says nothing about a topic that began to wait after the request.
+            None if requested.binary_search(&partition.topic).is_err() => false,
+            None => inner.client.lacks_partition(&partition),
         };
         if is_missing {
-            missing.push(at);
+            missing.push(partition);
         }
     }
 
@@ -226,20 +228,20 @@ async fn refuse_missing_partitions(
     let overdue = inner
         .status
         .with_now(|status| status.missing.observe(missing, now));
-    for at in overdue {
-        let topic = &at.topic;
+    for partition in overdue {
+        let topic = &partition.topic;
         let message = match inner.client.partitions(topic).await.len() {
             0 => format!("topic {topic} does not exist"),
             count => format!(
                 "topic {topic} has no partition {}; its last is {}",
-                at.partition,
+                partition.partition,
                 count - 1
             ),
         };
 
         let failed = inner
             .core
-            .with(|core| core.refuse_missing(&at, &message))
+            .with(|core| core.refuse_missing(&partition, &message))
             .await;
         inner.complete(failed);
     }
@@ -395,8 +397,8 @@ async fn send(
         let success = Answer {
             code: ErrorCode::None,
             message: None,
-            base_offset: -1,
-            append_time: -1,
+            base_offset: UNKNOWN,
+            append_time: UNKNOWN,
         };
         answers.insert(batch.partition.clone(), success);
     }
@@ -447,9 +449,9 @@ async fn receive_all(inner: Arc<Inner>, mut to_receive: mpsc::Receiver<Sent>) {
         match pending.await {
             Ok(reply) => {
                 let answers = answers(&ready, &reply);
-                for (at, answer) in &answers {
+                for (partition, answer) in &answers {
                     if is_stale_metadata(answer.code) {
-                        inner.client.mark_stale(&at.topic).await;
+                        inner.client.mark_stale(&partition.topic).await;
                     }
                 }
                 request_answered(&inner, ready.outgoing.request, &answers).await;
@@ -480,7 +482,7 @@ fn answers(ready: &Ready, reply: &ProduceResponse) -> BTreeMap<TopicPartition, A
         };
 
         for partition in &topic.partition_responses {
-            let at = TopicPartition {
+            let topic_partition = TopicPartition {
                 topic: name.clone(),
                 partition: PartitionIndex(partition.index),
             };
@@ -492,7 +494,7 @@ fn answers(ready: &Ready, reply: &ProduceResponse) -> BTreeMap<TopicPartition, A
                 base_offset: partition.base_offset,
                 append_time: partition.log_append_time_ms,
             };
-            answers.insert(at, answer);
+            answers.insert(topic_partition, answer);
         }
     }
 
@@ -513,6 +515,8 @@ fn explanation(partition: &PartitionProduceResponse) -> Option<String> {
             .as_deref()
             .unwrap_or("refused");
         let record = format!("record {}: {reason}", error.batch_index);
+
+        // The broker's message may quote this error already.
         if !parts.iter().any(|text| text.contains(&record)) {
             parts.push(record);
         }
