@@ -81,8 +81,8 @@ impl Broker {
     ) -> Result<Arc<Broker>, String> {
         let broker = Broker::create(runtime, config, directories, controller).await;
 
-        // a broker that is rejected must not have changed a log, nor fetched with the id of another
-        // broker
+        // Registration comes first: a broker that is rejected must not have changed a log, nor
+        // fetched with the id of another broker.
         broker.lifecycle.register().await?;
         broker.updates.start(metalog);
         broker.lifecycle.until_unfenced().await?;
@@ -287,9 +287,10 @@ impl Broker {
 
     /// Stops the broker after a controlled shutdown, and syncs everything. The listeners must have
     /// stopped already. Fails with what could not be synced.
+    /// `close_metadata_log` is awaited after the logs of the partitions are closed.
     pub async fn stop(
         self: Arc<Broker>,
-        metadata_log: impl Future<Output = Result<(), String>>,
+        close_metadata_log: impl Future<Output = Result<(), String>>,
     ) -> Result<(), String> {
         if self.config.server.controlled_shutdown {
             self.lifecycle
@@ -304,7 +305,7 @@ impl Broker {
         let closed = self.close_all().await;
 
         // the clean-shutdown file covers the metadata log too
-        let metadata_log = metadata_log.await;
+        let metadata_log = close_metadata_log.await;
         if self.directories.has_failed() {
             return Err(self.directories.failed().await);
         }

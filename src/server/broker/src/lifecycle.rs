@@ -162,6 +162,7 @@ impl Lifecycle {
             })
             .collect();
 
+        // A broker that syncs every append says so with a feature of its own.
         let syncs_before_ack =
             (config.server.topic_defaults.flush_messages == 1).then_some((SYNCS_BEFORE_ACK, 0..=1));
         let features = supported_features()
@@ -291,11 +292,11 @@ impl Lifecycle {
     /// this broker.
     async fn until_next_heartbeat(&self) {
         let interval = self.config.server.broker_heartbeat_interval;
-        let least = interval.min(HEARTBEAT_INTERVAL_MIN);
+        let shortest_wait = interval.min(HEARTBEAT_INTERVAL_MIN);
         let lost = self.controller.until_lost();
-        self.runtime.sleep(least).await;
+        self.runtime.sleep(shortest_wait).await;
         select! {
-            () = self.runtime.sleep(interval - least) => {}
+            () = self.runtime.sleep(interval - shortest_wait) => {}
             () = lost => sometimes!("a broker sent a heartbeat early"),
         }
     }

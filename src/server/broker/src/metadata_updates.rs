@@ -109,6 +109,8 @@ impl MetadataUpdates {
                     // The metadata log has stopped, and reports the reason itself.
                     None => return,
                 },
+                // Logs that a disk error kept from opening are tried again: their topics count as
+                // changed.
                 () = self.runtime.sleep_until(reopening.next()), if history_end.is_some() => {
                     let topics = self.remove_offline().await;
                     reopening.reached(self.runtime.now().monotonic, !topics.is_empty());
@@ -121,15 +123,15 @@ impl MetadataUpdates {
 
             // The history ends at the high watermark that the leader reported, not at the end of
             // the local log: all of it must be known before a log is taken for a stray one.
-            let known = metalog
+            let high_watermark = metalog
                 .known_high_watermark()
                 .map(HighWatermark::offset)
                 .expect("committed records are below the high watermark");
 
-            // the history includes this registration, and so all partitions that moved to other
-            // brokers before it
+            // The history includes this registration, whose offset is the broker epoch, and so all
+            // partitions that moved to other brokers before it.
             let registered = Offset(self.registration.epoch().get()).next();
-            let end = *history_end.get_or_insert(known.max(registered));
+            let end = *history_end.get_or_insert(high_watermark.max(registered));
             if new.image.next_offset() < end || new.image.in_transaction() {
                 continue;
             }
@@ -255,6 +257,8 @@ impl MetadataUpdates {
         self.directories
             .cordon(settings.value("cordoned.log.dirs").list());
 
+        // Replicas are removed before any log is opened, since a new log may need the name of a
+        // removed one.
         for id in &changed {
             match image.topic_by_id(*id) {
                 Some(topic) => {
@@ -320,12 +324,16 @@ impl MetadataUpdates {
                     continue;
                 }
 
+                // A log is known to be new only if this process saw the replica come to this node.
+                // In the first update, every replica may have a log from an earlier run.
                 let earlier = before
                     .image
                     .topic_by_id(topic.id)
                     .and_then(|earlier| earlier.partition(*index));
                 let was_here = earlier.is_some_and(|earlier| earlier.replicas.contains(&node));
-                let is_new = before.image.next_offset() > Offset::ZERO && !was_here;
+                let is_first_update = before.image.next_offset() <= Offset::ZERO;
+                let is_new = !is_first_update && !was_here;
+
                 let resolve = |id| self.directories.resolve(id);
                 let wanted = WantedLog {
                     name: TopicPartition {
@@ -360,10 +368,8 @@ impl MetadataUpdates {
                 partition.change_active_brokers(next.active.clone()).await;
             }
 
-            always!(
-                next.hosted.insert(id, hosted).is_none(),
-                "{id:?} was opened twice"
-            );
+            let replaced = next.hosted.insert(id, hosted);
+            always!(replaced.is_none(), "{id:?} was opened twice");
         }
     }
 
@@ -400,7 +406,8 @@ impl MetadataUpdates {
                 settings: self.opening.settings.with(settings, *index),
                 event,
             };
-            if partition.change(change).await {
+            let is_deferred = partition.apply_or_defer(change).await;
+            if is_deferred {
                 busy.push(partition.clone());
             }
         }

@@ -15,11 +15,11 @@ use milena_wire::messages::describe_cluster_request::DescribeClusterRequest;
 use milena_wire::{ApiKey, Str};
 
 /// The timeout for each controller.
-const PATIENCE: Duration = Duration::from_secs(1);
+const TIMEOUT: Duration = Duration::from_secs(1);
 /// The maximum number of controllers to ask.
-const ASKED_MAX: usize = 9;
+const CONTROLLERS_MAX: usize = 9;
 /// The first version of ApiVersions with the cluster id of the intended receiver (KIP-1242).
-const MEANT_FOR_SINCE: i16 = 5;
+const CLUSTER_ID_SINCE: i16 = 5;
 /// The endpoint type for controllers in DescribeCluster (KIP-919).
 const CONTROLLERS: i8 = 2;
 
@@ -44,20 +44,24 @@ pub(crate) async fn check(
     let servers = config.quorum.servers();
     let others = servers.iter().filter(|server| !is_own(server));
 
-    let mut stranger = None;
-    for server in others.take(ASKED_MAX) {
+    let mut foreign = None;
+    for server in others.take(CONTROLLERS_MAX) {
         let cluster = cluster_of(runtime, config, &properties.cluster_id, server, security);
-        match runtime.timeout(PATIENCE, cluster).await {
-            Ok(Ok(cluster)) if cluster == properties.cluster_id => return Ok(()),
-            Ok(Ok(cluster)) => stranger = Some((server.clone(), cluster)),
-            Ok(Err(error)) => {
+        let Ok(answer) = runtime.timeout(TIMEOUT, cluster).await else {
+            tracing::debug!(%server, "a controller did not return its cluster in time");
+            continue;
+        };
+
+        match answer {
+            Ok(cluster) if cluster == properties.cluster_id => return Ok(()),
+            Ok(cluster) => foreign = Some((server.clone(), cluster)),
+            Err(error) => {
                 tracing::debug!(%server, %error, "a controller could not be asked for its cluster")
             }
-            Err(_) => tracing::debug!(%server, "a controller did not return its cluster in time"),
         }
     }
 
-    let Some((server, cluster)) = stranger else {
+    let Some((server, cluster)) = foreign else {
         return Ok(());
     };
 
@@ -79,8 +83,8 @@ async fn cluster_of(
     security: &ClientSecurity,
 ) -> Result<String, RpcError> {
     let rpc = RpcConfig {
-        connect_timeout: PATIENCE,
-        request_timeout: PATIENCE,
+        connect_timeout: TIMEOUT,
+        request_timeout: TIMEOUT,
         lane: Lane::Control,
         security: security.clone(),
         ..RpcConfig::new(&format!("node-{}", config.node_id))
@@ -88,15 +92,17 @@ async fn cluster_of(
 
     let client = RpcClient::connect_with(runtime, &server.host, server.port, &rpc).await?;
 
+    // A controller that is told the expected cluster id answers with an error if it has another.
+    // Only then, or if it is too old for that, it is asked for its id.
     let versions = client.versions().of_peer(ApiKey::ApiVersions);
-    if versions.is_some_and(|versions| versions.contains(&MEANT_FOR_SINCE)) {
+    if versions.is_some_and(|versions| versions.contains(&CLUSTER_ID_SINCE)) {
         let request = ApiVersionsRequest {
             client_software_name: Str::from("milena"),
             client_software_version: Str::from(env!("CARGO_PKG_VERSION")),
             cluster_id: Some(Str::copy_from(own)),
             ..Default::default()
         };
-        let response = client.call_at(MEANT_FOR_SINCE, &request).await?;
+        let response = client.call_at(CLUSTER_ID_SINCE, &request).await?;
         if response.error_code == ErrorCode::None.code() {
             return Ok(own.to_owned());
         }

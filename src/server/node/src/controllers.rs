@@ -95,7 +95,8 @@ pub(crate) async fn bootstrap(
 ) -> Result<Bootstrap, StartError> {
     let mut chosen = Bootstrap::default();
 
-    // the log may contain only an election, and without its first users a secured cluster is locked
+    // The records are needed if the metadata log is empty. A secured node reads them in any case:
+    // its log may contain only an election, and without its first users nobody could log in.
     let security = &config.security;
     let is_secured = security.authorizer.is_some()
         || security
@@ -184,7 +185,7 @@ pub(crate) fn register(
 pub(crate) struct OwnController {
     runtime: Runtime,
     own: Arc<ControllerService>,
-    patience: Duration,
+    timeout: Duration,
 }
 
 impl OwnController {
@@ -196,19 +197,19 @@ impl OwnController {
         OwnController {
             runtime: runtime.clone(),
             own,
-            patience: config.request_timeout,
+            timeout: config.request_timeout,
         }
     }
 }
 
 /// Waits for `answer` up to the request timeout, because a disk may hang forever. The request
 /// itself is not cancelled.
-async fn in_time<T, E>(
+async fn with_timeout<T, E>(
     runtime: Runtime,
-    patience: Duration,
+    timeout: Duration,
     answer: impl Future<Output = Result<T, E>>,
 ) -> Result<T, NoController> {
-    match runtime.timeout(patience, answer).await {
+    match runtime.timeout(timeout, answer).await {
         Ok(Ok(answered)) => Ok(answered),
         Ok(Err(_)) | Err(_) => Err(NoController),
     }
@@ -218,8 +219,8 @@ impl ControllerPort for OwnController {
     fn send(&self, request: Request) -> BoxFuture<'static, Result<CommittedReply, NoController>> {
         let own = self.own.clone();
         let runtime = self.runtime.clone();
-        let patience = self.patience;
-        Box::pin(async move { in_time(runtime, patience, own.call(request, None)).await })
+        let timeout = self.timeout;
+        Box::pin(async move { with_timeout(runtime, timeout, own.call(request, None)).await })
     }
 
     fn send_for(
@@ -229,9 +230,9 @@ impl ControllerPort for OwnController {
     ) -> BoxFuture<'static, Result<CommittedReply, NoController>> {
         let own = self.own.clone();
         let runtime = self.runtime.clone();
-        let patience = self.patience;
+        let timeout = self.timeout;
         Box::pin(
-            async move { in_time(runtime, patience, own.call(request, Some(requester))).await },
+            async move { with_timeout(runtime, timeout, own.call(request, Some(requester))).await },
         )
     }
 
@@ -241,8 +242,8 @@ impl ControllerPort for OwnController {
     ) -> BoxFuture<'static, Result<Reply, NoController>> {
         let own = self.own.clone();
         let runtime = self.runtime.clone();
-        let patience = self.patience;
-        Box::pin(async move { in_time(runtime, patience, own.answer(request)).await })
+        let timeout = self.timeout;
+        Box::pin(async move { with_timeout(runtime, timeout, own.answer(request)).await })
     }
 }
 
@@ -250,16 +251,16 @@ impl ControllerPort for OwnController {
 pub(crate) struct AnyController {
     channel: Channel,
     /// The timeout for heartbeats. Later answers are useless.
-    heartbeat_patience: Duration,
-    patience: Duration,
+    heartbeat_timeout: Duration,
+    timeout: Duration,
 }
 
 impl AnyController {
     pub(crate) fn new(channel: Channel, config: &ServerConfig) -> AnyController {
         AnyController {
             channel,
-            heartbeat_patience: config.broker_session_timeout / 2,
-            patience: config.request_timeout,
+            heartbeat_timeout: config.broker_session_timeout / 2,
+            timeout: config.request_timeout,
         }
     }
 }
@@ -267,13 +268,13 @@ impl AnyController {
 impl ControllerPort for AnyController {
     fn send(&self, request: Request) -> BoxFuture<'static, Result<CommittedReply, NoController>> {
         let channel = self.channel.clone();
-        let patience = match request {
-            Request::Heartbeat(_) => self.heartbeat_patience,
-            _ => self.patience,
+        let timeout = match request {
+            Request::Heartbeat(_) => self.heartbeat_timeout,
+            _ => self.timeout,
         };
         Box::pin(async move {
             channel
-                .send(request, None, patience)
+                .send(request, None, timeout)
                 .await
                 .map_err(|_| NoController)
         })
@@ -285,10 +286,10 @@ impl ControllerPort for AnyController {
         requester: Requester,
     ) -> BoxFuture<'static, Result<CommittedReply, NoController>> {
         let channel = self.channel.clone();
-        let patience = self.patience;
+        let timeout = self.timeout;
         Box::pin(async move {
             channel
-                .send(request, Some(requester), patience)
+                .send(request, Some(requester), timeout)
                 .await
                 .map_err(|_| NoController)
         })
@@ -303,10 +304,10 @@ impl ControllerPort for AnyController {
         request: milena_rpc::Request,
     ) -> BoxFuture<'static, Result<Reply, NoController>> {
         let channel = self.channel.clone();
-        let patience = self.patience;
+        let timeout = self.timeout;
         Box::pin(async move {
             channel
-                .forward(request, patience)
+                .forward(request, timeout)
                 .await
                 .map_err(|_| NoController)
         })

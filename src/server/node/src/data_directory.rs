@@ -13,7 +13,7 @@ use milena_metalog::names::BOOTSTRAP_RECORDS;
 use milena_metalog::{Endpoint, MetaFormat, MetaLogError, ReplicaKey, Voter};
 use milena_probe::sometimes;
 use milena_runtime::{Disk, Entry, Runtime, io};
-use milena_types::{DirectoryId, NodeId, Uuid};
+use milena_types::{DirectoryId, NodeId};
 
 use crate::KRAFT_VERSIONS;
 
@@ -185,7 +185,7 @@ impl NodeDirectories {
     }
 }
 
-/// A locked directory that was not formatted yet.
+/// A directory that is locked, and may still need to be formatted.
 pub(crate) struct Mounted {
     pub(crate) path: String,
     pub(crate) role: Role,
@@ -214,8 +214,8 @@ pub async fn check_all(
     config: &ServerConfig,
 ) -> Result<CheckedDirectories, DirectoryError> {
     let (mounted, offline) = mount_all(runtime, config).await?;
-    agree(&mounted, config.node_id)?;
-    find_metadata(&mounted).await?;
+    check_identities(&mounted, config.node_id)?;
+    check_metadata_location(&mounted).await?;
 
     let metadata = metadata_directory(&mounted);
     if metadata.properties.is_none() && !config.quorum.is_own {
@@ -361,7 +361,7 @@ async fn mount(runtime: &Runtime, path: &str, role: Role) -> Result<Mounted, Dir
 
 /// Checks that all directories belong to the same node and cluster, and that none is a copy.
 /// Changes nothing.
-fn agree(mounted: &[Mounted], node: NodeId) -> Result<(), DirectoryError> {
+fn check_identities(mounted: &[Mounted], node: NodeId) -> Result<(), DirectoryError> {
     let mut formatted = Vec::new();
     for directory in mounted {
         if let Some(properties) = &directory.properties {
@@ -417,7 +417,7 @@ fn agree(mounted: &[Mounted], node: NodeId) -> Result<(), DirectoryError> {
 }
 
 /// Checks that the metadata log is not in the wrong directory. Changes nothing.
-async fn find_metadata(mounted: &[Mounted]) -> Result<(), DirectoryError> {
+async fn check_metadata_location(mounted: &[Mounted]) -> Result<(), DirectoryError> {
     let mut other = None;
     for directory in mounted {
         let entries = match directory.disk.list("").await {
@@ -458,8 +458,10 @@ async fn format_new(
     let has_run =
         metadata.properties.is_some() && milena_metalog::holds_records(&metadata.disk).await?;
 
-    let own = match &metadata.properties {
-        Some(properties) => identify(runtime, &metadata.disk, properties.clone()).await?,
+    let metadata_properties = match &metadata.properties {
+        Some(properties) => {
+            ensure_directory_id(runtime, &metadata.disk, properties.clone()).await?
+        }
         None => {
             format(runtime, &metadata.disk, node, endpoint).await?;
             let Some(properties) = MetaProperties::read(&metadata.disk).await? else {
@@ -482,21 +484,21 @@ async fn format_new(
     } in mounted
     {
         let prepared = match properties {
-            _ if role.metadata => Ok(own.clone()),
-            Some(properties) => identify(runtime, &disk, properties).await,
+            _ if role.metadata => Ok(metadata_properties.clone()),
+            Some(properties) => ensure_directory_id(runtime, &disk, properties).await,
             None if has_run => {
                 sometimes!(
                     "a node that had run before started without a log directory that was empty"
                 );
                 Err(DirectoryError::Empty {
                     path: path.clone(),
-                    cluster: own.cluster_id.clone(),
+                    cluster: metadata_properties.cluster_id.clone(),
                 })
             }
             None => {
                 let properties = MetaProperties {
-                    directory_id: random(runtime),
-                    ..own.clone()
+                    directory_id: runtime.entropy.uuid(),
+                    ..metadata_properties.clone()
                 };
                 match properties.write(&disk).await {
                     Ok(()) => Ok(properties),
@@ -524,7 +526,7 @@ async fn format_new(
 
 /// Assigns an id to a directory of Kafka before 3.7, as later versions of Kafka do at the start
 /// (KIP-858).
-async fn identify(
+async fn ensure_directory_id(
     runtime: &Runtime,
     disk: &Arc<dyn Disk>,
     properties: MetaProperties,
@@ -534,7 +536,7 @@ async fn identify(
     }
 
     let properties = MetaProperties {
-        directory_id: random(runtime),
+        directory_id: runtime.entropy.uuid(),
         ..properties
     };
     properties
@@ -550,10 +552,6 @@ pub(crate) async fn is_formatted(runtime: &Runtime, path: &str) -> bool {
         return false;
     };
     entries.iter().any(|entry| entry.name == META_PROPERTIES)
-}
-
-pub(crate) fn random(runtime: &Runtime) -> Uuid {
-    runtime.entropy.uuid()
 }
 
 /// Rejects a directory with other files. Without `meta.properties`, it must be empty, or contain
@@ -579,13 +577,14 @@ fn refuse_foreign(path: &str, entries: &[Entry]) -> Result<(), DirectoryError> {
     }
 }
 
+/// Formats `disk` for a new cluster in which `node` is the only voter.
 async fn format(
     runtime: &Runtime,
     disk: &Arc<dyn Disk>,
     node: NodeId,
     endpoint: Option<Endpoint>,
 ) -> Result<(), MetaLogError> {
-    let directory_id = random(runtime);
+    let directory_id = runtime.entropy.uuid();
     let key = ReplicaKey {
         id: node,
         directory: directory_id,
@@ -598,7 +597,7 @@ async fn format(
 
     let format = MetaFormat {
         node_id: node,
-        cluster_id: random(runtime).to_string(),
+        cluster_id: runtime.entropy.uuid().to_string(),
         directory_id,
         voters: vec![voter],
         bootstrap_records: Vec::new(),

@@ -16,7 +16,7 @@ use milena_wire::messages::feature_level_record::FeatureLevelRecord;
 use milena_wire::metadata_record::MetadataRecord;
 
 use crate::KRAFT_VERSIONS;
-use crate::data_directory::{self, DirectoryError, Mounted, random};
+use crate::data_directory::{self, DirectoryError, Mounted};
 use crate::listeners;
 use crate::quorum::controller_listener;
 
@@ -197,7 +197,7 @@ pub async fn format(
     }
 
     let has_voters = data_directory::is_formatted(runtime, &config.metadata_log_dir).await;
-    check(config, cluster_id, &format, has_voters).map_err(FormatError::Request)?;
+    check_request(config, cluster_id, &format, has_voters).map_err(FormatError::Request)?;
 
     let (mut mounted, offline) = data_directory::mount_all(runtime, config).await?;
     if !ignore && let Some(path) = offline.first() {
@@ -205,7 +205,7 @@ pub async fn format(
             "the data directory {path} cannot be used"
         )));
     }
-    agree(&mounted, config, cluster_id, ignore)?;
+    check_formatted(&mounted, config, cluster_id, ignore)?;
 
     let voters = voters(runtime, config, format);
     let voter_directory = voters
@@ -231,20 +231,20 @@ pub async fn format(
 
         let directory_id = match voter_directory {
             Some(id) if role.metadata => id,
-            _ => random(runtime),
+            _ => runtime.entropy.uuid(),
         };
         let node_id = config.node_id;
         let cluster_id = cluster_id.to_owned();
 
         if role.metadata {
-            let form = MetaFormat {
+            let meta_format = MetaFormat {
                 node_id,
                 cluster_id,
                 directory_id,
                 voters: voters.clone(),
                 bootstrap_records: bootstrap_records(runtime, &levels, &users),
             };
-            milena_metalog::format(runtime, &disk, form).await?;
+            milena_metalog::format(runtime, &disk, meta_format).await?;
         } else {
             let properties = MetaProperties {
                 cluster_id,
@@ -331,9 +331,9 @@ fn bootstrap_records(
     records
 }
 
-/// `has_voters`: the directory of the metadata log is already formatted, so the initial voters are
-/// known.
-fn check(
+/// Checks that the cluster id and the initial voters fit the configuration. If `has_voters`, the
+/// directory of the metadata log is already formatted, so the initial voters are known.
+fn check_request(
     config: &ServerConfig,
     cluster_id: &str,
     format: &Format,
@@ -391,6 +391,8 @@ fn check_own(all: &[InitialController], config: &ServerConfig) -> Result<(), Str
         .controller_listeners()
         .chain(&config.advertised_controllers);
     let ports: Vec<u16> = listens.map(|listener| listener.endpoint.port).collect();
+
+    // With port 0 the system chooses one, so there is nothing to compare.
     if ports.is_empty() || ports.contains(&own.endpoint.port) || ports.contains(&0) {
         return Ok(());
     }
@@ -426,7 +428,7 @@ fn check_initial(all: &[InitialController]) -> Result<(), String> {
 }
 
 /// Checks that formatted directories belong to this node and cluster.
-fn agree(
+fn check_formatted(
     mounted: &[Mounted],
     config: &ServerConfig,
     cluster_id: &str,
@@ -476,7 +478,7 @@ fn voters(runtime: &Runtime, config: &ServerConfig, format: Format) -> Vec<Voter
                 .expect("checked before");
             vec![voter(
                 config.node_id,
-                random(runtime),
+                runtime.entropy.uuid(),
                 listeners::endpoint(own),
             )]
         }
@@ -501,7 +503,7 @@ fn voters(runtime: &Runtime, config: &ServerConfig, format: Format) -> Vec<Voter
             let endpoints = reached.map(listeners::endpoint).into_iter().collect();
             let key = ReplicaKey {
                 id: config.node_id,
-                directory: random(runtime),
+                directory: runtime.entropy.uuid(),
             };
             vec![Voter {
                 key,

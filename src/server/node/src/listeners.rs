@@ -73,6 +73,8 @@ impl Listeners {
     ) -> Result<Advertised, StartError> {
         let mut brokers = with_ports(&config.advertised_listeners, &self.brokers);
         let mut controllers = with_ports(&config.advertised_controllers, &self.controllers);
+
+        // `false` sorts first, which puts the inter-broker listener in front.
         brokers.sort_by_key(|listener| listener.name != config.inter_broker_listener_name);
 
         let all = brokers.iter_mut().chain(&mut controllers);

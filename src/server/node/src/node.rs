@@ -41,7 +41,7 @@ use crate::security::{self, BrokerCredentials, NodeSecurity};
 use crate::service_principals::with_service_principals;
 
 /// How long the controller may take for the controlled shutdown of the broker.
-const SHUTDOWN_PATIENCE: Duration = Duration::from_secs(5);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 /// The minimum interval between writes of the recovery points.
 const CHECKPOINT_INTERVAL_MIN: Duration = Duration::from_millis(1);
 
@@ -181,7 +181,7 @@ impl Node {
         let config = BrokerConfig {
             cluster_id: self.properties.cluster_id.clone(),
             advertised: self.advertised.clone(),
-            shutdown_patience: SHUTDOWN_PATIENCE,
+            shutdown_patience: SHUTDOWN_TIMEOUT,
             checkpoint_interval: config.checkpoint_interval.max(CHECKPOINT_INTERVAL_MIN),
             inter_broker: self.security.inter_broker.clone(),
             server: config.clone(),
@@ -294,15 +294,16 @@ impl Node {
             reloading.abort();
         }
 
-        let metalog = async {
+        // The broker awaits this once it has closed its own logs.
+        let close_metalog = async {
             self.metalog
                 .shutdown()
                 .await
                 .map_err(|error| error.to_string())
         };
         let stopped = match self.broker {
-            Some(broker) => broker.stop(metalog).await,
-            None => metalog.await,
+            Some(broker) => broker.stop(close_metalog).await,
+            None => close_metalog.await,
         };
         Server::stop_all(self.controllers).await;
         stopped

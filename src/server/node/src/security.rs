@@ -46,7 +46,8 @@ impl NodeSecurity {
         // SCRAM derives the salts of unknown users from the seed, so it must not be guessable.
         let seed = match cluster_id {
             None if has_sasl => runtime.entropy.uuid().to_string(),
-            known => known.unwrap_or_default().to_owned(),
+            Some(id) => id.to_owned(),
+            None => String::new(),
         };
         let sasl = NodeSasl::new(runtime, config, &seed)
             .await
@@ -103,8 +104,8 @@ impl NodeSecurity {
                 )
                 .await?;
         } else {
-            // a single node connects to itself only to validate schema ids, so it starts without a
-            // login
+            // A single node connects to itself only to validate schema ids, so an error in the
+            // settings for that does not keep it from starting.
             let to_itself = security
                 .client(
                     runtime,

@@ -27,7 +27,7 @@ pub(crate) fn with_service_principals(
         return service;
     };
 
-    Arc::new(Named {
+    Arc::new(WithServicePrincipals {
         inner: service,
         proof: Proof::Broker {
             listener: config.inter_broker_listener_name.clone(),
@@ -38,7 +38,7 @@ pub(crate) fn with_service_principals(
 
 /// `service` for the listener at which only the services of this node can log in.
 pub(crate) fn for_own_services(service: Arc<dyn Service>) -> Arc<dyn Service> {
-    Arc::new(Named {
+    Arc::new(WithServicePrincipals {
         inner: service,
         proof: Proof::Login,
     })
@@ -86,12 +86,12 @@ impl Proof {
     }
 }
 
-struct Named {
+struct WithServicePrincipals {
     inner: Arc<dyn Service>,
     proof: Proof,
 }
 
-impl Service for Named {
+impl Service for WithServicePrincipals {
     fn supports(&self, key: ApiKey) -> Option<RangeInclusive<i16>> {
         self.inner.supports(key)
     }

@@ -43,6 +43,8 @@ pub fn is_protected(config: &ServerConfig) -> bool {
 /// if no other has it.
 pub fn user_listener(config: &ServerConfig) -> Option<(&str, &ListenerSecuritySettings)> {
     let with_sasl = broker_listeners(config).filter(|(_, listener)| !listener.sasl.is_empty());
+
+    // `false` sorts first, so any other listener is preferred.
     with_sasl.min_by_key(|(name, _)| *name == config.inter_broker_listener_name)
 }
 

@@ -25,6 +25,14 @@ struct Overrides {
     cluster: BTreeMap<String, String>,
 }
 
+/// What a request would change in the settings of this broker's listeners.
+struct ListenerChange {
+    /// The keys that are set or deleted.
+    keys: Vec<String>,
+    /// The dynamic configuration afterwards.
+    after: Overrides,
+}
+
 /// The users of stores on a node, each with the name and protocol of its listener.
 #[derive(Clone)]
 pub(crate) struct TlsStores {
@@ -163,8 +171,8 @@ impl TlsStores {
         overrides
     }
 
-    /// The keys that `request` names for this broker, and its configuration afterwards.
-    fn changed_by(&self, request: &Request) -> Option<(Vec<String>, Overrides)> {
+    /// What `request` would change for this broker; `None` if it names no key of a listener.
+    fn changed_by(&self, request: &Request) -> Option<ListenerChange> {
         let is_own = |kind: i8, name: &Str| kind == BROKER && name.parse() == Ok(self.node.get());
 
         // Each key with its new value, or with `None` if it is deleted.
@@ -196,9 +204,11 @@ impl TlsStores {
         }
 
         let mut after = self.applied.with_now(|applied| applied.clone());
-        let mut named = Vec::new();
+        let mut keys = Vec::new();
         if matches!(request, Request::ReplaceConfigs(_)) {
-            named.extend(std::mem::take(&mut after.own).into_keys());
+            // This request also deletes all keys that it does not name.
+            let replaced = std::mem::take(&mut after.own);
+            keys.extend(replaced.into_keys());
         }
 
         for (name, value) in changes {
@@ -207,21 +217,21 @@ impl TlsStores {
                 Some(value) => after.own.insert(name.clone(), value.to_string()),
                 None => after.own.remove(&name),
             };
-            named.push(name);
+            keys.push(name);
         }
 
-        named.retain(|name| name.starts_with("listener.name."));
-        (!named.is_empty()).then_some((named, after))
+        keys.retain(|key| key.starts_with("listener.name."));
+        (!keys.is_empty()).then_some(ListenerChange { keys, after })
     }
 
-    /// Whether the listeners whose keys are `named` could use the stores of `after`.
-    async fn check(&self, named: &[String], after: &Overrides) -> Result<(), String> {
+    /// Checks that the listeners that `change` concerns could use their stores after it.
+    async fn check(&self, change: &ListenerChange) -> Result<(), String> {
         for (listener, protocol, acceptor) in &self.acceptors {
             let prefix = format!("listener.name.{}.", listener.to_ascii_lowercase());
-            if named.iter().any(|name| name.starts_with(&prefix)) {
+            if change.keys.iter().any(|key| key.starts_with(&prefix)) {
                 let refuse = |reason: String| format!("listener {listener}: {reason}");
                 let settings = self
-                    .settings_of(after, listener, *protocol)
+                    .settings_of(&change.after, listener, *protocol)
                     .map_err(refuse)?;
                 acceptor
                     .check(settings)
@@ -250,7 +260,7 @@ impl ControllerPort for Guard {
         request: Request,
         requester: Requester,
     ) -> BoxFuture<'static, Result<CommittedReply, NoController>> {
-        let Some((named, after)) = self.stores.changed_by(&request) else {
+        let Some(change) = self.stores.changed_by(&request) else {
             return self.controller.send_for(request, requester);
         };
 
@@ -266,9 +276,10 @@ impl ControllerPort for Guard {
             let mut results = results(&mut trial.reply);
             let is_allowed = results
                 .iter()
-                .any(|result| *result.code == 0 && result.is_of(stores.node));
-            if is_allowed && let Err(reason) = stores.check(&named, &after).await {
-                for result in results.iter_mut().filter(|result| *result.code == 0) {
+                .any(|result| result.is_ok() && result.is_of(stores.node));
+            if is_allowed && let Err(reason) = stores.check(&change).await {
+                // Nothing is stored, so the resources that would have succeeded get the error.
+                for result in results.iter_mut().filter(|result| result.is_ok()) {
                     *result.code = ErrorCode::InvalidRequest.code();
                     *result.message = Some(Str::copy_from(&reason));
                 }
@@ -309,6 +320,10 @@ struct ResourceResult<'a> {
 }
 
 impl ResourceResult<'_> {
+    fn is_ok(&self) -> bool {
+        *self.code == ErrorCode::None.code()
+    }
+
     fn is_of(&self, node: NodeId) -> bool {
         self.kind == BROKER && self.name.parse() == Ok(node.get())
     }

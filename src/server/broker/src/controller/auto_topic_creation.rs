@@ -59,8 +59,8 @@ struct Topics {
 /// Why the controller did not create a topic.
 struct Refusal {
     reason: String,
-    /// When it was asked last.
-    asked_at: Instant,
+    /// When the controller refused it last.
+    refused_at: Instant,
     /// When the reason was logged last.
     logged_at: Instant,
 }
@@ -194,7 +194,7 @@ impl AutoTopicCreation {
 
                     let is_paused = refused
                         .get(name)
-                        .is_some_and(|refusal| refusal.asked_at.after(REFUSAL_PAUSE) > now);
+                        .is_some_and(|refusal| refusal.refused_at.after(REFUSAL_PAUSE) > now);
                     if !is_paused && !pending.contains_key(name) {
                         pending.insert(name.clone(), until);
                         added.insert(name.clone());
@@ -275,7 +275,8 @@ impl AutoTopicCreation {
             ..Default::default()
         };
 
-        // the client's version is that of another API
+        // The version of the client's request belongs to another API, so the newest one of
+        // CreateTopics is used.
         let requester = requester.map(|requester| Requester {
             version: i16::MAX,
             ..requester
@@ -299,7 +300,7 @@ impl AutoTopicCreation {
                 ErrorCode::None | ErrorCode::TopicAlreadyExists => {}
                 code => {
                     let reason = topic.error_message.as_deref().unwrap_or_default();
-                    self.refused(names, &topic.name, format!("{}: {reason}", code.name()))
+                    self.note_refusal(names, &topic.name, format!("{}: {reason}", code.name()))
                         .await;
                 }
             }
@@ -307,7 +308,7 @@ impl AutoTopicCreation {
     }
 
     /// Notes why the controller refused to create `name`, one of `names`.
-    async fn refused(&self, names: &BTreeSet<TopicName>, name: &str, reason: String) {
+    async fn note_refusal(&self, names: &BTreeSet<TopicName>, name: &str, reason: String) {
         let Some(name) = names.iter().find(|known| known.as_str() == name) else {
             return;
         };
@@ -326,7 +327,7 @@ impl AutoTopicCreation {
                 if topics.refused.len() < PENDING_MAX || topics.refused.contains_key(name) {
                     let refusal = Refusal {
                         reason: reason.clone(),
-                        asked_at: now,
+                        refused_at: now,
                         logged_at: logged_at.unwrap_or(now),
                     };
                     topics.refused.insert(name.clone(), refusal);

@@ -29,7 +29,7 @@ pub(crate) struct Changed {
     /// The answer; everything in it is committed.
     pub reply: Reply,
     /// Whether this broker's metadata contained the change before the timeout.
-    pub is_shown: bool,
+    pub is_in_metadata: bool,
 }
 
 impl ControllerClient {
@@ -74,13 +74,16 @@ impl ControllerClient {
         let shown = self
             .metadata
             .until(|snapshot| snapshot.image.next_offset() >= visible_at);
-        let is_shown = self
+        let is_in_metadata = self
             .runtime
             .timeout(timeout.min(TIMEOUT_MAX), shown)
             .await
             .is_ok();
 
-        Ok(Changed { reply, is_shown })
+        Ok(Changed {
+            reply,
+            is_in_metadata,
+        })
     }
 
     /// As [`ControllerPort::send`].

@@ -1,7 +1,7 @@
 //! The markers that the transaction coordinators on this broker still have to write. Pure.
 //!
 //! Each marker is sent to a partition again until it is committed there. A partition that fails is
-//! sent on a lane of its own, so that it does not hold up the markers of other partitions.
+//! sent on a route of its own, so that it does not hold up the markers of other partitions.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -41,8 +41,13 @@ pub(crate) enum Leader {
     Deleted,
 }
 
-/// A connection to another broker, and whether it is the one for partitions that fail.
-pub(crate) type Lane = (NodeId, bool);
+/// One of the two connections to another broker. Each carries one request at a time.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) struct Route {
+    pub node: NodeId,
+    /// Whether it is the connection for partitions whose last attempt failed.
+    pub is_for_retries: bool,
+}
 
 /// A marker for one partition.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -52,13 +57,20 @@ pub(crate) struct Item {
     job: u64,
 }
 
+/// The result of one attempt to write a marker.
+pub(crate) struct Attempt {
+    pub item: Item,
+    /// Whether the partition needs the marker no longer.
+    pub is_written: bool,
+}
+
 /// Markers that can be sent now.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum Work {
     /// To a partition on this broker.
     Here(Item),
-    /// To another broker. The lane is busy until its items are answered.
-    There(Lane, Vec<Item>),
+    /// To another broker. The route is busy until its items are answered.
+    There(Route, Vec<Item>),
 }
 
 /// Partitions that have their marker, for each coordinator that must be told.
@@ -77,10 +89,11 @@ struct Job {
 pub(crate) struct MarkerQueue {
     jobs: BTreeMap<u64, Job>,
     next_job: u64,
+    /// When the marker of a job is sent to a partition next.
     due: BTreeSet<(Instant, u64, TopicPartition)>,
-    /// What waits for a lane.
-    outgoing: BTreeMap<Lane, Vec<Item>>,
-    busy: BTreeSet<Lane>,
+    /// What waits for a route.
+    outgoing: BTreeMap<Route, Vec<Item>>,
+    busy: BTreeSet<Route>,
     /// The partitions whose last attempt failed.
     failing: BTreeSet<TopicPartition>,
 }
@@ -113,7 +126,8 @@ impl MarkerQueue {
         );
     }
 
-    /// Takes what can be sent now.
+    /// Takes what can be sent now. Also returns reports for deleted partitions, which need no
+    /// marker.
     pub(crate) fn take(
         &mut self,
         now: Instant,
@@ -142,21 +156,36 @@ impl MarkerQueue {
             match leader_of(&item.partition) {
                 Leader::Here => work.push(Work::Here(item)),
                 Leader::There(node) => {
-                    let lane = (node, self.failing.contains(&item.partition));
-                    self.outgoing.entry(lane).or_default().push(item);
+                    let route = Route {
+                        node,
+                        is_for_retries: self.failing.contains(&item.partition),
+                    };
+                    self.outgoing.entry(route).or_default().push(item);
                 }
-                Leader::Nowhere => answered.push((item, false)),
-                Leader::Deleted => answered.push((item, true)),
+                Leader::Nowhere => answered.push(Attempt {
+                    item,
+                    is_written: false,
+                }),
+                Leader::Deleted => answered.push(Attempt {
+                    item,
+                    is_written: true,
+                }),
             }
         }
 
-        for (lane, items) in &mut self.outgoing {
-            if self.busy.contains(lane) {
+        self.take_outgoing(&mut work);
+        (work, self.answered(answered, now))
+    }
+
+    /// Adds one request to `work` for each route that has items and is not busy.
+    fn take_outgoing(&mut self, work: &mut Vec<Work>) {
+        for (route, items) in &mut self.outgoing {
+            if self.busy.contains(route) {
                 continue;
             }
 
-            // a request has one marker for each producer, and that of an earlier coordinator may
-            // have another result
+            // The markers of stopped coordinators are dropped here too: a request has one marker
+            // for each producer, and that of an earlier coordinator may have another result.
             items.retain(|item| {
                 let is_wanted = self
                     .jobs
@@ -169,22 +198,21 @@ impl MarkerQueue {
             });
 
             if !items.is_empty() {
-                self.busy.insert(*lane);
+                self.busy.insert(*route);
                 let rest = items.split_off(items.len().min(PARTITIONS_MAX));
                 let batch = std::mem::replace(items, rest);
-                work.push(Work::There(*lane, batch));
+                work.push(Work::There(*route, batch));
             }
         }
 
         self.outgoing.retain(|_, items| !items.is_empty());
-        (work, self.answered(answered, now))
     }
 
-    /// Takes the answers for some items: whether the partition has the marker. The others are due
-    /// again later.
-    pub(crate) fn answered(&mut self, answers: Vec<(Item, bool)>, now: Instant) -> Reports {
+    /// Takes the results of some attempts. Markers that were not written are due again later.
+    pub(crate) fn answered(&mut self, attempts: Vec<Attempt>, now: Instant) -> Reports {
         let mut written: BTreeMap<u64, Vec<TopicPartition>> = BTreeMap::new();
-        for (Item { partition, job, .. }, is_written) in answers {
+        for Attempt { item, is_written } in attempts {
+            let Item { partition, job, .. } = item;
             let Some(transaction) = self.jobs.get_mut(&job) else {
                 continue;
             };
@@ -222,9 +250,9 @@ impl MarkerQueue {
         reports
     }
 
-    /// The items of a lane were answered, so that it can be used again.
-    pub(crate) fn release(&mut self, lane: Lane) {
-        self.busy.remove(&lane);
+    /// The items of a route were answered, so that it can be used again.
+    pub(crate) fn release(&mut self, route: Route) {
+        self.busy.remove(&route);
     }
 
     /// When something is due next.
@@ -253,6 +281,14 @@ mod tests {
     }
 
     const START: Instant = Instant(0);
+    const REGULAR: Route = Route {
+        node: NodeId(2),
+        is_for_retries: false,
+    };
+    const RETRIES: Route = Route {
+        node: NodeId(2),
+        is_for_retries: true,
+    };
 
     fn partition(index: i32) -> TopicPartition {
         TopicPartition {
@@ -286,12 +322,12 @@ mod tests {
         queue
     }
 
-    /// The lanes and partitions that are sent.
-    fn sent(work: &[Work]) -> Vec<(Option<Lane>, Vec<i32>)> {
+    /// The routes and partitions that are sent.
+    fn sent(work: &[Work]) -> Vec<(Option<Route>, Vec<i32>)> {
         let of = |work: &Work| match work {
             Work::Here(item) => (None, vec![item.partition.partition.0]),
-            Work::There(lane, items) => (
-                Some(*lane),
+            Work::There(route, items) => (
+                Some(*route),
                 items
                     .iter()
                     .map(|item| item.partition.partition.0)
@@ -309,13 +345,13 @@ mod tests {
     ) -> usize {
         let mut reported = 0;
         for one in work {
-            let (lane, items) = match one {
+            let (route, items) = match one {
                 Work::Here(item) => (None, vec![item]),
-                Work::There(lane, items) => (Some(lane), items),
+                Work::There(route, items) => (Some(route), items),
             };
             let answers = items.into_iter().map(|item| {
                 let is_written = is_written(item.partition.partition.0);
-                (item, is_written)
+                Attempt { item, is_written }
             });
             let answers = answers.collect();
             let reports = queue.answered(answers, at);
@@ -323,7 +359,7 @@ mod tests {
                 .iter()
                 .map(|(_, partitions)| partitions.len())
                 .sum::<usize>();
-            lane.into_iter().for_each(|lane| queue.release(lane));
+            route.into_iter().for_each(|route| queue.release(route));
         }
 
         reported
@@ -334,13 +370,13 @@ mod tests {
         let there = |_: &TopicPartition| Leader::There(NodeId(2));
         let mut queue = queue(&[&[0, 1], &[1, 2]], false);
         let (work, _) = queue.take(START, there);
-        assert_eq!(sent(&work), [(Some((NodeId(2), false)), vec![0, 1, 1, 2])]);
+        assert_eq!(sent(&work), [(Some(REGULAR), vec![0, 1, 1, 2])]);
         assert_eq!(answer(&mut queue, work, START, |index| index != 1), 2);
         assert_eq!(queue.next_due(), Some(START.after(PAUSE_MIN)));
 
         let later = START.after(PAUSE_MIN);
         let (failing, _) = queue.take(later, there);
-        assert_eq!(sent(&failing), [(Some((NodeId(2), true)), vec![1, 1])]);
+        assert_eq!(sent(&failing), [(Some(RETRIES), vec![1, 1])]);
         let extra = self::queue(&[&[3]], false).jobs.remove(&0).unwrap();
         queue.add(
             extra.owner,
@@ -352,8 +388,8 @@ mod tests {
         let (work, _) = queue.take(later, there);
         assert_eq!(
             sent(&work),
-            [(Some((NodeId(2), false)), vec![3])],
-            "the other lane is busy"
+            [(Some(REGULAR), vec![3])],
+            "the other route is busy"
         );
         assert_eq!(answer(&mut queue, work, later, |_| true), 1);
         assert_eq!(answer(&mut queue, failing, later, |_| true), 2);
@@ -386,15 +422,15 @@ mod tests {
     }
 
     #[test]
-    fn markers_that_wait_for_a_lane_end_with_their_coordinator() {
-        let lane = (NodeId(2), false);
+    fn markers_that_wait_for_a_route_end_with_their_coordinator() {
+        let route = REGULAR;
         let there = |_: &TopicPartition| Leader::There(NodeId(2));
         let mut queue = queue(&[&[0], &[1]], false);
-        queue.busy.insert(lane);
+        queue.busy.insert(route);
         assert!(queue.take(START, there).0.is_empty());
         queue.jobs.get_mut(&0).unwrap().owner = Arc::new(Coordinator { is_stopped: true });
-        queue.release(lane);
-        assert_eq!(sent(&queue.take(START, there).0), [(Some(lane), vec![1])]);
+        queue.release(route);
+        assert_eq!(sent(&queue.take(START, there).0), [(Some(route), vec![1])]);
     }
 
     #[test]

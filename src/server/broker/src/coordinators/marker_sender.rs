@@ -9,7 +9,7 @@ use milena_log::producers::NewMarker;
 use milena_metadata::Image;
 use milena_probe::sometimes;
 use milena_runtime::sync::Notify;
-use milena_runtime::{Lane as TaskLane, Runtime, Shared, select};
+use milena_runtime::{Lane, Runtime, Shared, select};
 use milena_types::{ErrorCode, NodeId, PartitionIndex, TopicName, TopicPartition};
 use milena_wire::Str;
 use milena_wire::messages::write_txn_markers_request::{
@@ -18,7 +18,9 @@ use milena_wire::messages::write_txn_markers_request::{
 use milena_wire::messages::write_txn_markers_response::WriteTxnMarkersResponse;
 
 use crate::coordinators::broker_connections::BrokerConnections;
-use crate::coordinators::marker_queue::{Item, Lane, Leader, MarkerQueue, Owner, Reports, Work};
+use crate::coordinators::marker_queue::{
+    Attempt, Item, Leader, MarkerQueue, Owner, Reports, Route, Work,
+};
 use crate::coordinators::marker_writer::MarkerWriter;
 use crate::metadata_view::MetadataView;
 
@@ -37,8 +39,14 @@ pub(crate) struct MarkerSender {
     node_id: NodeId,
     metadata: MetadataView,
     writer: MarkerWriter,
-    /// One for all partitions, and one for those that fail.
-    connections: Arc<[BrokerConnections; 2]>,
+    connections: Arc<MarkerConnections>,
+}
+
+/// The two connections to each other broker.
+pub(crate) struct MarkerConnections {
+    pub regular: BrokerConnections,
+    /// For partitions whose last attempt failed.
+    pub retries: BrokerConnections,
 }
 
 impl MarkerSender {
@@ -48,7 +56,7 @@ impl MarkerSender {
         node_id: NodeId,
         metadata: &MetadataView,
         writer: &MarkerWriter,
-        connections: [BrokerConnections; 2],
+        connections: MarkerConnections,
     ) -> MarkerSender {
         let sender = MarkerSender {
             queue: runtime.shared(MarkerQueue::default()),
@@ -61,7 +69,7 @@ impl MarkerSender {
         };
 
         let task = sender.clone();
-        runtime.spawn(TaskLane::Data, "transaction-markers", async move {
+        runtime.spawn(Lane::Data, "transaction-markers", async move {
             task.run().await
         });
 
@@ -89,10 +97,9 @@ impl MarkerSender {
 
             for work in ready {
                 let sender = self.clone();
-                self.runtime
-                    .spawn(TaskLane::Data, "write-markers", async move {
-                        sender.write(work).await
-                    });
+                self.runtime.spawn(Lane::Data, "write-markers", async move {
+                    sender.write(work).await
+                });
             }
 
             match self.queue.with_now(|queue| queue.next_due()) {
@@ -106,22 +113,23 @@ impl MarkerSender {
     }
 
     async fn write(&self, work: Work) {
-        let (lane, answers) = match work {
+        let (route, answers) = match work {
             Work::Here(item) => {
                 let deadline = self.writer.deadline(COMMIT_WAIT);
                 let code = self
                     .writer
                     .write(&item.partition, &item.marker, deadline)
                     .await;
-                (None, vec![(item, is_written(code))])
+                let is_written = is_written(code);
+                (None, vec![Attempt { item, is_written }])
             }
-            Work::There(lane, items) => (Some(lane), self.send(lane, items).await),
+            Work::There(route, items) => (Some(route), self.send(route, items).await),
         };
 
         let now = self.runtime.clock.now();
         let reports = self.queue.with_now(|queue| {
-            if let Some(lane) = lane {
-                queue.release(lane);
+            if let Some(route) = route {
+                queue.release(route);
             }
             queue.answered(answers, now)
         });
@@ -130,9 +138,15 @@ impl MarkerSender {
     }
 
     /// Sends markers to another broker. Returns for each whether the partition has it.
-    async fn send(&self, (node, is_failing): Lane, items: Vec<Item>) -> Vec<(Item, bool)> {
+    async fn send(&self, route: Route, items: Vec<Item>) -> Vec<Attempt> {
+        let node = route.node;
+        let connections = if route.is_for_retries {
+            &self.connections.retries
+        } else {
+            &self.connections.regular
+        };
+
         let request = request_with(&items);
-        let connections = &self.connections[usize::from(is_failing)];
         let codes = match connections.call(node, &request).await {
             Ok(response) => codes_of(&response),
             Err(reason) => {
@@ -150,7 +164,7 @@ impl MarkerSender {
                 item.partition.partition.0,
             );
             let is_written = codes.get(&key).is_some_and(|code| is_written(*code));
-            answers.push((item, is_written));
+            answers.push(Attempt { item, is_written });
         }
         answers
     }

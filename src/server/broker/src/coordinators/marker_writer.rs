@@ -16,6 +16,7 @@ use crate::fetch::purgatory::{Expired, Kind, Purgatory};
 use crate::metadata_view::MetadataView;
 use crate::partition::Partition;
 use crate::partition::refused::Refused;
+use crate::partition::transactions::OffsetsMarker;
 
 /// How far the write of a marker has come.
 enum Progress {
@@ -118,12 +119,10 @@ impl MarkerWriter {
             coordinator_epoch: new.marker.coordinator_epoch,
         };
 
-        let answer = match partition
-            .end_offsets(new, || coordinator.call(request))
-            .await?
-        {
-            Ok(answer) => answer,
-            Err(wait) => return Ok(Progress::Appended(wait)),
+        let send = || coordinator.call(request);
+        let answer = match partition.end_offsets(new, send).await? {
+            OffsetsMarker::Sent(answer) => answer,
+            OffsetsMarker::Written(wait) => return Ok(Progress::Appended(wait)),
         };
 
         let late = self.runtime.sleep_until(deadline);

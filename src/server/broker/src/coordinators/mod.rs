@@ -31,7 +31,7 @@ use crate::snapshot::Snapshot;
 use broker_connections::BrokerConnections;
 use group_core::ClusterSource;
 use group_rules::GroupRules;
-use marker_sender::MarkerSender;
+use marker_sender::{MarkerConnections, MarkerSender};
 use marker_writer::MarkerWriter;
 use topic_coordinators::TopicCoordinators;
 use transaction_requests::TransactionRequests;
@@ -87,8 +87,17 @@ impl Coordinators {
         let groups = Arc::new(groups(services));
         let marker_writer = MarkerWriter::new(runtime, metadata, purgatory, &groups);
 
-        let lanes = [connections("markers"), connections("markers-retried")];
-        let markers = MarkerSender::start(runtime, node_id, metadata, &marker_writer, lanes);
+        let marker_connections = MarkerConnections {
+            regular: connections("markers"),
+            retries: connections("markers-retried"),
+        };
+        let markers = MarkerSender::start(
+            runtime,
+            node_id,
+            metadata,
+            &marker_writer,
+            marker_connections,
+        );
 
         let transaction_version = runtime.shared(0);
         let transactions = Arc::new(transactions(services, &markers, &transaction_version));
@@ -186,7 +195,7 @@ fn transactions(
         max_timeout: transactions.max_timeout,
         id_expiration: transactions.id_expiration,
         allows_two_phase_commit: transactions.allows_two_phase_commit,
-        // the rules know the level when a coordinator starts
+        // This is a placeholder: `TransactionRules::new_core` sets the current level.
         transaction_version: 0,
     };
 

@@ -68,7 +68,7 @@ impl TransactionRequests {
             ErrorCode::NetworkException
         };
 
-        // it cannot be encoded for a broker that knows only the versions for clients
+        // The request cannot be encoded for a broker that knows only the versions for clients.
         let request = AddPartitionsToTxnRequest {
             transactions: vec![transaction],
             ..Default::default()

@@ -172,10 +172,8 @@ impl Waiting {
             changed: changed.clone(),
         };
 
-        always!(
-            self.requests.insert(number, request).is_none(),
-            "a request's number is used once"
-        );
+        let replaced = self.requests.insert(number, request);
+        always!(replaced.is_none(), "a request's number is used once");
 
         let is_next_deadline = self.by_deadline.first() == Some(&(deadline, number));
         (number, is_next_deadline)

@@ -46,7 +46,7 @@ struct LastAnswer {
 pub(crate) struct Entry {
     pub topic: Arc<NamedTopic>,
     pub params: PartitionFetch,
-    /// `None` if there was none, or an error.
+    /// `None` if it was not answered yet, or with an error.
     last_answer: Option<LastAnswer>,
 }
 
@@ -186,7 +186,7 @@ impl SessionPartitions {
 impl Entry {
     /// Whether `data` must be sent: it differs from the last answer, or the client does not know
     /// that answer.
-    pub(crate) fn is_news(&self, data: &PartitionData) -> bool {
+    pub(crate) fn must_send(&self, data: &PartitionData) -> bool {
         let known_high_watermark = self.params.high_watermark;
         let has_newer_high_watermark = known_high_watermark >= Offset::ZERO
             && known_high_watermark.get() < data.high_watermark;
@@ -307,38 +307,41 @@ mod tests {
         let mut partitions = SessionPartitions::default();
         partitions.update(&[topic(Uuid::ONE, &[(0, 1)])], &[]);
 
-        let is_news = |partitions: &SessionPartitions, data: &PartitionData| {
+        let must_send = |partitions: &SessionPartitions, data: &PartitionData| {
             partitions
                 .iter()
                 .next()
                 .expect("there is one")
-                .is_news(data)
+                .must_send(data)
         };
 
         assert!(
-            is_news(&partitions, &answer(0, 5, "")),
+            must_send(&partitions, &answer(0, 5, "")),
             "there was no answer yet"
         );
         note_answer(&mut partitions, answer(0, 5, ""));
-        assert!(!is_news(&partitions, &answer(0, 5, "")));
+        assert!(!must_send(&partitions, &answer(0, 5, "")));
         assert!(
-            is_news(&partitions, &answer(0, 6, ""))
-                && is_news(&partitions, &answer(0, 5, "records"))
+            must_send(&partitions, &answer(0, 6, ""))
+                && must_send(&partitions, &answer(0, 5, "records"))
         );
 
         let raised = PartitionData {
             log_start_offset: 1,
             ..answer(0, 5, "")
         };
-        assert!(is_news(&partitions, &raised));
+        assert!(must_send(&partitions, &raised));
 
         let refused = PartitionData {
             error_code: 6,
             ..answer(0, 5, "")
         };
-        assert!(is_news(&partitions, &refused));
+        assert!(must_send(&partitions, &refused));
         note_answer(&mut partitions, refused);
-        assert!(is_news(&partitions, &answer(0, 5, "")), "the error is gone");
+        assert!(
+            must_send(&partitions, &answer(0, 5, "")),
+            "the error is gone"
+        );
     }
 
     #[test]
@@ -351,7 +354,7 @@ mod tests {
         assert!(
             partitions
                 .iter()
-                .all(|entry| entry.is_news(&answer(0, 5, "")))
+                .all(|entry| entry.must_send(&answer(0, 5, "")))
         );
         of.partitions[0].high_watermark = 5;
         of.partitions[0].log_start_offset = 2;
@@ -363,7 +366,9 @@ mod tests {
         };
         note_answer(&mut partitions, starts_later.clone());
         assert!(
-            partitions.iter().all(|entry| entry.is_news(&starts_later)),
+            partitions
+                .iter()
+                .all(|entry| entry.must_send(&starts_later)),
             "it has not deleted the records yet"
         );
     }

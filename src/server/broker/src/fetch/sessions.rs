@@ -16,14 +16,16 @@ use milena_wire::messages::fetch_request::FetchRequest;
 use crate::fetch::session_partitions::SessionPartitions;
 
 /// The `session_epoch` that starts a session.
-const INITIAL: i32 = 0;
+const INITIAL_EPOCH: i32 = 0;
 /// The `session_epoch` of a request without a session.
-const FINAL: i32 = -1;
+const FINAL_EPOCH: i32 = -1;
+/// The `session_id` of a response that belongs to no session.
+const NO_SESSION: i32 = 0;
 /// How long a session is protected from eviction after its start and its last use.
 const PROTECTED: Duration = Duration::from_secs(120);
 /// The most partitions in all sessions of consumers together. Each takes about 200 bytes and its
 /// name, and one request can name a million.
-const PARTITIONS_MOST: usize = 500_000;
+const PARTITIONS_MAX: usize = 500_000;
 
 /// What happens to the partitions of a request after its response.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -32,8 +34,8 @@ pub(crate) enum SessionUse {
     None,
     /// They start a session, by topic ids or names.
     Begin { by_id: bool },
-    /// They belong to session `id`, the `nth` of this broker.
-    Continue { id: i32, nth: u64 },
+    /// They belong to the session with this id and serial number.
+    Continue { id: i32, serial: u64 },
 }
 
 /// The sessions of one broker.
@@ -46,7 +48,7 @@ struct Sessions {
     slots: usize,
     kept: BTreeMap<i32, Session>,
     /// The number of partitions in sessions of consumers.
-    of_consumers: usize,
+    consumer_partitions: usize,
     /// The number of sessions that were ever started. Ids can be used again.
     begun: u64,
     /// Sessions that have ended. They are dropped outside the lock, as that can take long.
@@ -55,7 +57,7 @@ struct Sessions {
 
 struct Session {
     /// Tells this session from an earlier one with the same id.
-    nth: u64,
+    serial: u64,
     /// The epoch of the next request.
     epoch: i32,
     by_id: bool,
@@ -76,7 +78,7 @@ impl FetchSessions {
         let sessions = Sessions {
             slots,
             kept: BTreeMap::new(),
-            of_consumers: 0,
+            consumer_partitions: 0,
             begun: 0,
             ended: Vec::new(),
         };
@@ -99,7 +101,8 @@ impl FetchSessions {
 
         // a session can be evicted at any time, and its client then sends all partitions again
         let forget = buggify!("fetch sessions: one is forgotten");
-        let entered = self.enter(|sessions| {
+        let taken = self.with_sessions(|sessions| {
+            // The session of another principal is treated as if it did not exist.
             if owner.is_some() && sessions.is_foreign(request.session_id, owner) {
                 return without_session(request, version);
             }
@@ -109,7 +112,7 @@ impl FetchSessions {
             }
             sessions.take(request, version, now)
         });
-        let (mut partitions, session_use) = entered
+        let (mut partitions, session_use) = taken
             .await
             .inspect_err(|_| sometimes!("a fetch named an unknown session"))?;
 
@@ -117,8 +120,8 @@ impl FetchSessions {
         Ok((partitions, session_use))
     }
 
-    /// Keeps `partitions` for the next request. Returns the session id for the response; 0 if there
-    /// is no session, and the client must name all partitions next time.
+    /// Keeps `partitions` for the next request. Returns the session id for the response. After
+    /// [`NO_SESSION`], the client must name all partitions next time.
     pub(crate) async fn close(
         &self,
         session_use: SessionUse,
@@ -128,7 +131,7 @@ impl FetchSessions {
     ) -> i32 {
         let now = self.runtime.clock.now();
         let random = || self.runtime.entropy.next_u64();
-        self.enter(|sessions| {
+        self.with_sessions(|sessions| {
             let id = sessions.close(session_use, partitions, is_follower, now, &random);
             if let Some(owner) = owner
                 && let Some(session) = sessions.kept.get_mut(&id)
@@ -140,8 +143,9 @@ impl FetchSessions {
         .await
     }
 
-    /// Locks the sessions. Every fetch does this, so `act` must be short.
-    async fn enter<R>(&self, act: impl FnOnce(&mut Sessions) -> R) -> R {
+    /// Locks the sessions. Every fetch does this, so `act` must be short, and the sessions that it
+    /// ends are dropped after the lock is released.
+    async fn with_sessions<R>(&self, act: impl FnOnce(&mut Sessions) -> R) -> R {
         let (result, _ended) = self
             .sessions
             .with(|sessions| (act(sessions), std::mem::take(&mut sessions.ended)))
@@ -165,8 +169,8 @@ fn without_session(
     version: i16,
 ) -> Result<(SessionPartitions, SessionUse), ErrorCode> {
     let session_use = match request.session_epoch {
-        FINAL => SessionUse::None,
-        INITIAL => SessionUse::Begin {
+        FINAL_EPOCH => SessionUse::None,
+        INITIAL_EPOCH => SessionUse::Begin {
             by_id: version >= TOPIC_IDS_SINCE,
         },
         _ => return Err(ErrorCode::FetchSessionIdNotFound),
@@ -193,7 +197,7 @@ impl Sessions {
         let id = request.session_id;
         let epoch = request.session_epoch;
         let by_id = version >= TOPIC_IDS_SINCE;
-        if epoch == INITIAL || epoch == FINAL {
+        if epoch == INITIAL_EPOCH || epoch == FINAL_EPOCH {
             // a request that names all partitions ends the previous session
             self.end(id);
             return without_session(request, version);
@@ -217,8 +221,8 @@ impl Sessions {
         session.epoch = epoch.checked_add(1).unwrap_or(1);
         session.used = now;
 
-        let nth = session.nth;
-        Ok((partitions, SessionUse::Continue { id, nth }))
+        let serial = session.serial;
+        Ok((partitions, SessionUse::Continue { id, serial }))
     }
 
     fn close(
@@ -230,12 +234,12 @@ impl Sessions {
         random: &dyn Fn() -> u64,
     ) -> i32 {
         match session_use {
-            SessionUse::None => 0,
-            SessionUse::Continue { id, nth } => self.put_back(id, nth, partitions, now),
+            SessionUse::None => NO_SESSION,
+            SessionUse::Continue { id, serial } => self.put_back(id, serial, partitions, now),
             SessionUse::Begin { by_id } => {
                 self.begun += 1;
                 let session = Session {
-                    nth: self.begun,
+                    serial: self.begun,
                     epoch: 1,
                     by_id,
                     is_follower,
@@ -250,11 +254,22 @@ impl Sessions {
         }
     }
 
-    /// Returns `partitions` to their session. The result is its id, or 0 if it has ended.
-    fn put_back(&mut self, id: i32, nth: u64, partitions: SessionPartitions, now: Instant) -> i32 {
-        let Some(session) = self.kept.get_mut(&id).filter(|session| session.nth == nth) else {
-            // it was evicted meanwhile
-            return 0;
+    /// Returns `partitions` to their session. The result is its id, or [`NO_SESSION`] if it has
+    /// ended.
+    fn put_back(
+        &mut self,
+        id: i32,
+        serial: u64,
+        partitions: SessionPartitions,
+        now: Instant,
+    ) -> i32 {
+        let Some(session) = self
+            .kept
+            .get_mut(&id)
+            .filter(|session| session.serial == serial)
+        else {
+            // The session was evicted meanwhile.
+            return NO_SESSION;
         };
 
         always!(
@@ -270,39 +285,44 @@ impl Sessions {
 
         let is_follower = session.is_follower;
         if !is_follower {
-            self.of_consumers = self.of_consumers - before + after;
+            self.consumer_partitions = self.consumer_partitions - before + after;
         }
 
+        // The new partitions are counted already, so no room is needed beyond them.
         let consumer_grew = !is_follower && after > before;
-        if !is_kept || (consumer_grew && !self.has_memory_for(0, now)) {
+        if !is_kept || (consumer_grew && !self.make_room_for(0, now)) {
             self.end(id);
         }
 
-        // it may have been evicted to make room for its own partitions
-        if self.kept.contains_key(&id) { id } else { 0 }
+        // The session may also have been evicted to make room for its own partitions.
+        if self.kept.contains_key(&id) {
+            id
+        } else {
+            NO_SESSION
+        }
     }
 
-    /// Keeps `session` if there is room. The result is its new id, or 0.
+    /// Keeps `session` if there is room. The result is its new id, or [`NO_SESSION`].
     fn begin(&mut self, session: Session, now: Instant, random: &dyn Fn() -> u64) -> i32 {
         let is_kept = session
             .partitions
             .as_ref()
             .is_some_and(SessionPartitions::is_worth_keeping);
-        let has_memory = session.is_follower || self.has_memory_for(session.size, now);
-        if !is_kept || !has_memory || !self.has_slot_for(&session, now) {
-            return 0;
+        let has_room = session.is_follower || self.make_room_for(session.size, now);
+        if !is_kept || !has_room || !self.free_slot_for(&session, now) {
+            return NO_SESSION;
         }
 
         let id = loop {
             // An id is a positive number of 31 bits.
             let id = (random() >> 33) as i32;
-            if id != 0 && !self.kept.contains_key(&id) {
+            if id != NO_SESSION && !self.kept.contains_key(&id) {
                 break id;
             }
         };
 
         if !session.is_follower {
-            self.of_consumers += session.size;
+            self.consumer_partitions += session.size;
         }
         self.kept.insert(id, session);
         id
@@ -315,17 +335,17 @@ impl Sessions {
 
         if !ended.is_follower {
             always!(
-                ended.size <= self.of_consumers,
+                ended.size <= self.consumer_partitions,
                 "the partitions of every session of a consumer are counted"
             );
-            self.of_consumers -= ended.size;
+            self.consumer_partitions -= ended.size;
         }
         self.ended.push(ended);
     }
 
-    /// Whether sessions of consumers can have `more` partitions. Evicts unused sessions if needed.
-    fn has_memory_for(&mut self, more: usize, now: Instant) -> bool {
-        while self.of_consumers + more > PARTITIONS_MOST {
+    /// Evicts unused sessions of consumers until `more` partitions fit. Returns whether they do.
+    fn make_room_for(&mut self, more: usize, now: Instant) -> bool {
+        while self.consumer_partitions + more > PARTITIONS_MAX {
             let consumers = self.kept.iter().filter(|(_, session)| !session.is_follower);
             let Some(id) = longest_unused(consumers, now) else {
                 return false;
@@ -336,10 +356,10 @@ impl Sessions {
         true
     }
 
-    /// Whether there is a slot for `new`. If needed, evicts a session that was unused for long, or
-    /// else the smallest one if it is smaller than `new`: a follower evicts consumers, and every
-    /// session evicts those that are not protected any more.
-    fn has_slot_for(&mut self, new: &Session, now: Instant) -> bool {
+    /// Frees a slot for `new` if there is none, and returns whether there is one now. It evicts a
+    /// session that was unused for long, or else the smallest one if it is smaller than `new`: a
+    /// follower evicts consumers, and every session evicts those that are not protected any more.
+    fn free_slot_for(&mut self, new: &Session, now: Instant) -> bool {
         if self.kept.len() < self.slots {
             return true;
         }
@@ -399,7 +419,7 @@ mod tests {
         Sessions {
             slots,
             kept: BTreeMap::new(),
-            of_consumers: 0,
+            consumer_partitions: 0,
             begun: 0,
             ended: Vec::new(),
         }
@@ -513,7 +533,7 @@ mod tests {
             (all.len(), then, sessions.kept.len()),
             (1, SessionUse::None, 0)
         );
-        assert_eq!(sessions.of_consumers, 0);
+        assert_eq!(sessions.consumer_partitions, 0);
     }
 
     #[test]
@@ -555,7 +575,7 @@ mod tests {
     fn the_sessions_of_consumers_have_a_memory_limit() {
         let mut sessions = sessions(10);
         assert_ne!(
-            begin(&mut sessions, PARTITIONS_MOST as i32 - 1, false, at(0)),
+            begin(&mut sessions, PARTITIONS_MAX as i32 - 1, false, at(0)),
             0
         );
 
@@ -575,13 +595,13 @@ mod tests {
         )
         .unwrap();
         assert_eq!(sessions.close(then, more, false, at(1), &|| 0), 0);
-        assert_eq!(sessions.of_consumers, PARTITIONS_MOST - 1);
+        assert_eq!(sessions.consumer_partitions, PARTITIONS_MAX - 1);
         assert_ne!(
             begin(&mut sessions, 5, false, at(200)),
             0,
             "the large one was evicted"
         );
-        assert_eq!(sessions.of_consumers, 5);
+        assert_eq!(sessions.consumer_partitions, 5);
     }
 
     #[test]
@@ -663,7 +683,7 @@ mod tests {
                 let mut told = Vec::new();
                 for entry in partitions.iter() {
                     let data = answer(entry.params.partition);
-                    if entry.is_news(&data) {
+                    if entry.must_send(&data) {
                         told.push(data);
                     }
                 }

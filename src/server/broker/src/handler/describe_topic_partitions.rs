@@ -93,7 +93,8 @@ fn page(
         .max(1);
     let mut answer = DescribeTopicPartitionsResponse::default();
 
-    // denied topics take no room, so they can never be in a cursor
+    // Denied topics take no room, so they can never be in a cursor. They get an error only if the
+    // request names them.
     names.retain(|name| {
         if body.topics.is_empty() {
             return access.allows(Operation::Describe, ResourceType::Topic, name);

@@ -44,8 +44,8 @@ struct View<'a> {
     /// The listener that the client uses.
     listener: &'a str,
     access: &'a Access,
-    /// Why the topic of the coordinators does not exist.
-    missing: &'a str,
+    /// Why the topic of the coordinators was not created; empty if that was not tried.
+    missing_reason: &'a str,
     key_type: i8,
     version: i16,
 }
@@ -84,7 +84,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
             |key: &Str| access.allows(Operation::Describe, resource_of(body.key_type), key);
 
         // a client without any permission creates nothing
-        let missing = match topic_of(body.key_type) {
+        let missing_reason = match topic_of(body.key_type) {
             Some(topic) if access.is_open() || keys.iter().any(is_allowed) => {
                 create_topic(&broker, topic).await
             }
@@ -96,7 +96,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
             image: &snapshot.image,
             listener: &request.connection.listener,
             access: &access,
-            missing: &missing,
+            missing_reason: &missing_reason,
             key_type: body.key_type,
             version: request.version,
         };
@@ -122,8 +122,8 @@ fn resource_of(key_type: i8) -> ResourceType {
     }
 }
 
-/// Creates the `topic` of coordinators if it does not exist, and waits for it. Returns why it was
-/// not created.
+/// Creates the `topic` of coordinators if it does not exist, and waits for it. Returns the message
+/// for the client in case the topic is still missing then.
 async fn create_topic(broker: &Broker, topic: &str) -> String {
     if broker.snapshot().await.image.topic(topic).is_some() {
         return String::new();
@@ -204,7 +204,10 @@ impl View<'_> {
 
         let unavailable = |reason| (ErrorCode::CoordinatorNotAvailable, reason);
         let topic = topic_of(self.key_type).ok_or(unavailable(NOT_SERVED))?;
-        let topic = self.image.topic(topic).ok_or(unavailable(self.missing))?;
+        let topic = self
+            .image
+            .topic(topic)
+            .ok_or(unavailable(self.missing_reason))?;
         let partition = topic
             .partition(partition_of(key, topic))
             .ok_or(unavailable(NO_LEADER))?;

@@ -29,6 +29,11 @@ const LATEST_TIERED: i64 = -5;
 /// The first offset that is not in tiered storage yet (KIP-1023): there is no tiered storage.
 const EARLIEST_PENDING_UPLOAD: i64 = -6;
 
+/// The first version with the leader epoch in the response (KIP-320).
+const LEADER_EPOCH_SINCE: i16 = 4;
+/// The first version in which clients know `OFFSET_NOT_AVAILABLE` (KIP-207).
+const OFFSET_NOT_AVAILABLE_SINCE: i16 = 5;
+
 struct Found {
     timestamp: Timestamp,
     offset: Offset,
@@ -64,6 +69,8 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
 
         for partition in &topic.partitions {
             let index = partition.partition_index;
+
+            // A partition that is named more than once gets one answer, which is an error.
             let is_twice = twice.contains(&(rank, index));
             if is_twice && !rejected.insert((rank, index)) {
                 continue;
@@ -129,8 +136,7 @@ fn respond(
 ) -> ListOffsetsPartitionResponse {
     let (code, found) = match found {
         Ok(found) => (ErrorCode::None, found),
-        // this error code is new in version 5 (KIP-207)
-        Err(ErrorCode::OffsetNotAvailable) if version < 5 => {
+        Err(ErrorCode::OffsetNotAvailable) if version < OFFSET_NOT_AVAILABLE_SINCE => {
             (ErrorCode::LeaderNotAvailable, NOTHING)
         }
         Err(code) => (code, NOTHING),
@@ -141,8 +147,7 @@ fn respond(
         error_code: code.code(),
         timestamp: found.timestamp.get(),
         offset: found.offset.get(),
-        // this field is new in version 4 (KIP-320)
-        leader_epoch: if version >= 4 {
+        leader_epoch: if version >= LEADER_EPOCH_SINCE {
             found.leader_epoch.get()
         } else {
             LeaderEpoch::UNKNOWN.get()
@@ -216,7 +221,8 @@ async fn find(
         }
         LATEST_TIERED | EARLIEST_PENDING_UPLOAD => return Ok(NOTHING),
         MAX_TIMESTAMP => {
-            // an earlier leader may have shown a newer record
+            // This fails until a new leader knows what is committed: an earlier leader may have
+            // shown a newer record.
             partition.latest().await?;
             readable.view.max_timestamp(&broker.off_lane, below).await
         }
@@ -230,7 +236,8 @@ async fn find(
 
     let record = record.map_err(|error| error.code())?;
     let Some((timestamp, offset, leader_epoch)) = record else {
-        // an earlier leader may have shown such a record above the current high watermark
+        // This fails until a new leader knows what is committed: an earlier leader may have shown
+        // such a record above the current high watermark.
         partition.latest().await?;
         return Ok(NOTHING);
     };

@@ -53,7 +53,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         let missing = missing_topics(&broker.snapshot().await.image, access, &body);
         let requester = (!missing.is_empty()).then(|| requester(&request));
         broker.auto_topic_creation.begin(requester, &missing).await;
-        if names_only(&body, &missing) {
+        if requests_only_missing(&body, &missing) {
             broker.auto_topic_creation.until_ended(&missing).await;
         }
     }
@@ -72,7 +72,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         version: request.version,
     };
 
-    if names_all(&body, request.version) {
+    if requests_all_topics(&body, request.version) {
         for topic in view.image.topics() {
             let name = topic.name.as_str();
             if access.allows(Operation::Describe, ResourceType::Topic, name) {
@@ -127,7 +127,7 @@ fn reject_all(body: &MetadataRequest) -> MetadataResponse {
 }
 
 /// Version 0 requests all topics with an empty list, later versions with no list.
-fn names_all(body: &MetadataRequest, version: i16) -> bool {
+fn requests_all_topics(body: &MetadataRequest, version: i16) -> bool {
     match &body.topics {
         None => true,
         Some(topics) => version == 0 && topics.is_empty(),
@@ -163,7 +163,7 @@ fn missing_topics(image: &Image, access: &Access, body: &MetadataRequest) -> BTr
 }
 
 /// Whether all requested topics are `missing`.
-fn names_only(body: &MetadataRequest, missing: &BTreeSet<TopicName>) -> bool {
+fn requests_only_missing(body: &MetadataRequest, missing: &BTreeSet<TopicName>) -> bool {
     let is_missing = |topic: &MetadataRequestTopic| {
         topic.topic_id.is_zero()
             && topic
@@ -298,9 +298,11 @@ impl View<'_> {
 
     fn partition(&self, partition_index: i32, partition: &Partition) -> MetadataResponsePartition {
         let leader = leader(self.image, partition, self.listener);
-        let is_elsewhere = partition.leader.is_some() && self.version >= LISTENERS_SINCE;
+
+        // If the partition has a leader that this client cannot reach, newer clients are told so.
+        let blames_listener = partition.leader.is_some() && self.version >= LISTENERS_SINCE;
         let code = match leader {
-            NodeId::NONE if is_elsewhere => ErrorCode::ListenerNotFound,
+            NodeId::NONE if blames_listener => ErrorCode::ListenerNotFound,
             NodeId::NONE => ErrorCode::LeaderNotAvailable,
             _ => ErrorCode::None,
         };

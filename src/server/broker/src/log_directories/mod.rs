@@ -144,9 +144,11 @@ impl LogDirectories {
         !self.offline_at_start.is_empty() || !self.failed_ids().is_empty()
     }
 
-    /// Resolves a directory id from the metadata: one that says that a replica does not open leads
-    /// to the directory that holds it.
+    /// The directory that an id in the metadata refers to. A replica whose log does not open is
+    /// reported with the [`directory::withheld`] form of its directory's id; this returns the real
+    /// id for it. Any other id is returned unchanged.
     pub fn resolve(&self, reported: DirectoryId) -> DirectoryId {
+        // `withheld` is its own inverse.
         let holder = directory::withheld(reported);
         self.all
             .iter()
@@ -167,6 +169,7 @@ impl LogDirectories {
             let (index, chosen) = working.min_by_key(|(index, directory)| {
                 let is_unassigned = assigned != Some(directory.id());
                 let is_cordoned = cordoned.contains(&directory.id());
+                // `false` sorts first, so this is the order of preference.
                 (is_unassigned, is_cordoned, logs[*index], *index)
             })?;
 

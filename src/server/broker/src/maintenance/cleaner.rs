@@ -81,6 +81,8 @@ pub(crate) fn start(
     runtime.spawn(Lane::Data, "log-cleaner", async move {
         while cleaner.is_running() {
             cleaner.runtime.sleep(config.backoff).await;
+
+            // There is no pause while some partition is dirty enough.
             while cleaner.is_running() && cleaner.clean_dirtiest().await {}
         }
     });
@@ -129,10 +131,10 @@ impl Cleaner {
         match after_failure(error) {
             AfterFailure::RetryLater => {
                 let now = self.runtime.clock.now();
-                let is_news = self
-                    .schedule
-                    .retry_later(id, now, self.backoff, error.to_string());
-                if matches!(error, CleanError::Stopped(_)) || !is_news {
+                let is_new_error =
+                    self.schedule
+                        .retry_later(id, now, self.backoff, error.to_string());
+                if matches!(error, CleanError::Stopped(_)) || !is_new_error {
                     tracing::debug!(partition = %name, %error, "cleaning given up");
                 } else {
                     tracing::warn!(partition = %name, %error, "not cleaned; trying again later");
@@ -220,8 +222,14 @@ impl Cleaner {
         }
 
         let cleaned = cleaning.cleaned();
-        tracing::info!(partition = %partition.name, from = %candidate.dirt.first_dirty, %end,
-            records = cleaned.records_read, kept = cleaned.records_kept, "cleaned");
+        tracing::info!(
+            partition = %partition.name,
+            from = %candidate.dirt.first_dirty,
+            %end,
+            records = cleaned.records_read,
+            kept = cleaned.records_kept,
+            "cleaned"
+        );
         sometimes!("a log was cleaned");
         sometimes!(
             "a cleaning took records out",
@@ -267,9 +275,9 @@ impl Partition {
         })
     }
 
-    /// Markers and tombstones are removed only if `is_in_sync`. A replica that has the records of a
-    /// transaction and never gets its marker would keep it open for ever, or give it the result of
-    /// the producer's next one.
+    /// Begins to clean `candidate`. Markers and tombstones are removed only if `is_in_sync`: a
+    /// replica that has the records of a transaction and never gets its marker would keep it open
+    /// for ever, or give it the result of the producer's next one.
     async fn begin_cleaning(
         &self,
         candidate: &Candidate,
@@ -286,8 +294,8 @@ impl Partition {
         let mut now = self.runtime.clock.wall();
         let mut rules = candidate.rules;
         if !is_in_sync {
-            // seen from time 0, no delete horizon has passed; new ones are the same as seen from
-            // now
+            // The cleaning runs as if it were time 0, when no delete horizon has passed. The
+            // retention grows by as much, so that new horizons are the same as with the real time.
             rules.delete_retention_ms = rules.delete_retention_ms.saturating_add(now.get());
             now = Timestamp(0);
         }

@@ -85,12 +85,12 @@ impl CleaningSchedule {
         reason: String,
     ) -> bool {
         let until = now.after(backoff.max(BACKOFF_MIN));
-        let is_news = self
+        let is_new_error = self
             .delayed
             .get(&id)
             .is_none_or(|(_, before)| *before != reason);
         self.delayed.insert(id, (until, reason));
-        is_news
+        is_new_error
     }
 
     /// Excludes a partition that cannot be cleaned.

@@ -61,10 +61,10 @@ impl FlushState {
 
     /// Replaces the limits.
     pub fn change(&mut self, limits: FlushLimits, log_end: LogEndOffset) {
-        let was_left = self.limits.messages > 1 && log_end.offset() > self.submitted;
+        let has_unsynced = self.limits.messages > 1 && log_end.offset() > self.submitted;
         sometimes!(
             "a partition with unsynced records was set to sync every append",
-            was_left && limits.messages == 1
+            has_unsynced && limits.messages == 1
         );
         self.limits = limits;
     }
@@ -99,7 +99,8 @@ impl FlushState {
         true
     }
 
-    /// The latest time to submit the unsynced records.
+    /// The latest time to submit the unsynced records; `None` if there are none, or `flush.ms` is
+    /// unlimited.
     fn due(&self) -> Option<Instant> {
         let ms = u64::try_from(self.limits.ms).unwrap_or(0);
         let due = self.unsynced_since?.after(Duration::from_millis(ms));
@@ -160,6 +161,7 @@ impl Partition {
         if begins {
             match log.take_unsynced() {
                 Some(unsynced) => self.submit(unsynced),
+                // There is nothing to sync after all, so the submission ends at once.
                 None => {
                     self.state.with(|state| state.flush.end()).await;
                 }

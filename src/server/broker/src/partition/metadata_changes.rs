@@ -36,7 +36,8 @@ pub(crate) struct PendingChange {
 
 impl Partition {
     /// Applies `change`. Returns true if the partition was busy and a new task will apply it.
-    pub(crate) async fn change(self: &Arc<Partition>, change: MetadataChange) -> bool {
+    pub(crate) async fn apply_or_defer(self: &Arc<Partition>, change: MetadataChange) -> bool {
+        // A change must not overtake an earlier one that still waits for its task.
         let has_task = self.pending_change.with(|pending| pending.has_task).await;
         if !has_task && let Ok(mut writer) = self.writer.try_lock() {
             // a closed or deleted log needs no changes
@@ -73,6 +74,8 @@ impl Partition {
             let newest = self
                 .pending_change
                 .with(|pending| {
+                    // The task ends in the same step in which it finds nothing, so that the next
+                    // change starts a new one.
                     pending.has_task = pending.waiting.is_some();
                     pending.waiting.take()
                 })

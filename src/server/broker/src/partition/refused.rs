@@ -33,7 +33,7 @@ impl Refused {
 
     /// Adds the log start of the partition that rejected the append. Kafka returns it except for
     /// some errors, and except for batches that were rejected before they reached the log.
-    pub(crate) fn by(self, log_start: LogStartOffset) -> Refused {
+    pub(crate) fn with_log_start(self, log_start: LogStartOffset) -> Refused {
         let is_format_error = matches!(&self.why, Why::Batch(error) if error.is_format_error());
         let is_withheld = matches!(
             self.code,
@@ -103,13 +103,13 @@ mod tests {
     #[test]
     fn the_log_start_is_returned_for_the_same_errors_as_in_kafka() {
         let start = LogStartOffset(Offset(7));
-        let told = |code| Refused::from(code).by(start).log_start();
+        let told = |code| Refused::from(code).with_log_start(start).log_start();
         assert_eq!(told(ErrorCode::InvalidRecord), Some(start));
         assert_eq!(told(ErrorCode::OutOfOrderSequenceNumber), Some(start));
         assert_eq!(told(ErrorCode::CorruptMessage), None);
         assert_eq!(told(ErrorCode::MessageTooLarge), None);
 
-        let judged = |error| Refused::from(error).by(start).log_start();
+        let judged = |error| Refused::from(error).with_log_start(start).log_start();
         assert_eq!(
             judged(BatchError::NoBatch),
             None,

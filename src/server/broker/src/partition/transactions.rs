@@ -18,6 +18,14 @@ use crate::partition::verifications::{TransactionalBatch, Verification};
 /// Kafka's message for a batch without an open or verified transaction.
 const NOT_IN_TRANSACTION: &str = "Record was not part of an ongoing transaction";
 
+/// What happened to a marker for a partition of `__consumer_offsets`.
+pub(crate) enum OffsetsMarker<R> {
+    /// It was sent to the group coordinator, with this result.
+    Sent(R),
+    /// It is in the log already, and counts once this is acknowledged.
+    Written(AckWait),
+}
+
 impl TransactionalBatch {
     /// The producer fields of a batch; `None` if it does not belong to a transaction.
     pub(crate) fn of(header: &BatchHeader) -> Option<TransactionalBatch> {
@@ -128,13 +136,13 @@ impl Partition {
         })
     }
 
-    /// Decides about a marker that the group coordinator writes, and calls `send` if it must. If
-    /// the marker is in the log already, the inner error is the condition for its acknowledgement.
+    /// Decides about a marker that the group coordinator writes, and calls `send` unless the marker
+    /// is in the log already.
     pub(crate) async fn end_offsets<R>(
         &self,
         new: &NewMarker,
         send: impl FnOnce() -> R,
-    ) -> Result<Result<R, AckWait>, Refused> {
+    ) -> Result<OffsetsMarker<R>, Refused> {
         let writer = self.writer.lock().await;
         let log = writer.as_ref().ok_or(ErrorCode::NotLeaderOrFollower)?;
         let leader_epoch = self
@@ -147,7 +155,7 @@ impl Partition {
             .map_err(|error| self.refusal(error))?;
 
         if verdict == MarkerVerdict::Written && new.raises_epoch {
-            return Ok(Err(AckWait {
+            return Ok(OffsetsMarker::Written(AckWait {
                 acks: Acks::All,
                 leader_epoch,
                 required: log.log_end_offset(),
@@ -158,7 +166,7 @@ impl Partition {
             all.end_by_marker(&with_epoch_rule(log, new));
             send()
         });
-        Ok(Ok(sent))
+        Ok(OffsetsMarker::Sent(sent))
     }
 
     /// Writes the marker that ends a transaction, unless it is written. It counts when the result
@@ -223,8 +231,8 @@ fn is_fenced(log: &Log, batch: &TransactionalBatch) -> bool {
         .is_some_and(|known| known.epoch() > batch.epoch)
 }
 
-/// WriteTxnMarkers before version 2 does not say whether a marker raises the epoch. An open
-/// transaction shows it.
+/// `new`, with `raises_epoch` set if the producer has an open transaction in an older epoch.
+/// WriteTxnMarkers before version 2 does not say whether a marker raises the epoch.
 fn with_epoch_rule(log: &Log, new: &NewMarker) -> NewMarker {
     let open = log
         .producers()

@@ -13,7 +13,7 @@ use milena_types::{ErrorCode, Instant, LeaderEpoch, ProducerEpoch, ProducerId, S
 
 /// How long a verification is kept after the last batch of its producer. It takes a few requests,
 /// each with a timeout.
-const KEPT: Duration = Duration::from_secs(300);
+const RETENTION: Duration = Duration::from_secs(300);
 
 /// The most verifications of a partition. Further producers must try again.
 const PENDING_MAX: usize = 10_000;
@@ -46,6 +46,7 @@ impl Verification {
 struct Pending {
     epoch: ProducerEpoch,
     leader_epoch: LeaderEpoch,
+    /// Tells this verification from an earlier one of the same producer.
     number: u64,
     /// The lowest sequence that the producer sent. Later batches must not be appended before it.
     lowest_sequence: Sequence,
@@ -83,7 +84,7 @@ impl Verifications {
             epoch,
             first_sequence,
         } = batch;
-        let until = now.after(KEPT);
+        let until = now.after(RETENTION);
 
         let known = self
             .pending

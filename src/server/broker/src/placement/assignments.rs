@@ -44,79 +44,83 @@ pub(crate) struct DirectoryReports {
 }
 
 impl DirectoryReports {
-    /// Queues the partitions of `topic` on this node whose directory differs from the one in `now`.
-    pub(crate) fn check(&self, topic: &Topic, now: &Snapshot) {
+    /// Queues the partitions of `topic` on this node whose directory differs from the one in
+    /// `snapshot`.
+    pub(crate) fn check(&self, topic: &Topic, snapshot: &Snapshot) {
         for index in topic.partitions.keys() {
             let id = TopicIdPartition {
                 topic_id: topic.id,
                 partition: *index,
             };
-            if self.report(now, id).is_some() {
+            if self.directory_to_report(snapshot, id).is_some() {
                 self.queue.add(id, ());
             }
         }
     }
 
     /// The directory id to report for the replica `id`; `None` if the metadata has it already.
-    fn report(&self, now: &Snapshot, id: TopicIdPartition) -> Option<DirectoryId> {
-        if !now.image.supports_directories() {
+    fn directory_to_report(
+        &self,
+        snapshot: &Snapshot,
+        id: TopicIdPartition,
+    ) -> Option<DirectoryId> {
+        if !snapshot.image.supports_directories() {
             return None;
         }
 
-        let registered = now
+        let registered = snapshot
             .image
             .topic_by_id(id.topic_id)?
             .partition(id.partition)?;
 
         // a replica that was removed by a reassignment is about to be deleted here
         let in_metadata = registered.directory_of(self.registration.node_id)?;
-        let hosted = now.hosted.get(&id)?;
-        let node = self.registration.node_id;
-        let current = match hosted {
-            Hosted::Online(partition) if self.has_lost_log(partition, registered, now) => {
-                directory::EMPTIED
+        let partition = match snapshot.hosted.get(&id)? {
+            Hosted::Online(partition) => partition,
+            // The report lets another replica lead. Without one it is of no use.
+            Hosted::Offline { .. } if registered.replicas.len() <= 1 => return None,
+            Hosted::Offline { .. } => {
+                let current = self.directory_of_offline(in_metadata);
+                return (current != in_metadata).then_some(current);
             }
-            Hosted::Online(partition)
-                if damaged_replicas::steps_back(node, partition, registered, now) =>
-            {
-                damaged_replicas::report(
-                    node,
-                    &self.directories,
-                    partition,
-                    registered,
-                    in_metadata,
-                )
-            }
-            Hosted::Online(partition) => partition.directory_id(),
-            // another replica can lead; the report keeps the directory, whether it is online or not
-            Hosted::Offline { .. } if registered.replicas.len() > 1 => match in_metadata {
-                id if id.is_reserved() => directory::LOST,
-                id if self.directories.online_ids().contains(&id) => directory::withheld(id),
-                id => id,
-            },
-            Hosted::Offline { .. } => return None,
         };
 
-        // an earlier report may still arrive, and must not be the last one
-        let has_changed = match hosted {
-            Hosted::Online(partition) => partition
-                .state
-                .with_now(|state| state.reported_directory)
-                .is_some_and(|reported| reported != current),
-            Hosted::Offline { .. } => false,
+        let node = self.registration.node_id;
+        let current = if self.has_lost_log(partition, registered, snapshot) {
+            directory::EMPTIED
+        } else if damaged_replicas::steps_back(node, partition, registered, snapshot) {
+            damaged_replicas::report(node, &self.directories, partition, registered, in_metadata)
+        } else {
+            partition.directory_id()
         };
-        (current != in_metadata || has_changed).then_some(current)
+
+        // An earlier report may still arrive, and must not be the last one.
+        let last_report = partition.state.with_now(|state| state.reported_directory);
+        let differs_from_last_report = last_report.is_some_and(|reported| reported != current);
+        (current != in_metadata || differs_from_last_report).then_some(current)
     }
 
-    /// Whether the log was gone that the metadata counts on. A replica that an operator made leader
-    /// leads all the same.
+    /// The directory id to report for a replica whose log did not open. The report keeps the
+    /// directory that is `in_metadata`, whether that is online or not.
+    fn directory_of_offline(&self, in_metadata: DirectoryId) -> DirectoryId {
+        if in_metadata.is_reserved() {
+            directory::LOST
+        } else if self.directories.online_ids().contains(&in_metadata) {
+            directory::withheld(in_metadata)
+        } else {
+            in_metadata
+        }
+    }
+
+    /// Whether the log that the metadata counts on was gone at the start. False for a replica that
+    /// an operator has made leader since: it leads all the same.
     fn has_lost_log(
         &self,
         partition: &Partition,
         registered: &RegisteredPartition,
-        now: &Snapshot,
+        snapshot: &Snapshot,
     ) -> bool {
-        if registered.leader == Some(self.registration.node_id) && self.is_registered_in(now) {
+        if registered.leader == Some(self.registration.node_id) && self.is_registered_in(snapshot) {
             return false;
         }
 
@@ -125,23 +129,24 @@ impl DirectoryReports {
             .with_now(|state| state.completeness == Completeness::LogLost)
     }
 
-    /// Whether `now` contains the current registration of this broker, and not an earlier one.
-    fn is_registered_in(&self, now: &Snapshot) -> bool {
-        let known = now.image.broker(self.registration.node_id);
+    /// Whether `snapshot` contains the current registration of this broker, and not an earlier one.
+    fn is_registered_in(&self, snapshot: &Snapshot) -> bool {
+        let known = snapshot.image.broker(self.registration.node_id);
         known.is_some_and(|known| known.epoch == self.registration.epoch() && known.is_active())
     }
 
     /// Reports the logs that are gone, before the controller makes this broker a leader. Returns
     /// whether the controller knows all.
     pub(crate) async fn report_lost_logs(&self) -> bool {
-        let now = self.metadata.snapshot().await;
-        if now.image.next_offset() == Offset::ZERO {
+        let snapshot = self.metadata.snapshot().await;
+        // Before any metadata is published, it is unknown which logs should be here.
+        if snapshot.image.next_offset() == Offset::ZERO {
             return false;
         }
 
         let mut lost = BTreeMap::new();
-        for id in now.hosted.keys() {
-            if self.report(&now, *id) == Some(directory::EMPTIED) {
+        for id in snapshot.hosted.keys() {
+            if self.directory_to_report(&snapshot, *id) == Some(directory::EMPTIED) {
                 lost.insert(*id, directory::EMPTIED);
             }
         }
@@ -149,7 +154,7 @@ impl DirectoryReports {
             return true;
         }
 
-        match self.send(&now, &lost).await {
+        match self.send(&snapshot, &lost).await {
             Some(ErrorCode::None) => true,
             Some(ErrorCode::StaleBrokerEpoch) | None => false,
             Some(error) if error.is_retriable() => false,
@@ -168,44 +173,47 @@ impl DirectoryReports {
     /// Whether the directory of the replica `id` can be reported now. If a new disk left a replica
     /// empty that was the last leader, Kafka elects it again, and the others truncate their logs.
     /// Here it is reported only after another replica was elected.
-    async fn can_report(&self, now: &Snapshot, id: TopicIdPartition) -> bool {
-        let topic = now.image.topic_by_id(id.topic_id);
+    async fn can_report(&self, snapshot: &Snapshot, id: TopicIdPartition) -> bool {
+        let topic = snapshot.image.topic_by_id(id.topic_id);
         let Some(registered) = topic.and_then(|topic| topic.partition(id.partition)) else {
             return false;
         };
-        let Some(Hosted::Online(partition)) = now.hosted.get(&id) else {
+        let Some(Hosted::Online(partition)) = snapshot.hosted.get(&id) else {
             return true;
         };
 
         let node = self.registration.node_id;
         let has_leader = match registered.leader {
-            // before the current registration this can be old, and afterwards only an operator
-            // makes this replica leader
-            Some(leader) if leader == node => self.is_registered_in(now),
+            // Metadata from before the current registration may still name this node as the leader.
+            // After the registration, only an operator makes this replica leader.
+            Some(leader) if leader == node => self.is_registered_in(snapshot),
             leader => leader.is_some(),
         };
-        let can_report = has_leader
-            || registered.replicas.len() == 1
-            || !self.is_emptied(partition, registered).await;
+        let would_lead_empty = !has_leader
+            && registered.replicas.len() != 1
+            && self.is_emptied(partition, registered).await;
         sometimes!(
             "a replica that a new disk left empty was kept from leading",
-            !can_report
+            would_lead_empty
         );
 
         let in_metadata = registered
             .directory_of(node)
             .unwrap_or(directory::UNASSIGNED);
+        // `resolve` changes only the id of a replica that was reported as withheld.
         let was_not_serving = NOT_SERVING.contains(&in_metadata)
             || self.directories.resolve(in_metadata) != in_metadata;
 
-        // a replaced log is reported only after it has caught up
-        let is_filled = !partition.is_recreated
-            || registered.leader == Some(node)
-            || !partition
+        // A replaced log is reported as serving only after it has caught up.
+        let is_catching_up = partition.is_recreated
+            && registered.leader != Some(node)
+            && partition
                 .state
                 .with(|state| state.completeness.is_behind())
                 .await;
-        can_report && (!was_not_serving || is_filled)
+        let would_serve_early = was_not_serving && is_catching_up;
+
+        !would_lead_empty && !would_serve_early
     }
 
     /// Whether `partition` is empty because its earlier directory is gone.
@@ -219,6 +227,8 @@ impl DirectoryReports {
             .all()
             .iter()
             .any(|directory| directory.id() == resolved);
+
+        // A reserved id names no directory, so only the log itself can tell.
         let is_gone = if in_metadata.is_reserved() {
             partition.is_recreated
         } else {
@@ -251,17 +261,18 @@ impl DirectoryReports {
 
             // This snapshot is at least as new as the one that was checked. What cannot be reported
             // yet is checked again with the next one.
-            let now = self.metadata.snapshot().await;
+            let snapshot = self.metadata.snapshot().await;
             let mut assigned = BTreeMap::new();
             for id in waiting.into_keys() {
-                if let Some(directory) = self.report(&now, id)
-                    && self.can_report(&now, id).await
+                if let Some(directory) = self.directory_to_report(&snapshot, id)
+                    && self.can_report(&snapshot, id).await
                 {
                     assigned.insert(id, directory);
                 }
             }
 
-            if assigned.is_empty() || self.send(&now, &assigned).await == Some(ErrorCode::None) {
+            if assigned.is_empty() || self.send(&snapshot, &assigned).await == Some(ErrorCode::None)
+            {
                 failures = 0;
                 continue;
             }
@@ -278,18 +289,19 @@ impl DirectoryReports {
 
     /// Sends a request and returns the controller's error code; `None` if there was no answer.
     /// Errors of single partitions are ignored: they mean that the metadata has changed, and the
-    /// next snapshot is checked anyway. The reports are about the logs in `now`, and are left out
-    /// for logs that are being replaced since.
+    /// next snapshot is checked anyway. The reports are about the logs in `snapshot`, and are left
+    /// out for logs that are being replaced since.
     async fn send(
         &self,
-        now: &Snapshot,
+        snapshot: &Snapshot,
         assigned: &BTreeMap<TopicIdPartition, DirectoryId>,
     ) -> Option<ErrorCode> {
         let mut reported = BTreeMap::new();
         for (id, directory) in assigned {
-            let is_being_replaced = match now.hosted.get(id) {
+            let is_being_replaced = match snapshot.hosted.get(id) {
                 Some(Hosted::Online(partition)) => {
-                    !partition.state.with(|state| state.report(*directory)).await
+                    let may_report = partition.state.with(|state| state.report(*directory)).await;
+                    !may_report
                 }
                 _ => false,
             };

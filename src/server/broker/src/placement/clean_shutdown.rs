@@ -14,8 +14,9 @@ use crate::log_directories::LogDirectories;
 use crate::log_directories::log_directory::LogDirectory;
 
 const FILE: &str = ".kafka_cleanshutdown";
-const BEFORE: &str = "{\"version\":0,\"brokerEpoch\":";
-const AFTER: &str = "}";
+/// The content of the file is this text, the broker epoch, and [`JSON_END`].
+const JSON_START: &str = "{\"version\":0,\"brokerEpoch\":";
+const JSON_END: &str = "}";
 
 /// Deletes the files, and returns the previous broker epoch if all working directories have the
 /// same one, as Kafka requires. A directory whose file cannot be deleted is taken out of service.
@@ -44,10 +45,10 @@ pub(crate) async fn take_all(directories: &LogDirectories) -> Option<BrokerEpoch
         epochs.len() > 1
     );
 
-    match epochs.pop_first() {
-        Some(agreed) if epochs.is_empty() && !directories.is_any_offline() => agreed,
-        _ => None,
+    if epochs.len() != 1 || directories.is_any_offline() {
+        return None;
     }
+    epochs.pop_first().flatten()
 }
 
 /// Writes the file to every working directory, after its recovery points and high watermarks. Fails
@@ -97,13 +98,14 @@ async fn take(disk: &Arc<dyn Disk>) -> io::Result<Option<BrokerEpoch>> {
 }
 
 async fn write(disk: &Arc<dyn Disk>, epoch: BrokerEpoch) -> io::Result<()> {
-    checkpoint::replace(disk, FILE, format!("{BEFORE}{epoch}{AFTER}").into_bytes()).await
+    let text = format!("{JSON_START}{epoch}{JSON_END}");
+    checkpoint::replace(disk, FILE, text.into_bytes()).await
 }
 
 /// Kafka writes exactly these fields in this order. Any other text is invalid.
 fn parse(text: &str) -> Option<BrokerEpoch> {
     let compact: String = text.chars().filter(|c| !c.is_whitespace()).collect();
-    let number = compact.strip_prefix(BEFORE)?.strip_suffix(AFTER)?;
+    let number = compact.strip_prefix(JSON_START)?.strip_suffix(JSON_END)?;
     let epoch: i64 = number.parse().ok()?;
     (epoch >= 0).then_some(BrokerEpoch(epoch))
 }

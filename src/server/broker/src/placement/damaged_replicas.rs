@@ -38,7 +38,7 @@ pub(crate) fn steps_back(
     node: NodeId,
     partition: &Partition,
     registration: &Registration,
-    now: &Snapshot,
+    snapshot: &Snapshot,
 ) -> bool {
     let (is_damaged, repair, completeness) = partition
         .state
@@ -51,14 +51,21 @@ pub(crate) fn steps_back(
     }
 
     let blocks_followers = repair == Repair::BlocksFollowers && registration.leader == Some(node);
-    let settings = now.settings.get(&partition.id.topic_id);
-    let min = settings
+    let settings = snapshot.settings.get(&partition.id.topic_id);
+    let min_insync_replicas = settings
         .and_then(|settings| usize::try_from(settings.min_insync_replicas).ok())
         .unwrap_or(1);
     let can_lead = |replica| {
-        now.active.contains_key(&replica) && online_directory(&now.image, registration, replica)
+        snapshot.active.contains_key(&replica)
+            && online_directory(&snapshot.image, registration, replica)
     };
-    can_step_back(registration, node, min, blocks_followers, can_lead)
+    can_step_back(
+        registration,
+        node,
+        min_insync_replicas,
+        blocks_followers,
+        can_lead,
+    )
 }
 
 /// The directory id that a replica reports when it steps back. `in_metadata` is the id in the
@@ -104,7 +111,9 @@ pub(crate) fn can_be_deleted(
     directories: &LogDirectories,
     registration: &Registration,
 ) -> bool {
-    ReplicaMetadata::of(registration, node, false, |id| directories.resolve(id)).can_be_deleted
+    let is_new = false;
+    let replica = ReplicaMetadata::of(registration, node, is_new, |id| directories.resolve(id));
+    replica.can_be_deleted
 }
 
 #[cfg(test)]

@@ -164,10 +164,11 @@ impl LogOpening {
         })
     }
 
-    /// The directory that has the log, if there is one.
+    /// The directory that has the log, if there is one. Further copies of the log are set aside.
     async fn find(&self, wanted: &WantedLog) -> Result<Option<LogDirectory>, OutOfService> {
         let dir = wanted.name.to_string();
         let mut found = Vec::new();
+        // The directories in which the log has the marker of a move.
         let mut copies = Vec::new();
         for directory in self.directories.online() {
             match directory.disk().list(&dir).await {
@@ -203,12 +204,12 @@ impl LogOpening {
             );
 
             for other in found.into_iter().filter(|id| *id != copy) {
-                // it is kept, because the copy was not opened yet
+                // The original is kept, because the copy was not opened yet.
                 self.removal.set_copy_aside(by_id(other), &dir).await;
             }
 
-            // the original may be in a directory that is offline, and the metadata may still name
-            // that one
+            // The marker stays if the original may be in a directory that is offline, and the
+            // metadata does not name the directory of the copy yet.
             if !self.directories.is_any_offline() || wanted.replica.assigned == Some(copy) {
                 copied::unmark(by_id(copy).disk(), &dir).await?;
             }
@@ -255,15 +256,14 @@ impl LogOpening {
         let points = directory.points();
         let dir: String = wanted.name.to_string();
         let topic_id: TopicId = wanted.id.topic_id;
-        let opened = if exists {
-            Log::open_with(disk, points, &dir, config, self.runtime.clock.wall()).await
-        } else {
-            Err(LogError::Incomplete { dir: dir.clone() })
-        };
+        if !exists {
+            return Ok((create(directory, &dir, topic_id, config).await?, true));
+        }
 
+        let opened = Log::open_with(disk, points, &dir, config, self.runtime.clock.wall()).await;
         let (log, report) = match opened {
             Ok(opened) => opened,
-            // there is none, or a crash interrupted its creation
+            // A crash interrupted its creation.
             Err(LogError::Incomplete { .. }) => {
                 return Ok((create(directory, &dir, topic_id, config).await?, true));
             }

@@ -50,6 +50,7 @@ impl ReplicaMetadata {
     ) -> ReplicaMetadata {
         let reported = registration.directory_of(node);
         let assigned = reported.map(resolve);
+        // `resolve` changes only the id of a replica that was reported as withheld.
         let is_not_serving =
             assigned != reported || reported.is_some_and(|id| NOT_SERVING.contains(&id));
 

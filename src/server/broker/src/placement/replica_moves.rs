@@ -285,28 +285,13 @@ impl ReplicaMover {
             }
 
             let view = partition.state.with(|state| state.view()).await;
-            let (bytes, more) = copy.append(&view, partition).await?;
-            throttle.spend(bytes).await;
+            let step = copy.append(&view, partition).await?;
+            throttle.spend(step.bytes).await;
 
+            // A move that is throttled still notices that it is cancelled.
             loop {
-                let log = copy.log.as_ref().expect("the copy is open");
-                let log_end = log.log_end_offset().offset();
-                let bytes = log.size();
-                let progress = |known: &mut Move| {
-                    known.log_end = log_end;
-                    known.bytes = bytes;
-                };
-                let is_wanted = self
-                    .moves
-                    .update(partition.id, copy.destination.id(), progress)
-                    .await;
-                let is_hosted = self
-                    .metadata
-                    .snapshot()
-                    .await
-                    .hosted
-                    .contains_key(&partition.id);
-                if self.registration.is_stopping() || !is_wanted || !is_hosted {
+                let is_wanted = self.note_progress(copy, partition).await;
+                if !is_wanted {
                     return Ok(false);
                 }
 
@@ -321,10 +306,33 @@ impl ReplicaMover {
                 self.runtime.sleep(delay.min(RETRY)).await;
             }
 
-            if !more {
+            if !step.has_more {
                 return Ok(true);
             }
         }
+    }
+
+    /// Notes how far `copy` has come, for DescribeLogDirs. Returns whether the move must go on.
+    async fn note_progress(&self, copy: &LogCopy, partition: &Partition) -> bool {
+        let log = copy.log.as_ref().expect("the copy is open");
+        let log_end = log.log_end_offset().offset();
+        let bytes = log.size();
+        let progress = |known: &mut Move| {
+            known.log_end = log_end;
+            known.bytes = bytes;
+        };
+        let is_under_way = self
+            .moves
+            .update(partition.id, copy.destination.id(), progress)
+            .await;
+
+        let is_hosted = self
+            .metadata
+            .snapshot()
+            .await
+            .hosted
+            .contains_key(&partition.id);
+        !self.registration.is_stopping() && is_under_way && is_hosted
     }
 
     /// Replaces the log of `partition` with `copy`.
@@ -345,8 +353,8 @@ impl ReplicaMover {
             return Ok(Switch::Done);
         }
 
-        let (_, more) = copy.append(&log.view(), partition).await?;
-        if more {
+        let step = copy.append(&log.view(), partition).await?;
+        if step.has_more {
             return Ok(Switch::Behind);
         }
 
@@ -386,6 +394,8 @@ impl ReplicaMover {
             Err(error) => Err(error),
         };
 
+        // The partition belongs to the destination now, even if the copy did not open. In that case
+        // the destination fails below, so that nothing more is appended to the original.
         partition
             .place
             .with(|place| *place = Arc::new(copy.destination.clone()))
@@ -453,6 +463,13 @@ async fn check_space(partition: &Partition, destination: &LogDirectory) -> Resul
     Ok(())
 }
 
+/// What one call of [`LogCopy::append`] has copied.
+struct Copied {
+    bytes: usize,
+    /// Whether the original has further records.
+    has_more: bool,
+}
+
 /// A copy of a log in another log directory.
 struct LogCopy {
     /// `None` once it is closed.
@@ -499,12 +516,8 @@ impl LogCopy {
         }))
     }
 
-    /// Copies some records from `view`. Returns their size, and whether there are more.
-    async fn append(
-        &mut self,
-        view: &LogView,
-        partition: &Partition,
-    ) -> Result<(usize, bool), String> {
+    /// Copies some records from `view`.
+    async fn append(&mut self, view: &LogView, partition: &Partition) -> Result<Copied, String> {
         let text = |error: LogError| error.to_string();
         let log = self.log.as_mut().expect("the copy is open");
         if !is_prefix(log, view) {
@@ -520,7 +533,10 @@ impl LogCopy {
         let from = log.log_end_offset().offset();
         let end = view.log_end_offset.offset();
         if from >= end {
-            return Ok((0, false));
+            return Ok(Copied {
+                bytes: 0,
+                has_more: false,
+            });
         }
 
         let slice = view
@@ -532,8 +548,8 @@ impl LogCopy {
 
         let now = partition.runtime.clock.wall();
         let segment_bytes = log.config().segment_bytes as usize;
-        let chunks = chunks(bytes, segment_bytes, LeaderEpoch(i32::MAX))
-            .map_err(|error| error.to_string())?;
+        let any_epoch = LeaderEpoch(i32::MAX);
+        let chunks = chunks(bytes, segment_bytes, any_epoch).map_err(|error| error.to_string())?;
         for chunk in chunks {
             log.append_as_follower(chunk, now)
                 .await
@@ -548,7 +564,10 @@ impl LogCopy {
             }
         }
 
-        Ok((len, slice.more))
+        Ok(Copied {
+            bytes: len,
+            has_more: slice.more,
+        })
     }
 
     /// Deletes the copy.

@@ -61,6 +61,7 @@ impl Account {
         })
     }
 
+    /// Charges the time of the request, and puts the longest of all throttle times into `reply`.
     fn throttle(&self, ticket: Ticket, reply: Reply, for_bytes: Duration) -> Reply {
         // as in Kafka, produce requests without acknowledgement are limited only by their bytes
         let Reply::Send(response) = reply else {
@@ -68,6 +69,8 @@ impl Account {
         };
 
         let for_time = self.charge_time();
+
+        // The controller enforces the quota for mutations, and has put its time into the response.
         let for_mutations = match ticket.key {
             ApiKey::CreateTopics | ApiKey::CreatePartitions | ApiKey::DeleteTopics => {
                 throttle_time::of(ticket, &response)

@@ -10,21 +10,26 @@ use milena_wire::{ApiKey, Message, frame, messages};
 
 /// The throttle time in `response`; zero if it has none.
 pub(super) fn of(ticket: Ticket, response: &Response) -> Duration {
-    let millis = edit(ticket, response, None).map_or(0, |(millis, _)| millis);
+    let millis = edit(ticket, response, None).map_or(0, |edited| edited.old_millis);
     Duration::from_millis(u64::try_from(millis).unwrap_or(0))
 }
 
 /// `response` with this throttle time; unchanged if its API or version has no such field.
 pub(super) fn with(ticket: Ticket, response: Response, time: Duration) -> Response {
     let millis = i32::try_from(time.as_millis()).unwrap_or(i32::MAX);
-    match edit(ticket, &response, Some(millis)) {
-        Some((_, Some(edited))) => edited,
-        _ => response,
-    }
+    let edited = edit(ticket, &response, Some(millis));
+    edited
+        .and_then(|edited| edited.response)
+        .unwrap_or(response)
 }
 
-/// The throttle time of a response, and the response with the new one.
-type Edited = (i32, Option<Response>);
+/// What [`edit`] found in a response, and made of it.
+struct Edited {
+    /// The throttle time that the response had.
+    old_millis: i32,
+    /// The response with the new throttle time, if one was given.
+    response: Option<Response>,
+}
 
 /// Decodes `response` as an `M` and reads its `field`. With a `new` value, also encodes it again.
 fn edit_as<M: Message>(
@@ -34,13 +39,19 @@ fn edit_as<M: Message>(
     field: fn(&mut M) -> &mut i32,
 ) -> Option<Edited> {
     let mut message: M = milena_wire::decode(body(ticket, response)?, ticket.version).ok()?;
-    let old = *field(&mut message);
+    let old_millis = *field(&mut message);
     let Some(new) = new else {
-        return Some((old, None));
+        return Some(Edited {
+            old_millis,
+            response: None,
+        });
     };
 
     *field(&mut message) = new;
-    Some((old, Response::of(ticket, &message).ok()))
+    Some(Edited {
+        old_millis,
+        response: Response::of(ticket, &message).ok(),
+    })
 }
 
 /// The bytes of `response` after its header; `None` if some of them are in files.

@@ -107,9 +107,12 @@ pub(crate) async fn fetch(
     let request = request(follower, partitions, &changes, version);
     let response = client.call_at(version, &request).await?;
     let error = code(response.error_code);
-    if by_id && !session.handle_response(response.session_id, error) {
-        sometimes!("a leader had lost a follower's fetch session");
-        return Ok(BTreeMap::new());
+    if by_id {
+        let is_session_valid = session.handle_response(response.session_id, error);
+        if !is_session_valid {
+            sometimes!("a leader had lost a follower's fetch session");
+            return Ok(BTreeMap::new());
+        }
     }
     if error.is_error() {
         return Err(FetchError::Refused(error));

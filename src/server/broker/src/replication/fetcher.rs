@@ -93,7 +93,8 @@ impl Fetcher {
         match self.fetch(partitions).await {
             Ok(appended) => {
                 self.failures = 0;
-                if std::mem::take(&mut self.is_failing) {
+                let was_failing = std::mem::replace(&mut self.is_failing, false);
+                if was_failing {
                     tracing::info!(leader = %self.leader, "a leader answers fetches again");
                 }
                 self.until_synced(appended).await;
@@ -117,7 +118,8 @@ impl Fetcher {
     /// Logs the first of several failures as a warning.
     fn log_failure(&mut self, reason: &FetchError) {
         sometimes!("a fetch from a leader failed");
-        if std::mem::replace(&mut self.is_failing, true) {
+        let was_failing = std::mem::replace(&mut self.is_failing, true);
+        if was_failing {
             tracing::debug!(leader = %self.leader, %reason, "a leader does not answer fetches")
         } else {
             tracing::warn!(
@@ -216,6 +218,8 @@ impl Fetcher {
 
             let partition = partitions[index].partition.clone();
             let position = partitions[index].position;
+
+            // Within a session, the leader rotates the partitions itself.
             if !answer.records.is_empty() && !self.session.session.is_kept() {
                 self.session.order.got_records(id);
             }
@@ -234,24 +238,33 @@ impl Fetcher {
             }
         }
 
-        for PartitionToFetch {
-            partition,
-            position,
-        } in out_of_range
-        {
-            let next = position.next;
-            let node = self.context.registration.node_id;
-            let bounds = fetch_requests::log_bounds(node, &client, &partition.name, next).await?;
-            let next_step = match bounds {
-                Some((start, end)) => partition.reset(next, start, end).await,
-                None => NextStep::BackOff,
-            };
-            if next_step == NextStep::BackOff {
-                self.back_off(&partition, next.leader_epoch);
-            }
+        for fetched in out_of_range {
+            self.reset_position(&client, fetched).await?;
         }
 
         Ok(appended)
+    }
+
+    /// Asks the leader for the bounds of its log after a fetch was out of range, and moves the
+    /// follower's log into them.
+    async fn reset_position(
+        &mut self,
+        client: &RpcClient,
+        fetched: PartitionToFetch,
+    ) -> Result<(), FetchError> {
+        let partition = fetched.partition;
+        let next = fetched.position.next;
+        let node = self.context.registration.node_id;
+        let bounds = fetch_requests::log_bounds(node, client, &partition.name, next).await?;
+
+        let next_step = match bounds {
+            Some((start, end)) => partition.reset(next, start, end).await,
+            None => NextStep::BackOff,
+        };
+        if next_step == NextStep::BackOff {
+            self.back_off(&partition, next.leader_epoch);
+        }
+        Ok(())
     }
 
     fn back_off(&mut self, partition: &Partition, epoch: LeaderEpoch) {
@@ -279,6 +292,7 @@ impl Fetcher {
         }
     }
 
+    /// Sends one fetch. Also returns the connection that it used.
     async fn answers(
         &mut self,
         partitions: &[PartitionToFetch],
@@ -336,7 +350,8 @@ async fn until_obsolete(followed: &FollowedPartitions, partitions: &[PartitionTo
     }
 }
 
-/// Usually the first partition is current, so that the others need not be checked.
+/// Whether any of `partitions` is still followed, from the position that was fetched. Usually the
+/// first one is, so that the others need not be checked.
 async fn is_any_current(followed: &FollowedPartitions, partitions: &[PartitionToFetch]) -> bool {
     for fetched in partitions {
         if followed.contains(fetched.partition.id).await

@@ -51,47 +51,47 @@ impl Fetchers {
     /// before the core learns the leader, so that it wakes the right fetcher.
     pub(crate) async fn assign(&self, partition: &Arc<Partition>, leader: Option<NodeId>) {
         let id = partition.id;
-        let slot = leader.map(|leader| (leader, self.number(id)));
-        let (before, after) = self
+        let slot = leader.map(|leader| (leader, self.fetcher_number(id)));
+        let (previous, target) = self
             .assignment
             .with(|assignment| {
-                let before = match slot {
+                let previous_slot = match slot {
                     Some(slot) => assignment.slots.insert(id, slot),
                     None => assignment.slots.remove(&id),
                 };
-                if before == slot {
+                if previous_slot == slot {
                     return (None, None);
                 }
 
-                let before = before.and_then(|slot| assignment.fetchers.get(&slot).cloned());
-                let after = slot.map(|slot| assignment.target(slot, &self.context.runtime));
-                (before, after)
+                let previous =
+                    previous_slot.and_then(|slot| assignment.fetchers.get(&slot).cloned());
+                let target = slot.map(|slot| assignment.target(slot, &self.context.runtime));
+                (previous, target)
             })
             .await;
 
-        if let Some(before) = before {
-            before.remove(id).await;
+        if let Some(previous) = previous {
+            previous.remove(id).await;
             partition.state.with(|state| state.fetcher = None).await;
-            // it may wait for an answer that is not needed any more
-            before.changed.notify_one();
+            // That fetcher may wait for an answer that is not needed any more.
+            previous.changed.notify_one();
         }
 
         if let Some(Target {
             leader,
             followed,
             is_new,
-        }) = after
+        }) = target
         {
             let changed = followed.changed.clone();
             partition
                 .state
                 .with(|state| state.fetcher = Some(changed))
                 .await;
-            always!(
-                !followed.insert(partition).await,
-                "{} is fetched twice",
-                partition.name
-            );
+
+            let was_followed = followed.insert(partition).await;
+            always!(!was_followed, "{} is fetched twice", partition.name);
+
             if is_new {
                 fetcher::start(&self.context, leader, followed);
             }
@@ -99,12 +99,12 @@ impl Fetchers {
     }
 
     /// The number of the fetcher for a partition, which is always the same.
-    fn number(&self, id: TopicIdPartition) -> usize {
+    fn fetcher_number(&self, id: TopicIdPartition) -> usize {
         let fetchers = self.context.config.server.replication.fetchers;
-        let topic = id.topic_id.0.iter().fold(0u32, |sum, byte| {
-            sum.wrapping_mul(31).wrapping_add(u32::from(*byte))
+        let topic_hash = id.topic_id.0.iter().fold(0u32, |hash, byte| {
+            hash.wrapping_mul(31).wrapping_add(u32::from(*byte))
         });
-        topic.wrapping_add(id.partition.get() as u32) as usize % fetchers
+        topic_hash.wrapping_add(id.partition.get() as u32) as usize % fetchers
     }
 }
 

@@ -98,7 +98,7 @@ impl Partition {
     pub(crate) async fn apply_answer(
         self: &Arc<Partition>,
         fetch: NextFetch,
-        from: LeaderAnswer,
+        response: LeaderAnswer,
     ) -> NextStep {
         let mut writer = self.writer.lock().await;
         let Some(log) = writer.as_mut() else {
@@ -110,7 +110,7 @@ impl Partition {
 
         let verdict = self
             .state
-            .with(|state| state.replica.check_answer(fetch, from.answer))
+            .with(|state| state.replica.check_answer(fetch, response.answer))
             .await;
         match verdict {
             Verdict::Stale => NextStep::Fetch,
@@ -121,9 +121,9 @@ impl Partition {
                     .end_offset_for_epoch(leader.epoch)
                     .map(|(epoch, end)| EpochEnd { epoch, end });
                 let to = truncation_point(leader, own, log.log_end_offset());
-                self.truncate(&mut writer, to, from.log_start).await
+                self.truncate(&mut writer, to, response.log_start).await
             }
-            Verdict::Append => self.append_as_follower(log, fetch, from).await,
+            Verdict::Append => self.append_as_follower(log, fetch, response).await,
         }
     }
 
@@ -143,8 +143,8 @@ impl Partition {
             .state
             .with(|state| state.replica.next_fetch() == Some(fetch))
             .await;
-        let is_sound = leader_start <= leader_end && leader_start <= OFFSET_MAX;
-        if !is_current || self.directory().has_failed() || !is_sound {
+        let are_bounds_valid = leader_start <= leader_end && leader_start <= OFFSET_MAX;
+        if !is_current || self.directory().has_failed() || !are_bounds_valid {
             return NextStep::BackOff;
         }
 
@@ -197,11 +197,14 @@ impl Partition {
         let end_before = log.log_end_offset();
         let epoch_before = log.latest_epoch();
         let mut truncated = log.truncate_to(to).await;
+
         let is_damaged = matches!(truncated, Err(LogError::TruncateInDamage { .. }));
         if let Err(LogError::TruncateInDamage { offset, reason, .. }) = &truncated {
             sometimes!("a follower cut its log where it was damaged");
 
-            // the leader has the additional records; a truncation to the log start always works
+            // A log cannot end in a damaged part. It is truncated where the damage begins, and if
+            // that fails too, at its start, which always works. The leader has the additional
+            // records.
             let partition = &self.name;
             let at = *offset;
             tracing::warn!(
@@ -226,8 +229,8 @@ impl Partition {
             return NextStep::BackOff;
         }
 
-        // the remaining records were deleted on the leader, and its records at these
-        // offsets may have been others
+        // The leader's log starts where this one ends now. It has deleted the offsets that remain
+        // here, and may have had other records at them, so they are deleted here too.
         if log_end.offset() == leader_start
             && let Err(error) = log.raise_start(leader_start, leader_start).await
         {
@@ -332,20 +335,21 @@ impl Partition {
         self: &Arc<Partition>,
         log: &mut Log,
         fetch: NextFetch,
-        from: LeaderAnswer,
+        response: LeaderAnswer,
     ) -> NextStep {
         let end_before = log.log_end_offset();
         let start_before = log.log_start_offset();
-        let received = from.records.len();
+        let received = response.records.len();
 
-        let is_full = !from.records.is_empty() && self.directory().points().reserve().is_released();
+        let is_full =
+            !response.records.is_empty() && self.directory().points().reserve().is_released();
         let appended = if is_full {
             // the remaining space is needed for other files; leaders reject records then, too
             Err(AppendError::NoSpace {
                 dir: log.dir().to_owned(),
             })
         } else {
-            self.append_chunks(log, from.records, fetch.leader_epoch)
+            self.append_chunks(log, response.records, fetch.leader_epoch)
                 .await
         };
 
@@ -361,18 +365,18 @@ impl Partition {
             log_end > end_before && log.config().compacted
         );
 
-        let high_watermark = HighWatermark(from.high_watermark);
+        let high_watermark = HighWatermark(response.high_watermark);
         let (is_throttled, is_restored) = self
             .state
             .with(|state| {
                 state.show(log.view());
                 let before = state.completeness;
-                state
-                    .completeness
-                    .appended(from.high_watermark <= log_end.offset());
+                let reaches_leader = response.high_watermark <= log_end.offset();
+                state.completeness.appended(reaches_leader);
 
                 if log_start > start_before {
-                    // both logs have no records below this offset
+                    // The append has moved the log start: neither log has records below this
+                    // offset.
                     let at = log_start.offset();
                     state.flush.truncated(LogEndOffset(at));
                     self.react(state, Event::LogReset { at });
@@ -396,7 +400,8 @@ impl Partition {
             .await;
 
         if is_restored {
-            // it cannot join the ISR before that is reported
+            // The replica has its lost records again. It cannot join the ISR before that is
+            // reported.
             self.services.directory_reports.add(self.id, ());
         }
 
@@ -406,10 +411,10 @@ impl Partition {
 
         self.sync_later(log).await;
 
-        // a higher log start frees space on a full disk
-        let is_usable = appended.is_ok() || matches!(appended, Err(AppendError::NoSpace { .. }));
-        if is_usable {
-            self.follow_log_start(log, from.log_start).await;
+        // A full disk does not stop this step, because a higher log start frees space.
+        let is_log_usable = matches!(appended, Ok(()) | Err(AppendError::NoSpace { .. }));
+        if is_log_usable {
+            self.follow_log_start(log, response.log_start).await;
         }
 
         match appended {

@@ -19,7 +19,7 @@ use milena_wire::messages::alter_partition_response::{
     AlterPartitionResponse, PartitionData as PartitionAltered,
 };
 
-use crate::controller::client::{Changed, ControllerClient};
+use crate::controller::client::ControllerClient;
 use crate::metadata_view::MetadataView;
 use crate::partition::report_queue::ReportQueue;
 use crate::registration::Registration;
@@ -30,10 +30,11 @@ const RETRY: Duration = Duration::from_millis(50);
 
 /// How long a leader waits for the metadata with a smaller ISR. Afterwards the request counts as
 /// failed.
-const SHOWN_WITHIN: Duration = Duration::from_secs(1);
+const METADATA_TIMEOUT: Duration = Duration::from_secs(1);
 
 type Changes = BTreeMap<TopicIdPartition, Alteration>;
 type Outcome = Result<Altered, ErrorCode>;
+type Outcomes = BTreeMap<TopicIdPartition, Outcome>;
 
 /// Sends the ISR changes.
 pub(crate) struct IsrChanges {
@@ -63,31 +64,12 @@ impl IsrChanges {
 
     /// Sends `changes` and tells the partitions the result. Returns whether any of them failed.
     async fn send(&self, changes: Changes) -> bool {
-        let request = Request::AlterPartition(self.request(&changes));
-        let now = self.metadata.snapshot().await;
-
-        // the controller compares the size of the ISR with its own min.insync.replicas, and the
-        // leader must know that value before it continues with a smaller ISR
-        let timeout = if changes.iter().any(|(id, change)| shrinks(&now, id, change)) {
-            SHOWN_WITHIN
-        } else {
-            Duration::ZERO
-        };
-
-        let answered = match self.controller.change(None, request, timeout).await {
-            Ok(Changed {
-                is_shown: false, ..
-            }) if !timeout.is_zero() => Err(ErrorCode::NetworkException),
-            Ok(Changed {
-                reply: Reply::AlterPartition(response),
-                ..
-            }) => outcomes(&response),
-            Ok(_) => Err(ErrorCode::UnknownServerError),
-            Err(_) => {
-                sometimes!("an alteration found no controller");
-                Err(ErrorCode::NetworkException)
-            }
-        };
+        let request = self.request(&changes);
+        let before = self.metadata.snapshot().await;
+        let shrinks_isr = changes
+            .iter()
+            .any(|(id, change)| shrinks(&before, id, change));
+        let answered = self.alter_partitions(request, shrinks_isr).await;
 
         let snapshot = self.metadata.snapshot().await;
         let mut has_errors = false;
@@ -115,6 +97,36 @@ impl IsrChanges {
         }
 
         has_errors
+    }
+
+    /// Sends `request` to the controller. Fails if the request as a whole has failed.
+    async fn alter_partitions(
+        &self,
+        request: AlterPartitionRequest,
+        shrinks_isr: bool,
+    ) -> Result<Outcomes, ErrorCode> {
+        // The controller compares the size of the ISR with its own `min.insync.replicas`. The
+        // leader must know that value before it continues with a smaller ISR, so it waits for the
+        // metadata that contains the change.
+        let timeout = if shrinks_isr {
+            METADATA_TIMEOUT
+        } else {
+            Duration::ZERO
+        };
+
+        let request = Request::AlterPartition(request);
+        let Ok(changed) = self.controller.change(None, request, timeout).await else {
+            sometimes!("an alteration found no controller");
+            return Err(ErrorCode::NetworkException);
+        };
+        if shrinks_isr && !changed.is_in_metadata {
+            return Err(ErrorCode::NetworkException);
+        }
+
+        match changed.reply {
+            Reply::AlterPartition(response) => outcomes(&response),
+            _ => Err(ErrorCode::UnknownServerError),
+        }
     }
 
     fn request(&self, changes: &Changes) -> AlterPartitionRequest {
@@ -158,16 +170,14 @@ impl IsrChanges {
 }
 
 /// Whether a change makes the ISR smaller than in the metadata.
-fn shrinks(now: &Snapshot, id: &TopicIdPartition, wanted: &Alteration) -> bool {
-    let topic = now.image.topic_by_id(id.topic_id);
+fn shrinks(snapshot: &Snapshot, id: &TopicIdPartition, wanted: &Alteration) -> bool {
+    let topic = snapshot.image.topic_by_id(id.topic_id);
     topic
         .and_then(|topic| topic.partition(id.partition))
         .is_none_or(|known| known.isr.len() > wanted.isr.len())
 }
 
-fn outcomes(
-    response: &AlterPartitionResponse,
-) -> Result<BTreeMap<TopicIdPartition, Outcome>, ErrorCode> {
+fn outcomes(response: &AlterPartitionResponse) -> Result<Outcomes, ErrorCode> {
     check(response.error_code)?;
 
     let mut outcomes = BTreeMap::new();

@@ -53,11 +53,11 @@ pub(crate) struct FollowerAnswer {
 }
 
 /// The state of the leader after it noted the position of a follower.
-struct Noted {
+struct NotedFetch {
     readable: Readable,
     diverging: Option<EpochEnd>,
     /// Whether the leader is throttled for followers that are not in sync (KIP-73).
-    throttled: bool,
+    throttles_followers: bool,
     is_in_sync: bool,
 }
 
@@ -100,9 +100,9 @@ impl Partition {
 
         // followers in sync are not throttled and do not count, otherwise the throttle would never
         // end
-        let is_throttled = noted.throttled && !noted.is_in_sync;
-        let throttle = is_throttled.then_some(&self.services.throttles.leader);
-        if let Some(throttle) = throttle {
+        let is_throttled = noted.throttles_followers && !noted.is_in_sync;
+        let throttle = &self.services.throttles.leader;
+        if is_throttled {
             if throttle.delay().await > Duration::ZERO {
                 sometimes!("a follower was throttled by its leader");
                 return Ok(FollowerAnswer {
@@ -136,7 +136,7 @@ impl Partition {
             .bytes()
             .await
             .map_err(|error| read_failed(error.into()))?;
-        if let Some(throttle) = throttle {
+        if is_throttled {
             throttle.spend(answer.records.len()).await;
         }
 
@@ -152,7 +152,7 @@ impl Partition {
         &self,
         state: &mut State,
         request: FollowerRequest,
-    ) -> Result<Noted, ErrorCode> {
+    ) -> Result<NotedFetch, ErrorCode> {
         state.replica.check_follower(
             request.leader_epoch,
             request.replica,
@@ -160,11 +160,11 @@ impl Partition {
         )?;
 
         let view = state.view();
-        let known = view.end_offset_for_follower(request.last_fetched);
+        let epoch_end = view.end_offset_for_follower(request.last_fetched);
         let diverging = divergence(
             request.last_fetched,
             request.from,
-            known.map(|(epoch, end)| EpochEnd { epoch, end }),
+            epoch_end.map(|(epoch, end)| EpochEnd { epoch, end }),
         )?;
 
         if diverging.is_none() {
@@ -192,16 +192,16 @@ impl Partition {
         let is_in_sync = state
             .replica
             .leadership()
-            .is_some_and(|leads| leads.isr.contains(&request.replica));
+            .is_some_and(|leadership| leadership.isr.contains(&request.replica));
         let readable = Readable {
             view,
             high_watermark: state.replica.high_watermark(),
             leader_epoch: state.replica.leader_epoch(),
         };
-        Ok(Noted {
+        Ok(NotedFetch {
             readable,
             diverging,
-            throttled: state.throttled.as_leader,
+            throttles_followers: state.throttled.as_leader,
             is_in_sync,
         })
     }
@@ -223,8 +223,8 @@ impl Partition {
     async fn check_follower_lag(&self) {
         self.state
             .with(|state| {
-                let leads = state.replica.leadership();
-                if leads.is_some_and(|leads| leads.replicas.len() > 1) {
+                let leadership = state.replica.leadership();
+                if leadership.is_some_and(|leadership| leadership.replicas.len() > 1) {
                     self.react(state, Event::CheckFollowerLag);
                 }
             })

@@ -63,9 +63,11 @@ pub(crate) async fn remove_damaged(
         }
 
         match next.hosted.get(&id) {
-            Some(Hosted::Online(partition))
-                if begin_replacement(node, partition, registered).await =>
-            {
+            Some(Hosted::Online(partition)) => {
+                if !begin_replacement(node, partition, registered).await {
+                    continue;
+                }
+
                 sometimes!("a corrupted log was rebuilt from the other replicas");
                 tracing::warn!(
                     partition = %partition.name,
@@ -73,7 +75,8 @@ pub(crate) async fn remove_damaged(
                 );
                 removal.remove(&topic.name, id, next).await;
             }
-            // it is opened again, and can be replaced now
+            // The log could not be opened. Without this entry it is opened again, and this time a
+            // damaged log may be replaced.
             Some(Hosted::Offline { can_retry: false }) => {
                 next.hosted.remove(&id);
             }

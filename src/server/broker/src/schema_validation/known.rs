@@ -16,7 +16,7 @@ pub(super) enum SchemaId {
 }
 
 impl SchemaId {
-    /// Reads the start of a key, value or header.
+    /// Reads the start of a key, value or header: the byte 0 and an id, or the byte 1 and a GUID.
     pub(super) fn of(bytes: &[u8]) -> Option<SchemaId> {
         match bytes.split_first()? {
             (0, rest) => Some(SchemaId::Number(
@@ -37,13 +37,16 @@ impl fmt::Display for SchemaId {
     }
 }
 
-/// A subject without its context, the context, and a version.
+/// One version of a subject: the subject without its context, the context, and the version.
 type Place = (String, String, i64);
 
-/// Soft-deleted versions and all contexts count, since consumers can resolve their ids.
+/// The registered schemas. Soft-deleted versions and all contexts count, since consumers can
+/// resolve their ids.
 #[derive(Default)]
 pub(super) struct KnownSchemas {
+    /// The number and the GUID of the schema in each version.
     ids: BTreeMap<Place, [SchemaId; 2]>,
+    /// The same entries, ordered by id and then by subject.
     places: BTreeSet<(SchemaId, Place)>,
 }
 
@@ -66,6 +69,9 @@ impl KnownSchemas {
             .and_then(|rest| rest.split_once(':'))
             .unwrap_or(("", name));
         let place = (subject.to_owned(), context.to_owned(), version);
+
+        // The record replaces what was known about this version. A tombstone has no id, and so only
+        // removes it.
         for id in self.ids.remove(&place).into_iter().flatten() {
             self.places.remove(&(id, place.clone()));
         }
@@ -96,6 +102,8 @@ impl KnownSchemas {
             SubjectStrategy::Record => String::new(),
         };
 
+        // The subjects of an id are sorted, so if any of them matches, the first one from `prefix`
+        // on does.
         let lowest = (id, (prefix.clone(), String::new(), i64::MIN));
         let Some((found, (subject, ..))) = self.places.range(lowest..).next() else {
             return false;
@@ -115,7 +123,7 @@ fn stored_guid(value: &Value) -> Option<u128> {
     Some(u128::from_be_bytes(bytes.try_into().ok()?))
 }
 
-/// Otherwise the GUID is the MD5 hash of these parts of the value, as in the registry.
+/// The GUID of a schema that has no stored one: the MD5 hash of its parts, in the registry's order.
 fn guid(value: &Value) -> u128 {
     const RULE: [&str; 11] = [
         "name",

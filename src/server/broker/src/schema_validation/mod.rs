@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use milena_batch::{Batch, BatchError};
 use milena_config::{SubjectStrategy, TopicConfig};
-use milena_runtime::sync::Mutex;
+use milena_runtime::sync::{Mutex, oneshot};
 use milena_runtime::{Lane, OffLane, Runtime, Shared};
 use milena_types::{ErrorCode, Instant, Offset, PartitionIndex, TopicId, TopicName};
 
@@ -25,14 +25,52 @@ use reader::{EARLIEST, Failure, LATEST, Reader, each_record};
 /// How soon a permanent deletion is noticed.
 const FOLLOW_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a produce waits for the registry's topic.
-const PATIENCE: Duration = Duration::from_secs(5);
+const READ_TIMEOUT: Duration = Duration::from_secs(5);
 /// The most different schemas in one batch.
 const SCHEMAS_MAX: usize = 10_000;
-/// The parts of a record, with the header that may hold the id instead.
-const PARTS: [(&str, &str); 2] = [("key", "__key_schema_id"), ("value", "__value_schema_id")];
 
-/// For each index into [`PARTS`] and schema, the first record that uses it.
-type Uses = BTreeMap<(usize, SchemaId), usize>;
+/// A part of a record that can have a schema.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Part {
+    Key,
+    Value,
+}
+
+impl Part {
+    fn name(self) -> &'static str {
+        match self {
+            Part::Key => "key",
+            Part::Value => "value",
+        }
+    }
+
+    /// The header that may hold the schema id in place of the part itself.
+    fn header_key(self) -> &'static str {
+        match self {
+            Part::Key => "__key_schema_id",
+            Part::Value => "__value_schema_id",
+        }
+    }
+}
+
+/// How a topic names the subjects of its keys and values; `None` for a part that is not validated.
+#[derive(Clone, Copy)]
+struct Strategies {
+    key: Option<SubjectStrategy>,
+    value: Option<SubjectStrategy>,
+}
+
+impl Strategies {
+    fn of(self, part: Part) -> Option<SubjectStrategy> {
+        match part {
+            Part::Key => self.key,
+            Part::Value => self.value,
+        }
+    }
+}
+
+/// For each part and schema, the index of the first record that uses it.
+type Uses = BTreeMap<(Part, SchemaId), usize>;
 
 /// The broker's view of the registry.
 pub(crate) struct SchemaValidation {
@@ -43,6 +81,7 @@ pub(crate) struct SchemaValidation {
     off_lane: OffLane,
     known: Shared<KnownSchemas>,
     progress: Mutex<Progress>,
+    /// Whether a task keeps reading the registry's topic.
     is_followed: Shared<bool>,
 }
 
@@ -80,43 +119,51 @@ impl SchemaValidation {
         settings: &TopicConfig,
         batches: &[Batch],
     ) -> Result<(), Refused> {
-        let strategies = [settings.key_schemas, settings.value_schemas];
-        if strategies == [None; 2] {
+        let strategies = Strategies {
+            key: settings.key_schemas,
+            value: settings.value_schemas,
+        };
+        if strategies.key.is_none() && strategies.value.is_none() {
             return Ok(());
         }
 
         let batches = batches.to_vec();
         let uses = self
             .off_lane
-            .run(move || uses(&batches, strategies))
+            .run(move || collect_uses(&batches, strategies))
             .await?;
 
-        let verdict = |known: &mut KnownSchemas| check_uses(known, &uses, strategies, topic);
-        if self.known.with(verdict).await.is_ok() {
+        let check_known = |known: &mut KnownSchemas| check_uses(known, &uses, strategies, topic);
+        if self.known.with(check_known).await.is_ok() {
             return Ok(());
         }
 
-        // The schema may have been registered just now. The registry's topic is read in a task, so
-        // that a long read goes on when this request gives up.
+        // The schema may have been registered just now.
+        if let Err(reason) = self.catch_up().await {
+            // Producers retry after this code, and know that nothing was appended.
+            let message = format!(
+                "Schema ids cannot be validated, since topic {} cannot be read: {reason}.",
+                self.topic
+            );
+            return Err(Refused::because(ErrorCode::NotEnoughReplicas, message));
+        }
+        self.known.with(check_known).await
+    }
+
+    /// Reads the registry's topic to its end. The read runs in a task, so that a long one goes on
+    /// when the caller gives up. The first such task then stays to follow the topic.
+    async fn catch_up(self: &Arc<Self>) -> Result<(), Failure> {
         let this = self.clone();
-        let (sender, receiver) = milena_runtime::sync::oneshot::channel();
+        let (sender, receiver) = oneshot::channel();
         self.runtime.spawn(Lane::Data, "schema reader", async move {
             let _ = sender.send(this.read_to_end().await);
             this.follow().await;
         });
 
-        let reason = match self.runtime.timeout(PATIENCE, receiver).await {
-            Ok(Ok(Ok(()))) => return self.known.with(verdict).await,
-            Ok(Ok(Err(reason))) => reason.to_string(),
-            _ => "timed out".to_owned(),
+        let Ok(received) = self.runtime.timeout(READ_TIMEOUT, receiver).await else {
+            return Err("timed out".into());
         };
-
-        // producers retry after this code, and know that nothing was appended
-        let message = format!(
-            "Schema ids cannot be validated, since topic {} cannot be read: {reason}.",
-            self.topic
-        );
-        Err(Refused::because(ErrorCode::NotEnoughReplicas, message))
+        received.map_err(|_| "timed out")?
     }
 
     /// The first call keeps reading for ever; later ones return.
@@ -140,20 +187,21 @@ impl SchemaValidation {
     /// Applies the records of the registry's topic, at least up to its end at the time of this
     /// call.
     async fn read_to_end(&self) -> Result<(), Failure> {
-        let asked_at = self.runtime.clock.now();
+        let called_at = self.runtime.clock.now();
         let mut progress = self
             .runtime
-            .timeout(PATIENCE, self.progress.lock())
+            .timeout(READ_TIMEOUT, self.progress.lock())
             .await
             .map_err(|_| "timed out")?;
         // Another read began while this one waited for the lock.
-        if progress.read_at > asked_at {
+        if progress.read_at > called_at {
             return Ok(());
         }
 
         let read_at = self.runtime.clock.now();
         let snapshot = self.metadata.snapshot().await;
         let Ok(topic) = snapshot.topic_named(self.topic.as_str()) else {
+            // Without the topic, no schema was registered.
             return Ok(());
         };
 
@@ -171,9 +219,11 @@ impl SchemaValidation {
         let end = reader.offset(LATEST).await?;
         let mut next = match progress.position {
             Some((id, next)) if id == topic.id && (start..=end).contains(&next) => next,
+            // This is the first read, the topic was created again, or the position is not in its
+            // log any more. What is known may be wrong, so the read starts over.
             _ => {
                 progress.position = None;
-                self.known.with(std::mem::take).await;
+                self.forget_schemas().await;
                 start
             }
         };
@@ -198,24 +248,29 @@ impl SchemaValidation {
         progress.read_at = read_at;
         Ok(())
     }
+
+    async fn forget_schemas(&self) {
+        self.known.with(std::mem::take).await;
+    }
 }
 
-/// Null keys and values need no schema, so that tombstones pass.
-fn uses(batches: &[Batch], strategies: [Option<SubjectStrategy>; 2]) -> Result<Uses, Refused> {
+/// The schemas that the records of `batches` use. Null keys and values need no schema, so that
+/// tombstones pass.
+fn collect_uses(batches: &[Batch], strategies: Strategies) -> Result<Uses, Refused> {
     let mut uses = Uses::new();
     let mut index = 0;
     each_record(batches, |record| {
-        for (part, bytes) in [&record.key, &record.value].into_iter().enumerate() {
+        for (part, bytes) in [(Part::Key, &record.key), (Part::Value, &record.value)] {
             let Some(bytes) = bytes else { continue };
-            if strategies[part].is_none() {
+            if strategies.of(part).is_none() {
                 continue;
             }
 
-            let (name, header_key) = PARTS[part];
+            let name = part.name();
             let header = record
                 .headers
                 .iter()
-                .rfind(|header| header.key == header_key)
+                .rfind(|header| header.key == part.header_key())
                 .and_then(|header| header.value.as_ref());
             let Some(id) = SchemaId::of(header.unwrap_or(bytes)) else {
                 return Err(invalid(format!(
@@ -241,12 +296,12 @@ fn uses(batches: &[Batch], strategies: [Option<SubjectStrategy>; 2]) -> Result<U
 fn check_uses(
     known: &KnownSchemas,
     uses: &Uses,
-    strategies: [Option<SubjectStrategy>; 2],
+    strategies: Strategies,
     topic: &str,
 ) -> Result<(), Refused> {
     for (&(part, id), index) in uses {
-        let (name, _) = PARTS[part];
-        if let Some(strategy) = strategies[part]
+        let name = part.name();
+        if let Some(strategy) = strategies.of(part)
             && !known.allows(id, strategy, topic, name)
         {
             return Err(invalid(format!(

@@ -37,16 +37,19 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
         .controller
         .change_for(&request, change, timeout)
         .await;
-    let Changed { reply, is_shown } = result.unwrap_or(Changed {
-        reply: error_reply,
-        is_shown: true,
-    });
+    let (reply, is_late) = match result {
+        Ok(Changed {
+            reply,
+            is_in_metadata,
+        }) => (reply, !is_in_metadata),
+        Err(_) => (error_reply, false),
+    };
 
     let ControllerReply::CreatePartitions(mut response) = reply else {
         return unexpected_reply().ready();
     };
 
-    if !is_shown && !validate_only {
+    if is_late && !validate_only {
         mark_late(&broker.snapshot().await.image, &counts, &mut response);
     }
 

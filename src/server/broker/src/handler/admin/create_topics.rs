@@ -40,13 +40,13 @@ async fn create(
     let result = broker.controller.change_for(from, change, timeout).await;
     let Ok(Changed {
         reply: ControllerReply::CreateTopics(mut response),
-        is_shown,
+        is_in_metadata,
     }) = result
     else {
         return no_controller(names);
     };
 
-    if !validate_only && !is_shown {
+    if !validate_only && !is_in_metadata {
         mark_late(broker, &mut response).await;
     }
     response

@@ -69,7 +69,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
                     partition,
                     to,
                 }),
-                Err(code) => answer(&mut result, Err(code)),
+                Err(code) => set_result(&mut result, Err(code)),
             }
             answers.partitions.push(result);
         }
@@ -86,7 +86,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
             let low_watermark =
                 until_deleted(&broker, &deletion.partition, deletion.to, deadline).await;
             let topic = &mut response.topics[deletion.topic_position];
-            answer(
+            set_result(
                 &mut topic.partitions[deletion.partition_position],
                 low_watermark,
             );
@@ -96,9 +96,9 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     })
 }
 
-fn answer(answer: &mut DeleteRecordsPartitionResult, low_watermark: Result<Offset, ErrorCode>) {
-    answer.low_watermark = low_watermark.map_or(NO_WATERMARK, Offset::get);
-    answer.error_code = low_watermark.err().unwrap_or(ErrorCode::None).code();
+fn set_result(result: &mut DeleteRecordsPartitionResult, low_watermark: Result<Offset, ErrorCode>) {
+    result.low_watermark = low_watermark.map_or(NO_WATERMARK, Offset::get);
+    result.error_code = low_watermark.err().unwrap_or(ErrorCode::None).code();
 }
 
 /// Waits until no live replica has records below `to`. Returns the low watermark.

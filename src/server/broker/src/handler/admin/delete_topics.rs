@@ -29,14 +29,14 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
         .await;
     let Ok(Changed {
         reply: ControllerReply::DeleteTopics(mut response),
-        is_shown,
+        is_in_metadata,
     }) = result
     else {
         return Reply::of(&request, &unanswered).ready();
     };
 
     adapt_errors(request.version, &mut response);
-    if !is_shown {
+    if !is_in_metadata {
         mark_late(broker, &mut response).await;
     }
     Reply::of(&request, &response).ready()

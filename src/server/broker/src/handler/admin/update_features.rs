@@ -19,7 +19,7 @@ use crate::handler::undecodable;
 /// The upgrade type of a downgrade without data loss.
 const SAFE_DOWNGRADE: i8 = 2;
 /// The first version with one result for all features instead of one for each.
-const ONE_OUTCOME: i16 = 2;
+const SINGLE_RESULT_SINCE: i16 = 2;
 
 /// Forwards the request and answers.
 pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
@@ -61,7 +61,7 @@ fn adapt(
     response.results = Vec::new();
 
     let is_denied = response.error_code == ErrorCode::ClusterAuthorizationFailed.code();
-    if version < ONE_OUTCOME && !is_denied {
+    if version < SINGLE_RESULT_SINCE && !is_denied {
         for feature in features {
             response.results.push(UpdatableFeatureResult {
                 feature: feature.clone(),

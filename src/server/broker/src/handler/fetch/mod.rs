@@ -162,6 +162,7 @@ async fn respond(
         if results.errors <= ERRORS_MAX {
             fetch.partitions.answered(&results.response.responses);
         } else {
+            // A session without partitions ends.
             fetch.partitions = SessionPartitions::default();
         }
 
@@ -233,33 +234,35 @@ async fn read_all(broker: &Broker, fetch: &Fetch) -> FetchResults {
     let is_follower = matches!(fetch.client, Client::Follower(_));
     let is_broker = is_follower && access.check_cluster(Operation::ClusterAction).is_ok();
 
-    let mut results = FetchResults::default();
-    let limit = fetch.max_bytes.min(broker.config.server.fetch_max_bytes);
+    let look_up = |topic: &NamedTopic| {
+        if is_broker {
+            // A broker needs no permission for each topic.
+            topic_of(&snapshot, &Access::OPEN, topic, fetch.version)
+        } else if is_follower {
+            Err(ErrorCode::TopicAuthorizationFailed)
+        } else {
+            topic_of(&snapshot, &access, topic, fetch.version)
+        }
+    };
 
-    // looked up once for consecutive partitions of the same topic, because a name can be as long as
-    // a request
-    let mut known = None;
+    let mut results = FetchResults::default();
+    let max_bytes = fetch.max_bytes.min(broker.config.server.fetch_max_bytes);
+    let mut previous: Option<(&Arc<NamedTopic>, Result<&Topic, ErrorCode>)> = None;
     let mut budget = WorkBudget::new();
     for entry in fetch.partitions.iter() {
         budget.next_partition(&broker.runtime).await;
-        let topic = match &known {
+
+        // A topic is looked up once for consecutive partitions, because its name can be as long as
+        // a request.
+        let topic = match previous {
             Some((name, topic)) if *name == entry.topic => topic,
-            _ => {
-                let topic = if is_broker {
-                    topic_of(&snapshot, &Access::OPEN, &entry.topic, fetch.version)
-                } else if is_follower {
-                    Err(ErrorCode::TopicAuthorizationFailed)
-                } else {
-                    topic_of(&snapshot, &access, &entry.topic, fetch.version)
-                };
-                let (_, topic) = known.insert((entry.topic.clone(), topic));
-                &*topic
-            }
+            _ => look_up(&entry.topic),
         };
+        previous = Some((&entry.topic, topic));
 
         let found = topic.and_then(|topic| snapshot.partition_of(topic, entry.params.partition));
         let limit = ReadLimit {
-            bytes: limit.saturating_sub(results.bytes),
+            bytes: max_bytes.saturating_sub(results.bytes),
             at_least_one_batch: results.bytes == 0,
         };
 
@@ -275,7 +278,7 @@ async fn read_all(broker: &Broker, fetch: &Fetch) -> FetchResults {
         .await;
 
         results.has_more |= is_follower && entry.starts_later(&data);
-        if entry.is_news(&data) {
+        if entry.must_send(&data) {
             results.add(&entry.topic, data);
         }
     }

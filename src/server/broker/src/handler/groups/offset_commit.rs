@@ -2,6 +2,7 @@
 //! others are passed on to the group's coordinator.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::sync::Arc;
 
 use milena_group::{Reply as GroupReply, Request as GroupRequest};
@@ -35,16 +36,16 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         return Reply::of(ticket, &all_refused(&body, code)).ready();
     }
 
-    let mut answered = Answered::default();
+    let mut builder = ResponseBuilder::default();
     let snapshot = broker.snapshot().await;
     let has_ids = version >= TOPIC_IDS_SINCE;
     body.topics
-        .retain_mut(|topic| resolve(&snapshot, access, topic, has_ids, &mut answered));
+        .retain_mut(|topic| resolve(&snapshot, access, topic, has_ids, &mut builder));
     if body.topics.is_empty() {
-        return Reply::of(ticket, &answered.response).ready();
+        return Reply::of(ticket, &builder.response).ready();
     }
 
-    let named: Vec<Named> = body.topics.iter().map(Named::of).collect();
+    let named: Vec<TopicPartitions> = body.topics.iter().map(TopicPartitions::of).collect();
     let group = body.group_id.clone();
     let commit = GroupRequest::OffsetCommit {
         version,
@@ -56,18 +57,18 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         match answer.await {
             Ok(GroupReply::OffsetCommit(response)) => {
                 for topic in response.topics {
-                    answered.add(topic);
+                    builder.add(topic);
                 }
             }
             other => {
                 let code = refusal(other);
                 for topic in named {
-                    answered.add(topic.all_with(code));
+                    builder.add(topic.answer_with_error(code));
                 }
             }
         }
 
-        Reply::of(ticket, &answered.response)
+        Reply::of(ticket, &builder.response)
     })
 }
 
@@ -76,7 +77,7 @@ pub(super) fn all_refused(body: &OffsetCommitRequest, code: ErrorCode) -> Offset
     let topics = body
         .topics
         .iter()
-        .map(|topic| Named::of(topic).all_with(code.code()));
+        .map(|topic| TopicPartitions::of(topic).answer_with_error(code.code()));
     OffsetCommitResponse {
         topics: topics.collect(),
         ..Default::default()
@@ -90,7 +91,7 @@ pub(super) fn resolve(
     access: &Access,
     topic: &mut OffsetCommitRequestTopic,
     has_ids: bool,
-    answered: &mut Answered,
+    builder: &mut ResponseBuilder,
 ) -> bool {
     let known = if has_ids {
         snapshot.allowed_topic_of_id(access, Operation::Read, topic.topic_id)
@@ -100,7 +101,7 @@ pub(super) fn resolve(
     let known = match known {
         Ok(known) => known,
         Err(code) => {
-            answered.add(Named::of(topic).all_with(code.code()));
+            builder.add(TopicPartitions::of(topic).answer_with_error(code.code()));
             return false;
         }
     };
@@ -110,7 +111,7 @@ pub(super) fn resolve(
         topic.name = Str::from(&known.name);
     }
 
-    let mut unknown = Named {
+    let mut unknown = TopicPartitions {
         name: topic.name.detached(),
         topic_id: topic.topic_id,
         partitions: Vec::new(),
@@ -127,27 +128,27 @@ pub(super) fn resolve(
     });
 
     if !unknown.partitions.is_empty() {
-        answered.add(unknown.all_with(ErrorCode::UnknownTopicOrPartition.code()));
+        builder.add(unknown.answer_with_error(ErrorCode::UnknownTopicOrPartition.code()));
     }
 
     !topic.partitions.is_empty()
 }
 
 /// Some partitions of a topic. It does not keep the request in memory.
-pub(super) struct Named {
+pub(super) struct TopicPartitions {
     name: Str,
     topic_id: Uuid,
     partitions: Vec<i32>,
 }
 
-impl Named {
-    pub(super) fn of(topic: &OffsetCommitRequestTopic) -> Named {
+impl TopicPartitions {
+    pub(super) fn of(topic: &OffsetCommitRequestTopic) -> TopicPartitions {
         let partitions = topic
             .partitions
             .iter()
             .map(|partition| partition.partition_index)
             .collect();
-        Named {
+        TopicPartitions {
             name: topic.name.detached(),
             topic_id: topic.topic_id,
             partitions,
@@ -155,7 +156,7 @@ impl Named {
     }
 
     /// The answer with the same error code for all partitions.
-    pub(super) fn all_with(self, error_code: i16) -> OffsetCommitResponseTopic {
+    pub(super) fn answer_with_error(self, error_code: i16) -> OffsetCommitResponseTopic {
         let partition = |partition_index| OffsetCommitResponsePartition {
             partition_index,
             error_code,
@@ -172,23 +173,22 @@ impl Named {
 
 /// The response so far, with each topic once.
 #[derive(Default)]
-pub(super) struct Answered {
+pub(super) struct ResponseBuilder {
     pub(super) response: OffsetCommitResponse,
     /// The index of each topic in the response.
     places: BTreeMap<(Uuid, Str), usize>,
 }
 
-impl Answered {
+impl ResponseBuilder {
     pub(super) fn add(&mut self, topic: OffsetCommitResponseTopic) {
         let topics = &mut self.response.topics;
-        let place = self
-            .places
-            .entry((topic.topic_id, topic.name.clone()))
-            .or_insert(topics.len());
-
-        match topics.get_mut(*place) {
-            Some(known) => known.partitions.extend(topic.partitions),
-            None => topics.push(topic),
+        let key = (topic.topic_id, topic.name.clone());
+        match self.places.entry(key) {
+            Entry::Occupied(place) => topics[*place.get()].partitions.extend(topic.partitions),
+            Entry::Vacant(place) => {
+                place.insert(topics.len());
+                topics.push(topic);
+            }
         }
     }
 }

@@ -103,7 +103,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
                 group.topics = pending
                     .named
                     .iter()
-                    .map(|topic| all_with(topic, code))
+                    .map(|topic| answer_with_error(topic, code))
                     .collect();
             }
 
@@ -151,8 +151,9 @@ fn groups(body: OffsetFetchRequest, version: i16) -> Vec<OffsetFetchRequestGroup
     }]
 }
 
-/// Sets the name and the id of `topic`. A topic that is denied or only has an unknown id is
-/// refused; one with an unknown name has no offsets, as in Kafka.
+/// Sets the name and the id of `topic`, and returns whether the coordinator is asked about it. A
+/// topic that is denied or only has an unknown id is added to `refused`; one with an unknown name
+/// has no offsets, as in Kafka.
 fn resolve(
     snapshot: &Snapshot,
     access: &Access,
@@ -162,7 +163,7 @@ fn resolve(
 ) -> bool {
     if version < TOPIC_IDS_SINCE {
         if let Err(code) = access.check(Operation::Describe, ResourceType::Topic, &topic.name) {
-            refused.push(all_with(topic, code.code()));
+            refused.push(answer_with_error(topic, code.code()));
             return false;
         }
 
@@ -173,15 +174,22 @@ fn resolve(
     }
 
     match snapshot.allowed_topic_of_id(access, Operation::Describe, topic.topic_id) {
-        Ok(known) => topic.name = Str::from(&known.name),
-        Err(code) => refused.push(all_with(topic, code.code())),
+        Ok(known) => {
+            topic.name = Str::from(&known.name);
+            true
+        }
+        Err(code) => {
+            refused.push(answer_with_error(topic, code.code()));
+            false
+        }
     }
-
-    !topic.name.is_empty()
 }
 
 /// The answer with the same error code for all partitions.
-fn all_with(topic: &OffsetFetchRequestTopics, error_code: i16) -> OffsetFetchResponseTopics {
+fn answer_with_error(
+    topic: &OffsetFetchRequestTopics,
+    error_code: i16,
+) -> OffsetFetchResponseTopics {
     let partition = |partition_index: &i32| OffsetFetchResponsePartitions {
         partition_index: *partition_index,
         committed_offset: -1,

@@ -7,7 +7,7 @@ use milena_group::{Reply as GroupReply, Request as GroupRequest, Transaction};
 use milena_rpc::{Reply, ReplyFuture, Request};
 use milena_security::acl::{Access, Operation, ResourceType};
 use milena_types::internal_topics::CONSUMER_OFFSETS;
-use milena_types::{ErrorCode, ProducerEpoch, ProducerId, Sequence};
+use milena_types::{ErrorCode, PartitionIndex, ProducerEpoch, ProducerId, Sequence};
 use milena_wire::Str;
 use milena_wire::messages::add_partitions_to_txn_request::{
     AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction,
@@ -21,7 +21,7 @@ use milena_wire::messages::txn_offset_commit_response::{
     TxnOffsetCommitResponse, TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic,
 };
 
-use super::offset_commit::{Answered, Named, all_refused, resolve};
+use super::offset_commit::{ResponseBuilder, TopicPartitions, all_refused, resolve};
 use crate::broker::Broker;
 use crate::coordinators::GroupAnswer;
 use crate::coordinators::topic_coordinators::partition_of;
@@ -62,38 +62,38 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         return Reply::of(ticket, &response_of(all_refused(&commit, code))).ready();
     }
 
-    let mut answered = Answered::default();
+    let mut builder = ResponseBuilder::default();
     let has_ids = version >= TOPIC_IDS_SINCE;
     commit
         .topics
-        .retain_mut(|topic| resolve(&snapshot, access, topic, has_ids, &mut answered));
+        .retain_mut(|topic| resolve(&snapshot, access, topic, has_ids, &mut builder));
 
-    let named: Vec<Named> = commit.topics.iter().map(Named::of).collect();
+    let named: Vec<TopicPartitions> = commit.topics.iter().map(TopicPartitions::of).collect();
     let broker = broker.clone();
     Box::pin(async move {
         if !named.is_empty() {
-            match ask(&broker, &snapshot, &body, commit, version).await {
+            match verify_and_commit(&broker, &snapshot, &body, commit, version).await {
                 Ok(GroupReply::OffsetCommit(response)) => {
                     for topic in response.topics {
-                        answered.add(topic);
+                        builder.add(topic);
                     }
                 }
                 other => {
                     let code = other.err().unwrap_or(ErrorCode::UnknownServerError);
                     let error_code = for_client(code, version).code();
                     for topic in named {
-                        answered.add(topic.all_with(error_code));
+                        builder.add(topic.answer_with_error(error_code));
                     }
                 }
             }
         }
 
-        Reply::of(ticket, &response_of(answered.response))
+        Reply::of(ticket, &response_of(builder.response))
     })
 }
 
-/// Verifies the transaction, and commits.
-async fn ask(
+/// Verifies the transaction, and passes `commit` to the group coordinator.
+async fn verify_and_commit(
     broker: &Broker,
     snapshot: &Snapshot,
     body: &TxnOffsetCommitRequest,
@@ -128,34 +128,7 @@ async fn ask(
     };
     let (verification, is_confirmed) = partition.begin_offsets_verification(&batch).await?;
     if !is_confirmed {
-        let question = AddPartitionsToTxnTransaction {
-            transactional_id: body.transactional_id.clone(),
-            producer_id: body.producer_id,
-            producer_epoch: body.producer_epoch,
-            verify_only: version < ADDS_PARTITION_SINCE,
-            topics: vec![AddPartitionsToTxnTopic {
-                name: Str::from_static(CONSUMER_OFFSETS),
-                partitions: vec![index.get()],
-                ..Default::default()
-            }],
-            ..Default::default()
-        };
-
-        let result = broker
-            .coordinators
-            .transaction_requests
-            .add_partitions(snapshot, question)
-            .await?;
-
-        let results = result
-            .topic_results
-            .first()
-            .and_then(|topic| topic.results_by_partition.first());
-        let code = results.and_then(|result| ErrorCode::from_wire(result.partition_error_code));
-        match code.unwrap_or(ErrorCode::UnknownServerError) {
-            ErrorCode::None => {}
-            code => return Err(code),
-        }
+        confirm_transaction(broker, snapshot, body, index, version).await?;
     }
 
     let transaction = Transaction {
@@ -175,6 +148,45 @@ async fn ask(
             Err(ErrorCode::InvalidProducerEpoch)
         }
         Err(code) => Err(code),
+    }
+}
+
+/// Asks the transaction coordinator whether the partition `index` of `__consumer_offsets` belongs
+/// to the transaction. For newer clients, the coordinator adds it.
+async fn confirm_transaction(
+    broker: &Broker,
+    snapshot: &Snapshot,
+    body: &TxnOffsetCommitRequest,
+    index: PartitionIndex,
+    version: i16,
+) -> Result<(), ErrorCode> {
+    let request = AddPartitionsToTxnTransaction {
+        transactional_id: body.transactional_id.clone(),
+        producer_id: body.producer_id,
+        producer_epoch: body.producer_epoch,
+        verify_only: version < ADDS_PARTITION_SINCE,
+        topics: vec![AddPartitionsToTxnTopic {
+            name: Str::from_static(CONSUMER_OFFSETS),
+            partitions: vec![index.get()],
+            ..Default::default()
+        }],
+        ..Default::default()
+    };
+
+    let result = broker
+        .coordinators
+        .transaction_requests
+        .add_partitions(snapshot, request)
+        .await?;
+
+    let partition = result
+        .topic_results
+        .first()
+        .and_then(|topic| topic.results_by_partition.first());
+    let code = partition.and_then(|partition| ErrorCode::from_wire(partition.partition_error_code));
+    match code.unwrap_or(ErrorCode::UnknownServerError) {
+        ErrorCode::None => Ok(()),
+        code => Err(code),
     }
 }
 

@@ -145,18 +145,20 @@ async fn append_all(
         };
 
         for (position, data) in (0..).zip(&topic.partition_data) {
-            if superseded
-                .next_if_eq(&&(topic_position, position))
-                .is_some()
-            {
+            let place = (topic_position, position);
+            let is_superseded = superseded.next_if_eq(&&place).is_some();
+            if is_superseded {
                 sometimes!("a request named a partition twice");
                 continue;
             }
 
             budget.next_partition(&broker.runtime).await;
+
+            // Only a batch that opens a transaction in its partition has a verdict.
             let verdict = verified.remove(&(topic_position as usize, position as usize));
             let appended = match verdict.transpose() {
                 Err(refused) => Err(refused),
+                // Invalid `acks` are reported first, by `append`.
                 Ok(_) if !is_admin && acks.is_ok() && is_of_internal_topic(allowed, data.index) => {
                     Err(Refused::because(ErrorCode::InvalidTopicException, INTERNAL))
                 }
@@ -272,7 +274,7 @@ async fn append(
 
     match appended.await {
         Ok(appended) => Ok((partition, appended)),
-        Err(refused) => Err(refused.by(partition.log_start().await)),
+        Err(refused) => Err(refused.with_log_start(partition.log_start().await)),
     }
 }
 

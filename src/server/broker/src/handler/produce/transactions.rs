@@ -36,7 +36,7 @@ type Place = (usize, usize);
 pub(super) type Verified = BTreeMap<Place, Result<Verification, Refused>>;
 
 /// A partition that the coordinator is asked about.
-struct Begun {
+struct PendingVerification {
     place: Place,
     topic: Str,
     index: i32,
@@ -69,7 +69,8 @@ pub(super) fn check_transactional_id(
     }
 }
 
-/// Verifies the transactional batches of a request, all of them with one question.
+/// Verifies the transactional batches of a request, all of them with one request to the
+/// coordinator.
 pub(super) async fn verify(
     broker: &Broker,
     access: &Access,
@@ -108,8 +109,10 @@ pub(super) async fn verify(
             };
 
             let place = (topic_position, position);
+            // All batches must have the producer of the first one.
             let batch_producer = (batch.producer_id, batch.epoch);
-            if *producer.get_or_insert(batch_producer) != batch_producer {
+            let first_producer = *producer.get_or_insert(batch_producer);
+            if batch_producer != first_producer {
                 let refused =
                     Refused::because(ErrorCode::InvalidProducerIdMapping, SEVERAL_PRODUCERS);
                 verified.insert(place, Err(refused));
@@ -117,8 +120,9 @@ pub(super) async fn verify(
             }
 
             match partition.begin_verification(&batch).await {
+                // The transaction is open in this partition already.
                 Ok(None) => {}
-                Ok(Some(verification)) => begun.push(Begun {
+                Ok(Some(verification)) => begun.push(PendingVerification {
                     place,
                     topic: Str::from(&known.name),
                     index: data.index,
@@ -131,34 +135,37 @@ pub(super) async fn verify(
         }
     }
 
-    if let Some(producer) = producer
-        && !begun.is_empty()
-    {
-        let verify_only = version < ADDS_PARTITIONS_SINCE;
-        let question = question(transactional_id, producer, &begun, verify_only);
-        let answer = broker
-            .coordinators
-            .transaction_requests
-            .add_partitions(snapshot, question)
-            .await;
-        let codes = answer.map(|result| codes_of(&result));
+    let Some(producer) = producer else {
+        return verified;
+    };
+    if begun.is_empty() {
+        return verified;
+    }
 
-        for Begun {
-            place,
-            topic,
-            index,
-            verification,
-        } in begun
-        {
-            let code = match &codes {
-                Ok(codes) => codes
-                    .get(&(topic, index))
-                    .copied()
-                    .unwrap_or(ErrorCode::UnknownServerError),
-                Err(code) => *code,
-            };
-            verified.insert(place, verdict(code, version).map(|()| verification));
-        }
+    let verify_only = version < ADDS_PARTITIONS_SINCE;
+    let request = coordinator_request(transactional_id, producer, &begun, verify_only);
+    let answer = broker
+        .coordinators
+        .transaction_requests
+        .add_partitions(snapshot, request)
+        .await;
+    let codes = answer.map(|result| codes_of(&result));
+
+    for PendingVerification {
+        place,
+        topic,
+        index,
+        verification,
+    } in begun
+    {
+        let code = match &codes {
+            Ok(codes) => codes
+                .get(&(topic, index))
+                .copied()
+                .unwrap_or(ErrorCode::UnknownServerError),
+            Err(code) => *code,
+        };
+        verified.insert(place, verdict(code, version).map(|()| verification));
     }
 
     verified
@@ -171,14 +178,14 @@ fn transactional_batch(data: &PartitionProduceData) -> Option<TransactionalBatch
     TransactionalBatch::of(&BatchHeader::parse(&records).ok()?)
 }
 
-fn question(
+fn coordinator_request(
     transactional_id: &Str,
     (producer_id, epoch): (ProducerId, ProducerEpoch),
-    begun: &[Begun],
+    begun: &[PendingVerification],
     verify_only: bool,
 ) -> AddPartitionsToTxnTransaction {
     let mut topics: Vec<AddPartitionsToTxnTopic> = Vec::new();
-    for Begun { topic, index, .. } in begun {
+    for PendingVerification { topic, index, .. } in begun {
         match topics.last_mut() {
             Some(last) if last.name == *topic => last.partitions.push(*index),
             _ => topics.push(AddPartitionsToTxnTopic {
