@@ -14,7 +14,7 @@ use milena_probe::{always, sometimes};
 use milena_runtime::io::{self, AsyncReadExt};
 use milena_runtime::sync::{mpsc, oneshot};
 use milena_runtime::{BoxFuture, Connection, ReadHalf, Runtime, Shared, WriteHalf};
-use milena_types::{Instant, SecurityProtocol};
+use milena_types::Instant;
 
 use super::Renewal;
 use super::{RpcClient, RpcConfig, RpcError, State};
@@ -382,10 +382,7 @@ impl ConnectionTask<'_> {
     /// without a login.
     fn closed(&self) -> RpcError {
         let is_first = !self.is_in_use && !self.waiting.is_empty() && self.is_established();
-        let uses_sasl = matches!(
-            self.config.security.protocol(),
-            SecurityProtocol::SaslPlaintext | SecurityProtocol::SaslSsl
-        );
+        let uses_sasl = self.config.security.protocol().uses_sasl();
         let reason = if is_first && !uses_sasl {
             "closed by the server at the first request; \
              if this port requires SASL, set security.protocol"
@@ -398,10 +395,7 @@ impl ConnectionTask<'_> {
     fn broken(&self, error: &io::Error) -> RpcError {
         // With TLS 1.3, the server refuses a client's certificate after the client's part of the
         // handshake.
-        let uses_tls = matches!(
-            self.config.security.protocol(),
-            SecurityProtocol::Ssl | SecurityProtocol::SaslSsl
-        );
+        let uses_tls = self.config.security.protocol().uses_tls();
         let is_refusal = uses_tls && error.kind() == io::ErrorKind::PermissionDenied;
         if is_refusal && !self.is_established() {
             RpcError::Authentication {
