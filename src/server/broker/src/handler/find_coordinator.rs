@@ -279,7 +279,7 @@ mod tests {
             image: &image,
             access: &Access::OPEN,
             listener: "PLAINTEXT",
-            missing: "",
+            missing_reason: "",
             key_type,
             version,
         };

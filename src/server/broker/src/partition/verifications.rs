@@ -318,7 +318,7 @@ mod tests {
             "it is known"
         );
         assert!(
-            all.begin(&next, EPOCH, NOW.after(KEPT)).is_ok(),
+            all.begin(&next, EPOCH, NOW.after(RETENTION)).is_ok(),
             "the others are too old"
         );
     }
