@@ -14,6 +14,13 @@ use crate::{InvalidSecurity, SecuritySettings};
 /// Brokers remember the last five batches of a producer, so it must not have more in flight.
 const IDEMPOTENT_IN_FLIGHT_MAX: usize = 5;
 
+/// With `group.protocol=consumer` the broker decides these, so setting one would have no effect.
+const CLASSIC_KEYS: [&str; 3] = [
+    "session.timeout.ms",
+    "heartbeat.interval.ms",
+    "partition.assignment.strategy",
+];
+
 /// Properties that cannot be used. No message contains the value of an unknown key or a secret.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 #[non_exhaustive]
@@ -129,6 +136,7 @@ impl ProducerProperties {
         let mut client = ClientProperties::default();
         let mut config = ProducerConfig::default();
         let mut idempotence = None;
+        let mut delivery_timeout = None;
         for (key, value) in properties {
             let property = Property::new(key.as_ref(), value.as_ref());
             match property.key {
@@ -142,7 +150,7 @@ impl ProducerProperties {
                 "max.request.size" => config.max_request_bytes = property.positive()? as usize,
                 "buffer.memory" => config.buffer_bytes = property.memory()?,
                 "max.block.ms" => config.max_block = property.millis()?,
-                "delivery.timeout.ms" => config.delivery_timeout = property.millis()?,
+                "delivery.timeout.ms" => delivery_timeout = Some(property.millis()?),
                 "retries" => config.retries = property.int()? as u32,
                 "compression.type" => config.compression = property.compression()?,
                 _ => client.set(property)?,
@@ -154,6 +162,16 @@ impl ProducerProperties {
         config.request_timeout = client.config.request_timeout;
         config.retry_backoff = client.config.retry_backoff;
         config.retry_backoff_max = client.config.retry_backoff_max;
+
+        // A record must be able to linger, and then wait for one answer, before it expires.
+        let one_attempt = config.linger + config.request_timeout;
+        config.delivery_timeout =
+            delivery_timeout.unwrap_or(config.delivery_timeout.max(one_attempt));
+        if config.delivery_timeout < one_attempt {
+            let value = config.delivery_timeout.as_millis().to_string();
+            let property = Property::new("delivery.timeout.ms", &value);
+            return Err(property.invalid("at least linger.ms plus request.timeout.ms"));
+        }
 
         let can_be_idempotent = config.acks == Acks::All && config.retries > 0;
         config.idempotent = idempotence.unwrap_or(can_be_idempotent);
@@ -178,11 +196,16 @@ impl ConsumerProperties {
     ) -> Result<ConsumerProperties, PropertyError> {
         let mut client = ClientProperties::default();
         let mut config = ConsumerConfig::default();
-        let mut commits_automatically = true;
+        let mut commits_automatically = None;
+        let mut classic_setting = None;
         let mut protocol = GroupProtocol::Classic;
         let mut remote_assignor = None;
         for (key, value) in properties {
             let property = Property::new(key.as_ref(), value.as_ref());
+            if CLASSIC_KEYS.contains(&property.key) {
+                classic_setting = Some((property.key.to_owned(), property.value.to_owned()));
+            }
+
             match property.key {
                 "group.id" => config.group = Some(property.name()?),
                 "group.instance.id" => config.instance = Some(property.name()?),
@@ -194,7 +217,7 @@ impl ConsumerProperties {
                 "partition.assignment.strategy" => config.assignors = property.assignors()?,
                 "auto.offset.reset" => config.offset_reset = property.offset_reset()?,
                 "isolation.level" => config.isolation = property.isolation()?,
-                "enable.auto.commit" => commits_automatically = property.boolean()?,
+                "enable.auto.commit" => commits_automatically = Some(property.boolean()?),
                 "auto.commit.interval.ms" => config.auto_commit = Some(property.interval()?),
                 "max.poll.records" => config.max_batch_records = property.positive()? as usize,
                 "fetch.min.bytes" => config.fetch_min_bytes = property.int()?,
@@ -206,8 +229,19 @@ impl ConsumerProperties {
         }
         client.check()?;
 
-        if !commits_automatically {
+        if commits_automatically == Some(true) && config.group.is_none() {
+            let property = Property::new("enable.auto.commit", "true");
+            return Err(property.invalid("false, unless group.id is set"));
+        }
+        if commits_automatically == Some(false) {
             config.auto_commit = None;
+        }
+
+        if let Some((key, value)) = classic_setting
+            && protocol != GroupProtocol::Classic
+        {
+            let property = Property::new(&key, &value);
+            return Err(property.invalid("no value, unless group.protocol=classic"));
         }
 
         if let Some(name) = remote_assignor {
@@ -371,8 +405,18 @@ impl<'a> Property<'a> {
     }
 
     fn addresses(self) -> Result<Vec<HostPort>, PropertyError> {
-        let addresses: Result<_, _> = self.value.split(',').map(str::parse).collect();
-        addresses.map_err(|_| self.invalid("host:port, or several with commas between them"))
+        let mut addresses = Vec::new();
+        for entry in self.value.split(',') {
+            // Kafka's clients ignore a listener's name, as in `PLAINTEXT://host:9092`.
+            let address = entry
+                .split_once("://")
+                .map_or(entry, |(_, address)| address);
+            let Ok(address) = address.parse() else {
+                return Err(self.invalid("host:port, or several with commas between them"));
+            };
+            addresses.push(address);
+        }
+        Ok(addresses)
     }
 
     fn acks(self) -> Result<Acks, PropertyError> {
@@ -470,7 +514,7 @@ mod tests {
 
     /// The pairs in `text`, which has the form `key=value key=value`, after a bootstrap server.
     fn pairs(text: &str) -> Vec<(&str, &str)> {
-        let mut pairs = vec![("bootstrap.servers", "a:1, b:2")];
+        let mut pairs = vec![("bootstrap.servers", "a:1, PLAINTEXT://b:2")];
         for pair in text.split_whitespace() {
             pairs.push(pair.split_once('=').unwrap());
         }
@@ -537,18 +581,38 @@ mod tests {
     fn a_consumer_is_configured_in_any_order() {
         let text = "group.id=g enable.auto.commit=false auto.commit.interval.ms=9 \
                     group.remote.assignor=range group.protocol=CONSUMER \
-                    auto.offset.reset=by_duration:P1DT1M partition.assignment.strategy=\
-                    roundrobin,org.apache.kafka.clients.consumer.RangeAssignor";
+                    auto.offset.reset=by_duration:P1DT1M";
         let ConsumerProperties {
             config, protocol, ..
         } = consumer(text).unwrap();
         assert_eq!(config.group.as_deref(), Some("g"));
         assert_eq!(config.auto_commit, None);
-        assert_eq!(config.assignors, [Assignor::RoundRobin, Assignor::Range]);
         let age = Duration::from_secs(86_460);
         assert_eq!(config.offset_reset, OffsetReset::ByDuration(age));
         let assignor = Some("range".to_owned());
         assert_eq!(protocol, GroupProtocol::Consumer { assignor });
+    }
+
+    #[test]
+    fn settings_that_would_have_no_effect_are_refused() {
+        let key = "partition.assignment.strategy";
+        let text = format!("{key}=roundrobin,org.apache.kafka.clients.consumer.RangeAssignor");
+        let config = consumer(&text).unwrap().config;
+        assert_eq!(config.assignors, [Assignor::RoundRobin, Assignor::Range]);
+        let error = consumer(&format!("{text} group.protocol=consumer")).unwrap_err();
+        assert_eq!(invalid_key(error), key);
+
+        let error = consumer("enable.auto.commit=true").unwrap_err();
+        assert_eq!(invalid_key(error), "enable.auto.commit");
+    }
+
+    #[test]
+    fn the_delivery_timeout_leaves_time_for_one_attempt() {
+        let config = producer("linger.ms=130000").unwrap().config;
+        assert_eq!(config.delivery_timeout.as_millis(), 160_000);
+
+        let error = producer("delivery.timeout.ms=1000").unwrap_err();
+        assert_eq!(invalid_key(error), "delivery.timeout.ms");
     }
 
     #[test]
