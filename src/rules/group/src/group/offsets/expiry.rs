@@ -74,8 +74,8 @@ impl Group {
                 };
 
                 let is_full = decision.outcome.records.len() >= EXPIRED_RECORDS_MAX;
-                let is_in_use = is_subscribed || self.offsets.is_unstable(topic, *partition);
-                if is_expired && !is_in_use && !is_full {
+                let can_go = is_expired && !is_subscribed && !is_full;
+                if can_go && !self.offsets.is_unstable(topic, *partition) {
                     decision.write(tombstone(decision.group_id, topic, *partition));
                 } else {
                     has_offsets = true;
