@@ -10,26 +10,27 @@ use milena_sim::run::{How, execute};
 #[test]
 fn plans_that_once_failed_pass() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/found");
-    let mut found = 0;
-    for entry in fs::read_dir(&folder)
-        .expect("the folder of plans")
-        .flatten()
-    {
-        let text = fs::read_to_string(entry.path()).expect("a plan is a text");
+    let entries = fs::read_dir(&folder).expect("the folder of plans");
+    let mut files: Vec<_> = entries.map(|entry| entry.unwrap().path()).collect();
+    files.sort();
+
+    // All plans together take minutes, so `.ci/run` asks for another quarter at each commit.
+    if let Ok(quarter) = std::env::var("FOUND_PLANS_QUARTER") {
+        let quarter: usize = quarter.parse().expect("a number from 0 to 3");
+        files = files.into_iter().skip(quarter).step_by(4).collect();
+    }
+    assert!(!files.is_empty(), "no plan in {}", folder.display());
+
+    for file in files {
+        let name = file.display();
+        let text = fs::read_to_string(&file).expect("a plan is a text");
         let plan: Plan = text
             .parse()
-            .unwrap_or_else(|error| panic!("{}: {error}", entry.path().display()));
-        let failure = execute(plan, &How::default()).result.failure;
-        assert!(
-            failure.is_none(),
-            "{}: {}",
-            entry.path().display(),
-            failure.expect("just looked")
-        );
-        found += 1;
+            .unwrap_or_else(|error| panic!("{name}: {error}"));
+        if let Some(failure) = execute(plan, &How::default()).result.failure {
+            panic!("{name}: {failure}");
+        }
     }
-
-    assert!(found > 0, "{} is empty", folder.display());
 }
 
 #[test]

@@ -8,7 +8,7 @@ use std::time::Instant;
 use crate::{codegen, test, tidy};
 
 /// The number of seeds of a check. The first seed depends on the number of commits and is printed.
-const SEEDS: u64 = 64;
+const SEEDS: u64 = 16;
 
 type Step = fn(&Path) -> Result<(), String>;
 

@@ -15,7 +15,7 @@ use crate::{LogView, ReadError};
 /// one, at low cost.
 const CHUNK: usize = 4096;
 /// If batches are at least this long, each header is read alone, because a larger read would copy
-/// useless data (`docs/internals/decisions/0010-readers-check-the-chain-of-headers.md`).
+/// useless data (`docs/internals/decisions/0010-header-checks-on-reads.md`).
 const LONG_BATCH: usize = 4096;
 /// How many index entries are tried before the walk starts at the beginning of the segment.
 const HINTS_MAX: usize = 3;
