@@ -170,16 +170,19 @@ fn formatted(
         write(&scratch.join(path), text)?;
     }
 
-    let status = Command::new("rustfmt")
-        .args(["--edition", "2024"])
-        .arg(scratch.join("mod.rs"))
-        .status()
-        .map_err(|error| format!("cannot run rustfmt: {error}"))?;
-    if !status.success() {
-        return Err(format!(
-            "rustfmt cannot format the generated files; see {}",
-            scratch.display()
-        ));
+    // After one pass, rustfmt would still change some deeply nested `match` arms.
+    for _ in 0..2 {
+        let status = Command::new("rustfmt")
+            .args(["--edition", "2024"])
+            .arg(scratch.join("mod.rs"))
+            .status()
+            .map_err(|error| format!("cannot run rustfmt: {error}"))?;
+        if !status.success() {
+            return Err(format!(
+                "rustfmt cannot format the generated files; see {}",
+                scratch.display()
+            ));
+        }
     }
 
     read_tree(&scratch)

@@ -156,21 +156,20 @@ impl PartitionSnapshot {
         let snapshot_id = SnapshotId::decode(d, version)?;
         let position = d.int64("PartitionSnapshot.Position")?;
         let mut replica_directory_id = Uuid::ZERO;
-        let unknown_tagged_fields =
-            d.tags("PartitionSnapshot.tags", |d, tag| {
-                match tag {
-                    0 if version >= 1 => {
-                        replica_directory_id = d.uuid("PartitionSnapshot.ReplicaDirectoryId")?
-                    }
-                    0 => {
-                        return Err(
-                            d.error("PartitionSnapshot.tags", DecodeProblem::TagNotInVersion(0))
-                        );
-                    }
-                    _ => return Ok(false),
+        let unknown_tagged_fields = d.tags("PartitionSnapshot.tags", |d, tag| {
+            match tag {
+                0 if version >= 1 => {
+                    replica_directory_id = d.uuid("PartitionSnapshot.ReplicaDirectoryId")?
                 }
-                Ok(true)
-            })?;
+                0 => {
+                    return Err(
+                        d.error("PartitionSnapshot.tags", DecodeProblem::TagNotInVersion(0))
+                    );
+                }
+                _ => return Ok(false),
+            }
+            Ok(true)
+        })?;
         Ok(PartitionSnapshot {
             partition,
             current_leader_epoch,
