@@ -53,7 +53,7 @@ struct Reader {
 impl Writer {
     fn start(bootstrap: &str, partition: usize, ends: &Arc<AtomicBool>) -> Writer {
         let at = partition.to_string();
-        let mut command = if partition % 2 == 0 {
+        let mut command = if partition.is_multiple_of(2) {
             let mut kcat = foreign("kcat", "kcat");
             kcat.args(["-b", bootstrap, "-E", "-P", "-t", TOPIC, "-p", &at]);
             kcat.args([
