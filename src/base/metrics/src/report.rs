@@ -211,10 +211,13 @@ impl Collector for Report {
                 continue;
             }
 
-            let kind = match family.kind {
-                Kind::Counter => MetricType::Counter,
-                Kind::Gauge => MetricType::Gauge,
-                Kind::Histogram => MetricType::Histogram,
+            // The library appends `_total` to the name of each counter. Some of Kafka's counters
+            // have no such ending, and keep their names as untyped metrics.
+            let (name, kind) = match (family.kind, name.strip_suffix("_total")) {
+                (Kind::Counter, Some(stem)) => (stem, MetricType::Counter),
+                (Kind::Counter, None) => (name.as_str(), MetricType::Unknown),
+                (Kind::Gauge, _) => (name.as_str(), MetricType::Gauge),
+                (Kind::Histogram, _) => (name.as_str(), MetricType::Histogram),
             };
             let mut metric = encoder.encode_descriptor(name, family.help, None, kind)?;
             for series in &family.series {
@@ -283,6 +286,7 @@ mod tests {
         report.add(&LAG, &[("group", "a\"} 1\nup{x=\"\\")], -1);
         report.add(&RECORDS, &[], 7_u64);
         report.add(&LAG, &[("group", "b")], 0.5);
+        report.add(&Metric::counter("task_count", "Tasks."), &[], 2);
         report.add(&LAG.with_suffix(".é x{\n"), &[], true);
 
         insta::assert_snapshot!(report.into_text(), @r#"
@@ -296,6 +300,9 @@ mod tests {
         # HELP records_total Records.
         # TYPE records_total counter
         records_total 7
+        # HELP task_count Tasks.
+        # TYPE task_count untyped
+        task_count 2
         "#);
     }
 
