@@ -184,18 +184,15 @@ impl OffsetCheckpoint {
         let required = self.state.with_now(|state| state.changes);
         let _writing = self.writing.lock().await;
 
-        let (durable, changes, text) = self.state.with_now(|state| {
-            (
-                state.changes_durable,
-                state.changes,
-                encode_offsets(&state.offsets),
-            )
-        });
+        let durable = self.state.with_now(|state| state.changes_durable);
         if durable >= required {
             // Another caller wrote these changes while this one waited, or there were none.
             return Ok(());
         }
 
+        let (changes, text) = self
+            .state
+            .with_now(|state| (state.changes, encode_offsets(&state.offsets)));
         replace(&self.disk, self.name, text.into_bytes()).await?;
         self.state.with_now(|state| {
             always!(

@@ -190,7 +190,11 @@ pub async fn survey(disk: &Arc<dyn Disk>) -> Result<Vec<(String, RootEntry)>, Lo
         .list("")
         .await
         .map_err(failed(disk.path(), "listing it failed"))?;
+    Ok(survey_entries(disk, entries).await)
+}
 
+/// Like [`survey`], for some `entries` of the root. It reads a file in each directory.
+pub async fn survey_entries(disk: &Arc<dyn Disk>, entries: Vec<Entry>) -> Vec<(String, RootEntry)> {
     let mut found = Vec::new();
     for Entry { name, kind } in entries {
         if kind == EntryKind::Directory {
@@ -207,7 +211,7 @@ pub async fn survey(disk: &Arc<dyn Disk>) -> Result<Vec<(String, RootEntry)>, Lo
         }
     }
 
-    Ok(found)
+    found
 }
 
 /// The kind of the directory `name` at the root of the log directory.
