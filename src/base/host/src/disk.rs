@@ -7,7 +7,7 @@ use std::os::unix::fs::{FileTypeExt, OpenOptionsExt};
 use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
-use milena_runtime::{BoxFuture, Disk, Entry, EntryKind, File, Open, Space};
+use milena_runtime::{BoxFuture, Disk, Entry, EntryKind, File, Open, Space, reworded};
 
 use crate::file::{DiskTraits, HostFile};
 use crate::lock::{DirectoryLock, LOCK_FILE};
@@ -67,12 +67,37 @@ impl HostDisk {
             let work = move || {
                 let result = job(&path).map_err(|error| {
                     let text = format!("cannot {verb} {}: {error}", path.display());
-                    io::Error::new(error.kind(), text)
+                    reworded(&error, text)
                 });
                 drop(lock);
                 result
             };
             self.traits.jobs.run(work).await
+        })
+    }
+
+    fn open_with<'a>(
+        &'a self,
+        path: &'a str,
+        mut options: OpenOptions,
+    ) -> BoxFuture<'a, io::Result<Arc<dyn File>>> {
+        let traits = self.traits.clone();
+        self.run("open", path, move |path| {
+            // without this flag, opening a pipe for reading would wait for a writer; regular files
+            // are not affected
+            options.custom_flags(rustix::fs::OFlags::NONBLOCK.bits() as i32);
+            let file = options.open(path)?;
+
+            let kind = file.metadata()?.file_type();
+            if kind.is_dir() {
+                return Err(io::ErrorKind::IsADirectory.into());
+            }
+            if kind.is_fifo() {
+                return Err(io::Error::new(io::ErrorKind::InvalidData, "it is a pipe"));
+            }
+
+            let file = HostFile::new(file, path.display().to_string(), traits);
+            Ok(Arc::new(file) as Arc<dyn File>)
         })
     }
 }
@@ -109,32 +134,20 @@ pub(crate) fn entries(directory: &Path) -> io::Result<Vec<Entry>> {
 
 impl Disk for HostDisk {
     fn open<'a>(&'a self, path: &'a str, how: Open) -> BoxFuture<'a, io::Result<Arc<dyn File>>> {
-        let traits = self.traits.clone();
-        self.run("open", path, move |path| {
-            let mut options = OpenOptions::new();
-            options.read(true);
-            match how {
-                Open::Read => &mut options,
-                Open::Write => options.write(true).create(true),
-                Open::New => options.write(true).create_new(true),
-            };
+        let mut options = OpenOptions::new();
+        options.read(true);
+        match how {
+            Open::Read => &mut options,
+            Open::Write => options.write(true).create(true),
+            Open::New => options.write(true).create_new(true),
+        };
+        self.open_with(path, options)
+    }
 
-            // without this flag, opening a pipe for reading would wait for a writer; regular files
-            // are not affected
-            options.custom_flags(rustix::fs::OFlags::NONBLOCK.bits() as i32);
-            let file = options.open(path)?;
-
-            let kind = file.metadata()?.file_type();
-            if kind.is_dir() {
-                return Err(io::ErrorKind::IsADirectory.into());
-            }
-            if kind.is_fifo() {
-                return Err(io::Error::new(io::ErrorKind::InvalidData, "it is a pipe"));
-            }
-
-            let file = HostFile::new(file, path.display().to_string(), traits);
-            Ok(Arc::new(file) as Arc<dyn File>)
-        })
+    fn reopen<'a>(&'a self, path: &'a str, how: Open) -> BoxFuture<'a, io::Result<Arc<dyn File>>> {
+        let mut options = OpenOptions::new();
+        options.read(true).write(how != Open::Read);
+        self.open_with(path, options)
     }
 
     fn create_dir<'a>(&'a self, path: &'a str) -> BoxFuture<'a, io::Result<()>> {

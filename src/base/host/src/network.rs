@@ -3,7 +3,7 @@
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
-use milena_runtime::{BoxFuture, Connection, ConnectionSecurity, Listener, Network};
+use milena_runtime::{BoxFuture, Connection, ConnectionSecurity, Listener, Network, reworded};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 
 use crate::{host_name, stream};
@@ -181,7 +181,7 @@ fn show(host: &str, port: u16) -> String {
 
 fn failed(verb: &str, shown: &str, error: Option<io::Error>) -> io::Error {
     match error {
-        Some(error) => io::Error::new(error.kind(), format!("cannot {verb} {shown}: {error}")),
+        Some(error) => reworded(&error, format!("cannot {verb} {shown}: {error}")),
         None => io::Error::new(
             io::ErrorKind::NotFound,
             format!("cannot {verb} {shown}: the name has no address"),

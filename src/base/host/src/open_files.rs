@@ -1,10 +1,15 @@
-//! Raises the limit of open files as far as the system allows, as the JVM does, because a broker
-//! needs three files per segment and one descriptor per connection.
+//! The process's limit of open files. It is raised as far as the system allows, as the JVM does,
+//! because a broker has three files per segment and needs one descriptor per connection.
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-/// Raises the soft limit to the hard limit. A failure is ignored: if the limit is too low, a later
-/// error names the file that could not be opened.
+/// The soft limit at this moment. `None` if there is none.
+pub(crate) fn limit() -> Option<usize> {
+    usize::try_from(getrlimit(Resource::Nofile).current?).ok()
+}
+
+/// Raises the soft limit to the hard limit. A failure is ignored: a node keeps within the limit that
+/// it has.
 pub(crate) fn raise_limit() {
     let limit = getrlimit(Resource::Nofile);
     if limit.current != limit.maximum {

@@ -12,6 +12,7 @@ use crate::confined::ConfinedStorage;
 use crate::disk::{self, HostDisk};
 use crate::jobs;
 use crate::lock::{self, DirectoryLock};
+use crate::open_files;
 
 /// The file system.
 pub(crate) struct FileStorage;
@@ -46,6 +47,10 @@ impl Storage for FileStorage {
 
     fn confined(&self, rules: PathRules) -> Option<Arc<dyn Storage>> {
         Some(Arc::new(ConfinedStorage(Arc::new(rules))))
+    }
+
+    fn descriptor_limit(&self) -> Option<usize> {
+        open_files::limit()
     }
 
     fn peek<'a>(&'a self, path: &'a str) -> BoxFuture<'a, io::Result<Option<Vec<Entry>>>> {

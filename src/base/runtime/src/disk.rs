@@ -41,6 +41,10 @@ pub trait Storage: Send + Sync + 'static {
         let _ = path;
         Box::pin(async { Ok(()) })
     }
+    /// How many files and sockets this process may have open at this moment. `None`: any number.
+    fn descriptor_limit(&self) -> Option<usize> {
+        None
+    }
 }
 
 /// The mode for opening a file.
@@ -88,6 +92,18 @@ pub enum EntryKind {
 pub trait Disk: Send + Sync + 'static {
     /// Opens or creates a file.
     fn open<'a>(&'a self, path: &'a str, how: Open) -> BoxFuture<'a, Result<Arc<dyn File>>>;
+    /// Opens a file again that was opened with `how` before. It is never created.
+    fn reopen<'a>(&'a self, path: &'a str, how: Open) -> BoxFuture<'a, Result<Arc<dyn File>>> {
+        Box::pin(async move {
+            let existing = self.open(path, Open::Read).await?;
+            if how == Open::Read {
+                return Ok(existing);
+            }
+
+            drop(existing);
+            self.open(path, Open::Write).await
+        })
+    }
     /// Creates a directory; its parent must exist. Fails with `AlreadyExists`.
     fn create_dir<'a>(&'a self, path: &'a str) -> BoxFuture<'a, Result<()>>;
     /// The entries of `dir`, sorted by name.
@@ -142,8 +158,23 @@ pub trait File: Send + Sync + Any + fmt::Debug {
     fn handle(&self) -> Option<Arc<dyn File>> {
         None
     }
+    /// What [`crate::WriteHalf::poll_send_file`] must get to send this file.
+    fn sendable(&self) -> Sendable {
+        Sendable::Itself
+    }
     /// For downcasts in the implementation that created the file.
     fn as_any(&self) -> &dyn Any;
+}
+
+/// What to send in place of a file that does not always have a descriptor. Ask again for each
+/// attempt and keep nothing in between, so that a slow receiver holds no descriptor of the file.
+pub enum Sendable {
+    /// The file itself.
+    Itself,
+    /// The open file behind it.
+    Open(Arc<dyn File>),
+    /// It is closed. The future opens it.
+    Closed(BoxFuture<'static, Result<Arc<dyn File>>>),
 }
 
 impl dyn File {

@@ -6,6 +6,7 @@
 //! time, network, disks, tasks and randomness must go through it.
 
 mod clock;
+mod descriptors;
 mod disk;
 mod entropy;
 mod network;
@@ -23,7 +24,8 @@ use milena_machine::Now;
 use milena_types::Instant;
 
 pub use clock::Clock;
-pub use disk::{Disk, Entry, EntryKind, File, Open, Space, Storage};
+pub use descriptors::{is_out_of_descriptors, reworded};
+pub use disk::{Disk, Entry, EntryKind, File, Open, Sendable, Space, Storage};
 pub use entropy::Entropy;
 pub use milena_types::{AllowList, ForbiddenPath, PathRules, SecurityProtocol};
 pub use network::{Connection, ConnectionSecurity, Listener, Network, ReadHalf, WriteHalf};

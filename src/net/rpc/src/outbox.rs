@@ -4,12 +4,13 @@
 use std::collections::VecDeque;
 use std::io::IoSlice;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use bytes::Buf;
 use milena_probe::always;
-use milena_runtime::WriteHalf;
 use milena_runtime::io::{Error, ErrorKind, Result};
+use milena_runtime::{BoxFuture, File, Sendable, WriteHalf};
 
 use crate::reply::Answer;
 use crate::{Reply, Response, ResponsePiece};
@@ -33,7 +34,11 @@ pub(crate) struct Outbox {
     held_gathered: usize,
     /// Whether written data is not flushed yet.
     unflushed: bool,
+    /// Opens the file of the first piece, if it was closed.
+    opening: Option<Opening>,
 }
+
+type Opening = BoxFuture<'static, Result<Arc<dyn File>>>;
 
 impl Outbox {
     pub(crate) fn push(&mut self, answer: Answer) {
@@ -151,7 +156,9 @@ impl Outbox {
         to: &mut dyn WriteHalf,
     ) -> Poll<Result<usize>> {
         if let Some(ResponsePiece::File { file, offset, len }) = self.pieces.front_mut() {
-            let sent = ready!(to.poll_send_file(cx, &**file, *offset, *len))?;
+            let behind = ready!(poll_sendable(cx, &**file, &mut self.opening))?;
+            let file = behind.as_deref().unwrap_or(&**file);
+            let sent = ready!(to.poll_send_file(cx, file, *offset, *len))?;
             if sent == 0 {
                 // The length field has already been sent, so the connection must end.
                 return Poll::Ready(Err(ErrorKind::UnexpectedEof.into()));
@@ -208,6 +215,26 @@ impl Outbox {
         self.bytes -= sent;
         self.unflushed = true;
     }
+}
+
+/// The open file behind `file`, for one attempt to send it; `None` if `file` itself can be sent.
+fn poll_sendable(
+    cx: &mut Context<'_>,
+    file: &dyn File,
+    opening: &mut Option<Opening>,
+) -> Poll<Result<Option<Arc<dyn File>>>> {
+    let future = match opening {
+        Some(future) => future,
+        None => match file.sendable() {
+            Sendable::Itself => return Poll::Ready(Ok(None)),
+            Sendable::Open(open) => return Poll::Ready(Ok(Some(open))),
+            Sendable::Closed(future) => opening.insert(future),
+        },
+    };
+
+    let opened = ready!(future.as_mut().poll(cx));
+    *opening = None;
+    Poll::Ready(opened.map(Some))
 }
 
 /// The memory of a reply.

@@ -140,7 +140,7 @@ pub enum ResponsePiece {
     Bytes(Bytes),
     /// A range of a file. The file must contain all of it when it is sent.
     File {
-        /// The file, which stays open until the range is sent.
+        /// The file.
         file: Arc<dyn File>,
         /// The position of the range in the file.
         offset: u64,

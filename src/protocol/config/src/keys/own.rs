@@ -174,6 +174,10 @@ pub(super) static KEYS: &[Key] = &[
         "The users of HTTP services as name:password, separated by commas. If set, every request \
          needs basic authentication.",
     ),
+    key("milena.log.max.open.files", Kind::Int, Null, AtLeast(4)).supported(
+        "The most files of partitions that are open at once, if that is less than their share of \
+         the process's limit of open files. Connections may use the difference.",
+    ),
     key(
         "milena.log.scrub.interval.ms",
         Kind::Long,

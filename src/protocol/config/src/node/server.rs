@@ -103,6 +103,8 @@ pub struct ServerConfig {
     pub groups: GroupsConfig,
     /// The settings of transaction coordinators.
     pub transactions: TransactionsConfig,
+    /// `milena.log.max.open.files`. `None`: only the process's limit counts.
+    pub max_open_log_files: Option<usize>,
     /// `log.cleaner.*`.
     pub cleaner: CleanerConfig,
     /// `milena.log.scrub.*`.
@@ -260,6 +262,10 @@ impl ServerConfig {
             replication: ReplicationConfig::new(&settings)?,
             groups: GroupsConfig::new(&settings),
             transactions: TransactionsConfig::new(&settings),
+            max_open_log_files: settings
+                .value("milena.log.max.open.files")
+                .number()
+                .and_then(|files| usize::try_from(files).ok()),
             cleaner: CleanerConfig::new(&settings),
             scrubber: ScrubberConfig::new(&settings),
             http: HttpConfig::new(&settings)?,
