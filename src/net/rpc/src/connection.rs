@@ -45,6 +45,8 @@ pub(crate) enum End {
     Idle(Duration),
     /// It was idle, and a new connection needed its place.
     Replaced,
+    /// It had a descriptor that is kept for brokers, and its client is none.
+    TurnedAway,
     /// The client stopped sending in the middle of a request that has claimed memory.
     Stalled(Duration),
     /// The server is stopping.
@@ -73,6 +75,7 @@ impl fmt::Display for End {
             End::LoginFailed => f.write_str("its re-authentication has failed"),
             End::Idle(span) => write!(f, "idle for {} s", span.as_secs_f64()),
             End::Replaced => f.write_str("idle, and replaced by a new connection"),
+            End::TurnedAway => f.write_str("no file descriptor is left for clients"),
             End::Stalled(span) => {
                 let seconds = span.as_secs_f64();
                 write!(
@@ -330,6 +333,12 @@ impl Running<'_> {
     }
 
     fn start(&mut self, frame: Bytes) {
+        if let Some(trial) = &self.open.trial
+            && !trial.allows(&frame)
+        {
+            return self.fail(End::TurnedAway);
+        }
+
         let frame = match &self.session {
             None => frame,
             Some(session) => match session.check(frame) {

@@ -33,6 +33,7 @@ mod authentication;
 mod client;
 #[cfg(feature = "security")]
 mod connection;
+mod descriptors;
 mod frame;
 mod latch;
 mod limits;
@@ -55,6 +56,7 @@ pub use client::{
     ClientSecurity, FetchSession, Pending, RpcClient, RpcConfig, RpcError, SessionRequest,
     Versions, forgotten_topics,
 };
+pub use descriptors::{ConnectionDescriptors, DescriptorShare, DescriptorUse};
 pub use frame::{Cut, FrameCutter, FrameError};
 pub use limits::{Limits, MemoryPermit, RequestMemory};
 pub use quotas::{ConnectionLimits, ConnectionQuotas};

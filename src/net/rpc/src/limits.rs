@@ -7,7 +7,7 @@ use std::time::Duration;
 use milena_runtime::sync::{OwnedSemaphorePermit, Semaphore};
 use milena_runtime::{BoxFuture, Lane};
 
-use crate::ConnectionQuotas;
+use crate::{ConnectionDescriptors, ConnectionQuotas};
 
 /// The limits of one listener. All listeners of a node must share the same [`RequestMemory`].
 #[derive(Clone, Debug)]
@@ -28,6 +28,10 @@ pub struct Limits {
     /// Whether connections are accepted even if other listeners have reached the node's limit, so
     /// that clients cannot keep brokers apart (KIP-402).
     pub is_protected: bool,
+    /// The file descriptors that the listener shares with others of its node. `None`: any number.
+    pub descriptors: Option<ConnectionDescriptors>,
+    /// Whether brokers connect to this listener, and so may use the spare descriptors.
+    pub is_for_brokers: bool,
     /// If the limit is reached, a new connection replaces one that was idle for at least this time.
     /// It is zero on controller listeners, so that idle connections never block controllers and
     /// brokers.
@@ -55,6 +59,8 @@ impl Default for Limits {
             max_connection_rate: None,
             quotas: None,
             is_protected: false,
+            descriptors: None,
+            is_for_brokers: false,
             replace_idle_after: Duration::from_secs(10),
             max_in_flight_per_connection: 64,
             idle: Duration::from_secs(600),

@@ -7,6 +7,7 @@ use std::time::Duration;
 use milena_runtime::{BoxFuture, Runtime, Shared};
 use milena_types::Instant;
 
+use crate::descriptors::Trial;
 use crate::latch::Latch;
 
 /// A connection that stops in the middle of a request or a reply counts as active for this long.
@@ -63,6 +64,8 @@ pub(crate) struct OpenConnection {
     /// When the connection became idle; `None` while its client waits for this node.
     idle: Shared<Option<Idle>>,
     must_end: Latch,
+    /// Set if only a broker may keep it.
+    pub(crate) trial: Option<Trial>,
 }
 
 /// The state of an idle connection.
@@ -132,10 +135,11 @@ impl OpenConnections {
         true
     }
 
-    pub(crate) async fn add(&self, id: ConnectionId) -> OpenConnection {
+    pub(crate) async fn add(&self, id: ConnectionId, trial: Option<Trial>) -> OpenConnection {
         let connection = OpenConnection {
             idle: self.runtime.shared(None),
             must_end: Latch::new(),
+            trial,
         };
         self.open
             .with(|open| open.insert(id, connection.clone()))
@@ -190,6 +194,13 @@ impl OpenConnections {
 impl OpenConnection {
     pub(crate) fn note_idle(&self, idle: Option<Idle>) {
         self.idle.with_now(|known| *known = idle);
+    }
+
+    /// Ends the connection unless it passes its trial.
+    pub(crate) async fn end_unless_passed(self, trial: Trial, runtime: Runtime) {
+        if !trial.outcome(&runtime).await {
+            self.must_end.set();
+        }
     }
 
     /// Waits until the connection must end.

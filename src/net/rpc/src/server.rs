@@ -12,6 +12,7 @@ use milena_types::Instant;
 
 use crate::authentication::{Authenticator, Established};
 use crate::connection::{self, End};
+use crate::descriptors::{Descriptor, DescriptorGate};
 use crate::latch::Latch;
 use crate::log_limiter::LogLimiter;
 use crate::open_connections::{ConnectionId, OpenConnection, Scope};
@@ -182,6 +183,9 @@ impl Acceptor {
     async fn run(mut self, mut listener: Box<dyn Listener>) {
         let mut stopped = self.stop.wait();
         let own = Scope::Listener(self.listener);
+        let mut gate = self.limits.descriptors.clone().map(|descriptors| {
+            DescriptorGate::new(&self.runtime, descriptors, self.limits.is_for_brokers)
+        });
 
         loop {
             let accepted = milena_runtime::select! {
@@ -202,8 +206,16 @@ impl Acceptor {
                 }
             };
 
+            let mut descriptor = None;
+            if let Some(gate) = &mut gate {
+                descriptor = self.take_descriptor(gate).await;
+                if descriptor.is_none() {
+                    continue;
+                }
+            }
+
             if let Err(delay) = self.service.admits(connection.peer.ip()) {
-                self.close_later(connection, delay).await;
+                self.close_later(connection, descriptor, delay).await;
                 continue;
             }
 
@@ -215,12 +227,31 @@ impl Acceptor {
                 }
             }
 
-            self.admit(connection).await;
+            self.admit(connection, descriptor).await;
         }
     }
 
+    /// A descriptor for a new connection; `None` if the connection must be closed.
+    async fn take_descriptor(&self, gate: &mut DescriptorGate) -> Option<Descriptor> {
+        let descriptor = gate.admit().await;
+        if descriptor.as_ref().is_none_or(|own| own.trial.is_some()) {
+            let listener = &self.name;
+            let share = gate.share();
+            let log = |suppressed| {
+                tracing::warn!(listener, suppressed, "new clients are turned away: {share}");
+            };
+            self.limit_log.log(log).await;
+        }
+        descriptor
+    }
+
     /// Closes a connection after `delay`, so that its client does not try again at once.
-    async fn close_later(&self, connection: Connection, delay: Duration) {
+    async fn close_later(
+        &self,
+        connection: Connection,
+        descriptor: Option<Descriptor>,
+        delay: Duration,
+    ) {
         let listener = &self.name;
         let peer = connection.peer;
         let reason = "its address exceeds its connection_creation_rate";
@@ -229,6 +260,10 @@ impl Acceptor {
         };
         self.limit_log.log(log).await;
 
+        // A spare descriptor is not held for a client that is refused anyway.
+        if descriptor.as_ref().is_some_and(|own| own.trial.is_some()) {
+            return;
+        }
         let Ok(place) = self.delayed.clone().try_acquire_owned() else {
             return;
         };
@@ -241,7 +276,7 @@ impl Acceptor {
                     () = stopped => {}
                     () = passed => {}
                 }
-                drop((connection, place));
+                drop((connection, descriptor, place));
             });
     }
 
@@ -362,7 +397,7 @@ impl Acceptor {
         self.limit_log.log(log).await;
     }
 
-    async fn admit(&mut self, connection: Connection) {
+    async fn admit(&mut self, connection: Connection, descriptor: Option<Descriptor>) {
         let place = match self.reserve_place(connection.peer.ip()).await {
             Ok(place) => place,
             Err(full) => {
@@ -382,7 +417,12 @@ impl Acceptor {
             is_protected: self.limits.is_protected,
             id: self.accepted,
         };
-        let open = self.quotas.connections.add(id).await;
+        let trial = descriptor.as_ref().and_then(|own| own.trial.clone());
+        let open = self.quotas.connections.add(id, trial.clone()).await;
+        if let Some(trial) = trial {
+            let watch = open.clone().end_unless_passed(trial, self.runtime.clone());
+            self.runtime.spawn(self.limits.lane, "rpc-trial", watch);
+        }
         if self.authenticator.is_some() {
             self.quotas.connections.begin_login(id, &open);
         }
@@ -396,6 +436,7 @@ impl Acceptor {
             stop: self.stop.clone(),
             refusal_log: self.refusal_log.clone(),
             quotas: self.quotas.clone(),
+            _descriptor: descriptor,
             id,
         };
 
@@ -426,6 +467,7 @@ struct Accepted {
     stop: Latch,
     refusal_log: LogLimiter,
     quotas: ConnectionQuotas,
+    _descriptor: Option<Descriptor>,
     id: ConnectionId,
 }
 
