@@ -18,6 +18,7 @@ const AT_ONCE: std::ops::RangeInclusive<usize> = 2..=16;
 pub struct OffLane {
     runtime: Runtime,
     slots: Arc<Semaphore>,
+    slot_count: usize,
 }
 
 /// The permission to run one job.
@@ -38,7 +39,14 @@ impl OffLane {
         OffLane {
             runtime: runtime.clone(),
             slots: Arc::new(Semaphore::new(slots)),
+            slot_count: slots,
         }
+    }
+
+    /// The number of slots that are taken, and the number of all slots.
+    pub fn slots_in_use(&self) -> (usize, usize) {
+        let taken = self.slot_count - self.slots.available_permits();
+        (taken, self.slot_count)
     }
 
     /// Waits for a free slot, in the order of the calls. Allocate what the job needs only

@@ -92,6 +92,15 @@ impl Membership for Foreign {
         self.keys.keys().any(|key| key.subject == Subject::Member)
     }
 
+    fn member_count(&self) -> usize {
+        let keys = self.keys.keys();
+        keys.filter(|key| key.subject == Subject::Member).count()
+    }
+
+    fn epoch(&self) -> i32 {
+        0
+    }
+
     fn load(&mut self, record: &GroupRecord) {
         let Some(record) = TypedRecord::of(record) else {
             return;

@@ -21,7 +21,7 @@ const CHECKED_GROUPS_MAX: usize = 1000;
 
 /// How much of [`Groups::group_bytes`] requests may use up: about 60,000 groups with ids of usual
 /// length. A log with more groups is loaded whole.
-const GROUP_BYTES_MAX: usize = 32 * 1024 * 1024;
+pub(crate) const GROUP_BYTES_MAX: usize = 32 * 1024 * 1024;
 
 /// About the memory of an empty group without its id.
 const EMPTY_GROUP_BYTES: usize = 512;
@@ -46,7 +46,7 @@ pub struct Groups {
     pub(crate) is_active: bool,
     pub(crate) groups: BTreeMap<Str, Box<Group>>,
     /// The memory that the groups would take if they were empty.
-    group_bytes: usize,
+    pub(crate) group_bytes: usize,
     /// The groups in the order in which their deadlines must be checked.
     deadlines: BTreeSet<(Instant, Str)>,
     /// The offsets that each open transaction changes.
@@ -57,6 +57,8 @@ pub struct Groups {
     expiry_cursor: Option<Str>,
     /// Nothing is due before, so that requests are served.
     paused_until: Instant,
+    /// The rebalances since [`Groups::take_rebalances`] was called last.
+    rebalances: u64,
 }
 
 impl Groups {
@@ -75,6 +77,7 @@ impl Groups {
             expiry_at: NEVER,
             expiry_cursor: None,
             paused_until: Instant(0),
+            rebalances: 0,
         }
     }
 
@@ -148,6 +151,11 @@ impl Groups {
         }
     }
 
+    /// The number of new generations and group epochs since the last call.
+    pub fn take_rebalances(&mut self) -> u64 {
+        std::mem::take(&mut self.rebalances)
+    }
+
     /// Decides about a group. `None` if it does not exist.
     pub(crate) fn with_group<R>(
         &mut self,
@@ -166,7 +174,9 @@ impl Groups {
             has_offsets: !group.offsets.is_empty(),
             outcome,
         };
+        let epoch_before = group.epoch();
         let result = decide(group, &mut decision);
+        self.rebalances += u64::from(group.epoch() > epoch_before);
 
         expensive!(group.check().is_ok(), "{:?}", group.check());
         list_deadline(&mut self.deadlines, group);

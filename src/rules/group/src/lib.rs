@@ -23,6 +23,7 @@ mod request;
 mod settings;
 mod streams;
 mod subscription;
+mod summary;
 #[cfg(test)]
 mod tests;
 mod text;
@@ -33,3 +34,4 @@ pub use groups::Groups;
 pub use record::{Record, Transaction};
 pub use request::{Caller, Reply, Request, StreamsHeartbeatReply};
 pub use settings::Settings;
+pub use summary::{GroupSummary, Summary, TopicOffsets};

@@ -46,6 +46,9 @@ pub(crate) trait Membership {
     /// Kafka's name of the state.
     fn state(&self) -> &'static str;
     fn has_members(&self) -> bool;
+    fn member_count(&self) -> usize;
+    /// The group epoch, which rises with each rebalance.
+    fn epoch(&self) -> i32;
     /// Takes a record of the log. After a compaction, records come in any order.
     fn load(&mut self, record: &GroupRecord);
     /// Starts the timers when the log is loaded.

@@ -152,6 +152,17 @@ impl Replica {
         self.durable_end
     }
 
+    /// How many committed records this follower lacks, by the last answer of its leader. Zero if
+    /// this node does not follow a leader.
+    pub fn follower_lag(&self) -> i64 {
+        let Role::Follows { high_watermark, .. } = self.role else {
+            return 0;
+        };
+
+        let committed = high_watermark.offset().get();
+        committed.saturating_sub(self.log_end.offset().get()).max(0)
+    }
+
     /// The newest known leader epoch; -1 if there is none.
     pub fn leader_epoch(&self) -> LeaderEpoch {
         self.leader_epoch

@@ -31,6 +31,7 @@ mod request;
 mod rules;
 mod settings;
 mod status;
+mod summary;
 #[cfg(test)]
 mod tests;
 mod transaction;
@@ -41,4 +42,5 @@ pub use messages::{refuse_partitions, response_with, transactions_of};
 pub use record::Record;
 pub use request::{Job, Reply, Request};
 pub use settings::Settings;
+pub use summary::Summary;
 pub use transactions::Transactions;

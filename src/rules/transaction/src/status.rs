@@ -18,7 +18,8 @@ pub(crate) enum Status {
 }
 
 impl Status {
-    const ALL: [Status; 6] = [
+    /// All states, in the order of their numbers.
+    pub(crate) const ALL: [Status; 6] = [
         Status::Empty,
         Status::Ongoing,
         Status::PrepareCommit,

@@ -89,6 +89,11 @@ impl<R: Rules> Active<R> {
         self.apply_own(outcome, now)
     }
 
+    /// The state, with all decisions so far.
+    pub(crate) fn core(&self) -> &R::Core {
+        &self.core
+    }
+
     /// Whether another request can be decided now.
     pub(crate) fn has_room(&self) -> bool {
         self.replies.len() < REPLIES_WAITING_MAX && self.batches.bytes() < SHARED_BYTES_MAX

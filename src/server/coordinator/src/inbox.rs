@@ -12,7 +12,13 @@ use crate::rules::{Request, Rules};
 
 /// The most requests that wait for a decision. Further ones are refused, so that a slow log does
 /// not fill the memory.
-const CALLS_WAITING_MAX: usize = 10_000;
+pub const CALLS_WAITING_MAX: usize = 10_000;
+
+/// The most inspections that wait. They pile up only while the coordinator waits for its disk.
+const INSPECTIONS_MAX: usize = 16;
+
+/// Reads the state between two decisions. It is dropped if there is no state.
+pub(crate) type Inspection<R> = Box<dyn FnOnce(&<R as Rules>::Core) + Send>;
 
 /// A request, and where to send its answer. One without an `answer` has no sender that would retry
 /// it, so it is kept across a reload.
@@ -29,6 +35,7 @@ pub(crate) struct Inbox<R: Rules> {
 
 struct State<R: Rules> {
     calls: VecDeque<Call<R>>,
+    inspections: Vec<Inspection<R>>,
     is_stopped: bool,
 }
 
@@ -36,6 +43,7 @@ impl<R: Rules> Inbox<R> {
     pub(crate) fn new(runtime: &Runtime) -> Inbox<R> {
         let state = State {
             calls: VecDeque::new(),
+            inspections: Vec::new(),
             is_stopped: false,
         };
         Inbox {
@@ -65,6 +73,22 @@ impl<R: Rules> Inbox<R> {
         }
     }
 
+    /// Adds an inspection, or drops it.
+    pub(crate) fn push_inspection(&self, inspection: Inspection<R>) {
+        self.state.with_now(|state| {
+            if !state.is_stopped && state.inspections.len() < INSPECTIONS_MAX {
+                state.inspections.push(inspection);
+            }
+        });
+        self.changed.notify_one();
+    }
+
+    /// Removes the waiting inspections.
+    pub(crate) fn take_inspections(&self) -> Vec<Inspection<R>> {
+        self.state
+            .with_now(|state| std::mem::take(&mut state.inspections))
+    }
+
     /// Puts back requests without an answer whose records were lost, before all others.
     pub(crate) fn put_back(&self, requests: impl DoubleEndedIterator<Item = Request<R>>) {
         self.state.with_now(|state| {
@@ -82,6 +106,11 @@ impl<R: Rules> Inbox<R> {
         self.state.with_now(|state| state.calls.pop_front())
     }
 
+    /// The number of waiting requests.
+    pub(crate) fn len(&self) -> usize {
+        self.state.with_now(|state| state.calls.len())
+    }
+
     /// Whether no request waits.
     pub(crate) fn is_empty(&self) -> bool {
         self.state.with_now(|state| state.calls.is_empty())
@@ -94,6 +123,7 @@ impl<R: Rules> Inbox<R> {
                 .into_iter()
                 .partition(|call| call.answer.is_some());
             state.calls = kept;
+            state.inspections.clear();
             refused
         });
 
@@ -110,6 +140,7 @@ impl<R: Rules> Inbox<R> {
     pub(crate) fn stop(&self) {
         let calls = self.state.with_now(|state| {
             state.is_stopped = true;
+            state.inspections.clear();
             std::mem::take(&mut state.calls)
         });
 

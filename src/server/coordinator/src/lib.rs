@@ -30,6 +30,7 @@ use milena_runtime::sync::oneshot;
 use milena_runtime::{Lane, Runtime};
 use milena_types::ErrorCode;
 
+pub use inbox::CALLS_WAITING_MAX;
 use inbox::{Call, Inbox};
 pub use log::{History, Log, LogError};
 pub use rules::{Entry, Job, Outcome, Producer, Reply, Request, Rules, Token};
@@ -101,6 +102,27 @@ impl<R: Rules> Coordinator<R> {
             request,
             answer: None,
         });
+    }
+
+    /// Calls `read` with the state, between two decisions. Unlike a reply, the result does not wait
+    /// for a commit, so it is only for metrics. `None` while the state is not loaded.
+    pub fn inspect<T: Send + 'static>(
+        &self,
+        read: fn(&R::Core) -> T,
+    ) -> impl Future<Output = Option<T>> + Send + use<R, T> {
+        let (sender, result) = oneshot::channel();
+        self.inbox.push_inspection(Box::new(move |core: &R::Core| {
+            // The caller may have stopped waiting.
+            if !sender.is_closed() {
+                let _ = sender.send(read(core));
+            }
+        }));
+        async { result.await.ok() }
+    }
+
+    /// The number of requests that wait for a decision. The limit is [`CALLS_WAITING_MAX`].
+    pub fn waiting_calls(&self) -> usize {
+        self.inbox.len()
     }
 
     /// Whether the coordinator has ended, so that it needs no reports of its jobs.

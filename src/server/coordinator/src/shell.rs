@@ -162,6 +162,10 @@ impl<R: Rules> Shell<R> {
 
             // after the requests, so that a heartbeat that has arrived counts
             active.expire(self.runtime.now())?;
+
+            for inspection in self.inbox.take_inspections() {
+                inspection(active.core());
+            }
         }
     }
 }

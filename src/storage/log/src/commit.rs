@@ -9,16 +9,27 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
+use milena_metrics::{Latency, Metric, Report};
 use milena_probe::{always, buggify, reachable};
 use milena_runtime::sync::{mpsc, oneshot};
-use milena_runtime::{Disk, File, Lane, Runtime, io};
-use milena_types::LogEndOffset;
+use milena_runtime::{Clock, Disk, File, Lane, Runtime, Shared, io};
+use milena_types::{Instant, LogEndOffset};
 
 use crate::{SyncFailed, Unsynced};
 
 /// The largest number of submissions in one group.
 pub const GROUP_MAX: usize = 4096;
+
+const FSYNC: Metric = Metric::histogram(
+    "milena_fsync_seconds",
+    "The time to sync the files of one group commit.",
+);
+const FSYNC_RUNNING: Metric = Metric::gauge(
+    "milena_fsync_running_seconds",
+    "How long the sync that is under way has taken so far.",
+);
 
 /// Called at the end of a commit with the end offset of the durable log.
 pub type Committed = Box<dyn FnOnce(Result<LogEndOffset, SyncFailed>) + Send>;
@@ -33,6 +44,34 @@ pub type Committed = Box<dyn FnOnce(Result<LogEndOffset, SyncFailed>) + Send>;
 pub struct Committer {
     sender: mpsc::UnboundedSender<Work>,
     disk: Arc<dyn Disk>,
+    times: SyncTimes,
+}
+
+/// How long syncs take. Clones share the times.
+#[derive(Clone)]
+struct SyncTimes {
+    clock: Arc<dyn Clock>,
+    ended: Latency,
+    /// A sync on a disk that hangs never ends, so the histogram alone would not show it.
+    running_since: Shared<Option<Instant>>,
+}
+
+impl SyncTimes {
+    async fn measure<T>(&self, sync: impl Future<Output = T>) -> T {
+        let started = self.clock.now();
+        self.running_since.with_now(|since| *since = Some(started));
+
+        let result = sync.await;
+
+        self.running_since.with_now(|since| *since = None);
+        self.ended.observe(self.clock.now().since(started));
+        result
+    }
+
+    fn running(&self) -> Duration {
+        let since = self.running_since.with_now(|since| *since);
+        since.map_or(Duration::ZERO, |since| self.clock.now().since(since))
+    }
 }
 
 struct Work {
@@ -44,8 +83,26 @@ impl Committer {
     /// Starts the committer of `disk`.
     pub fn start(rt: &Runtime, lane: Lane, disk: Arc<dyn Disk>) -> Committer {
         let (sender, receiver) = mpsc::unbounded_channel();
-        drop(rt.spawn(lane, "log committer", run(disk.clone(), receiver)));
-        Committer { sender, disk }
+        let times = SyncTimes {
+            clock: rt.clock.clone(),
+            ended: Latency::default(),
+            running_since: rt.shared(None),
+        };
+
+        let task = run(disk.clone(), receiver, times.clone());
+        drop(rt.spawn(lane, "log committer", task));
+        Committer {
+            sender,
+            disk,
+            times,
+        }
+    }
+
+    /// Reports how long syncs take. `log` says what is synced: `partitions` or `metadata`.
+    pub fn report_metrics(&self, report: &mut Report, log: &str) {
+        let labels = [("directory", self.disk.path()), ("log", log)];
+        report.add_latency(&FSYNC, &labels, &self.times.ended);
+        report.add(&FSYNC_RUNNING, &labels, self.times.running().as_secs_f64());
     }
 
     /// Syncs `work` with the next group, then calls `done` from the committer's task. The calls are
@@ -79,7 +136,7 @@ impl Committer {
     }
 }
 
-async fn run(disk: Arc<dyn Disk>, mut queue: mpsc::UnboundedReceiver<Work>) {
+async fn run(disk: Arc<dyn Disk>, mut queue: mpsc::UnboundedReceiver<Work>, times: SyncTimes) {
     let mut failed: Option<SyncFailed> = None;
     let mut group = Vec::new();
     loop {
@@ -96,7 +153,7 @@ async fn run(disk: Arc<dyn Disk>, mut queue: mpsc::UnboundedReceiver<Work>) {
 
         let (files, dirs) = targets(&group);
         if failed.is_none()
-            && let Err(error) = sync_all(&disk, files, dirs).await
+            && let Err(error) = times.measure(sync_all(&disk, files, dirs)).await
         {
             reachable!("log: a sync failed");
             tracing::error!(

@@ -191,6 +191,7 @@ impl Log {
             epochs: self.epochs.clone(),
             damaged: self.damaged.clone(),
             transactions: self.producers.transactions().clone(),
+            producers: self.producers.summary(),
             log_start_offset: self.log_start_offset(),
             log_end_offset: self.log_end_offset(),
         })

@@ -222,6 +222,14 @@ impl Membership for Consumer {
         !self.members.is_empty()
     }
 
+    fn member_count(&self) -> usize {
+        self.members.len()
+    }
+
+    fn epoch(&self) -> i32 {
+        self.epoch
+    }
+
     fn load(&mut self, record: &GroupRecord) {
         self.take_record(record);
     }

@@ -169,6 +169,22 @@ impl Group {
             .map_or("classic", |typed| typed.group_type().name())
     }
 
+    /// The number of members.
+    pub(crate) fn member_count(&self) -> usize {
+        match &self.typed {
+            Some(typed) => typed.member_count(),
+            None => self.classic.members().len(),
+        }
+    }
+
+    /// The generation or the group epoch, which rises with each rebalance.
+    pub(crate) fn epoch(&self) -> i32 {
+        match &self.typed {
+            Some(typed) => typed.epoch(),
+            None => self.classic.generation,
+        }
+    }
+
     /// Describes a classic group.
     pub(crate) fn described(&self) -> DescribedGroup {
         let group = &self.classic;

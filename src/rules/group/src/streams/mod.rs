@@ -158,6 +158,14 @@ impl Membership for Streams {
         !self.members.is_empty()
     }
 
+    fn member_count(&self) -> usize {
+        self.members.len()
+    }
+
+    fn epoch(&self) -> i32 {
+        self.metadata.epoch
+    }
+
     fn load(&mut self, record: &GroupRecord) {
         self.apply(record);
     }

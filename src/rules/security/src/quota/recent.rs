@@ -21,6 +21,7 @@ pub(super) struct Recent<K, V> {
     young: BTreeMap<K, V>,
     old: BTreeMap<K, V>,
     young_bytes: usize,
+    old_bytes: usize,
     young_since: Instant,
 }
 
@@ -30,6 +31,7 @@ impl<K, V> Default for Recent<K, V> {
             young: BTreeMap::new(),
             old: BTreeMap::new(),
             young_bytes: 0,
+            old_bytes: 0,
             young_since: Instant(0),
         }
     }
@@ -42,15 +44,25 @@ impl<K: Ord, V: Default> Recent<K, V> {
             return self.young.entry(key).or_default();
         }
 
-        let value = self.old.remove(&key).unwrap_or_default();
+        let bytes = ENTRY_BYTES + name_bytes;
+        let known = self.old.remove(&key);
+        if known.is_some() {
+            self.old_bytes = self.old_bytes.saturating_sub(bytes);
+        }
+
         if self.young_bytes >= GENERATION_BYTES || now.since(self.young_since) >= GENERATION_TIME {
             self.old = std::mem::take(&mut self.young);
-            self.young_bytes = 0;
+            self.old_bytes = std::mem::take(&mut self.young_bytes);
             self.young_since = now;
         }
 
-        self.young_bytes += ENTRY_BYTES + name_bytes;
-        self.young.entry(key).or_insert(value)
+        self.young_bytes += bytes;
+        self.young.entry(key).or_insert(known.unwrap_or_default())
+    }
+
+    /// The memory of the entries, and its limit.
+    pub(super) fn bytes_in_use(&self) -> (usize, usize) {
+        (self.young_bytes + self.old_bytes, 2 * GENERATION_BYTES)
     }
 
     #[cfg(test)]

@@ -126,6 +126,16 @@ impl Client {
         }
     }
 
+    /// The name of its principal.
+    pub fn user(&self) -> &str {
+        &self.user
+    }
+
+    /// Its client id.
+    pub fn id(&self) -> &str {
+        &self.id
+    }
+
     /// The entities that match, in Kafka's order of precedence.
     fn entities(&self) -> [Entity; 8] {
         let user = || Some(self.user.clone());

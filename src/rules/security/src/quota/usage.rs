@@ -34,6 +34,11 @@ impl Usage {
         }
     }
 
+    /// The memory that it takes, and the limit at which clients are forgotten.
+    pub fn bytes_in_use(&self) -> (usize, usize) {
+        self.rates.bytes_in_use()
+    }
+
     /// Counts a produce request. Returns the throttle time.
     pub fn produce(&mut self, limit: &Limit, bytes: usize, now: Instant) -> Duration {
         self.record(Kind::Produce, limit, bytes as f64, now)
@@ -105,6 +110,11 @@ impl ConnectionUsage {
             windows,
             rates: Recent::default(),
         }
+    }
+
+    /// The memory that it takes, and the limit at which addresses are forgotten.
+    pub fn bytes_in_use(&self) -> (usize, usize) {
+        self.rates.bytes_in_use()
     }
 
     /// Counts a connection from an address that may open `limit` per second. One above the limit is

@@ -253,6 +253,7 @@ impl Log {
             active,
             epochs: Arc::new(found.epochs),
             transactions: found.producers.transactions().clone(),
+            producers: found.producers.summary(),
             damaged: Arc::new(found.damaged),
         }))
     }

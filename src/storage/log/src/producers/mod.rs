@@ -104,6 +104,15 @@ pub struct Producers {
     transactions: Arc<Transactions>,
 }
 
+/// What a view of a log tells about its producers.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct ProducerSummary {
+    /// The number of producers that the log knows.
+    pub count: usize,
+    /// When the producer of the oldest open transaction was last seen, if one is open.
+    pub transaction_seen_at: Option<Timestamp>,
+}
+
 /// Two states are equal if they are derived from the same batches. What followers have replicated
 /// is not derived from batches.
 impl PartialEq for Producers {
@@ -190,6 +199,16 @@ impl Producers {
     /// The open transactions, and those whose end may not be replicated yet.
     pub fn transactions(&self) -> &Arc<Transactions> {
         &self.transactions
+    }
+
+    /// The facts that readers of the log get.
+    pub(crate) fn summary(&self) -> ProducerSummary {
+        let oldest = self.transactions.open().values().next();
+        let producer = oldest.and_then(|producer_id| self.entries.get(producer_id));
+        ProducerSummary {
+            count: self.entries.len(),
+            transaction_seen_at: producer.map(ProducerEntry::last_seen),
+        }
     }
 
     /// Removes transactions that ended below `high_watermark`, because they are stable.

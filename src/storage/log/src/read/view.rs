@@ -13,7 +13,7 @@ use milena_types::{
 use crate::ReadError;
 use crate::damage::Damaged;
 use crate::epochs::LeaderEpochs;
-use crate::producers::Transactions;
+use crate::producers::{ProducerSummary, Transactions};
 use crate::segment::Segment;
 
 /// The state of a log when [`crate::Log::view`] was called. Later appends are not visible. After a
@@ -30,6 +30,8 @@ pub struct LogView {
     pub log_start_offset: LogStartOffset,
     /// The log end offset.
     pub log_end_offset: LogEndOffset,
+    /// The producers that the log knows.
+    pub producers: ProducerSummary,
 }
 
 /// Complete batches in a file.

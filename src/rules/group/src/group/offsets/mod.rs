@@ -107,6 +107,14 @@ impl Offsets {
         self.pending.keys()
     }
 
+    /// The topic, the partition and the value of each committed offset, in order.
+    pub(crate) fn committed(&self) -> impl Iterator<Item = (&Str, i32, i64)> {
+        self.by_topic.iter().flat_map(|(topic, partitions)| {
+            let partitions = partitions.iter();
+            partitions.map(move |(partition, committed)| (topic, *partition, committed.offset))
+        })
+    }
+
     fn get(&self, topic: &Str, partition: i32) -> Option<&Committed> {
         self.by_topic.get(topic)?.get(&partition)
     }
