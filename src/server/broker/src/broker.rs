@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use milena_metalog::MetaLog;
+use milena_metrics::Report;
 use milena_rpc::Request;
 use milena_runtime::sync::{Mutex, Semaphore, mpsc};
 use milena_runtime::{Lane, OffLane, Runtime};
@@ -24,7 +25,9 @@ use crate::maintenance::retention::{self, RetentionSchedule};
 use crate::maintenance::{checkpoints, cleaner, producer_expiry, scrubber};
 use crate::metadata_updates::{LOGS_AT_ONCE, MetadataUpdates};
 use crate::metadata_view::MetadataView;
+use crate::metrics::{BrokerMetrics, Turns};
 use crate::partition::PartitionServices;
+use crate::partition::counters::PartitionCounters;
 use crate::partition::report_queue::ReportQueue;
 use crate::partition::settings::BrokerSettings;
 use crate::placement::assignments::DirectoryReports;
@@ -64,6 +67,7 @@ pub struct Broker {
     pub(crate) auto_topic_creation: AutoTopicCreation,
     pub(crate) coordinators: Arc<Coordinators>,
     pub(crate) moves: Arc<ReplicaMoves>,
+    metrics: BrokerMetrics,
     lifecycle: Arc<Lifecycle>,
     updates: Arc<MetadataUpdates>,
 }
@@ -79,7 +83,7 @@ impl Broker {
         controller: Arc<dyn ControllerPort>,
         metalog: &MetaLog,
     ) -> Result<Arc<Broker>, String> {
-        let broker = Broker::create(runtime, config, directories, controller).await;
+        let broker = Broker::create(runtime, config, directories, controller, metalog).await;
 
         // Registration comes first: a broker that is rejected must not have changed a log, nor
         // fetched with the id of another broker.
@@ -106,6 +110,7 @@ impl Broker {
         config: BrokerConfig,
         directories: LogDirectories,
         controller: Arc<dyn ControllerPort>,
+        metalog: &MetaLog,
     ) -> Broker {
         let previous_epoch = clean_shutdown::take_all(&directories).await;
         let incarnation = runtime.entropy.uuid();
@@ -121,6 +126,7 @@ impl Broker {
             isr_changes: ReportQueue::new(runtime),
             directory_reports: ReportQueue::new(runtime),
             throttles: Throttles::new(runtime),
+            counters: Arc::new(PartitionCounters::new(runtime)),
         };
 
         let reports = Arc::new(DirectoryReports {
@@ -192,6 +198,17 @@ impl Broker {
             is_closed: Mutex::new(false),
         };
 
+        let metrics = BrokerMetrics {
+            runtime: runtime.clone(),
+            config: config.clone(),
+            metadata: metadata.clone(),
+            metalog: metalog.clone(),
+            directories: directories.clone(),
+            coordinators: coordinators.clone(),
+            services: services.clone(),
+            turns: Turns::new(runtime),
+        };
+
         Broker {
             runtime: runtime.clone(),
             authorizer: Authorizer::from_config(&config.server.security),
@@ -204,6 +221,7 @@ impl Broker {
             producer_ids,
             auto_topic_creation: AutoTopicCreation::new(runtime, &controller, &config.server),
             moves: Arc::new(ReplicaMoves::new(runtime)),
+            metrics,
             lifecycle: Arc::new(lifecycle),
             updates: Arc::new(updates),
             coordinators,
@@ -363,6 +381,19 @@ impl Broker {
     /// Whether no replica on this node is moving to another log directory.
     pub fn is_settled(&self) -> bool {
         self.moves.is_idle()
+    }
+
+    /// Adds the broker's metrics to a scrape. Returns within a few seconds even if a disk or
+    /// another broker hangs; their series are then left out.
+    pub async fn report_metrics(&self, report: &mut Report) {
+        self.quotas.report_metrics(report);
+        self.fetch_sessions.report_metrics(report);
+        self.auto_topic_creation.report_metrics(report);
+
+        let (jobs, jobs_max) = self.off_lane.slots_in_use();
+        report.add_limit("decompression.jobs", jobs, jobs_max);
+
+        self.metrics.report(report).await;
     }
 
     /// The newest published metadata.

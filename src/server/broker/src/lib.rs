@@ -17,6 +17,7 @@ mod log_directories;
 mod maintenance;
 mod metadata_updates;
 mod metadata_view;
+mod metrics;
 mod partition;
 mod placement;
 mod quotas;

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use milena_config::{GroupsConfig, ServerConfig, TransactionsConfig};
 use milena_metadata::{Reply, Request, Requester};
+use milena_metrics::Report;
 use milena_runtime::{Lane, Runtime, Shared, Signal, select};
 use milena_types::internal_topics::{CONSUMER_OFFSETS, TRANSACTION_STATE};
 use milena_types::{ErrorCode, Instant, TopicName};
@@ -94,6 +95,12 @@ impl AutoTopicCreation {
             groups: server.groups,
             transactions: server.transactions,
         }
+    }
+
+    /// Reports how many topics are being created.
+    pub(crate) fn report_metrics(&self, report: &mut Report) {
+        let pending = self.topics.with_now(|topics| topics.pending.len());
+        report.add_limit("auto.create.pending.topics", pending, PENDING_MAX);
     }
 
     /// Begins to create `names` for a client, or for this broker itself, and does not wait for the

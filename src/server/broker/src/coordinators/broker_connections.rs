@@ -1,4 +1,4 @@
-//! Connections to other brokers for the requests of transactions and of schema validation.
+//! Connections to other brokers for transactions, schema validation and the lag of groups.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -9,6 +9,7 @@ use milena_group::{
 };
 use milena_machine::{Decide, Note, Now};
 use milena_metadata::{ConfigResource, Topic};
+use milena_metrics::Counter;
 use milena_security::acl::{Authorizer, Operation, ResourceType};
 use milena_types::{Instant, Offset, PartitionIndex, TopicId};
 
@@ -41,6 +42,8 @@ impl ClusterSource {
 pub(crate) struct GroupCore {
     pub(crate) groups: Groups,
     pub(crate) source: Arc<ClusterSource>,
+    /// The rebalances of all groups on this broker.
+    pub(crate) rebalances: Counter,
 }
 
 impl GroupCore {
@@ -58,6 +61,12 @@ impl GroupCore {
 
         let outcome = decide(&mut self.groups);
         self.groups.set_cluster(None);
+
+        let rebalances = self.groups.take_rebalances();
+        if rebalances > 0 {
+            self.rebalances.inc_by(rebalances);
+        }
+
         outcome
     }
 }

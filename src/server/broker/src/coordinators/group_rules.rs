@@ -8,6 +8,7 @@ use milena_config::GroupsConfig;
 use milena_coordinator::{Coordinator, Entry, Outcome, Producer, Rules};
 use milena_group::{Groups, Record, Request, Transaction};
 use milena_machine::{Note, Now};
+use milena_metrics::Counter;
 use milena_wire::group_record::GroupRecord;
 use milena_wire::{DecodeProblem, KeyValue};
 
@@ -17,10 +18,15 @@ use super::group_core::{ClusterSource, GroupCore};
 pub(crate) struct GroupRules {
     settings: milena_group::Settings,
     source: Arc<ClusterSource>,
+    rebalances: Counter,
 }
 
 impl GroupRules {
-    pub(crate) fn new(config: &GroupsConfig, source: ClusterSource) -> GroupRules {
+    pub(crate) fn new(
+        config: &GroupsConfig,
+        source: ClusterSource,
+        rebalances: Counter,
+    ) -> GroupRules {
         let settings = milena_group::Settings {
             min_session_timeout: config.min_session_timeout,
             max_session_timeout: config.max_session_timeout,
@@ -34,6 +40,7 @@ impl GroupRules {
         GroupRules {
             settings,
             source: Arc::new(source),
+            rebalances,
         }
     }
 }
@@ -45,6 +52,7 @@ impl Rules for GroupRules {
         GroupCore {
             groups: Groups::new(self.settings),
             source: self.source.clone(),
+            rebalances: self.rebalances.clone(),
         }
     }
 

@@ -3,6 +3,7 @@
 //! is published.
 
 pub(crate) mod broker_connections;
+pub(crate) mod end_offsets;
 mod group_core;
 pub(crate) mod group_rules;
 pub(crate) mod marker_queue;
@@ -18,6 +19,7 @@ use std::time::Duration;
 
 use milena_batch::Compression;
 use milena_coordinator::{Answer, Settings};
+use milena_metrics::Counter;
 use milena_runtime::{Runtime, Shared};
 use milena_transaction::Request as TransactionRequest;
 use milena_types::internal_topics::{CONSUMER_OFFSETS, TRANSACTION_STATE};
@@ -58,6 +60,10 @@ pub(crate) struct Coordinators {
     pub(crate) marker_writer: MarkerWriter,
     /// For the transactions of produce requests.
     pub(crate) transaction_requests: TransactionRequests,
+    /// For the lag of groups. Only a scrape opens them.
+    pub(crate) lag_connections: Arc<BrokerConnections>,
+    /// The rebalances of all groups that this process has coordinated.
+    pub(crate) rebalances: Counter,
     /// The level of the feature `transaction.version`.
     transaction_version: Shared<i16>,
 }
@@ -84,7 +90,8 @@ impl Coordinators {
         let node_id = config.server.node_id;
         let connections = |purpose| BrokerConnections::new(runtime, metadata, config, purpose);
 
-        let groups = Arc::new(groups(services));
+        let rebalances = Counter::default();
+        let groups = Arc::new(groups(services, &rebalances));
         let marker_writer = MarkerWriter::new(runtime, metadata, purgatory, &groups);
 
         let marker_connections = MarkerConnections {
@@ -112,6 +119,8 @@ impl Coordinators {
             transactions,
             marker_writer,
             transaction_requests,
+            lag_connections: Arc::new(connections("lag")),
+            rebalances,
             transaction_version,
         }
     }
@@ -152,7 +161,10 @@ impl Coordinators {
     }
 }
 
-fn groups(services: &CoordinatorServices<'_>) -> TopicCoordinators<GroupRules> {
+fn groups(
+    services: &CoordinatorServices<'_>,
+    rebalances: &Counter,
+) -> TopicCoordinators<GroupRules> {
     let CoordinatorServices {
         runtime,
         config,
@@ -163,6 +175,7 @@ fn groups(services: &CoordinatorServices<'_>) -> TopicCoordinators<GroupRules> {
     let rules = Arc::new(GroupRules::new(
         &groups,
         ClusterSource::new(config, metadata),
+        rebalances.clone(),
     ));
 
     TopicCoordinators {

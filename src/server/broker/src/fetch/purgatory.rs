@@ -113,6 +113,14 @@ impl Purgatory {
         });
     }
 
+    /// The number of waiting requests of one kind.
+    pub(crate) fn count(&self, kind: Kind) -> usize {
+        self.waiting.with_now(|waiting| {
+            let requests = waiting.requests.values();
+            requests.filter(|request| request.kind == kind).count()
+        })
+    }
+
     /// Expires all fetches, and those that come later, because the node is about to stop.
     pub(crate) async fn expire_fetches(&self) {
         self.waiting.with(Waiting::expire_fetches).await;

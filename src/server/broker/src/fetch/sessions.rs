@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use milena_metrics::Report;
 use milena_probe::{always, buggify, sometimes};
 use milena_runtime::{Runtime, Shared};
 use milena_security::Principal;
@@ -141,6 +142,16 @@ impl FetchSessions {
             id
         })
         .await
+    }
+
+    /// Reports the use of both limits.
+    pub(crate) fn report_metrics(&self, report: &mut Report) {
+        let (used, slots, partitions) = self.sessions.with_now(|sessions| {
+            let used = sessions.kept.len();
+            (used, sessions.slots, sessions.consumer_partitions)
+        });
+        report.add_limit("max.incremental.fetch.session.cache.slots", used, slots);
+        report.add_limit("fetch.session.partitions", partitions, PARTITIONS_MAX);
     }
 
     /// Locks the sessions. Every fetch does this, so `act` must be short, and the sessions that it

@@ -16,6 +16,7 @@ use milena_wire::messages::list_offsets_response::{
 
 use super::undecodable;
 use crate::broker::Broker;
+use crate::coordinators::end_offsets::DEBUGGING_REPLICA;
 use crate::partition::Partition;
 
 const LATEST: i64 = -1;
@@ -52,6 +53,13 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         Ok(body) => body,
         Err(error) => return undecodable(&error),
     };
+
+    // Brokers ask each other for the lag of groups. They need no permission for each topic, since
+    // they may fetch all records anyway.
+    let is_broker =
+        body.replica_id == DEBUGGING_REPLICA && access.allows_cluster(Operation::ClusterAction);
+    let open = Access::OPEN;
+    let access = if is_broker { &open } else { access };
 
     let isolation = Isolation::from_code(body.isolation_level);
     let snapshot = broker.snapshot().await;

@@ -158,6 +158,9 @@ impl Cleaner {
                     "not cleaned; not trying again until the next start"
                 );
                 self.schedule.exclude(id);
+                partition
+                    .state
+                    .with_now(|state| state.is_uncleanable = true);
             }
             AfterFailure::FailDirectory => partition.directory().fail(&format!("{name}: {error}")),
         }
@@ -230,6 +233,12 @@ impl Cleaner {
             kept = cleaned.records_kept,
             "cleaned"
         );
+
+        let counters = &partition.services.counters;
+        let removed = cleaned.records_read.saturating_sub(cleaned.records_kept);
+        counters.cleanings.inc();
+        counters.removed_records.inc_by(removed);
+
         sometimes!("a log was cleaned");
         sometimes!(
             "a cleaning took records out",
@@ -265,6 +274,8 @@ impl Partition {
         let high_watermark = committed.high_watermark.offset();
         let stable = committed.last_stable_offset().offset();
         let dirt = log.dirty_section(cleaned_to, stable, &rules, self.runtime.clock.wall());
+        self.state
+            .with_now(|state| state.dirty_ratio = dirt.ratio());
 
         Some(Candidate {
             partition: self.clone(),

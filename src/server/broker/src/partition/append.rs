@@ -14,6 +14,7 @@ use milena_types::{ErrorCode, LeaderEpoch, LogEndOffset, LogStartOffset, Offset,
 
 use crate::partition::Partition;
 use crate::partition::refused::Refused;
+use crate::partition::traffic::Count;
 use crate::partition::verifications::Verification;
 
 /// The message to producers while the disk is full.
@@ -105,6 +106,7 @@ impl Partition {
             .await?;
         self.check_space()?;
 
+        let bytes: usize = batches.iter().map(|batch| batch.bytes.len()).sum();
         let now = self.runtime.clock.wall();
         let appended = match origin {
             Origin::Client(verification) => {
@@ -130,6 +132,10 @@ impl Partition {
         if appended.duplicate {
             sometimes!("a batch came a second time and was answered with its first offset");
         } else {
+            let records = appended.last_offset.next().get() - appended.base_offset.get();
+            self.traffic.add(Count::RecordsIn, records.unsigned_abs());
+            self.traffic.add(Count::BytesIn, bytes as u64);
+
             self.state
                 .with(|state| {
                     state.show(view);

@@ -4,6 +4,7 @@
 pub(crate) mod append;
 pub(crate) mod batch_chunks;
 pub(crate) mod condition;
+pub(crate) mod counters;
 pub(crate) mod deletion;
 pub(crate) mod flush;
 pub(crate) mod metadata_changes;
@@ -11,6 +12,7 @@ pub(crate) mod read;
 pub(crate) mod refused;
 pub(crate) mod report_queue;
 pub(crate) mod settings;
+pub(crate) mod traffic;
 pub(crate) mod transactions;
 pub(crate) mod verifications;
 
@@ -32,10 +34,12 @@ use crate::fetch::purgatory::Purgatory;
 use crate::log_directories::log_directory::LogDirectory;
 use crate::replication_throttles::{Throttled, Throttles};
 use condition::{Completeness, Repair};
+use counters::PartitionCounters;
 use flush::FlushState;
 use metadata_changes::{MetadataChange, PendingChange};
 use report_queue::ReportQueue;
 use settings::PartitionSettings;
+use traffic::Traffic;
 use verifications::Verifications;
 
 /// One partition on this node. Its parts are locked separately.
@@ -64,6 +68,8 @@ pub struct Partition {
     /// Whether the log was created although this node should have had one already, so that it may
     /// lack committed records.
     pub(crate) is_recreated: bool,
+    /// The counts of its topic.
+    pub(crate) traffic: Arc<Traffic>,
     pub(crate) services: PartitionServices,
 }
 
@@ -78,6 +84,7 @@ pub(crate) struct PartitionServices {
     /// The partitions whose log directory may differ from the metadata.
     pub(crate) directory_reports: ReportQueue<()>,
     pub(crate) throttles: Throttles,
+    pub(crate) counters: Arc<PartitionCounters>,
 }
 
 /// The parts of a partition that can be used while its writer is locked.
@@ -94,6 +101,10 @@ pub(crate) struct State {
     /// The directory that this process reported last for this log. The report may still be under
     /// way.
     pub(crate) reported_directory: Option<DirectoryId>,
+    /// The dirty part of the log, from 0 to 1, when the cleaner measured it last.
+    pub(crate) dirty_ratio: f64,
+    /// Whether the cleaner has given the log up until the next start.
+    pub(crate) is_uncleanable: bool,
 }
 
 impl State {
@@ -125,6 +136,11 @@ impl State {
     /// The view that readers see.
     pub(crate) fn view(&self) -> Arc<LogView> {
         self.view.clone()
+    }
+
+    /// The size of the ISR, if this replica leads.
+    fn isr_size(&self) -> Option<usize> {
+        self.replica.leadership().map(|leads| leads.isr.len())
     }
 }
 
@@ -176,7 +192,12 @@ impl Partition {
             completeness: Completeness::Behind,
             repair: Repair::Nothing,
             reported_directory: None,
+            dirty_ratio: 0.0,
+            is_uncleanable: false,
         };
+
+        let topics = &services.counters.traffic;
+        let traffic = topics.with_now(|topics| topics.of(id.topic_id));
 
         Partition {
             id,
@@ -191,6 +212,7 @@ impl Partition {
             place: runtime.shared(Arc::new(directory.clone())),
             maintenance: Mutex::new(()),
             is_recreated: false,
+            traffic,
             services: services.clone(),
         }
     }
@@ -287,9 +309,13 @@ impl Partition {
         tracing::trace!(partition = %self.name, ?event, "replica");
         let mut actions = Vec::new();
         let is_append = matches!(event, Event::Appended { .. });
+        let isr_before = state.isr_size();
         state
             .replica
             .on_event(event, self.runtime.now(), &mut actions);
+
+        let counters = &self.services.counters;
+        counters.isr_resized(isr_before, state.isr_size());
 
         for action in &actions {
             tracing::trace!(partition = %self.name, ?action, "replica");
@@ -381,6 +407,11 @@ impl Partition {
     pub(crate) async fn expire_producers(&self) {
         if let Some(log) = self.writer.lock().await.as_mut() {
             log.expire_producers(self.runtime.clock.wall());
+
+            // The view has the number of producers, and no append may follow that renews it.
+            if !self.directory().has_failed() && log.fenced().is_none() {
+                self.state.with_now(|state| state.show(log.view()));
+            }
         }
     }
 }

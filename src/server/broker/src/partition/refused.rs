@@ -65,6 +65,14 @@ impl Refused {
         }
     }
 
+    /// What is wrong with the batch, if it was rejected for that.
+    pub(crate) fn batch_error(&self) -> Option<&BatchError> {
+        match &self.why {
+            Why::Batch(error) => Some(error),
+            Why::NoMessage | Why::Message(_) => None,
+        }
+    }
+
     /// The invalid records (KIP-467); none if the append was rejected for another reason.
     pub fn records(&self) -> &[RecordFault] {
         match &self.why {

@@ -16,7 +16,7 @@ use milena_types::{ErrorCode, Instant, LeaderEpoch, ProducerEpoch, ProducerId, S
 const RETENTION: Duration = Duration::from_secs(300);
 
 /// The most verifications of a partition. Further producers must try again.
-const PENDING_MAX: usize = 10_000;
+pub(crate) const PENDING_MAX: usize = 10_000;
 
 /// The producer fields of a transactional batch.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -64,6 +64,12 @@ pub(crate) struct Verifications {
 }
 
 impl Verifications {
+    /// The number of verifications that count against [`PENDING_MAX`].
+    pub(crate) fn count(&self, now: Instant) -> usize {
+        let pending = self.pending.values();
+        pending.filter(|pending| pending.until > now).count()
+    }
+
     /// Begins a verification, or joins that of the producer's earlier batches.
     pub(crate) fn begin(
         &mut self,

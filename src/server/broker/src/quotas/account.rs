@@ -77,7 +77,7 @@ impl Account {
             }
             _ => Duration::ZERO,
         };
-        self.mute(for_mutations);
+        self.mute(Kind::Mutation, for_mutations);
 
         let longest = for_bytes.max(for_time);
         if longest > for_mutations {
@@ -129,9 +129,11 @@ impl Account {
             .usage
             .with_now(|usage| usage.fetch(&limit, bytes, now));
         match verdict {
-            FetchVerdict::Send(for_bytes) => FetchVerdict::Send(self.mute(for_bytes).max(for_time)),
+            FetchVerdict::Send(for_bytes) => {
+                FetchVerdict::Send(self.mute(Kind::Fetch, for_bytes).max(for_time))
+            }
             FetchVerdict::Withhold(for_bytes) => {
-                FetchVerdict::Withhold(self.mute(for_bytes).max(for_time))
+                FetchVerdict::Withhold(self.mute(Kind::Fetch, for_bytes).max(for_time))
             }
         }
     }
@@ -148,7 +150,7 @@ impl Account {
             .quotas
             .usage
             .with_now(|usage| usage.produce(&limit, bytes, now));
-        self.mute(time)
+        self.mute(Kind::Produce, time)
     }
 
     fn charge_time(&self) -> Duration {
@@ -162,7 +164,7 @@ impl Account {
             .quotas
             .usage
             .with_now(|usage| usage.request(&limit, spent, now));
-        self.mute(time)
+        self.mute(Kind::Request, time)
     }
 
     fn limit(&self, kind: Kind) -> Option<Limit> {
@@ -170,12 +172,15 @@ impl Account {
         snapshot.image.client_quotas().limit(kind, &self.client)
     }
 
-    /// Starts no request of the connection for `time`, which it returns.
-    fn mute(&self, time: Duration) -> Duration {
+    /// Starts no request of the connection for `time`, which it returns. `kind` is the reason.
+    fn mute(&self, kind: Kind, time: Duration) -> Duration {
         if !time.is_zero() {
             sometimes!("a client was throttled");
             self.connection
                 .mute_until(self.quotas.runtime.clock.now().after(time));
+            self.quotas
+                .throttled
+                .with_now(|throttled| throttled.note(kind, &self.client, time));
         }
         time
     }

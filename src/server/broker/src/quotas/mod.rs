@@ -3,11 +3,13 @@
 
 mod account;
 mod throttle_time;
+mod throttled;
 
 use std::net::IpAddr;
 use std::time::Duration;
 
 use milena_config::ServerConfig;
+use milena_metrics::{Counter, Metric, Report};
 use milena_probe::sometimes;
 use milena_rpc::Request;
 use milena_runtime::{Runtime, Shared};
@@ -16,6 +18,12 @@ use milena_wire::ApiKey;
 
 use crate::metadata_view::MetadataView;
 pub(crate) use account::Account;
+use throttled::ThrottledClients;
+
+const REJECTED_CONNECTIONS: Metric = Metric::counter(
+    "milena_quota_rejected_connections_total",
+    "Connections that were closed because their address was above connection_creation_rate.",
+);
 
 /// The usage of all clients. Clones share it.
 #[derive(Clone)]
@@ -24,6 +32,8 @@ pub(crate) struct Quotas {
     metadata: MetadataView,
     usage: Shared<Usage>,
     connections: Shared<ConnectionUsage>,
+    throttled: Shared<ThrottledClients>,
+    rejected_connections: Counter,
 }
 
 impl Quotas {
@@ -36,6 +46,8 @@ impl Quotas {
             metadata: metadata.clone(),
             usage: runtime.shared(Usage::new(windows)),
             connections: runtime.shared(ConnectionUsage::new(windows)),
+            throttled: runtime.shared(ThrottledClients::default()),
+            rejected_connections: Counter::default(),
         }
     }
 
@@ -89,6 +101,19 @@ impl Quotas {
             "an address exceeded its rate of new connections",
             admitted.is_err()
         );
+        self.rejected_connections.inc_by(admitted.is_err().into());
         admitted
+    }
+
+    /// Reports who was throttled, and the memory for the usage.
+    pub(crate) fn report_metrics(&self, report: &mut Report) {
+        let throttled = self.throttled.with_now(|throttled| throttled.clone());
+        throttled.report_metrics(report);
+        report.add(&REJECTED_CONNECTIONS, &[], self.rejected_connections.get());
+
+        let (used, max) = self.usage.with_now(|usage| usage.bytes_in_use());
+        report.add_limit("quota.client.bytes", used, max);
+        let (used, max) = self.connections.with_now(|usage| usage.bytes_in_use());
+        report.add_limit("quota.address.bytes", used, max);
     }
 }

@@ -15,6 +15,7 @@ use milena_types::{HighWatermark, LeaderEpoch, LogEndOffset, Offset};
 
 use crate::partition::Partition;
 use crate::partition::batch_chunks::chunks;
+use crate::partition::traffic::Count;
 
 /// The position of a follower, as it is sent to the leader.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -340,6 +341,9 @@ impl Partition {
         let end_before = log.log_end_offset();
         let start_before = log.log_start_offset();
         let received = response.records.len();
+        if received > 0 {
+            self.traffic.add(Count::ReplicationBytesIn, received as u64);
+        }
 
         let is_full =
             !response.records.is_empty() && self.directory().points().reserve().is_released();

@@ -84,6 +84,10 @@ impl IsrChanges {
             has_errors |= outcome.is_err();
 
             if let Some(Hosted::Online(partition)) = snapshot.hosted.get(&id) {
+                if outcome.is_err() {
+                    partition.services.counters.failed_isr_updates.inc();
+                }
+
                 tracing::debug!(
                     partition = %partition.name,
                     isr = ?change.isr,

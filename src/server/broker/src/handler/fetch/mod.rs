@@ -22,6 +22,7 @@ use crate::fetch::purgatory::Kind;
 use crate::fetch::session_partitions::{NamedTopic, PartitionFetch, SessionPartitions};
 use crate::fetch::sessions::SessionUse;
 use crate::handler::{leader_hints, undecodable};
+use crate::partition::traffic::Count;
 use crate::quotas::Account;
 use crate::snapshot::{Found, Snapshot};
 use crate::work_budget::WorkBudget;
@@ -46,6 +47,8 @@ struct Fetch {
     max_wait_ms: i32,
     min_bytes: usize,
     max_bytes: usize,
+    /// Whether its partitions were read before. It counts as one request however often it reads.
+    has_waited: bool,
 }
 
 /// The sender of a fetch.
@@ -95,7 +98,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         .as_ref()
         .map_or(usize::MAX, Account::fetch_bytes_max);
     let within_quota = |bytes: i32| usize::try_from(bytes).unwrap_or(0).min(quota_bytes);
-    let fetch = Fetch {
+    let mut fetch = Fetch {
         partitions,
         session,
         client,
@@ -105,6 +108,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         max_wait_ms: body.max_wait_ms,
         min_bytes: within_quota(body.min_bytes),
         max_bytes: within_quota(body.max_bytes),
+        has_waited: false,
     };
     drop(body);
 
@@ -121,6 +125,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         return Call::ready(reply);
     }
 
+    fetch.has_waited = true;
     let broker = broker.clone();
     Call::barrier(Box::pin(async move {
         let waiting = broker
@@ -156,6 +161,14 @@ async fn respond(
     );
     if let Some(account) = &fetch.account {
         throttle(account, ticket, &mut fetch.session, &mut results);
+    }
+
+    let bytes_out = match fetch.client {
+        Client::Consumer(_) => Count::BytesOut,
+        Client::Follower(_) => Count::ReplicationBytesOut,
+    };
+    for (traffic, bytes) in &results.bytes_by_topic {
+        traffic.add(bytes_out, *bytes as u64);
     }
 
     if fetch.session != SessionUse::None {
@@ -269,7 +282,7 @@ async fn read_all(broker: &Broker, fetch: &Fetch) -> FetchResults {
         let data = read_partition(
             broker,
             &snapshot,
-            &fetch.client,
+            fetch,
             found,
             &entry.params,
             limit,
@@ -302,24 +315,37 @@ fn topic_of<'a>(
 async fn read_partition(
     broker: &Broker,
     snapshot: &Snapshot,
-    client: &Client,
+    fetch: &Fetch,
     found: Result<Found, ErrorCode>,
     params: &PartitionFetch,
     limit: ReadLimit,
     results: &mut FetchResults,
 ) -> PartitionData {
-    let read = match (found, client) {
-        (Ok((partition, _)), Client::Follower(follower)) => {
-            follower.read(&partition, params, limit, results).await
-        }
-        (Ok((partition, _)), Client::Consumer(consumer)) => {
+    let partition = match found {
+        Ok((partition, _)) => partition,
+        Err(code) => return results.reject(params, code),
+    };
+
+    let bytes_before = results.bytes;
+    let read = match &fetch.client {
+        Client::Follower(follower) => follower.read(&partition, params, limit, results).await,
+        Client::Consumer(consumer) => {
             let server = &broker.config.server;
             let image = &snapshot.image;
             consumer
                 .read(server, image, &partition, params, limit, results)
                 .await
         }
-        (Err(code), _) => Err(code),
     };
-    read.unwrap_or_else(|code| results.reject(params, code))
+
+    let traffic = &partition.traffic;
+    results.note_bytes(traffic, results.bytes - bytes_before);
+    if !fetch.has_waited {
+        traffic.add(Count::Fetches, 1);
+    }
+
+    read.unwrap_or_else(|code| {
+        traffic.fetch_refused(code);
+        results.reject(params, code)
+    })
 }

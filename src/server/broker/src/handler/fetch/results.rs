@@ -1,5 +1,7 @@
 //! Collects the results of a fetch for all its partitions.
 
+use std::sync::Arc;
+
 use milena_log::FileSlice;
 use milena_rpc::FileRange;
 use milena_types::{ErrorCode, TopicIdPartition};
@@ -7,6 +9,7 @@ use milena_wire::Records;
 use milena_wire::messages::fetch_response::{FetchResponse, FetchableTopicResponse, PartitionData};
 
 use crate::fetch::session_partitions::{NamedTopic, PartitionFetch};
+use crate::partition::traffic::Traffic;
 
 /// How much can be read from a partition.
 #[derive(Clone, Copy)]
@@ -25,6 +28,8 @@ pub(super) struct FetchResults {
     pub files: Vec<FileRange>,
     /// The size of the records, in files or in memory.
     pub bytes: usize,
+    /// The same by topic. They count once the response is sent.
+    pub bytes_by_topic: Vec<(Arc<Traffic>, usize)>,
     /// The number of partitions with an error.
     pub errors: usize,
     /// Whether a wait is useless, because there are more records than fit, or other news.
@@ -48,6 +53,15 @@ impl FetchResults {
                 partitions: vec![data],
                 ..Default::default()
             }),
+        }
+    }
+
+    /// Notes that `bytes` of the records belong to the topic with the counts `traffic`.
+    pub(super) fn note_bytes(&mut self, traffic: &Arc<Traffic>, bytes: usize) {
+        match self.bytes_by_topic.last_mut() {
+            Some((last, sum)) if Arc::ptr_eq(last, traffic) => *sum += bytes,
+            _ if bytes > 0 => self.bytes_by_topic.push((traffic.clone(), bytes)),
+            _ => {}
         }
     }
 

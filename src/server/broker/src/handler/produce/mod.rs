@@ -30,6 +30,7 @@ use crate::handler::{leader_hints, undecodable};
 use crate::partition::Partition;
 use crate::partition::append::Appended;
 use crate::partition::refused::Refused;
+use crate::partition::traffic::Count;
 use crate::partition::verifications::Verification;
 use crate::snapshot::Snapshot;
 use crate::work_budget::WorkBudget;
@@ -258,6 +259,9 @@ async fn append(
         return Err(Refused::because(ErrorCode::InvalidRequiredAcks, ACKS));
     };
 
+    let bytes = records.len();
+    partition.traffic.add(Count::Produces, 1);
+
     let appended = async {
         let batches = broker.validators.validate(records, rules, budget).await?;
         let is_transactional = |batch: &Batch| batch.header.attributes.is_transactional();
@@ -274,7 +278,10 @@ async fn append(
 
     match appended.await {
         Ok(appended) => Ok((partition, appended)),
-        Err(refused) => Err(refused.with_log_start(partition.log_start().await)),
+        Err(refused) => {
+            partition.traffic.produce_refused(&refused, bytes);
+            Err(refused.with_log_start(partition.log_start().await))
+        }
     }
 }
 

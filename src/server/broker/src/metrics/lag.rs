@@ -1,0 +1,222 @@
+//! The lag of the groups that this broker coordinates: the high watermark of a partition, less the
+//! committed offset. Each scrape asks the other leaders once. A lag is right or absent: without an
+//! answer of the leader, nothing is guessed.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use milena_group::{GroupSummary, TopicOffsets};
+use milena_metadata::Topic;
+use milena_metrics::{Metric, Report};
+use milena_runtime::Runtime;
+use milena_types::{NodeId, Offset, PartitionIndex, TopicId, TopicName};
+
+use super::questions::{Questions, Target, Turns};
+use super::top::Top;
+use crate::coordinators::broker_connections::BrokerConnections;
+use crate::coordinators::end_offsets;
+use crate::snapshot::Snapshot;
+use crate::work_budget::WorkBudget;
+
+const LAG: Metric = Metric::gauge(
+    "kafka_consumergroup_lag",
+    "The offsets from the committed offset of a group to the end of a partition.",
+);
+const LAG_SUM: Metric = Metric::gauge(
+    "kafka_consumergroup_lag_sum",
+    "The sum of the lags of a group in the partitions of a topic.",
+);
+const OFFSET: Metric = Metric::gauge(
+    "kafka_consumergroup_current_offset",
+    "The offset that a group has committed for a partition.",
+);
+const OFFSET_SUM: Metric = Metric::gauge(
+    "kafka_consumergroup_current_offset_sum",
+    "The sum of the committed offsets of a group in the partitions of a topic.",
+);
+const UNKNOWN_LAGS: Metric = Metric::gauge(
+    "milena_consumergroup_unknown_lags",
+    "Committed offsets without a lag, because the leader of their partition did not answer.",
+);
+
+/// The high watermarks that are known.
+type Ends = BTreeMap<(TopicId, PartitionIndex), Offset>;
+
+/// Where the ends of partitions come from.
+pub(super) struct LagSource<'a> {
+    pub(super) runtime: &'a Runtime,
+    pub(super) node_id: NodeId,
+    pub(super) snapshot: &'a Snapshot,
+    pub(super) connections: &'a Arc<BrokerConnections>,
+    pub(super) turns: &'a Turns,
+}
+
+/// The progress of a group in one partition, or the sum for a topic.
+#[derive(Clone, Copy)]
+struct Progress<'a> {
+    group: &'a str,
+    topic: &'a str,
+    offset: i64,
+    lag: Option<i64>,
+}
+
+impl Progress<'_> {
+    fn rank(&self) -> u64 {
+        self.lag.map_or(0, i64::unsigned_abs)
+    }
+}
+
+impl LagSource<'_> {
+    /// The offsets in `groups` were read before the ends are, so a consumer that keeps up is never
+    /// ahead of an end.
+    pub(super) async fn report(&self, report: &mut Report, groups: &[GroupSummary]) {
+        let ends = self.ends(groups).await;
+
+        let mut partitions = Top::new(report);
+        let mut sums = Top::new(report);
+        let mut unknown = 0_usize;
+        let mut budget = WorkBudget::new();
+
+        for (group, topic, committed) in self.consumed_topics(groups) {
+            let mut sum = Progress {
+                group,
+                topic: topic.name.as_str(),
+                offset: 0,
+                lag: Some(0),
+            };
+
+            for (index, offset) in &committed.offsets {
+                budget.next_partition(self.runtime).await;
+
+                // A client can commit an offset beyond the end.
+                let end = ends.get(&(topic.id, *index));
+                let lag = end.map(|end| (end.get() - offset.get()).max(0));
+                unknown += usize::from(lag.is_none());
+
+                let progress = Progress {
+                    offset: offset.get(),
+                    lag,
+                    ..sum
+                };
+                partitions.offer(progress.rank(), (*index, progress));
+
+                sum.offset = sum.offset.saturating_add(offset.get());
+                sum.lag = sum.lag.zip(lag).map(|(all, lag)| all.saturating_add(lag));
+            }
+
+            sums.offer(sum.rank(), sum);
+        }
+
+        report.add(&UNKNOWN_LAGS, &[], unknown);
+        for (index, progress) in partitions.finish(report, &[OFFSET, LAG]) {
+            let index = index.to_string();
+            let labels = [
+                ("consumergroup", progress.group),
+                ("topic", progress.topic),
+                ("partition", &index),
+            ];
+            report.add(&OFFSET, &labels, progress.offset);
+            if let Some(lag) = progress.lag {
+                report.add(&LAG, &labels, lag);
+            }
+        }
+
+        for sum in sums.finish(report, &[OFFSET_SUM, LAG_SUM]) {
+            let labels = [("consumergroup", sum.group), ("topic", sum.topic)];
+            report.add(&OFFSET_SUM, &labels, sum.offset);
+            if let Some(lag) = sum.lag {
+                report.add(&LAG_SUM, &labels, lag);
+            }
+        }
+    }
+
+    /// Each group with each existing topic for which it has offsets.
+    fn consumed_topics<'a>(
+        &'a self,
+        groups: &'a [GroupSummary],
+    ) -> Vec<(&'a str, &'a Topic, &'a TopicOffsets)> {
+        let mut all = Vec::new();
+        for group in groups {
+            for committed in &group.topics {
+                if let Some(topic) = self.snapshot.image.topic(&committed.topic) {
+                    all.push((group.id.as_str(), topic, committed));
+                }
+            }
+        }
+        all
+    }
+
+    /// The ends of the partitions that `groups` have offsets for, as far as their leaders answer.
+    async fn ends(&self, groups: &[GroupSummary]) -> Ends {
+        let mut budget = WorkBudget::new();
+        let mut wanted: BTreeMap<&str, (&Topic, BTreeSet<PartitionIndex>)> = BTreeMap::new();
+        for (_, topic, committed) in self.consumed_topics(groups) {
+            let (_, indexes) = wanted
+                .entry(topic.name.as_str())
+                .or_insert((topic, BTreeSet::new()));
+            for (index, _) in &committed.offsets {
+                budget.next_partition(self.runtime).await;
+                indexes.insert(*index);
+            }
+        }
+
+        let mut ends = Ends::new();
+        let mut by_leader: BTreeMap<NodeId, Vec<(TopicName, Vec<PartitionIndex>)>> =
+            BTreeMap::new();
+        for (topic, indexes) in wanted.into_values() {
+            for index in indexes {
+                budget.next_partition(self.runtime).await;
+                let Some(leader) = topic.partition(index).and_then(|known| known.leader) else {
+                    continue;
+                };
+
+                if leader == self.node_id {
+                    let end = self.own_end(topic, index).await;
+                    ends.extend(end.map(|end| ((topic.id, index), end)));
+                    continue;
+                }
+
+                let topics = by_leader.entry(leader).or_default();
+                match topics.last_mut() {
+                    Some((name, indexes)) if *name == topic.name => indexes.push(index),
+                    _ => topics.push((topic.name.clone(), vec![index])),
+                }
+            }
+        }
+
+        for (name, index, end) in self.ask_leaders(by_leader).await {
+            budget.next_partition(self.runtime).await;
+            if let Some(topic) = self.snapshot.image.topic(&name) {
+                ends.insert((topic.id, index), end);
+            }
+        }
+        ends
+    }
+
+    async fn own_end(&self, topic: &Topic, index: PartitionIndex) -> Option<Offset> {
+        let (partition, _) = self.snapshot.partition_of(topic, index.get()).ok()?;
+        let high_watermark = partition.latest().await.ok()?;
+        Some(high_watermark.offset())
+    }
+
+    async fn ask_leaders(
+        &self,
+        by_leader: BTreeMap<NodeId, Vec<(TopicName, Vec<PartitionIndex>)>>,
+    ) -> Vec<end_offsets::EndOffset> {
+        let questions = Questions::new(self.runtime);
+        for (leader, topics) in by_leader {
+            let connections = self.connections.clone();
+            let question = async move {
+                let ends = end_offsets::ask(&connections, leader, &topics).await;
+                if let Err(error) = &ends {
+                    tracing::debug!(%leader, %error, "no end offsets for the lag of groups");
+                }
+                ends.ok()
+            };
+            questions.ask(self.turns, Target::Broker(leader), Box::pin(question));
+        }
+
+        let answers = questions.answers().await;
+        answers.into_iter().flatten().collect()
+    }
+}
