@@ -67,7 +67,12 @@ pub fn own_keys() -> impl Iterator<Item = &'static Key> {
 /// The broker keys that protect a node: those of TLS, SASL, tokens, the authorizer and HTTP. A new
 /// key of Milena's own is one of them unless it is excepted here.
 pub fn security_keys() -> impl Iterator<Item = &'static Key> {
-    const OTHERS: [&str; 3] = ["http.listeners", "milena.log.", "milena.registry."];
+    const OTHERS: [&str; 4] = [
+        "http.listeners",
+        "milena.log.",
+        "milena.metrics.max.series",
+        "milena.registry.",
+    ];
 
     let own = own_keys().filter(|key| !OTHERS.iter().any(|other| key.name().starts_with(other)));
     let all = security::KEYS

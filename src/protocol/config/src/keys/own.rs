@@ -16,8 +16,8 @@ pub(super) static KEYS: &[Key] = &[
     .internal()
     .supported("Whether everyone may use a resource that has no ACL."),
     key("http.listeners", Kind::List, Text(""), Items).supported(
-        "The HTTP services to start, each with its address, such as registry://127.0.0.1:8081, \
-         connect://127.0.0.1:8083 or sql://127.0.0.1:8088.",
+        "The HTTP services to start, each with its address, such as metrics://127.0.0.1:9404, \
+         registry://127.0.0.1:8081, connect://127.0.0.1:8083 or sql://127.0.0.1:8088.",
     ),
     key("java.security.auth.login.config", Kind::Text, Null, Any)
         .internal()
@@ -196,6 +196,26 @@ pub(super) static KEYS: &[Key] = &[
         AtLeast(1),
     )
     .supported("The most bytes per second that scrubbing reads from all log directories together."),
+    key(
+        "milena.metrics.allow.anonymous",
+        Kind::Boolean,
+        Text("false"),
+        Any,
+    )
+    .supported(
+        "Whether /metrics on a metrics:// listener needs no login, even on a secured node. It shows \
+         the names of topics and groups.",
+    ),
+    key(
+        "milena.metrics.max.series",
+        Kind::Int,
+        Text("2000"),
+        AtLeast(1),
+    )
+    .supported(
+        "The most series of one metric in an answer of /metrics. milena_metrics_omitted_series \
+         counts the others.",
+    ),
     key(
         "milena.registry.compatibility.level",
         Kind::Text,

@@ -4,12 +4,18 @@ use std::fmt;
 use std::time::Duration;
 
 use crate::security::http_tls;
-use crate::settings::{millis, size};
+use crate::settings::{flag, millis, size};
 use crate::{ConfigError, Endpoint, InvalidConfig, Settings, TlsSettings};
 
-/// `http.listeners` and `milena.http.*`.
+/// `http.listeners`, `milena.http.*` and `milena.metrics.*`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct HttpConfig {
+    /// The addresses for the node's metrics and health in `http.listeners`.
+    pub metrics: Vec<Endpoint>,
+    /// `milena.metrics.allow.anonymous`.
+    pub allows_anonymous_metrics: bool,
+    /// `milena.metrics.max.series`.
+    pub max_series: usize,
     /// The addresses of the Schema Registry in `http.listeners`.
     pub registry: Vec<Endpoint>,
     /// The addresses of Connect in `http.listeners`.
@@ -76,6 +82,7 @@ impl HttpConfig {
     pub fn new(settings: &Settings) -> Result<HttpConfig, ConfigError> {
         const LISTENERS: &str = "http.listeners";
 
+        let mut metrics = Vec::new();
         let mut registry = Vec::new();
         let mut connect = Vec::new();
         let mut sql = Vec::new();
@@ -83,6 +90,7 @@ impl HttpConfig {
             let (service, endpoint) =
                 listener(text).map_err(|reason| settings.refuse(LISTENERS, reason))?;
             match service {
+                Service::Metrics => metrics.push(endpoint),
                 Service::Registry => registry.push(endpoint),
                 Service::Connect => connect.push(endpoint),
                 Service::Sql => sql.push(endpoint),
@@ -90,6 +98,9 @@ impl HttpConfig {
         }
 
         Ok(HttpConfig {
+            metrics,
+            allows_anonymous_metrics: flag(settings, "milena.metrics.allow.anonymous"),
+            max_series: size(settings, "milena.metrics.max.series"),
             registry,
             connect,
             connect_config: settings.get("milena.connect.config").map(str::to_owned),
@@ -122,6 +133,7 @@ impl HttpConfig {
 
 /// What an HTTP listener serves.
 enum Service {
+    Metrics,
     Registry,
     Connect,
     Sql,
@@ -129,12 +141,13 @@ enum Service {
 
 /// The service and its address.
 fn listener(text: &str) -> Result<(Service, Endpoint), String> {
-    const EXPECTED: &str = "expected registry://host:port, connect://host:port or sql://host:port";
+    const EXPECTED: &str = "expected metrics://, registry://, connect:// or sql://, and host:port";
 
     let (name, address) = text
         .split_once("://")
         .ok_or_else(|| format!("`{text}` names no service; {EXPECTED}"))?;
     let service = match name.to_ascii_lowercase().as_str() {
+        "metrics" => Service::Metrics,
         "registry" => Service::Registry,
         "connect" => Service::Connect,
         "sql" => Service::Sql,
