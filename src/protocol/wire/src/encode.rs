@@ -35,6 +35,8 @@ pub struct Encoder {
     /// The records, each with its position in `buffer`.
     referenced: Vec<(usize, Piece)>,
     referenced_bytes: usize,
+    /// The error codes in the message, other than `NONE`.
+    errors: Vec<i16>,
     message: &'static str,
     version: i16,
 }
@@ -57,6 +59,7 @@ impl Encoder {
             buffer: Vec::with_capacity(bytes),
             referenced: Vec::new(),
             referenced_bytes: 0,
+            errors: Vec::new(),
             message: "a message",
             version: -1,
         }
@@ -140,6 +143,19 @@ impl Encoder {
         } else {
             Err(self.error("its version", EncodeProblem::UnsupportedVersion(known)))
         }
+    }
+
+    /// Notes the error code of a response or of one of its parts, for metrics. Encodes nothing.
+    #[inline]
+    pub fn note_error(&mut self, code: i16) {
+        if code != 0 {
+            self.errors.push(code);
+        }
+    }
+
+    /// Takes the error codes that were noted.
+    pub(crate) fn take_errors(&mut self) -> Vec<i16> {
+        std::mem::take(&mut self.errors)
     }
 
     /// Creates an error.

@@ -91,6 +91,18 @@ pub fn encode_response<M: Message>(
     correlation_id: i32,
     response: &M,
 ) -> Result<Vec<Piece>, EncodeError> {
+    let (pieces, _) = encode_response_with_errors(key, version, correlation_id, response)?;
+    Ok(pieces)
+}
+
+/// Like [`encode_response`]. Also returns the error codes of the response and of its parts, such as
+/// partitions, without `NONE`.
+pub fn encode_response_with_errors<M: Message>(
+    key: ApiKey,
+    version: i16,
+    correlation_id: i32,
+    response: &M,
+) -> Result<(Vec<Piece>, Vec<i16>), EncodeError> {
     let header = ResponseHeader {
         correlation_id,
         ..ResponseHeader::default()
@@ -98,7 +110,9 @@ pub fn encode_response<M: Message>(
     let mut e = Encoder::for_frame();
     header.encode(&mut e, key.response_header_version(version))?;
     response.encode(&mut e, version)?;
-    e.into_frame()
+
+    let errors = e.take_errors();
+    Ok((e.into_frame()?, errors))
 }
 
 /// Decodes the header of a response, leaves the body in `frame`, which must not contain the frame

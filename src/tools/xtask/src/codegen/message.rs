@@ -263,6 +263,14 @@ fn codec_impl(out: &mut String, message: &Message, structure: &Struct, is_top: b
     let mut read = lines.read();
     let mut write = lines.write();
 
+    let fields = live_fields(structure);
+    if fields
+        .iter()
+        .any(|field| field_name(&field.name) == "error_code")
+    {
+        write.insert_str(0, "e.note_error(self.error_code);\n");
+    }
+
     if is_top {
         let _ = writeln!(out, "impl Message for {} {{", structure.name);
         let _ = writeln!(out, "const NAME: &'static str = \"{}\";", structure.name);

@@ -68,6 +68,7 @@ impl Message for AlterPartitionReassignmentsResponse {
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
+        e.note_error(self.error_code);
         e.fixed::<7>(|w| {
             w.int32(self.throttle_time_ms);
             if version >= 1 {
@@ -180,6 +181,7 @@ impl ReassignablePartitionResponse {
 
     #[inline]
     fn encode(&self, e: &mut Encoder, _version: i16) -> Result<(), EncodeError> {
+        e.note_error(self.error_code);
         e.fixed::<6>(|w| {
             w.int32(self.partition_index);
             w.int16(self.error_code);

@@ -156,6 +156,7 @@ impl AlterReplicaLogDirPartitionResult {
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
+        e.note_error(self.error_code);
         let flexible = version >= 2;
         e.fixed::<6>(|w| {
             w.int32(self.partition_index);

@@ -48,6 +48,7 @@ impl Message for AlterShareGroupOffsetsResponse {
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
+        e.note_error(self.error_code);
         e.fixed::<6>(|w| {
             w.int32(self.throttle_time_ms);
             w.int16(self.error_code);
@@ -158,6 +159,7 @@ impl AlterShareGroupOffsetsResponsePartition {
 
     #[inline]
     fn encode(&self, e: &mut Encoder, _version: i16) -> Result<(), EncodeError> {
+        e.note_error(self.error_code);
         e.fixed::<6>(|w| {
             w.int32(self.partition_index);
             w.int16(self.error_code);

@@ -94,6 +94,7 @@ impl AlterUserScramCredentialsResult {
 
     #[inline]
     fn encode(&self, e: &mut Encoder, _version: i16) -> Result<(), EncodeError> {
+        e.note_error(self.error_code);
         e.string(true, &self.user, "AlterUserScramCredentialsResult.User")?;
         e.int16(self.error_code);
         e.nullable_string(

@@ -56,6 +56,7 @@ impl Message for BeginQuorumEpochResponse {
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
+        e.note_error(self.error_code);
         let flexible = version >= 1;
         e.int16(self.error_code);
         e.array(
@@ -183,6 +184,7 @@ impl PartitionData {
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
+        e.note_error(self.error_code);
         let flexible = version >= 1;
         e.fixed::<14>(|w| {
             w.int32(self.partition_index);

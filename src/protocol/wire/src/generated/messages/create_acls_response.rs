@@ -100,6 +100,7 @@ impl AclCreationResult {
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
+        e.note_error(self.error_code);
         let flexible = version >= 2;
         e.int16(self.error_code);
         e.nullable_string(

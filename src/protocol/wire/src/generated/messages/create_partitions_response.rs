@@ -95,6 +95,7 @@ impl CreatePartitionsTopicResult {
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
+        e.note_error(self.error_code);
         let flexible = version >= 2;
         e.string(flexible, &self.name, "CreatePartitionsTopicResult.Name")?;
         e.int16(self.error_code);

@@ -160,6 +160,7 @@ impl CreatableTopicResult {
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
+        e.note_error(self.error_code);
         let flexible = version >= 5;
         e.string(flexible, &self.name, "CreatableTopicResult.Name")?;
         e.fixed::<18>(|w| {

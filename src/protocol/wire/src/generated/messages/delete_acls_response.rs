@@ -107,6 +107,7 @@ impl DeleteAclsFilterResult {
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
+        e.note_error(self.error_code);
         let flexible = version >= 2;
         e.int16(self.error_code);
         e.nullable_string(
@@ -205,6 +206,7 @@ impl DeleteAclsMatchingAcl {
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
+        e.note_error(self.error_code);
         let flexible = version >= 2;
         e.int16(self.error_code);
         e.nullable_string(

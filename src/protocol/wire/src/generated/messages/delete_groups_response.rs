@@ -98,6 +98,7 @@ impl DeletableGroupResult {
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
+        e.note_error(self.error_code);
         let flexible = version >= 2;
         e.string(flexible, &self.group_id, "DeletableGroupResult.GroupId")?;
         e.int16(self.error_code);

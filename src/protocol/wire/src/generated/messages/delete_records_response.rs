@@ -144,6 +144,7 @@ impl DeleteRecordsPartitionResult {
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
+        e.note_error(self.error_code);
         let flexible = version >= 2;
         e.fixed::<14>(|w| {
             w.int32(self.partition_index);

@@ -48,6 +48,7 @@ impl Message for DeleteShareGroupOffsetsResponse {
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
+        e.note_error(self.error_code);
         e.fixed::<6>(|w| {
             w.int32(self.throttle_time_ms);
             w.int16(self.error_code);
@@ -107,6 +108,7 @@ impl DeleteShareGroupOffsetsResponseTopic {
 
     #[inline]
     fn encode(&self, e: &mut Encoder, _version: i16) -> Result<(), EncodeError> {
+        e.note_error(self.error_code);
         e.string(
             true,
             &self.topic_name,

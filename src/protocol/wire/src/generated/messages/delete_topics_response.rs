@@ -124,6 +124,7 @@ impl DeletableTopicResult {
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
+        e.note_error(self.error_code);
         let flexible = version >= 4;
         if version >= 6 {
             e.nullable_string(flexible, &self.name, "DeletableTopicResult.Name")?;

@@ -148,6 +148,7 @@ impl DescribedGroup {
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
+        e.note_error(self.error_code);
         let flexible = version >= 5;
         e.int16(self.error_code);
         if version >= 6 {

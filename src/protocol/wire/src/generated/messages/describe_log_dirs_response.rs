@@ -50,6 +50,7 @@ impl Message for DescribeLogDirsResponse {
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
+        e.note_error(self.error_code);
         let flexible = version >= 2;
         e.fixed::<6>(|w| {
             w.int32(self.throttle_time_ms);
@@ -150,6 +151,7 @@ impl DescribeLogDirsResult {
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
+        e.note_error(self.error_code);
         let flexible = version >= 2;
         e.int16(self.error_code);
         e.string(flexible, &self.log_dir, "DescribeLogDirsResult.LogDir")?;

@@ -128,6 +128,7 @@ impl PartitionResponse {
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
+        e.note_error(self.error_code);
         e.fixed::<6>(|w| {
             w.int32(self.partition_index);
             w.int16(self.error_code);

@@ -68,6 +68,7 @@ impl Message for DescribeQuorumResponse {
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
+        e.note_error(self.error_code);
         e.int16(self.error_code);
         if version >= 2 {
             e.nullable_string(
@@ -208,6 +209,7 @@ impl PartitionData {
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
+        e.note_error(self.error_code);
         e.fixed::<6>(|w| {
             w.int32(self.partition_index);
             w.int16(self.error_code);

@@ -92,6 +92,7 @@ impl DescribeShareGroupOffsetsResponseGroup {
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
+        e.note_error(self.error_code);
         e.string(
             true,
             &self.group_id,
@@ -237,6 +238,7 @@ impl DescribeShareGroupOffsetsResponsePartition {
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
+        e.note_error(self.error_code);
         e.fixed::<26>(|w| {
             w.int32(self.partition_index);
             w.int64(self.start_offset);

@@ -122,6 +122,7 @@ impl DescribeTopicPartitionsResponseTopic {
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
+        e.note_error(self.error_code);
         e.int16(self.error_code);
         e.nullable_string(
             true,
@@ -240,6 +241,7 @@ impl DescribeTopicPartitionsResponsePartition {
 
     #[inline]
     fn encode(&self, e: &mut Encoder, _version: i16) -> Result<(), EncodeError> {
+        e.note_error(self.error_code);
         e.fixed::<14>(|w| {
             w.int16(self.error_code);
             w.int32(self.partition_index);

@@ -107,6 +107,7 @@ impl TransactionState {
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
+        e.note_error(self.error_code);
         e.int16(self.error_code);
         e.string(
             true,

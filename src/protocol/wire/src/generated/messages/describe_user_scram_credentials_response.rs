@@ -58,6 +58,7 @@ impl Message for DescribeUserScramCredentialsResponse {
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
+        e.note_error(self.error_code);
         e.fixed::<6>(|w| {
             w.int32(self.throttle_time_ms);
             w.int16(self.error_code);
@@ -133,6 +134,7 @@ impl DescribeUserScramCredentialsResult {
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
+        e.note_error(self.error_code);
         e.string(true, &self.user, "DescribeUserScramCredentialsResult.User")?;
         e.int16(self.error_code);
         e.nullable_string(

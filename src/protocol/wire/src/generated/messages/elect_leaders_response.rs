@@ -53,6 +53,7 @@ impl Message for ElectLeadersResponse {
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
+        e.note_error(self.error_code);
         let flexible = version >= 2;
         e.fixed::<6>(|w| {
             w.int32(self.throttle_time_ms);
@@ -176,6 +177,7 @@ impl PartitionResult {
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
+        e.note_error(self.error_code);
         let flexible = version >= 2;
         e.fixed::<6>(|w| {
             w.int32(self.partition_id);

@@ -68,6 +68,7 @@ impl Message for EndTxnResponse {
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
+        e.note_error(self.error_code);
         let flexible = version >= 3;
         e.fixed::<16>(|w| {
             w.int32(self.throttle_time_ms);

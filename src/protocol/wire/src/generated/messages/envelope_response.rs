@@ -36,6 +36,7 @@ impl Message for EnvelopeResponse {
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
+        e.note_error(self.error_code);
         e.nullable_bytes(true, &self.response_data, "EnvelopeResponse.ResponseData")?;
         e.int16(self.error_code);
         e.unknown_tags(&self.unknown_tagged_fields, "EnvelopeResponse.tags")?;

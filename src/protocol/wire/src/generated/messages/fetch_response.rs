@@ -75,6 +75,7 @@ Ok(true)
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
+        e.note_error(self.error_code);
         let flexible = version >= 12;
         e.fixed::<10>(|w| {
             w.int32(self.throttle_time_ms);
@@ -299,6 +300,7 @@ impl PartitionData {
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
+        e.note_error(self.error_code);
         let flexible = version >= 12;
         if version < 12 {
             e.absent(

@@ -65,6 +65,7 @@ impl Message for FetchSnapshotResponse {
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
+        e.note_error(self.error_code);
         e.fixed::<6>(|w| {
             w.int32(self.throttle_time_ms);
             w.int16(self.error_code);
@@ -190,6 +191,7 @@ impl PartitionSnapshot {
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
+        e.note_error(self.error_code);
         e.fixed::<6>(|w| {
             w.int32(self.index);
             w.int16(self.error_code);

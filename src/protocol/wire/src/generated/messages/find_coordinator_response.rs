@@ -105,6 +105,7 @@ impl Message for FindCoordinatorResponse {
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
+        e.note_error(self.error_code);
         let flexible = version >= 3;
         e.fixed::<6>(|w| {
             if version >= 1 {
@@ -218,6 +219,7 @@ impl Coordinator {
 
     #[inline]
     fn encode(&self, e: &mut Encoder, _version: i16) -> Result<(), EncodeError> {
+        e.note_error(self.error_code);
         e.string(true, &self.key, "Coordinator.Key")?;
         e.int32(self.node_id);
         e.string(true, &self.host, "Coordinator.Host")?;

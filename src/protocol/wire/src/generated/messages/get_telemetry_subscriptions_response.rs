@@ -75,6 +75,7 @@ impl Message for GetTelemetrySubscriptionsResponse {
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
+        e.note_error(self.error_code);
         e.fixed::<26>(|w| {
             w.int32(self.throttle_time_ms);
             w.int16(self.error_code);

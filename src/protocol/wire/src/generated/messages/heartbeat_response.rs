@@ -44,6 +44,7 @@ impl Message for HeartbeatResponse {
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
+        e.note_error(self.error_code);
         let flexible = version >= 4;
         e.fixed::<6>(|w| {
             if version >= 1 {

@@ -117,6 +117,7 @@ impl AlterConfigsResourceResponse {
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
+        e.note_error(self.error_code);
         let flexible = version >= 1;
         e.int16(self.error_code);
         e.nullable_string(

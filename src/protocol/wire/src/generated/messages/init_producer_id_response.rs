@@ -80,6 +80,7 @@ impl Message for InitProducerIdResponse {
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
+        e.note_error(self.error_code);
         let flexible = version >= 2;
         e.fixed::<26>(|w| {
             w.int32(self.throttle_time_ms);

@@ -105,6 +105,7 @@ impl Message for JoinGroupResponse {
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
+        e.note_error(self.error_code);
         let flexible = version >= 6;
         e.fixed::<10>(|w| {
             if version >= 2 {

@@ -54,6 +54,7 @@ impl Message for LeaveGroupResponse {
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
+        e.note_error(self.error_code);
         let flexible = version >= 4;
         e.fixed::<6>(|w| {
             if version >= 1 {
@@ -127,6 +128,7 @@ impl MemberResponse {
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
+        e.note_error(self.error_code);
         let flexible = version >= 4;
         e.string(flexible, &self.member_id, "MemberResponse.MemberId")?;
         e.nullable_string(

@@ -50,6 +50,7 @@ impl Message for ListGroupsResponse {
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
+        e.note_error(self.error_code);
         let flexible = version >= 3;
         e.fixed::<6>(|w| {
             if version >= 1 {

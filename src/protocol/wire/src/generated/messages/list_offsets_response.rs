@@ -175,6 +175,7 @@ impl ListOffsetsPartitionResponse {
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
+        e.note_error(self.error_code);
         let flexible = version >= 6;
         e.fixed::<26>(|w| {
             w.int32(self.partition_index);

@@ -101,6 +101,7 @@ impl Message for MetadataResponse {
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
+        e.note_error(self.error_code);
         let flexible = version >= 9;
         if version >= 3 {
             e.int32(self.throttle_time_ms);
@@ -288,6 +289,7 @@ impl MetadataResponseTopic {
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
+        e.note_error(self.error_code);
         let flexible = version >= 9;
         e.int16(self.error_code);
         if version >= 12 {
@@ -417,6 +419,7 @@ impl MetadataResponsePartition {
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
+        e.note_error(self.error_code);
         let flexible = version >= 9;
         e.fixed::<14>(|w| {
             w.int16(self.error_code);

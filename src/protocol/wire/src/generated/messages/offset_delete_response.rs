@@ -37,6 +37,7 @@ impl Message for OffsetDeleteResponse {
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
+        e.note_error(self.error_code);
         e.fixed::<6>(|w| {
             w.int16(self.error_code);
             w.int32(self.throttle_time_ms);
@@ -106,6 +107,7 @@ impl OffsetDeleteResponsePartition {
 
     #[inline]
     fn encode(&self, e: &mut Encoder, _version: i16) -> Result<(), EncodeError> {
+        e.note_error(self.error_code);
         e.fixed::<6>(|w| {
             w.int32(self.partition_index);
             w.int16(self.error_code);

@@ -70,6 +70,7 @@ impl Message for OffsetFetchResponse {
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
+        e.note_error(self.error_code);
         let flexible = version >= 6;
         if version >= 3 {
             e.int32(self.throttle_time_ms);
@@ -216,6 +217,7 @@ impl OffsetFetchResponsePartition {
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
+        e.note_error(self.error_code);
         let flexible = version >= 6;
         e.fixed::<16>(|w| {
             w.int32(self.partition_index);
@@ -278,6 +280,7 @@ impl OffsetFetchResponseGroup {
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
+        e.note_error(self.error_code);
         e.string(true, &self.group_id, "OffsetFetchResponseGroup.GroupId")?;
         e.array(
             true,
@@ -403,6 +406,7 @@ impl OffsetFetchResponsePartitions {
 
     #[inline]
     fn encode(&self, e: &mut Encoder, _version: i16) -> Result<(), EncodeError> {
+        e.note_error(self.error_code);
         e.fixed::<16>(|w| {
             w.int32(self.partition_index);
             w.int64(self.committed_offset);

@@ -172,6 +172,7 @@ impl EpochEndOffset {
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
+        e.note_error(self.error_code);
         let flexible = version >= 4;
         e.fixed::<18>(|w| {
             w.int16(self.error_code);

@@ -269,6 +269,7 @@ impl PartitionProduceResponse {
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
+        e.note_error(self.error_code);
         let flexible = version >= 9;
         e.fixed::<30>(|w| {
             w.int32(self.index);

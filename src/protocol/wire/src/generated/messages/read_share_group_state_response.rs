@@ -132,6 +132,7 @@ impl PartitionResult {
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
+        e.note_error(self.error_code);
         e.fixed::<6>(|w| {
             w.int32(self.partition);
             w.int16(self.error_code);

@@ -44,6 +44,7 @@ impl Message for RenewDelegationTokenResponse {
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
+        e.note_error(self.error_code);
         let flexible = version >= 2;
         e.fixed::<14>(|w| {
             w.int16(self.error_code);

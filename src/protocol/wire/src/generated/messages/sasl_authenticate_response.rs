@@ -66,6 +66,7 @@ impl Message for SaslAuthenticateResponse {
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
+        e.note_error(self.error_code);
         let flexible = version >= 2;
         e.int16(self.error_code);
         e.nullable_string(

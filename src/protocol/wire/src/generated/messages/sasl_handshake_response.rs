@@ -32,6 +32,7 @@ impl Message for SaslHandshakeResponse {
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
+        e.note_error(self.error_code);
         e.int16(self.error_code);
         e.array(
             false,

@@ -165,6 +165,7 @@ impl DescribedGroup {
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
+        e.note_error(self.error_code);
         e.int16(self.error_code);
         e.nullable_string(true, &self.error_message, "DescribedGroup.ErrorMessage")?;
         e.string(true, &self.group_id, "DescribedGroup.GroupId")?;

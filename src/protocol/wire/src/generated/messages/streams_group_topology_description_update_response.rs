@@ -44,6 +44,7 @@ impl Message for StreamsGroupTopologyDescriptionUpdateResponse {
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
+        e.note_error(self.error_code);
         e.fixed::<6>(|w| {
             w.int32(self.throttle_time_ms);
             w.int16(self.error_code);

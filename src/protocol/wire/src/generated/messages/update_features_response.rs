@@ -61,6 +61,7 @@ impl Message for UpdateFeaturesResponse {
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
+        e.note_error(self.error_code);
         e.fixed::<6>(|w| {
             w.int32(self.throttle_time_ms);
             w.int16(self.error_code);
@@ -125,6 +126,7 @@ impl UpdatableFeatureResult {
 
     #[inline]
     fn encode(&self, e: &mut Encoder, _version: i16) -> Result<(), EncodeError> {
+        e.note_error(self.error_code);
         e.string(true, &self.feature, "UpdatableFeatureResult.Feature")?;
         e.int16(self.error_code);
         e.nullable_string(

@@ -53,6 +53,7 @@ impl Message for VoteResponse {
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
+        e.note_error(self.error_code);
         e.int16(self.error_code);
         e.array(true, &self.topics, "VoteResponse.Topics", |e, item| {
             item.encode(e, version)
@@ -151,6 +152,7 @@ impl PartitionData {
 
     #[inline]
     fn encode(&self, e: &mut Encoder, _version: i16) -> Result<(), EncodeError> {
+        e.note_error(self.error_code);
         e.fixed::<15>(|w| {
             w.int32(self.partition_index);
             w.int16(self.error_code);
