@@ -22,12 +22,14 @@ mod latency;
 mod metric;
 mod report;
 mod value;
+mod window;
 
 pub use latency::Latency;
 pub use metric::Metric;
 pub use prometheus_client::encoding::prometheus_text::CONTENT_TYPE;
 pub use report::{DEFAULT_MAX_SERIES, LABEL_BYTES_MAX, Report};
 pub use value::Value;
+pub use window::Window;
 
 /// A number that only grows, with `inc`, `inc_by` and `get`. Clones share the number.
 pub type Counter = prometheus_client::metrics::counter::Counter<u64>;
