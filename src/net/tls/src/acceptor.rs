@@ -13,7 +13,7 @@ use crate::configs::Peers;
 use crate::handshake::handshake;
 use crate::mapping::MappingRules;
 use crate::reloading::Reloading;
-use crate::{HandshakeError, TlsError};
+use crate::{Expiry, HandshakeError, TlsError};
 
 /// The least time between two warnings about refused handshakes: anyone who reaches the port can
 /// cause them.
@@ -104,6 +104,11 @@ impl TlsAcceptor {
     /// rule applies.
     pub fn principal_name(&self, distinguished_name: &str) -> Result<String, TlsError> {
         self.rules.apply(distinguished_name)
+    }
+
+    /// When the stores expire that a new connection would get.
+    pub async fn expiry(&self) -> Expiry {
+        self.stores.expiry(&self.runtime).await
     }
 
     /// Whether the stores of `settings` could replace the current ones. Changes nothing.

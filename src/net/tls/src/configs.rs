@@ -17,6 +17,7 @@ use rustls::time_provider::TimeProvider;
 use rustls::version::{TLS12, TLS13};
 use rustls::{ClientConfig, ServerConfig, SupportedCipherSuite, SupportedProtocolVersion};
 
+use crate::expiry::{self, Expiry};
 use crate::files::Contents;
 use crate::keys::ClientKeys;
 use crate::stores::Store;
@@ -53,6 +54,7 @@ pub(crate) trait Side: Sized + Send + Sync + 'static {
 pub(crate) struct Parts {
     /// A server uses the first.
     pub(crate) keys: Vec<Arc<CertifiedKey>>,
+    pub(crate) expiry: Expiry,
     trust: Option<Trust>,
     provider: Arc<CryptoProvider>,
     versions: Vec<&'static SupportedProtocolVersion>,
@@ -78,11 +80,17 @@ impl Parts {
             None => Vec::new(),
         };
 
+        let mut expiry = Expiry::default();
+        if let Some(key) = keys.first() {
+            expiry.keystore = expiry::next_of(&key.cert, time.now());
+        }
+
         let own_chain = keys.first().and_then(|key| key.cert.split_first());
         let trust = match (&contents.truststore, own_chain) {
             (Some(bytes), _) => {
                 let certificates = Store::of_trust(settings, bytes)?.certificates;
                 let source = if has_trust_store(settings) {
+                    expiry.truststore = expiry::next_of(&certificates, time.now());
                     Source::Settings
                 } else {
                     Source::System
@@ -118,6 +126,7 @@ impl Parts {
 
         Ok(Parts {
             keys,
+            expiry,
             trust,
             provider,
             versions,

@@ -11,7 +11,7 @@ use rustls::{ClientConfig, ClientConnection};
 use crate::configs::Peers;
 use crate::handshake::handshake;
 use crate::reloading::Reloading;
-use crate::{HandshakeError, TlsError};
+use crate::{Expiry, HandshakeError, TlsError};
 
 /// Encrypts outgoing connections. The stores are read at the first use. Clones share them.
 #[derive(Clone)]
@@ -81,6 +81,11 @@ impl TlsConnector {
 
         let session = ClientConnection::new(config, name)?;
         handshake(runtime, session.into(), connection).await
+    }
+
+    /// When the stores expire that a new connection would get.
+    pub async fn expiry(&self, runtime: &Runtime) -> Expiry {
+        self.stores.expiry(runtime).await
     }
 
     /// Uses the stores of `settings` for new connections. While they cannot be used, the earlier

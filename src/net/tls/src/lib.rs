@@ -13,6 +13,7 @@ mod configs;
 mod connector;
 mod der;
 mod error;
+mod expiry;
 mod files;
 mod fuzz;
 mod handshake;
@@ -29,6 +30,7 @@ mod x509;
 pub use acceptor::TlsAcceptor;
 pub use connector::TlsConnector;
 pub use error::{HandshakeError, TlsError};
+pub use expiry::Expiry;
 pub use files::read_file;
 #[doc(hidden)]
 pub use fuzz::open_untrusted;

@@ -13,6 +13,7 @@ use rustls::sign::CertifiedKey;
 
 use crate::TlsError;
 use crate::configs::{Parts, Peers, Side};
+use crate::expiry::Expiry;
 use crate::files::Contents;
 use crate::x509::certificate::Certificate;
 
@@ -24,6 +25,7 @@ struct Loaded<C> {
     settings: Arc<TlsSettings>,
     contents: Contents,
     key: Option<Arc<CertifiedKey>>,
+    expiry: Expiry,
     config: Arc<C>,
 }
 
@@ -104,6 +106,16 @@ impl<C: Side> Reloading<C> {
         Ok(state.loaded.as_ref().unwrap_or(&old).config.clone())
     }
 
+    /// When the stores expire that a new connection would get.
+    pub(crate) async fn expiry(&self, runtime: &Runtime) -> Expiry {
+        // A renewed file counts even if no client has connected since.
+        let _ = self.config(runtime).await;
+
+        let state = self.state.lock().await;
+        let loaded = state.loaded.as_ref();
+        loaded.map(|loaded| loaded.expiry).unwrap_or_default()
+    }
+
     /// Whether `settings` could replace the current ones.
     pub(crate) async fn check(
         &self,
@@ -158,6 +170,7 @@ impl<C: Side> Reloading<C> {
         let build = move || {
             let parts = Parts::new(&settings, &contents, peers, clock)?;
             let key = parts.keys.first().cloned();
+            let expiry = parts.expiry;
             if let Some(old) = &old
                 && let Some(old_key) = &old.key
                 && let Some(new_key) = &key
@@ -170,6 +183,7 @@ impl<C: Side> Reloading<C> {
                 settings,
                 contents,
                 key,
+                expiry,
                 config,
             }))
         };
