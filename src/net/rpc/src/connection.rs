@@ -2,6 +2,7 @@
 //! polling. A running request is never dropped, and a request never starts before the previous one
 //! is sequenced.
 
+use std::collections::VecDeque;
 use std::fmt;
 use std::pin::pin;
 use std::sync::Arc;
@@ -13,16 +14,18 @@ use milena_probe::{always, sometimes};
 use milena_runtime::io::{AsyncReadExt, Error};
 use milena_runtime::{BoxFuture, ReadHalf, Runtime, WriteHalf};
 use milena_types::Instant;
+use milena_wire::ApiKey;
 
 use crate::admission::{Admission, admit};
 use crate::authentication::{Established, Session, Verdict};
 use crate::latch::Latch;
+use crate::metrics::ListenerMetrics;
 use crate::open_connections::{Idle, OpenConnection};
 use crate::outbox::Outbox;
 use crate::reply::Answer;
 use crate::{
-    Call, ConnectionInfo, Cut, FrameCutter, Limits, MemoryPermit, ReplyFuture, RequestMemory,
-    Service,
+    Call, ConnectionInfo, Cut, FrameCutter, Limits, MemoryPermit, Reply, ReplyFuture,
+    RequestMemory, Service,
 };
 
 /// No request is started while this many bytes of replies are not sent yet.
@@ -96,6 +99,7 @@ pub(crate) async fn run(
     limits: Limits,
     stop: Latch,
     open: OpenConnection,
+    metrics: &ListenerMetrics,
 ) -> End {
     let now = runtime.clock.now();
     let mut connection = Running {
@@ -107,6 +111,8 @@ pub(crate) async fn run(
         write: established.write,
         cutter: FrameCutter::new(limits.max_frame_bytes, RequestMemory::FREE_BYTES),
         outbox: Outbox::default(),
+        started: VecDeque::new(),
+        metrics,
         call: None,
         barrier: None,
         claim: None,
@@ -140,6 +146,10 @@ struct Running<'s> {
     write: Box<dyn WriteHalf>,
     cutter: FrameCutter,
     outbox: Outbox,
+    /// The API and start time of each request whose reply the outbox has yet to collect, in order.
+    /// `None` for one that does not reach the service.
+    started: VecDeque<Option<(ApiKey, Instant)>>,
+    metrics: &'s ListenerMetrics,
     /// The request that is not sequenced yet.
     call: Option<BoxFuture<'s, Call>>,
     /// A reply that the next request must wait for. It may be dropped.
@@ -344,6 +354,7 @@ impl Running<'_> {
             Some(session) => match session.check(frame) {
                 Verdict::Request(frame) => frame,
                 Verdict::Login(call) => {
+                    self.started.push_back(None);
                     self.call = Some(call);
                     return;
                 }
@@ -352,8 +363,16 @@ impl Running<'_> {
         };
 
         match admit(frame, &self.info, self.service) {
-            Admission::Call(request) => self.call = Some(self.service.call(request)),
-            Admission::Answer(reply) => self.outbox.push(Answer::Ready(reply)),
+            Admission::Call(request) => {
+                let now = self.runtime.clock.now();
+                self.metrics.count_request(request.key);
+                self.started.push_back(Some((request.key, now)));
+                self.call = Some(self.service.call(request));
+            }
+            Admission::Answer(reply) => {
+                self.started.push_back(None);
+                self.outbox.push(Answer::Ready(reply));
+            }
             Admission::Refuse(reason) => self.end(End::Refused(reason)),
         }
     }
@@ -373,7 +392,13 @@ impl Running<'_> {
         let mut progress = false;
         loop {
             let in_flight = self.outbox.in_flight();
-            if let Some(reason) = self.outbox.poll_gather(cx) {
+            let count = |reply: &Reply| {
+                if let Some((key, start)) = self.started.pop_front().flatten() {
+                    let latency = self.runtime.clock.now().since(start);
+                    self.metrics.count_reply(key, reply, latency);
+                }
+            };
+            if let Some(reason) = self.outbox.poll_gather(cx, count) {
                 self.closing = true;
                 self.barrier = None;
                 self.end(End::Refused(reason));
@@ -388,6 +413,7 @@ impl Running<'_> {
             match self.outbox.poll_send(cx, &mut *self.write) {
                 Poll::Ready(Ok(sent)) => {
                     always!(sent > 0 || self.outbox.is_sent(), "a send makes progress");
+                    self.metrics.bytes_out.inc_by(sent as u64);
                     self.last_active = self.runtime.clock.now();
                     progress = true;
                 }
@@ -431,6 +457,7 @@ impl Running<'_> {
             }
             Ok(read) => {
                 self.cutter.was_read(offered, read);
+                self.metrics.bytes_in.inc_by(read as u64);
                 self.last_active = self.runtime.clock.now();
                 self.uploaded += read;
 

@@ -39,6 +39,8 @@ mod latch;
 mod limits;
 mod log_limiter;
 #[cfg(feature = "security")]
+mod metrics;
+#[cfg(feature = "security")]
 mod off_lane;
 mod open_connections;
 mod outbox;
@@ -53,12 +55,14 @@ pub use authentication::{ListenerSecurity, SaslListener};
 #[cfg(feature = "security")]
 pub use client::SecurityError;
 pub use client::{
-    ClientSecurity, FetchSession, Pending, RpcClient, RpcConfig, RpcError, SessionRequest,
+    ClientSecurity, FetchSession, Pending, RpcClient, RpcConfig, RpcError, SessionRequest, Traffic,
     Versions, forgotten_topics,
 };
 pub use descriptors::{ConnectionDescriptors, DescriptorShare, DescriptorUse};
 pub use frame::{Cut, FrameCutter, FrameError};
 pub use limits::{Limits, MemoryPermit, RequestMemory};
+#[cfg(feature = "security")]
+pub use metrics::ListenerMetrics;
 pub use quotas::{ConnectionLimits, ConnectionQuotas};
 pub use reply::{Call, FileRange, Reply, ReplyFuture, Response, ResponsePiece, Ticket};
 #[cfg(feature = "security")]

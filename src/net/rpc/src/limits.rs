@@ -109,6 +109,11 @@ impl RequestMemory {
         }
     }
 
+    /// The whole budget in bytes.
+    pub fn total_bytes(&self) -> u64 {
+        u64::from(self.total_kib) * 1024
+    }
+
     /// The free memory in bytes.
     pub fn free_bytes(&self) -> u64 {
         self.permits.available_permits() as u64 * 1024

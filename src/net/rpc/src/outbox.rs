@@ -67,9 +67,13 @@ impl Outbox {
         self.pieces.is_empty() && !self.unflushed
     }
 
-    /// Collects ready replies in order. Returns the reason if a reply closes the connection; all
-    /// later replies are then dropped.
-    pub(crate) fn poll_gather(&mut self, cx: &mut Context<'_>) -> Option<String> {
+    /// Collects ready replies in order, and shows each to `observe`. Returns the reason if a reply
+    /// closes the connection; all later replies are then dropped.
+    pub(crate) fn poll_gather(
+        &mut self,
+        cx: &mut Context<'_>,
+        mut observe: impl FnMut(&Reply),
+    ) -> Option<String> {
         while self.bytes < GATHER_BYTES {
             let reply = match self.waiting.pop_front()? {
                 Answer::Ready(reply) => {
@@ -92,6 +96,7 @@ impl Outbox {
                 }
             };
 
+            observe(&reply);
             match reply {
                 Reply::Send(response) => self.gather(response),
                 Reply::Nothing => {}

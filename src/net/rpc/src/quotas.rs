@@ -104,6 +104,25 @@ impl ConnectionQuotas {
         }
     }
 
+    /// The setting, use and maximum of each limit on the number of connections. For the limit per
+    /// address it is the use of the busiest address that has no override.
+    pub(crate) fn usage(&self) -> [(&'static str, usize, usize); 2] {
+        let limits = &self.limits;
+        self.counts.with_now(|counts| {
+            let mut busiest = 0;
+            for (address, open) in &counts.by_address {
+                if !limits.overrides.contains_key(address) {
+                    busiest = busiest.max(*open);
+                }
+            }
+
+            [
+                ("max.connections", counts.all, limits.max),
+                ("max.connections.per.ip", busiest, limits.max_per_address),
+            ]
+        })
+    }
+
     /// Registers a listener and returns its number.
     pub(crate) fn add_listener(&self) -> u16 {
         self.counts.with_now(|counts| {

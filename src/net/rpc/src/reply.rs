@@ -132,6 +132,8 @@ pub struct Ticket {
 pub struct Response {
     /// The parts, in order.
     pub pieces: Vec<ResponsePiece>,
+    /// The error codes in it, for metrics.
+    pub(crate) errors: Vec<i16>,
 }
 
 /// A part of a reply.
@@ -161,6 +163,14 @@ pub struct FileRange {
 }
 
 impl Response {
+    /// A frame that is encoded already. Metrics do not count its errors.
+    pub fn encoded(pieces: Vec<ResponsePiece>) -> Response {
+        Response {
+            pieces,
+            errors: Vec::new(),
+        }
+    }
+
     /// Encodes `message`, which must not have holes, as the reply for `ticket`.
     pub fn of<M: Message>(ticket: impl Into<Ticket>, message: &M) -> Result<Response, EncodeError> {
         Response::with_files(ticket, message, Vec::new())
@@ -173,13 +183,17 @@ impl Response {
         files: Vec<FileRange>,
     ) -> Result<Response, EncodeError> {
         let ticket = ticket.into();
-        let encoded =
-            frame::encode_response(ticket.key, ticket.version, ticket.correlation_id, message)?;
+        let (encoded, errors) = frame::encode_response_with_errors(
+            ticket.key,
+            ticket.version,
+            ticket.correlation_id,
+            message,
+        )?;
         let pieces = encoded
             .into_iter()
             .map(|piece| ResponsePiece::fill(piece, &files))
             .collect();
-        Ok(Response { pieces })
+        Ok(Response { pieces, errors })
     }
 
     /// The size of the reply in bytes.

@@ -15,6 +15,7 @@ use crate::connection::{self, End};
 use crate::descriptors::{Descriptor, DescriptorGate};
 use crate::latch::Latch;
 use crate::log_limiter::LogLimiter;
+use crate::metrics::ListenerMetrics;
 use crate::open_connections::{ConnectionId, OpenConnection, Scope};
 use crate::quotas::{Full, Pace, QuotaPermit};
 use crate::{
@@ -40,6 +41,7 @@ pub struct Server {
     slots: Arc<Semaphore>,
     max_connections: u32,
     accepting: Task,
+    metrics: Arc<ListenerMetrics>,
 }
 
 /// Starts a server with `service` on `listener`. `name` is the listener's name in logs.
@@ -84,11 +86,15 @@ pub fn serve_secured(
         None => ConnectionQuotas::new(runtime, ConnectionLimits::default()),
     };
 
+    let metrics = ListenerMetrics::new(runtime, name);
+    metrics.max_connections.set(i64::from(max_connections));
+
     let acceptor = Acceptor {
         runtime: runtime.clone(),
         name: name.to_owned(),
         service,
-        authenticator: Authenticator::new(runtime, security),
+        authenticator: Authenticator::new(runtime, security, metrics.failed_logins.clone()),
+        metrics: metrics.clone(),
         stop: stop.clone(),
         slots: slots.clone(),
         delayed: Arc::new(Semaphore::new(DELAYED_MAX)),
@@ -112,6 +118,7 @@ pub fn serve_secured(
         slots,
         max_connections,
         accepting,
+        metrics,
     }
 }
 
@@ -124,6 +131,11 @@ impl Server {
     /// The address of the listener.
     pub fn local_addr(&self) -> SocketAddr {
         self.local
+    }
+
+    /// What the listener has counted.
+    pub fn metrics(&self) -> Arc<ListenerMetrics> {
+        self.metrics.clone()
     }
 
     /// The number of open connections.
@@ -158,6 +170,7 @@ struct Acceptor {
     service: Arc<dyn Service>,
     /// `None` on a plaintext listener.
     authenticator: Option<Arc<Authenticator>>,
+    metrics: Arc<ListenerMetrics>,
     limits: Limits,
     stop: Latch,
     /// One permit for each connection that the listener may have.
@@ -210,6 +223,7 @@ impl Acceptor {
             if let Some(gate) = &mut gate {
                 descriptor = self.take_descriptor(gate).await;
                 if descriptor.is_none() {
+                    self.metrics.rejected.inc();
                     continue;
                 }
             }
@@ -252,6 +266,8 @@ impl Acceptor {
         descriptor: Option<Descriptor>,
         delay: Duration,
     ) {
+        self.metrics.rejected.inc();
+
         let listener = &self.name;
         let peer = connection.peer;
         let reason = "its address exceeds its connection_creation_rate";
@@ -401,6 +417,8 @@ impl Acceptor {
         let place = match self.reserve_place(connection.peer.ip()).await {
             Ok(place) => place,
             Err(full) => {
+                self.metrics.rejected.inc();
+
                 let listener = &self.name;
                 let peer = connection.peer;
                 let log = |suppressed| {
@@ -432,6 +450,7 @@ impl Acceptor {
             listener: self.name.clone(),
             service: self.service.clone(),
             authenticator: self.authenticator.clone(),
+            metrics: self.metrics.clone(),
             limits: self.limits.clone(),
             stop: self.stop.clone(),
             refusal_log: self.refusal_log.clone(),
@@ -440,9 +459,13 @@ impl Acceptor {
             id,
         };
 
+        let metrics = self.metrics.clone();
+        metrics.accepted.inc();
+        metrics.connections.inc();
         self.runtime
             .spawn(self.limits.lane, "rpc-connection", async move {
                 accepted.run(connection, open).await;
+                metrics.connections.dec();
                 drop(place);
             });
     }
@@ -463,6 +486,7 @@ struct Accepted {
     listener: String,
     service: Arc<dyn Service>,
     authenticator: Option<Arc<Authenticator>>,
+    metrics: Arc<ListenerMetrics>,
     limits: Limits,
     stop: Latch,
     refusal_log: LogLimiter,
@@ -486,6 +510,7 @@ impl Accepted {
         let Accepted {
             runtime,
             service,
+            metrics,
             limits,
             stop,
             refusal_log,
@@ -496,7 +521,16 @@ impl Accepted {
 
         let info = established.info.clone();
         service.connected(&info);
-        let end = connection::run(runtime, established, service.clone(), limits, stop, open).await;
+        let end = connection::run(
+            runtime,
+            established,
+            service.clone(),
+            limits,
+            stop,
+            open,
+            &metrics,
+        )
+        .await;
         service.disconnected(&info);
         quotas.connections.remove(id).await;
         report(&info, end, refusal_log).await;

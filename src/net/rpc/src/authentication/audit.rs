@@ -4,6 +4,7 @@
 
 use std::fmt::Display;
 
+use milena_metrics::Counter;
 use milena_runtime::Runtime;
 use milena_security::acl::{AUDIT_TARGET, host_text};
 
@@ -45,13 +46,15 @@ impl Rejection {
 
 /// The rate limits of one listener.
 pub(super) struct Audit {
+    failed_logins: Counter,
     failures: LogLimiter,
     mistakes: LogLimiter,
 }
 
 impl Audit {
-    pub(super) fn new(runtime: &Runtime) -> Audit {
+    pub(super) fn new(runtime: &Runtime, failed_logins: Counter) -> Audit {
         Audit {
+            failed_logins,
             failures: LogLimiter::with_lines(runtime, FAILURES_LOGGED),
             mistakes: LogLimiter::new(runtime),
         }
@@ -77,6 +80,8 @@ impl Audit {
                 user,
                 reason,
             } => {
+                self.failed_logins.inc();
+
                 let log = |suppressed: u64| {
                     let host = host_text(peer.ip());
                     let counted = if suppressed == 0 {

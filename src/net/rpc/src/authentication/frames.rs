@@ -41,7 +41,7 @@ pub(super) async fn write(to: &mut dyn WriteHalf, reply: Reply) -> Result<(), Re
     outbox.push(Answer::Ready(reply));
 
     while !outbox.is_empty() {
-        let sent = std::future::poll_fn(|cx| match outbox.poll_gather(cx) {
+        let sent = std::future::poll_fn(|cx| match outbox.poll_gather(cx, |_| {}) {
             Some(reason) => std::task::Poll::Ready(Err(Rejection::Protocol(reason))),
             None => outbox.poll_send(cx, to).map_err(|_| Rejection::Left),
         });

@@ -323,9 +323,8 @@ fn lifetime(max: Option<Duration>, expires: Option<Timestamp>, now: Timestamp) -
 fn answer(ticket: Option<Ticket>, message: Vec<u8>, lifetime: Option<Duration>) -> Reply {
     let Some(ticket) = ticket else {
         let len = Bytes::copy_from_slice(&(message.len() as u32).to_be_bytes());
-        return Reply::Send(Response {
-            pieces: [len, message.into()].map(ResponsePiece::Bytes).into(),
-        });
+        let pieces = [len, message.into()].map(ResponsePiece::Bytes);
+        return Reply::Send(Response::encoded(pieces.into()));
     };
 
     // Version 0 cannot tell the lifetime, but the session ends all the same.

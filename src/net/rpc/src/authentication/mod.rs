@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use milena_metrics::Counter;
 use milena_runtime::sync::Semaphore;
 use milena_runtime::{Connection, ReadHalf, Runtime, SecurityProtocol, WriteHalf};
 use milena_security::sasl::{Credentials, SaslServer};
@@ -92,7 +93,11 @@ pub(crate) struct Authenticator {
 
 impl Authenticator {
     /// `None` for `PLAINTEXT`.
-    pub(crate) fn new(runtime: &Runtime, security: ListenerSecurity) -> Option<Arc<Authenticator>> {
+    pub(crate) fn new(
+        runtime: &Runtime,
+        security: ListenerSecurity,
+        failed_logins: Counter,
+    ) -> Option<Arc<Authenticator>> {
         if security.tls.is_none() && security.sasl.is_none() {
             return None;
         }
@@ -104,7 +109,7 @@ impl Authenticator {
             security,
             memory: RequestMemory::new(LOGIN_MEMORY_BYTES),
             computing: Arc::new(Semaphore::new(computing)),
-            audit: Audit::new(runtime),
+            audit: Audit::new(runtime, failed_logins),
         }))
     }
 

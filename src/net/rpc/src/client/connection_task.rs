@@ -15,6 +15,7 @@ use milena_runtime::io::{self, AsyncReadExt};
 use milena_runtime::sync::{mpsc, oneshot};
 use milena_runtime::{BoxFuture, Connection, ReadHalf, Runtime, Shared, WriteHalf};
 use milena_types::Instant;
+use milena_wire::frame::LENGTH_BYTES;
 
 use super::Renewal;
 use super::{RpcClient, RpcConfig, RpcError, State};
@@ -276,8 +277,11 @@ impl ConnectionTask<'_> {
             .into_iter()
             .map(ResponsePiece::Bytes)
             .collect();
-        self.outbox
-            .push(Answer::Ready(Reply::Send(Response { pieces })));
+        let frame = Response::encoded(pieces);
+        if let Some(traffic) = &self.config.traffic {
+            traffic.with_now(|traffic| traffic.count_request(frame.len()));
+        }
+        self.outbox.push(Answer::Ready(Reply::Send(frame)));
 
         let deadline = self.runtime.clock.now().after(self.config.request_timeout);
         match request.expects {
@@ -295,7 +299,7 @@ impl ConnectionTask<'_> {
     fn poll_send(&mut self, cx: &mut Context<'_>) -> Result<bool, RpcError> {
         let mut progress = false;
         loop {
-            let refused = self.outbox.poll_gather(cx);
+            let refused = self.outbox.poll_gather(cx, |_| {});
             always!(
                 refused.is_none(),
                 "a client's outbox contains only requests"
@@ -366,6 +370,10 @@ impl ConnectionTask<'_> {
                 "received the reply with correlation id {correlation_id}, expected {}",
                 waiting.correlation_id
             )));
+        }
+
+        if let Some(traffic) = &self.config.traffic {
+            traffic.with_now(|traffic| traffic.count_response(LENGTH_BYTES + frame.len()));
         }
 
         self.is_in_use = self.is_in_use || self.is_established();

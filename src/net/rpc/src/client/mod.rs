@@ -11,6 +11,7 @@ mod login;
 mod plaintext;
 #[cfg(feature = "security")]
 mod security;
+mod traffic;
 mod versions;
 
 use std::any::Any;
@@ -43,6 +44,7 @@ pub use plaintext::ClientSecurity;
 use plaintext::Renewal;
 #[cfg(feature = "security")]
 pub use security::{ClientSecurity, SecurityError};
+pub use traffic::Traffic;
 pub use versions::Versions;
 
 /// The settings of a client connection.
@@ -64,6 +66,8 @@ pub struct RpcConfig {
     pub lane: Lane,
     /// TLS and SASL. A session that expires is renewed before the first request near its end.
     pub security: ClientSecurity,
+    /// Counts requests and responses, if it is set.
+    pub traffic: Option<Shared<Traffic>>,
 }
 
 impl RpcConfig {
@@ -77,6 +81,7 @@ impl RpcConfig {
             max_in_flight: 64,
             lane: Lane::Data,
             security: ClientSecurity::default(),
+            traffic: None,
         }
     }
 }

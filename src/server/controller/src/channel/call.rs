@@ -10,6 +10,7 @@ use milena_wire::frame::{self, LENGTH_BYTES};
 use milena_wire::messages::describe_quorum_request::{
     DescribeQuorumRequest, PartitionData, TopicData,
 };
+use milena_wire::messages::describe_quorum_response::PartitionData as DescribedQuorum;
 use milena_wire::messages::envelope_request::EnvelopeRequest;
 use milena_wire::messages::request_header::RequestHeader;
 use milena_wire::{Request as WireRequest, Str};
@@ -103,7 +104,7 @@ pub(super) async fn forward(client: &RpcClient, received: &Received) -> Result<S
         ResponsePiece::Bytes(Bytes::copy_from_slice(&len)),
         ResponsePiece::Bytes(data),
     ];
-    Ok(Sent::Send(Response { pieces }))
+    Ok(Sent::Send(Response::encoded(pieces)))
 }
 
 /// Sends header and body of a request from a client. Returns header and body of the response.
@@ -131,6 +132,15 @@ async fn send_envelope(
 /// The high watermark of the metadata log at its leader. Zero if this node may not describe the
 /// cluster: its clients then may not see their changes at once, as in Kafka.
 pub(super) async fn high_watermark(client: &RpcClient) -> Result<Offset, CallError> {
+    let described = describe_quorum(client).await?;
+    Ok(described.map_or(Offset::ZERO, |quorum| Offset(quorum.high_watermark)))
+}
+
+/// The quorum as its leader sees it, with a high watermark. `None` if this node may not describe the
+/// cluster.
+pub(super) async fn describe_quorum(
+    client: &RpcClient,
+) -> Result<Option<DescribedQuorum>, CallError> {
     let partition = PartitionData {
         partition_index: 0,
         ..Default::default()
@@ -147,7 +157,7 @@ pub(super) async fn high_watermark(client: &RpcClient) -> Result<Offset, CallErr
 
     let response = client.call(&request).await?;
     if response.error_code == ErrorCode::ClusterAuthorizationFailed.code() {
-        return Ok(Offset::ZERO);
+        return Ok(None);
     }
 
     let partition = response
@@ -156,7 +166,7 @@ pub(super) async fn high_watermark(client: &RpcClient) -> Result<Offset, CallErr
         .and_then(|topic| topic.partitions.first());
     let partition = partition.ok_or_else(|| invalid("it has no partition"))?;
     if partition.error_code == ErrorCode::None.code() && partition.high_watermark >= 0 {
-        Ok(Offset(partition.high_watermark))
+        Ok(Some(partition.clone()))
     } else {
         Err(CallError::NotController)
     }

@@ -1,0 +1,169 @@
+//! What a listener counts: connections, bytes, and the requests and errors of each API.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use milena_metrics::{Counter, Gauge, Latency, Metric, Report};
+use milena_runtime::{Runtime, Shared};
+use milena_types::ErrorCode;
+use milena_wire::ApiKey;
+
+use crate::{Limits, Reply};
+
+const REQUESTS: Metric = Metric::counter(
+    "kafka_network_requestmetrics_requests_total",
+    "Requests that were started.",
+);
+const ERRORS: Metric = Metric::counter(
+    "kafka_network_requestmetrics_errors_total",
+    "Error codes in responses. Each topic or partition with an error counts.",
+);
+const REQUEST_TIME: Metric = Metric::histogram(
+    "milena_request_seconds",
+    "The time from the start of a request until its reply is next to be sent.",
+);
+const CONNECTIONS: Metric = Metric::gauge(
+    "kafka_server_socket_server_metrics_connection_count",
+    "Open connections.",
+);
+const ACCEPTED: Metric = Metric::counter(
+    "kafka_server_socket_server_metrics_connection_creation_total",
+    "Connections that were accepted.",
+);
+const REJECTED: Metric = Metric::counter(
+    "milena_connections_rejected_total",
+    "Connections that were closed at once because of a limit.",
+);
+const FAILED_LOGINS: Metric = Metric::counter(
+    "kafka_server_socket_server_metrics_failed_authentication_total",
+    "SASL logins and TLS handshakes that were refused.",
+);
+const BYTES_IN: Metric = Metric::counter(
+    "kafka_server_socket_server_metrics_incoming_byte_total",
+    "Bytes of requests that were received.",
+);
+const BYTES_OUT: Metric = Metric::counter(
+    "kafka_server_socket_server_metrics_outgoing_byte_total",
+    "Bytes of replies that were sent.",
+);
+
+/// The counts of one listener.
+pub struct ListenerMetrics {
+    name: String,
+    pub(crate) max_connections: Gauge,
+    pub(crate) connections: Gauge,
+    pub(crate) accepted: Counter,
+    pub(crate) rejected: Counter,
+    pub(crate) failed_logins: Counter,
+    pub(crate) bytes_in: Counter,
+    pub(crate) bytes_out: Counter,
+    /// By the code of the API.
+    apis: Vec<ApiMetrics>,
+    /// By API and error code. Only a response with an error takes the lock.
+    errors: Shared<BTreeMap<(ApiKey, i16), u64>>,
+}
+
+#[derive(Default)]
+struct ApiMetrics {
+    requests: Counter,
+    latency: Latency,
+}
+
+impl ListenerMetrics {
+    pub(crate) fn new(runtime: &Runtime, name: &str) -> Arc<ListenerMetrics> {
+        let highest_code = ApiKey::ALL.iter().map(|key| key.code()).max();
+        let codes = 0..=highest_code.unwrap_or(0);
+
+        Arc::new(ListenerMetrics {
+            name: name.to_owned(),
+            max_connections: Gauge::default(),
+            connections: Gauge::default(),
+            accepted: Counter::default(),
+            rejected: Counter::default(),
+            failed_logins: Counter::default(),
+            bytes_in: Counter::default(),
+            bytes_out: Counter::default(),
+            apis: codes.map(|_| ApiMetrics::default()).collect(),
+            errors: runtime.shared(BTreeMap::new()),
+        })
+    }
+
+    /// Adds the counts to `report`. An API appears with its first request.
+    pub fn report_metrics(&self, report: &mut Report) {
+        let listener = ("listener", self.name.as_str());
+        let connections = self.connections.get();
+        let maximum = self.max_connections.get();
+        report.add(&CONNECTIONS, &[listener], connections);
+        report.add_limit_of("max.connections", &[listener], connections, maximum);
+
+        for (metric, counter) in [
+            (ACCEPTED, &self.accepted),
+            (REJECTED, &self.rejected),
+            (FAILED_LOGINS, &self.failed_logins),
+            (BYTES_IN, &self.bytes_in),
+            (BYTES_OUT, &self.bytes_out),
+        ] {
+            report.add(&metric, &[listener], counter.get());
+        }
+
+        for key in ApiKey::ALL {
+            let api = self.api(key);
+            if api.requests.get() > 0 {
+                let labels = [listener, ("request", key.name())];
+                report.add(&REQUESTS, &labels, api.requests.get());
+                report.add_latency(&REQUEST_TIME, &labels, &api.latency);
+            }
+        }
+
+        for ((key, code), count) in self.errors.with_now(|errors| errors.clone()) {
+            // A reply of another node may have a code that this release does not know.
+            let error = match ErrorCode::from_wire(code) {
+                Some(known) => known.name().to_owned(),
+                None => code.to_string(),
+            };
+            let labels = [listener, ("request", key.name()), ("error", &error)];
+            report.add(&ERRORS, &labels, count);
+        }
+    }
+
+    pub(crate) fn count_request(&self, key: ApiKey) {
+        self.api(key).requests.inc();
+    }
+
+    pub(crate) fn count_reply(&self, key: ApiKey, reply: &Reply, latency: Duration) {
+        self.api(key).latency.observe(latency);
+
+        let Reply::Send(response) = reply else {
+            return;
+        };
+
+        // The partitions of a request mostly fail for the same reason.
+        for same in response.errors.chunk_by(|left, right| left == right) {
+            self.errors.with_now(|errors| {
+                *errors.entry((key, same[0])).or_default() += same.len() as u64;
+            });
+        }
+    }
+
+    fn api(&self, key: ApiKey) -> &ApiMetrics {
+        &self.apis[usize::from(key.code().unsigned_abs())]
+    }
+}
+
+impl Limits {
+    /// Adds the use of the limits that several listeners share. `scope` names those listeners.
+    pub fn report_metrics(&self, scope: &str, report: &mut Report) {
+        let labels = [("scope", scope)];
+
+        let total = self.memory.total_bytes();
+        let used = total.saturating_sub(self.memory.free_bytes());
+        report.add_limit_of("queued.max.request.bytes", &labels, used, total);
+
+        if let Some(quotas) = &self.quotas {
+            for (limit, used, maximum) in quotas.usage() {
+                report.add_limit_of(limit, &labels, used, maximum);
+            }
+        }
+    }
+}
