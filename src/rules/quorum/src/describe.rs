@@ -1,4 +1,5 @@
-//! What a leader knows about every replica, for DescribeQuorum (KIP-595, KIP-836). Read-only.
+//! What a leader knows about every replica, for DescribeQuorum (KIP-595, KIP-836), and what a
+//! replica says about itself in metrics. Read-only.
 
 use milena_types::{HighWatermark, Instant, LeaderEpoch, NodeId, Offset};
 
@@ -39,6 +40,25 @@ pub struct ReplicaProgress {
 }
 
 impl Quorum {
+    /// The name of this replica's role in Kafka's metric `current-state`.
+    pub fn role_name(&self) -> &'static str {
+        match &self.role {
+            Role::Unattached(_) => "unattached",
+            Role::Prospective(_) => "prospective",
+            Role::Candidate(_) => "candidate",
+            Role::Leader(_) => "leader",
+            Role::Follower(_) if self.is_voter() => "follower",
+            Role::Follower(_) => "observer",
+            Role::Resigned(_) => "resigned",
+        }
+    }
+
+    /// The node that this replica has voted for in its epoch, while it remembers that.
+    pub fn voted_for(&self) -> Option<NodeId> {
+        let voted = self.role.election(self.local).voted;
+        voted.map(|candidate| candidate.id)
+    }
+
     /// The progress of all replicas; `None` when this replica does not lead.
     pub fn describe(&self, now: Instant) -> Option<Description> {
         let Role::Leader(leader) = &self.role else {

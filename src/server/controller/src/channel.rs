@@ -15,6 +15,7 @@ use milena_rpc::{
 };
 use milena_runtime::{Lane, Runtime, Shared, select};
 use milena_types::{ErrorCode, Instant, Offset};
+use milena_wire::messages::describe_quorum_response::PartitionData as DescribedQuorum;
 
 use crate::ControllerService;
 use crate::handler::Outcome;
@@ -209,6 +210,21 @@ impl Channel {
             QueryAnswer::Decided(..) | QueryAnswer::HighWatermark(_) => {
                 unreachable!("invariant broken: a forwarded request got another answer")
             }
+        }
+    }
+
+    /// Asks the leader, which must be another node, about the quorum. It asks only once, and may be
+    /// dropped. The error is part of a sentence.
+    pub async fn describe_quorum(&self) -> Result<DescribedQuorum, String> {
+        let asking = async {
+            let client = self.0.client(Purpose::Clients).await?;
+            call::describe_quorum(&client).await
+        };
+
+        match asking.await {
+            Ok(Some(described)) => Ok(described),
+            Ok(None) => Err("this node needs Describe on the cluster".to_owned()),
+            Err(error) => Err(error.to_string()),
         }
     }
 

@@ -33,8 +33,10 @@ mod broker_liveness;
 mod channel;
 mod duplicate_node_id;
 mod handler;
+mod http_users;
 mod kraft_version;
 mod messages;
+mod metrics;
 mod port;
 mod principal_data;
 mod registration;
@@ -55,6 +57,7 @@ use milena_security::sasl::{Credentials, DelegationToken, ScramCredential, Scram
 use milena_types::NodeId;
 
 use broker_liveness::BrokerLiveness;
+use metrics::ControllerMetrics;
 use port::Log;
 pub use registration::{Registration, register};
 pub use service::ControllerService;
@@ -99,6 +102,7 @@ enum Call {
 pub struct Controller {
     calls: mpsc::Sender<Call>,
     summary: Shared<Image>,
+    metrics: ControllerMetrics,
 }
 
 impl Controller {
@@ -124,8 +128,13 @@ impl Controller {
         let summary = runtime.shared(Image::new());
         let liveness = BrokerLiveness::new(runtime, own, ended_sender);
         let shell = Shell::new(runtime.clone(), log, settings, summary.clone(), liveness);
+        let metrics = shell.metrics.clone();
         runtime.spawn(Lane::Control, "controller", shell.run(waiting, ended));
-        Controller { calls, summary }
+        Controller {
+            calls,
+            summary,
+            metrics,
+        }
     }
 
     /// Requests a decision, if this node is the active controller. Returns the reply when

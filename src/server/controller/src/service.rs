@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use milena_metadata::{ApiError, CommittedReply, Request as Decision, Requester};
 use milena_metalog::{MetaLog, RpcPort};
+use milena_metrics::Report;
 use milena_rpc::{Call, Reply, ReplyFuture, Request, Service};
 use milena_runtime::{BoxFuture, Runtime, SecurityProtocol, Shared};
 use milena_security::Principal;
@@ -18,8 +19,12 @@ use milena_wire::ApiKey;
 use crate::authorization::{Authorization, requester_of};
 use crate::handler::Outcome;
 use crate::handler::refusal::refusal;
+use crate::metrics::ClusterCounts;
 use crate::service_config::ServiceConfig;
 use crate::{Controller, NotController, apis, duplicate_node_id, handler, kraft_version, messages};
+
+/// How long a scrape waits for the controller's task, which may wait for the metadata disk.
+const SCRAPE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The service of a controller.
 pub struct ControllerService {
@@ -58,6 +63,16 @@ impl ControllerService {
     /// The committed SCRAM credentials and tokens, for logins on the controller listener.
     pub fn credentials(&self) -> Arc<dyn Credentials> {
         Arc::new(self.controller.clone())
+    }
+
+    /// Adds the controller's metrics. Those of the cluster are missing while its task is stuck.
+    pub async fn report_metrics(&self, report: &mut Report) {
+        self.controller.metrics.report(report);
+
+        let counting = self.controller.read(ClusterCounts::of);
+        if let Ok(Some(counts)) = self.runtime.timeout(SCRAPE_TIMEOUT, counting).await {
+            counts.report(report);
+        }
     }
 
     /// Requests a decision of this node's controller; see [`Controller::call`].
@@ -101,7 +116,7 @@ impl ControllerService {
     }
 
     /// The permissions of the sender of `request`, or the reply if it may not use the API.
-    async fn admit(
+    pub(crate) async fn admit(
         &self,
         request: &Request,
         client: Option<&Requester>,

@@ -12,6 +12,7 @@ use milena_types::{Instant, NodeId};
 
 use crate::active_controller::{ActiveController, AppendFailed};
 use crate::broker_liveness::{BrokerLiveness, Ended};
+use crate::metrics::ControllerMetrics;
 use crate::port::{Log, Subscription};
 use crate::{Call, NotController};
 
@@ -31,6 +32,7 @@ pub(crate) struct Shell {
     leader: Option<NodeId>,
     /// The only timer, and the deadline that it was set for.
     timer: Option<(Instant, BoxFuture<'static, ()>)>,
+    pub(crate) metrics: ControllerMetrics,
 }
 
 /// What the task must handle next.
@@ -59,6 +61,7 @@ impl Shell {
             liveness,
             leader: None,
             timer: None,
+            metrics: ControllerMetrics::default(),
         }
     }
 
@@ -176,6 +179,7 @@ impl Shell {
 
                 self.publish_summary().await;
                 if let Some(active) = &mut self.active {
+                    self.metrics.count_elections(&records);
                     active.release(&self.committed);
                 }
 
@@ -207,6 +211,7 @@ impl Shell {
                     leadership.epoch
                 );
                 sometimes!("a controller became active");
+                self.metrics.active.set(1);
 
                 let active =
                     ActiveController::new(leadership.epoch, self.settings.clone(), &self.committed);
@@ -312,6 +317,7 @@ impl Shell {
 
     fn resign(&mut self) {
         self.timer = None;
+        self.metrics.active.set(0);
         let error = self.not_controller();
 
         if let Some(active) = self.active.take() {

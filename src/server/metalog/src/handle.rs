@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use milena_metrics::Report;
 use milena_probe::always;
 use milena_quorum::{Endpoint, Leadership, NotLeader, ReplicaKey, Request, SnapshotId, Voters};
 use milena_runtime::Disk;
@@ -233,6 +234,11 @@ impl MetaLog {
     /// The newest snapshot on this node's disk.
     pub fn newest_snapshot(&self) -> Option<SnapshotId> {
         self.published.read_now(|state| state.snapshot)
+    }
+
+    /// Adds the metrics of this node's part in the quorum.
+    pub fn report_metrics(&self, report: &mut Report) {
+        self.published.metrics.report(report);
     }
 
     /// Waits until the log fails, and returns the reason. The node must then stop and report it.

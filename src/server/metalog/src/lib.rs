@@ -38,6 +38,7 @@ mod error;
 mod format;
 mod handle;
 mod log_reader;
+mod metrics;
 pub mod names;
 mod peers;
 mod published;

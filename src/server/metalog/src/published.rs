@@ -9,6 +9,7 @@ use milena_quorum::{Endpoint, Leadership, SnapshotId, Voters};
 use milena_runtime::{Runtime, Shared, Signal};
 use milena_types::{HighWatermark, Instant, NodeId, Offset};
 
+use crate::metrics::QuorumMetrics;
 use crate::{MetaLogError, Stopped};
 
 /// What the quorum core knows beyond the committed records.
@@ -48,6 +49,7 @@ pub(crate) struct State {
 pub(crate) struct Published {
     state: Shared<State>,
     changed: Signal,
+    pub(crate) metrics: QuorumMetrics,
 }
 
 impl State {
@@ -91,6 +93,7 @@ impl Published {
         Published {
             state: rt.shared(state),
             changed: Signal::new(),
+            metrics: QuorumMetrics::new(rt),
         }
     }
 

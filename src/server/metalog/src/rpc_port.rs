@@ -7,11 +7,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use milena_metrics::Report;
 use milena_quorum::{
     ChangeVotersRequest, Endpoint, FetchRequest, LogEnd, Peer, ReplicaKey, Request, Response,
     VoteRequest, Voter,
 };
-use milena_rpc::{ClientSecurity, RpcClient, RpcConfig, RpcError};
+use milena_rpc::{ClientSecurity, RpcClient, RpcConfig, RpcError, Traffic};
 use milena_runtime::{BoxFuture, Lane, Runtime, Shared};
 use milena_types::{DirectoryId, ErrorCode, LeaderEpoch, NodeId, Offset};
 use milena_wire::messages::api_versions_request::ApiVersionsRequest;
@@ -19,6 +20,7 @@ use milena_wire::messages::fetch_request::FetchRequest as WireFetchRequest;
 use milena_wire::messages::vote_request::VoteRequest as WireVoteRequest;
 use milena_wire::{Request as WireRequest, Str};
 
+use crate::metrics::report_traffic;
 use crate::peers::{QuorumPort, Reply, SendError};
 use crate::wire::{self, Context, ResponseError, fetch};
 
@@ -56,6 +58,7 @@ struct Inner {
     runtime: Runtime,
     config: RpcPortConfig,
     peers: Shared<BTreeMap<(String, u16), PeerState>>,
+    traffic: Arc<Traffic>,
 }
 
 /// The state of the connection to a peer.
@@ -90,7 +93,13 @@ impl RpcPort {
             runtime: runtime.clone(),
             config,
             peers: runtime.shared(BTreeMap::new()),
+            traffic: Arc::default(),
         }))
+    }
+
+    /// Adds the metrics of the requests that this port has sent.
+    pub fn report_metrics(&self, report: &mut Report) {
+        report_traffic(&self.0.traffic, report);
     }
 
     /// Cluster and listener of the messages.
@@ -263,6 +272,7 @@ impl Inner {
             max_frame_bytes: FRAME_BYTES_MAX,
             lane: Lane::Control,
             security: self.config.security.clone(),
+            traffic: Some(self.traffic.clone()),
             ..RpcConfig::new(&self.config.client_id)
         };
         RpcClient::connect_with(&self.runtime, &endpoint.host, endpoint.port, &config).await

@@ -277,6 +277,7 @@ impl Driver {
             fetched.len() > 1
         );
 
+        self.published.metrics.note_fetch(base, end);
         for FetchedBatch { batch, voters } in fetched {
             let epoch = batch.header.partition_leader_epoch;
             let appended = self.write(batch.bytes, epoch).await?;

@@ -207,6 +207,7 @@ impl Driver {
         while let Some(event) = events.pop_front() {
             let mut actions = Vec::new();
             self.quorum.on_event(event, self.rt.now(), &mut actions);
+            self.published.metrics.note_state(&self.quorum);
 
             // This comes before any commit, so that a subscriber that starts after the commit knows
             // the high watermark to reach.
@@ -235,6 +236,7 @@ impl Driver {
                     Action::Commit(watermark) => {
                         let bytes = self.uncommitted.committed(watermark.offset());
                         self.snapshots.trigger.committed(bytes);
+                        self.published.metrics.note_commit(watermark.offset());
 
                         let view = self.log.view();
                         let due = self.is_snapshot_due();
@@ -318,6 +320,7 @@ impl Driver {
             "each record must have its own offset"
         );
 
+        self.published.metrics.note_append(base, last.next());
         let _ = append.reply.send(Ok(last));
         self.event(appended).await
     }
