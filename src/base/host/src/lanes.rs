@@ -8,7 +8,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::thread::JoinHandle;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use milena_runtime::sync::oneshot;
 use milena_runtime::{BoxFuture, Lane, Runtime, Task, TaskHandle, Tasks};
@@ -19,6 +19,7 @@ use crate::entropy::SystemEntropy;
 use crate::network::TcpNetwork;
 use crate::signals::ShutdownSignals;
 use crate::storage::FileStorage;
+use crate::usage::UsageReader;
 use crate::{open_files, panics};
 
 /// The number of blocking threads of the data lane, enough for several disks (see
@@ -45,6 +46,7 @@ pub struct Host {
     runtime: Runtime,
     data: Option<Tokio>,
     control: Option<ControlLane>,
+    started: SystemTime,
 }
 
 struct ControlLane {
@@ -99,12 +101,21 @@ impl Host {
             runtime,
             data: Some(data),
             control: Some(control),
+            started: SystemTime::now(),
         })
     }
 
     /// The runtime handle for all code that runs on this host.
     pub fn runtime(&self) -> Runtime {
         self.runtime.clone()
+    }
+
+    /// Reads what the process uses of the machine.
+    pub fn usage_reader(&self) -> UsageReader {
+        UsageReader {
+            data_lane: self.data_lane().handle().clone(),
+            started: self.started,
+        }
     }
 
     /// Runs `future` to completion on this thread, as part of the data lane.

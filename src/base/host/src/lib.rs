@@ -27,9 +27,11 @@ mod storage;
 mod stream;
 mod sync_choice;
 mod sync_group;
+mod usage;
 
 pub use application::current;
 pub use confined::read_confined;
 pub use lanes::{Host, HostOptions};
 pub use milena_runtime::{AllowList, ForbiddenPath, PathRules, Runtime};
 pub use signals::{ShutdownSignal, ShutdownSignals};
+pub use usage::{Usage, UsageReader};

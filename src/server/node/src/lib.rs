@@ -7,6 +7,7 @@ mod data_directory;
 mod error;
 mod format;
 mod listeners;
+mod monitor;
 mod node;
 mod quorum;
 mod rules;
@@ -22,6 +23,7 @@ pub use format::{
     Format, FormatError, FormatOutcome, Formatted, Formatting, InitialController, format,
     format_new,
 };
+pub use monitor::{Monitor, ProcessMetrics};
 pub use node::Node;
 
 /// The supported levels of `kraft.version`.

@@ -2,7 +2,7 @@
 //! listens.
 //!
 //! The steps of the start, in an order in which bad input changes nothing on the disk:
-//! 1. Open the ports, without accepting connections.
+//! 1. Serve metrics and health. Open the other ports, without accepting connections.
 //! 2. Check and lock the log directories. Read the key stores and the other security settings.
 //! 3. If there are other controllers, check that they belong to the same cluster. Then format new
 //!    directories.
@@ -36,6 +36,7 @@ use crate::controllers::{self, AnyController, OwnController};
 use crate::data_directory::{self, NodeDirectories, NodeDirectory};
 use crate::error::StartError;
 use crate::listeners::{self, Listeners};
+use crate::monitor::{Monitor, Phase};
 use crate::quorum::{self, Member};
 use crate::security::{self, BrokerCredentials, NodeSecurity};
 use crate::service_principals::with_service_principals;
@@ -59,11 +60,22 @@ pub struct Node {
     pub(crate) security: NodeSecurity,
     /// Applies dynamic changes of key stores. `None` without TLS.
     reloading: Option<Task>,
+    monitor: Monitor,
 }
 
 impl Node {
     /// Starts a node. Returns when it accepts connections.
     pub async fn start(runtime: &Runtime, config: ServerConfig) -> Result<Node, StartError> {
+        let monitor = Monitor::start(runtime, &config, Arc::new(|_| {})).await?;
+        Node::start_monitored(runtime, config, monitor).await
+    }
+
+    /// Like [`Node::start`], with a monitor that was started with the same `config`.
+    pub async fn start_monitored(
+        runtime: &Runtime,
+        config: ServerConfig,
+        monitor: Monitor,
+    ) -> Result<Node, StartError> {
         let listeners = Listeners::bind(runtime, &config).await?;
         security::check_open_listeners(&config, &listeners)?;
         let advertised = listeners.advertised(runtime, &config).await?;
@@ -143,10 +155,22 @@ impl Node {
 
         let controllers = match &controller {
             Some(service) => {
-                serve_controllers(runtime, &config, listeners.controllers, service, &security)
+                let bound = listeners.controllers;
+                serve_controllers(runtime, &config, bound, service, &security, &monitor)
             }
             None => Vec::new(),
         };
+
+        let login = security.controller.clone();
+        let channel = controllers::channel(runtime, &config, &member.metalog, None, login);
+        monitor.update(|parts| {
+            parts.phase = Phase::StartingBroker;
+            parts.cluster_id.clone_from(&properties.cluster_id);
+            parts.stores = Some(security.stores.clone());
+            parts.member = Some(member.clone());
+            parts.channel = Some(channel);
+            parts.controller.clone_from(&controller);
+        });
 
         let mut node = Node {
             broker: None,
@@ -157,6 +181,7 @@ impl Node {
             properties,
             security,
             reloading: None,
+            monitor,
         };
 
         if !listeners.brokers.is_empty() {
@@ -168,6 +193,8 @@ impl Node {
                 .await;
         }
 
+        node.monitor.accept_logins(runtime, &config, &node.security);
+        node.monitor.update(|parts| parts.phase = Phase::Serving);
         Ok(node)
     }
 
@@ -218,6 +245,10 @@ impl Node {
             &credentials,
         );
 
+        self.monitor.update(|parts| {
+            parts.broker = Some(broker.clone());
+            parts.add_listeners("broker", &self.servers, shared);
+        });
         self.broker = Some(broker);
     }
 
@@ -250,6 +281,11 @@ impl Node {
             .iter()
             .find(|listener| listener.name == name)
             .map(|listener| &listener.endpoint)
+    }
+
+    /// The listeners for metrics and health.
+    pub fn monitor(&self) -> &Monitor {
+        &self.monitor
     }
 
     /// The cluster's id.
@@ -285,6 +321,7 @@ impl Node {
     /// Stops the node cleanly: no new requests, all pending replies sent, everything synced. Other
     /// controllers can still connect until this one has resigned.
     pub async fn stop(self) -> Result<(), String> {
+        self.monitor.update(|parts| parts.phase = Phase::Stopping);
         if let Some(broker) = &self.broker {
             broker.prepare_to_stop().await;
         }
@@ -306,6 +343,7 @@ impl Node {
             None => close_metalog.await,
         };
         Server::stop_all(self.controllers).await;
+        self.monitor.stop().await;
         stopped
     }
 }
@@ -340,6 +378,7 @@ fn serve_controllers(
     bound: Vec<listeners::BoundListener>,
     service: &Arc<ControllerService>,
     security: &NodeSecurity,
+    monitor: &Monitor,
 ) -> Vec<Server> {
     // no limit per address, because several nodes may share one
     let shared = ConnectionLimits {
@@ -352,7 +391,7 @@ fn serve_controllers(
         ..limits(config, Lane::Control, quotas)
     };
 
-    serve(
+    let servers = serve(
         runtime,
         config,
         bound,
@@ -360,7 +399,9 @@ fn serve_controllers(
         &limits,
         security,
         &service.credentials(),
-    )
+    );
+    monitor.update(|parts| parts.add_listeners("controller", &servers, limits));
+    servers
 }
 
 /// Starts a server with `service` on each of the listeners.

@@ -21,6 +21,7 @@ use crate::KRAFT_VERSIONS;
 const FETCH_WAIT_MS: i32 = 500;
 
 /// This node as a member of the quorum.
+#[derive(Clone)]
 pub(crate) struct Member {
     pub(crate) metalog: MetaLog,
     /// The connection to other replicas, unused by a single node.

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use milena_broker::Broker;
-use milena_config::{ClientSecuritySettings, ServerConfig};
+use milena_config::{ClientSecuritySettings, ListenerSecuritySettings, ServerConfig};
 use milena_rpc::{ClientSecurity, ListenerSecurity, SaslListener};
-use milena_runtime::Runtime;
+use milena_runtime::{Runtime, SecurityProtocol};
 use milena_security::sasl::{
     Credentials, DelegationToken, SaslServer, ScramCredential, ScramMechanism,
 };
@@ -202,6 +202,37 @@ fn refused(error: impl ToString) -> StartError {
 
 fn of_listener(name: &str, error: impl std::fmt::Display) -> StartError {
     StartError::Security(format!("listener {name}: {error}"))
+}
+
+/// Whether a client without settings cannot work with this node.
+pub fn is_secured(config: &ServerConfig) -> bool {
+    config.security.authorizer.is_some()
+        || broker_listeners(config)
+            .any(|(_, listener)| listener.protocol() != SecurityProtocol::Plaintext)
+}
+
+/// Whether this node needs a login or has ACLs.
+pub fn is_protected(config: &ServerConfig) -> bool {
+    config.security.authorizer.is_some()
+        || broker_listeners(config).any(|(_, listener)| listener.authenticates())
+}
+
+/// The listener whose users are those of HTTP: the first with SASL, and that between brokers only
+/// if no other has it.
+pub fn user_listener(config: &ServerConfig) -> Option<(&str, &ListenerSecuritySettings)> {
+    let with_sasl = broker_listeners(config).filter(|(_, listener)| !listener.sasl.is_empty());
+
+    // `false` sorts first, so any other listener is preferred.
+    with_sasl.min_by_key(|(name, _)| *name == config.inter_broker_listener_name)
+}
+
+fn broker_listeners(
+    config: &ServerConfig,
+) -> impl Iterator<Item = (&str, &ListenerSecuritySettings)> {
+    config.broker_listeners().filter_map(|listener| {
+        let (name, settings) = config.security.listeners.get_key_value(&listener.name)?;
+        Some((name.as_str(), settings))
+    })
 }
 
 /// Warns of listeners that other machines can reach and use without authentication, or refuses

@@ -10,52 +10,20 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use milena_broker::BrokerService;
-use milena_config::{
-    ClientSecuritySettings, HttpAuthentication, ListenerSecuritySettings, Secret, ServerConfig,
-};
+use milena_config::{ClientSecuritySettings, HttpAuthentication, Secret, ServerConfig};
 use milena_rpc::{ClientSecurity, Limits, ListenerSecurity, SaslListener, Server, Service};
-use milena_runtime::{Runtime, SecurityProtocol};
+use milena_runtime::Runtime;
 use milena_security::sasl::{Credentials, NoCredentials, SaslServer, ServerParts};
 use milena_tls::TlsConnector;
 
 use crate::Node;
 use crate::sasl::NodeSasl;
 use crate::security::BrokerCredentials;
+pub use crate::security::{is_protected, is_secured, user_listener};
 use crate::service_principals::{NAMES, for_own_services};
 
 const LOOPBACK: &str = "127.0.0.1";
 const LOGIN_BYTES_MAX: usize = 4096;
-
-/// Whether a client without settings cannot work with this node.
-pub fn is_secured(config: &ServerConfig) -> bool {
-    config.security.authorizer.is_some()
-        || broker_listeners(config)
-            .any(|(_, listener)| listener.protocol() != SecurityProtocol::Plaintext)
-}
-
-/// Whether this node needs a login or has ACLs.
-pub fn is_protected(config: &ServerConfig) -> bool {
-    config.security.authorizer.is_some()
-        || broker_listeners(config).any(|(_, listener)| listener.authenticates())
-}
-
-/// The listener whose users are those of HTTP: the first with SASL, and that between brokers only
-/// if no other has it.
-pub fn user_listener(config: &ServerConfig) -> Option<(&str, &ListenerSecuritySettings)> {
-    let with_sasl = broker_listeners(config).filter(|(_, listener)| !listener.sasl.is_empty());
-
-    // `false` sorts first, so any other listener is preferred.
-    with_sasl.min_by_key(|(name, _)| *name == config.inter_broker_listener_name)
-}
-
-fn broker_listeners(
-    config: &ServerConfig,
-) -> impl Iterator<Item = (&str, &ListenerSecuritySettings)> {
-    config.broker_listeners().filter_map(|listener| {
-        let (name, settings) = config.security.listeners.get_key_value(&listener.name)?;
-        Some((name.as_str(), settings))
-    })
-}
 
 /// How the node's broker connects to other brokers. The error is one sentence.
 pub async fn inter_broker_security(

@@ -9,7 +9,7 @@ use milena_broker::{Broker, ControllerPort, NoController, Snapshot};
 use milena_config::{Dynamic, SecurityProtocol, ServerConfig, Settings, TlsSettings};
 use milena_metadata::{CommittedReply, ConfigResource, Reply, Request, Requester};
 use milena_runtime::{BoxFuture, Lane, Runtime, Shared, Task};
-use milena_tls::{TlsAcceptor, TlsConnector};
+use milena_tls::{Expiry, TlsAcceptor, TlsConnector};
 use milena_types::{ErrorCode, NodeId};
 use milena_wire::Str;
 
@@ -81,6 +81,23 @@ impl TlsStores {
             .iter()
             .find(|(name, ..)| name == listener)
             .map(|(.., acceptor)| acceptor.clone())
+    }
+
+    /// When the stores of each listener expire. A listener and the node's connections to it have the
+    /// same files, but not every side reads both stores.
+    pub(crate) async fn expiries(&self) -> BTreeMap<&str, Expiry> {
+        let mut all = BTreeMap::new();
+        for (listener, _, acceptor) in &self.acceptors {
+            all.insert(listener.as_str(), acceptor.expiry().await);
+        }
+
+        for (listener, _, connector) in &self.connectors {
+            let expiry = connector.expiry(&self.runtime).await;
+            let known: &mut Expiry = all.entry(listener.as_str()).or_default();
+            known.keystore = known.keystore.or(expiry.keystore);
+            known.truststore = known.truststore.or(expiry.truststore);
+        }
+        all
     }
 
     fn is_empty(&self) -> bool {

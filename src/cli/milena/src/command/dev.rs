@@ -4,13 +4,14 @@
 
 use clap::Args;
 use milena_config::{Endpoint, Origin, ServerConfig, Setting, parse_set};
-use milena_host::Host;
+use milena_host::{Host, UsageReader};
 use milena_log::names::META_PROPERTIES;
 use milena_node::{Format, Formatting, InitialController, Node};
 use milena_runtime::sync::{mpsc, oneshot};
 use milena_runtime::{Lane, Runtime, select};
 use milena_types::{NodeId, Uuid};
 
+use crate::services::monitor;
 use crate::services::supervisor::Companions;
 use crate::{Problem, output};
 
@@ -69,9 +70,10 @@ pub async fn run(host: &Host, dev: Dev) -> Result<(), Problem> {
         stops.push(stop);
 
         let node_runtime = runtime.clone();
+        let usage = host.usage_reader();
         let sender = sender.clone();
         runtime.spawn(Lane::Control, "dev-node", async move {
-            let ended = run_node(&node_runtime, config, stopped, &sender).await;
+            let ended = run_node(&node_runtime, usage, config, stopped, &sender).await;
             // this fails only while the process is ending
             let _ = sender.send(NodeEvent::Ended(ended)).await;
         });
@@ -127,6 +129,7 @@ pub async fn run(host: &Host, dev: Dev) -> Result<(), Problem> {
 /// Runs one node until it should stop or fails.
 async fn run_node(
     runtime: &Runtime,
+    usage: UsageReader,
     config: ServerConfig,
     mut stopped: oneshot::Receiver<()>,
     events: &mpsc::Sender<NodeEvent>,
@@ -149,8 +152,9 @@ async fn run_node(
         }
     }
 
+    let monitor = monitor::start(runtime, usage, &config, &companions).await?;
     let node = select! {
-        started = Node::start(runtime, config) => {
+        started = Node::start_monitored(runtime, config, monitor) => {
             started.map_err(|error| format!("node {id}: {error}"))?
         }
         _ = &mut stopped => return Ok(()),
@@ -235,10 +239,19 @@ impl Dev {
         }
 
         let settings = fixed.into_iter().chain(defaults).chain(given);
-        let (config, warnings) = ServerConfig::new(settings).map_err(|error| error.to_string())?;
+        let (mut config, warnings) =
+            ServerConfig::new(settings).map_err(|error| error.to_string())?;
         if number == 1 {
             for warning in &warnings {
                 tracing::warn!("{warning}");
+            }
+        }
+
+        // Each node has its own metrics, on the ports that follow the given one.
+        for endpoint in &mut config.http.metrics {
+            if endpoint.port != 0 {
+                let port = endpoint.port.checked_add(number - 1);
+                endpoint.port = port.ok_or("http.listeners: the port of metrics:// is too high")?;
             }
         }
 

@@ -10,6 +10,7 @@ use milena_node::{DirectoryError, Node, StartError};
 use milena_runtime::select;
 
 use crate::input::configuration::{Configuration, Configured};
+use crate::services::monitor;
 use crate::services::supervisor::Companions;
 use crate::{Problem, output};
 
@@ -54,6 +55,7 @@ pub async fn run(host: &Host, serve: Serve) -> Result<(), Problem> {
         .map_err(|error| format!("cannot wait for signals: {error}"))?;
     let runtime = host.runtime();
     let mut companions = Companions::of(&runtime, &config).await?;
+    let monitor = monitor::start(&runtime, host.usage_reader(), &config, &companions).await?;
     super::format::at_first_start(&runtime, &config, &first_start).await?;
 
     let id_from = config
@@ -62,7 +64,7 @@ pub async fn run(host: &Host, serve: Serve) -> Result<(), Problem> {
         .variable()
         .map(str::to_owned);
     let node = select! {
-        started = Node::start(&runtime, config) => {
+        started = Node::start_monitored(&runtime, config, monitor) => {
             started.map_err(|error| explain(&error, id_from))?
         }
         _ = signals.next() => return Ok(()),

@@ -2,8 +2,10 @@
 //! `milena serve` keeps them running as its children.
 
 mod child;
+mod child_metrics;
 #[cfg(feature = "connect")]
 pub mod connect;
+pub mod monitor;
 mod node_login;
 #[cfg(feature = "connect")]
 mod own_secrets;

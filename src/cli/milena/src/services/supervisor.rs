@@ -27,6 +27,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 
 use super::child::is_key;
+use super::child_metrics::ChildMetrics;
 use super::node_login;
 #[cfg(feature = "connect")]
 use super::own_secrets::NodeSecrets;
@@ -108,6 +109,7 @@ struct Companion {
     failures: u32,
     /// Whether it was asked to stop, so that it starts with its current `message`.
     is_restarting: bool,
+    metrics: ChildMetrics,
 }
 
 impl Companions {
@@ -120,8 +122,11 @@ impl Companions {
                 continue;
             }
             if !config.roles.broker {
-                tracing::warn!("http.listeners is ignored, since this node is not a broker");
-                break;
+                let title = service.title;
+                tracing::warn!(
+                    "{title} in http.listeners is ignored, since this node is not a broker"
+                );
+                continue;
             }
 
             (service.check)(&config.settings)
@@ -167,6 +172,10 @@ impl Companions {
                 start: runtime.clock.now(),
                 failures: 0,
                 is_restarting: false,
+                metrics: ChildMetrics {
+                    service: service.command.trim_end_matches("-server"),
+                    ..ChildMetrics::default()
+                },
             });
 
             companions.binary = std::env::current_exe()
@@ -189,6 +198,12 @@ impl Companions {
         }
 
         Ok(companions)
+    }
+
+    /// The state of each child.
+    pub fn metrics(&self) -> Vec<ChildMetrics> {
+        let all = self.all.iter();
+        all.map(|companion| companion.metrics.clone()).collect()
     }
 
     /// Keeps connectors away from `path` too.
@@ -330,6 +345,8 @@ impl Companion {
         command.process_group(0);
 
         let child = self.process.insert(command.spawn()?);
+        self.metrics.up.set(1);
+
         let stdin = child.stdin.as_mut().expect("it is piped");
         writeln!(stdin, "{}", self.message)
     }
@@ -339,6 +356,8 @@ impl Companion {
         if std::mem::take(&mut self.is_restarting) {
             return;
         }
+
+        self.metrics.restarts.inc();
         if now.since(self.start) > BACKOFF_MAX {
             self.failures = 0;
         }
@@ -353,6 +372,7 @@ impl Companion {
     }
 
     fn kill(&mut self) {
+        self.metrics.up.set(0);
         if let Some(mut child) = self.process.take() {
             let _ = child.kill();
             let _ = child.wait();

@@ -1,0 +1,30 @@
+//! What a node reports about a service in a child process. The service has its other metrics on its
+//! own listener.
+
+use milena_metrics::{Counter, Gauge, Metric, Report};
+
+const UP: Metric = Metric::gauge(
+    "milena_companion_up",
+    "1 while the process of a service runs.",
+);
+const RESTARTS: Metric = Metric::counter(
+    "milena_companion_restarts_total",
+    "How often the process of a service has ended unexpectedly, or could not be started.",
+);
+
+/// The state of one child. Clones share it.
+#[derive(Clone, Default)]
+pub struct ChildMetrics {
+    /// Its name in `http.listeners`.
+    pub service: &'static str,
+    pub up: Gauge,
+    pub restarts: Counter,
+}
+
+impl ChildMetrics {
+    pub fn report_metrics(&self, report: &mut Report) {
+        let labels = [("service", self.service)];
+        report.add(&UP, &labels, self.up.get());
+        report.add(&RESTARTS, &labels, self.restarts.get());
+    }
+}

@@ -1,0 +1,125 @@
+//! Whether this node may stop now. `milena_maintenance` has the rule; this file finds the facts for
+//! it, and words the verdict.
+
+use std::time::Duration;
+
+use milena_broker::Snapshot;
+use milena_maintenance::{PartitionState, Risk, StopVerdict, Voter, check_stop};
+use milena_metalog::wire::describe_quorum::response_to_wire;
+use milena_runtime::Runtime;
+use milena_types::{NodeId, Offset};
+use milena_wire::messages::describe_quorum_response::PartitionData as DescribedQuorum;
+
+use super::parts::{Parts, Phase};
+
+/// The longest wait for the leader of the quorum, and then for the broker's metadata.
+const STEP_TIMEOUT: Duration = Duration::from_secs(2);
+/// How many partitions an answer names in each of its two lists.
+const PARTITIONS_LISTED: usize = 20;
+
+/// What a stop of `node` would do. Fails with the reason if the node cannot know.
+pub(super) async fn verdict(
+    runtime: &Runtime,
+    node: NodeId,
+    parts: &Parts,
+) -> Result<StopVerdict, String> {
+    if matches!(parts.phase, Phase::Recovering | Phase::StartingBroker) {
+        return Err("the node is still starting".to_owned());
+    }
+
+    let quorum = match runtime.timeout(STEP_TIMEOUT, describe_quorum(parts)).await {
+        Ok(Ok(quorum)) => quorum,
+        Ok(Err(reason)) => return Err(format!("the active controller cannot be asked: {reason}")),
+        Err(_) => return Err("the active controller does not answer".to_owned()),
+    };
+    let voters = Voter::all_of(&quorum);
+    let Some(broker) = &parts.broker else {
+        return Ok(check_stop(node, [], &voters));
+    };
+
+    // Old metadata may show replicas in sync that have dropped out since.
+    let committed = Offset(quorum.high_watermark);
+    let caught_up = broker.until(|snapshot| snapshot.image.next_offset() >= committed);
+    if runtime.timeout(STEP_TIMEOUT, caught_up).await.is_err() {
+        return Err("the metadata of this broker is behind the controller's".to_owned());
+    }
+
+    let snapshot = broker.snapshot_now();
+    Ok(check_stop(node, partitions(&snapshot), &voters))
+}
+
+/// The quorum as its leader sees it.
+async fn describe_quorum(parts: &Parts) -> Result<DescribedQuorum, String> {
+    let (Some(member), Some(channel)) = (&parts.member, &parts.channel) else {
+        return Err("the node has stopped".to_owned());
+    };
+    let Some(own) = member.metalog.describe().await else {
+        return channel.describe_quorum().await;
+    };
+
+    let response = response_to_wire(&own, member.metalog.node_id().get(), 1);
+    let mut described = response
+        .topics
+        .into_iter()
+        .flat_map(|topic| topic.partitions);
+    described
+        .find(|quorum| quorum.high_watermark >= 0)
+        .ok_or_else(|| "it was only just elected".to_owned())
+}
+
+fn partitions(snapshot: &Snapshot) -> Vec<PartitionState<'_>> {
+    let mut all = Vec::new();
+    for topic in snapshot.image.topics() {
+        let settings = &snapshot.settings[&topic.id];
+        for (index, partition) in &topic.partitions {
+            all.push(PartitionState {
+                topic: &topic.name,
+                index: *index,
+                replicas: &partition.replicas,
+                isr: &partition.isr,
+                min_insync_replicas: usize::try_from(settings.min_insync_replicas).unwrap_or(1),
+            });
+        }
+    }
+    all
+}
+
+/// The lines that say why a stop is not safe. Without `shows_topics` they only count partitions.
+pub(super) fn explain(verdict: &StopVerdict, shows_topics: bool) -> String {
+    let mut lines = Vec::new();
+    for (heading, risks) in [
+        (
+            "not safe until other nodes have caught up:",
+            &verdict.temporary,
+        ),
+        (
+            "not safe without more replicas or voters:",
+            &verdict.unavoidable,
+        ),
+    ] {
+        if !risks.is_empty() {
+            lines.push(heading.to_owned());
+            list(risks, shows_topics, &mut lines);
+        }
+    }
+    lines.join("\n")
+}
+
+fn list(risks: &[Risk], shows_topics: bool, lines: &mut Vec<String>) {
+    let names_max = if shows_topics { PARTITIONS_LISTED } else { 0 };
+
+    let mut partitions = 0;
+    for risk in risks {
+        let is_of_quorum = matches!(risk, Risk::NoMajority { .. });
+        if !is_of_quorum {
+            partitions += 1;
+        }
+        if is_of_quorum || partitions <= names_max {
+            lines.push(format!("  {risk}"));
+        }
+    }
+
+    if partitions > names_max {
+        lines.push(format!("  partitions at risk in all: {partitions}"));
+    }
+}
