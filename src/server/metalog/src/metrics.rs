@@ -2,7 +2,6 @@
 //! waits for it.
 
 use std::collections::VecDeque;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use milena_metrics::{Latency, Metric, Report, Window};
@@ -215,14 +214,14 @@ impl QuorumMetrics {
 }
 
 /// Adds the traffic of the connections to other replicas.
-pub(crate) fn report_traffic(traffic: &Traffic, report: &mut Report) {
+pub(crate) fn report_traffic(traffic: Traffic, report: &mut Report) {
     for (metric, count) in [
-        (REQUESTS, &traffic.requests),
-        (REQUEST_BYTES, &traffic.request_bytes),
-        (RESPONSES, &traffic.responses),
-        (RESPONSE_BYTES, &traffic.response_bytes),
+        (REQUESTS, traffic.requests),
+        (REQUEST_BYTES, traffic.request_bytes),
+        (RESPONSES, traffic.responses),
+        (RESPONSE_BYTES, traffic.response_bytes),
     ] {
-        report.add(&metric, &[], count.load(Ordering::Relaxed));
+        report.add(&metric, &[], count);
     }
 }
 

@@ -58,7 +58,7 @@ struct Inner {
     runtime: Runtime,
     config: RpcPortConfig,
     peers: Shared<BTreeMap<(String, u16), PeerState>>,
-    traffic: Arc<Traffic>,
+    traffic: Shared<Traffic>,
 }
 
 /// The state of the connection to a peer.
@@ -93,13 +93,13 @@ impl RpcPort {
             runtime: runtime.clone(),
             config,
             peers: runtime.shared(BTreeMap::new()),
-            traffic: Arc::default(),
+            traffic: runtime.shared(Traffic::default()),
         }))
     }
 
     /// Adds the metrics of the requests that this port has sent.
     pub fn report_metrics(&self, report: &mut Report) {
-        report_traffic(&self.0.traffic, report);
+        report_traffic(self.0.traffic.with_now(|traffic| *traffic), report);
     }
 
     /// Cluster and listener of the messages.
