@@ -70,6 +70,9 @@ impl Scraper {
         if let Some(controller) = &parts.controller {
             controller.report_metrics(&mut report).await;
         }
+        if let Some(broker) = &parts.broker {
+            broker.report_metrics(&mut report).await;
+        }
 
         report.into_text()
     }
