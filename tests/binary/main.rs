@@ -14,6 +14,7 @@ mod connect;
 mod directories;
 mod group_command;
 mod groups;
+mod health;
 mod kcat;
 mod listeners;
 mod manual;
