@@ -9,7 +9,7 @@ use std::time::Duration;
 use milena_http::{Credentials, Request, StatusCode};
 use milena_runtime::Runtime;
 use milena_security::Principal;
-use milena_security::acl::{DenialLimit, Outcome, audit_as};
+use milena_security::acl::{DenialLimit, Operation, Outcome, audit_as};
 
 use crate::logins::{LoginError, Logins};
 use crate::{Grants, Need};
@@ -137,6 +137,11 @@ impl Caller {
             Some(missing) => Err(self.forbid(missing)),
             None => Ok(()),
         }
+    }
+
+    /// Fails unless it may read `/metrics`, whose labels name the work of all users.
+    pub async fn require_metrics(&self) -> Result<(), Denial> {
+        self.require(&[Need::cluster(Operation::Describe)]).await
     }
 
     /// Writes to the audit log that the request is refused because it `needs` something, and

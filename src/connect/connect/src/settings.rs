@@ -86,6 +86,7 @@ const PREFIXES: &[&str] = &[
     "offset.storage.",
     "status.storage.",
     "milena.http.",
+    "milena.metrics.",
     "listeners.https.",
 ];
 
@@ -301,7 +302,7 @@ fn http(values: &Config) -> Result<HttpConfig, Error> {
     let origin = Origin::Environment("the worker's settings".into());
     let mut own = Vec::new();
     for (key, value) in &values.0 {
-        if !key.starts_with("milena.http.") {
+        if !milena_http::is_listener_key(key) {
             continue;
         }
         // A misspelt key must not switch authentication off.

@@ -6,6 +6,7 @@
 //! - [`Server`] runs a [`Service`] and enforces limits, basic authentication and the rules on other
 //!   sites. A [`Protection`] adds TLS, and a [`Gate`] that knows other users.
 //! - [`Target`] decodes a path and query. Services route by matching on its segments.
+//! - [`Scrape`] answers a request for `/metrics`.
 //! - [`HttpClient`] sends requests to one [`Url`].
 
 mod access;
@@ -15,6 +16,7 @@ mod deferred;
 mod http2;
 mod lines;
 mod own_hosts;
+mod scrape;
 mod server;
 mod stream;
 mod target;
@@ -22,6 +24,7 @@ mod target;
 mod tests;
 mod uploads;
 mod url;
+mod usage;
 
 pub use access::Credentials;
 pub use chunks::streamed;
@@ -29,6 +32,7 @@ pub use client::{HttpClient, HttpError};
 pub use deferred::deferred;
 pub use hyper::{Method, StatusCode, header};
 pub use lines::MoreLines;
+pub use scrape::Scrape;
 pub use server::{Gate, Protection, Refusal, Server, Service};
 pub use target::{Target, encode};
 pub use url::{InvalidUrl, Url};
@@ -39,6 +43,11 @@ pub type Head = hyper::http::request::Parts;
 pub type Request = hyper::Request<bytes::Bytes>;
 /// A response with its whole body.
 pub type Response = hyper::Response<bytes::Bytes>;
+
+/// Whether the setting `key` is one of those that every listener reads, whatever its service.
+pub fn is_listener_key(key: &str) -> bool {
+    key.starts_with("milena.http.") || key.starts_with("milena.metrics.")
+}
 
 /// A response with a body of the media type `content_type`.
 pub fn response(

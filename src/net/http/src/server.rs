@@ -16,8 +16,10 @@ use milena_tls::TlsAcceptor;
 
 use crate::chunks::{Activity, Outgoing, Watched};
 use crate::own_hosts::OwnHosts;
+use crate::scrape::is_scrape;
 use crate::stream::Stream;
 use crate::uploads::{self, Uploads};
+use crate::usage::Usage;
 use crate::{Head, MoreLines, Request, Response, StatusCode, access, http2};
 
 /// The limit on a request's line and headers together.
@@ -111,7 +113,7 @@ impl Server {
             protection,
             own_hosts,
             uploads: Uploads::new(runtime, config),
-            requests: Arc::new(Semaphore::new(config.max_requests)),
+            usage: Arc::new(Usage::new(runtime, config)),
             open_bodies: Arc::new(Semaphore::new(config.max_requests)),
         });
         Ok(Server {
@@ -141,8 +143,7 @@ struct Port {
     /// The only names under which the listener answers. `None`: any.
     own_hosts: Option<OwnHosts>,
     uploads: Uploads,
-    /// For requests that the service is handling.
-    requests: Arc<Semaphore>,
+    usage: Arc<Usage>,
     /// For bodies that are read line by line. They can last, so they do not count among the
     /// requests.
     open_bodies: Arc<Semaphore>,
@@ -153,7 +154,6 @@ pub type Refusal = (StatusCode, String);
 
 impl Port {
     async fn accept(self: Arc<Self>, mut listener: Box<dyn Listener>) {
-        let admitted = Arc::new(Semaphore::new(self.config.max_connections));
         let refused = Arc::new(Semaphore::new(REFUSALS_MAX));
 
         loop {
@@ -166,7 +166,7 @@ impl Port {
                 }
             };
 
-            let permit = admitted.clone().try_acquire_owned();
+            let permit = self.usage.connections.clone().try_acquire_owned();
             let is_admitted = permit.is_ok();
             let Ok(permit) = permit.or_else(|_| refused.clone().try_acquire_owned()) else {
                 continue;
@@ -296,7 +296,12 @@ impl Port {
         peer: SocketAddr,
         is_admitted: bool,
     ) -> Response {
+        let started = self.runtime.clock.now();
         let (mut head, body) = request.into_parts();
+        if is_scrape(&head) {
+            head.extensions.insert(self.usage.clone());
+        }
+
         let handled = match self.admit(&mut head, peer, is_admitted).await {
             Ok(()) => self.handle(head, body).await,
             Err(refusal) => Err(refusal),
@@ -315,6 +320,9 @@ impl Port {
         response
             .headers_mut()
             .insert(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
+
+        let duration = self.runtime.clock.now().since(started);
+        self.usage.count(response.status(), duration);
         response
     }
 
@@ -346,6 +354,10 @@ impl Port {
         {
             let message = "Pages of other sites cannot make changes (milena.http.allowed.origins)";
             return Err((StatusCode::FORBIDDEN, message.to_owned()));
+        }
+
+        if config.allows_anonymous_metrics && is_scrape(head) {
+            return Ok(());
         }
 
         if let Some(gate) = &self.protection.gate {
@@ -395,7 +407,7 @@ impl Port {
         let (request, upload_permit) = self.read(head, body).await?;
 
         let timeout = self.config.timeout;
-        let turn = self.requests.clone().acquire_owned();
+        let turn = self.usage.requests.clone().acquire_owned();
         let Ok(Ok(permit)) = self.runtime.timeout(timeout, turn).await else {
             let message = "Too many requests are in progress (milena.http.max.requests)";
             return Err((StatusCode::SERVICE_UNAVAILABLE, message.to_owned()));

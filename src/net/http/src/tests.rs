@@ -1,6 +1,7 @@
 //! The server and the client over loopback.
 
 mod hosts;
+mod scrapes;
 mod stalls;
 
 use std::convert::Infallible;
@@ -25,6 +26,9 @@ impl Service for Echo {
     fn call(&self, request: Request) -> BoxFuture<'_, Response> {
         if request.uri() == "/never" {
             return Box::pin(std::future::pending());
+        }
+        if let Some(scrape) = Scrape::of(&request) {
+            return Box::pin(async { scrape.into_response() });
         }
         let text = format!("{} {}", request.uri(), request.body().len());
         Box::pin(async { response(StatusCode::OK, "text/plain", text) })

@@ -16,9 +16,15 @@ use crate::Problem;
 pub fn is_key(command: &str, name: &str) -> bool {
     let own = format!("milena.{}.", command.trim_end_matches("-server"));
     broker_key(name).is_some()
-        && ["http.", "milena.http.", "milena.audit.", &own]
-            .iter()
-            .any(|start| name.starts_with(start))
+        && [
+            "http.",
+            "milena.http.",
+            "milena.metrics.",
+            "milena.audit.",
+            &own,
+        ]
+        .iter()
+        .any(|start| name.starts_with(start))
 }
 
 /// What a child learns from its parent.

@@ -22,8 +22,8 @@ Examples:
   milena connect --config connect-distributed.properties
   milena serve --set http.listeners=connect://127.0.0.1:8083     a broker with its own worker
 
-Workers with the same group.id share their connectors. The keys are Kafka Connect's, milena.http.* and
-milena.connect.allowed.paths.")]
+Workers with the same group.id share their connectors. The keys are Kafka Connect's, milena.http.*,
+milena.metrics.* and milena.connect.allowed.paths.")]
 pub struct RunConnect {
     /// The brokers to connect to first, separated by commas [default: bootstrap.servers, or
     /// 127.0.0.1:9092]
@@ -61,7 +61,7 @@ pub fn of_node(node: &Settings) -> Result<WorkerConfig, Problem> {
     settings.retain(|setting| setting.key != "listeners");
 
     let is_passed_on =
-        |key: &str| key.starts_with("milena.http.") || key == "milena.connect.allowed.paths";
+        |key: &str| milena_http::is_listener_key(key) || key == "milena.connect.allowed.paths";
     for (key, value, _) in node.iter().filter(|(key, ..)| is_passed_on(key)) {
         settings.push(Setting {
             key: key.to_owned(),

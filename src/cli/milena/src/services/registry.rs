@@ -27,8 +27,8 @@ Examples:
   milena registry --listen 0.0.0.0:8081 --config registry.properties
   milena serve --set http.listeners=registry://127.0.0.1:8081     a broker with its own registry
 
-The keys are http.listeners, milena.http.* and milena.registry.*; for the brokers, kafkastore.bootstrap.servers,
-kafkastore.security.protocol, kafkastore.ssl.* and kafkastore.sasl.*.")]
+The keys are http.listeners, milena.http.*, milena.metrics.* and milena.registry.*; for the brokers,
+kafkastore.bootstrap.servers, kafkastore.security.protocol, kafkastore.ssl.* and kafkastore.sasl.*.")]
 pub struct RunRegistry {
     /// The brokers to connect to first, separated by commas [default: kafkastore.bootstrap.servers,
     /// or 127.0.0.1:9092]

@@ -31,7 +31,7 @@ Examples:
   milena serve --set http.listeners=sql://127.0.0.1:8088     a broker with its own server
 
 Servers with the same ksql.service.id share their streams, tables and queries. The keys are ksqlDB's,
-milena.sql.* and milena.http.*.")]
+milena.sql.*, milena.http.* and milena.metrics.*.")]
 pub struct RunSqlServer {
     /// The brokers to connect to first, separated by commas [default: bootstrap.servers, or
     /// 127.0.0.1:9092]
@@ -176,7 +176,7 @@ fn config(settings: Vec<Setting>) -> Result<Config, Problem> {
             "ksql.streams.state.dir" | "state.dir" => state_dir = non_empty(&setting.value),
             "ksql.queries.file" | "queries.file" => queries_file = non_empty(&setting.value),
             "listeners" => addresses = Some(listeners(&setting)?),
-            key if key.starts_with("milena.http.") && child::is_key("sql", key) => {
+            key if milena_http::is_listener_key(key) && child::is_key("sql", key) => {
                 http.push(setting)
             }
             key if key.starts_with("config.providers") || is_of_url(key) => {}
@@ -240,7 +240,7 @@ pub fn of_node(node: &Settings, caller: Option<&HttpUser>) -> Result<Config, Pro
 
     for (key, value, _) in node
         .iter()
-        .filter(|(key, ..)| key.starts_with("milena.http."))
+        .filter(|(key, ..)| milena_http::is_listener_key(key))
     {
         settings.push(Setting {
             key: key.to_owned(),

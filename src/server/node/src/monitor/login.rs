@@ -7,7 +7,7 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use milena_access::{Caller, ClusterLogin, Need, Operation, UserListener, open_address};
+use milena_access::{Caller, ClusterLogin, UserListener, open_address};
 use milena_broker::BrokerService;
 use milena_client::HostPort;
 use milena_config::{HttpAuthentication, ListenerSecuritySettings, ServerConfig};
@@ -206,7 +206,7 @@ async fn check_user(users: Arc<dyn Gate>, peer: SocketAddr, mut head: Head) -> R
     users.admit(peer, &mut head).await?;
 
     let caller = Caller::of(&Request::from_parts(head, Default::default()));
-    let allowed = caller.require(&[Need::cluster(Operation::Describe)]).await;
+    let allowed = caller.require_metrics().await;
     allowed.map_err(|denial| (denial.status(), denial.to_string()))
 }
 

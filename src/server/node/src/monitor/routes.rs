@@ -85,8 +85,7 @@ impl Routes {
         let parts = self.parts.with_now(|parts| parts.clone());
 
         let scrape = Box::pin(async move { scraper.scrape(&parts).await });
-        let body = self.scrapes.run(scrape).await?;
-        Ok(response(StatusCode::OK, milena_metrics::CONTENT_TYPE, body))
+        self.scrapes.run(scrape).await
     }
 
     fn readiness(&self) -> Result<Response, Refusal> {

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use milena_config::ServerConfig;
+use milena_http::{Response, Scrape};
 use milena_metrics::{Metric, Report};
 use milena_tls::{Expiry, TlsAcceptor};
 use milena_types::NodeId;
@@ -50,8 +51,8 @@ impl Scraper {
         }
     }
 
-    /// The metrics of `parts`, as text.
-    pub(super) async fn scrape(&self, parts: &Parts) -> String {
+    /// The response with the metrics of `parts`.
+    pub(super) async fn scrape(&self, parts: &Parts) -> Response {
         let mut report = Report::new(self.max_series);
         self.report_node(parts, &mut report);
         self.report_certificates(parts, &mut report).await;
@@ -74,7 +75,7 @@ impl Scraper {
             broker.report_metrics(&mut report).await;
         }
 
-        report.into_text()
+        Scrape { report }.into_response()
     }
 
     fn report_node(&self, parts: &Parts, report: &mut Report) {
