@@ -3,7 +3,7 @@
 use milena_runtime::{BoxFuture, Runtime};
 use serde_json::Value as Json;
 
-use crate::{Config, Key, Problem, Record, Result, SinkRecord};
+use crate::{Config, Key, Monitor, Problem, Record, Result, SinkRecord};
 
 /// The position in one partition of a source, such as a file. Both parts are flat JSON objects.
 #[derive(Clone, PartialEq, Debug)]
@@ -39,6 +39,12 @@ pub trait Source: Send {
         let _ = offsets;
         Box::pin(async { Ok(()) })
     }
+
+    /// What measures the task's own metrics, if it has any. The runtime asks once, when the task
+    /// has opened.
+    fn monitor(&self) -> Option<Box<dyn Monitor>> {
+        None
+    }
 }
 
 /// A task that writes to another system. It is dropped when it stops, and after any error but
@@ -62,6 +68,12 @@ pub trait Sink: Send {
 
     /// Makes all taken records durable. The runtime then commits their offsets.
     fn flush(&mut self) -> BoxFuture<'_, Result<()>>;
+
+    /// What measures the task's own metrics, if it has any. The runtime asks once, when the task
+    /// has opened.
+    fn monitor(&self) -> Option<Box<dyn Monitor>> {
+        None
+    }
 }
 
 /// The right of a sink task to a partition. A task that was frozen or cut off may have lost it

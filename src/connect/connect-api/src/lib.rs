@@ -59,6 +59,7 @@
 mod config;
 mod connector;
 mod error;
+mod monitor;
 mod record;
 mod schema;
 mod validator;
@@ -69,6 +70,7 @@ pub use connector::{
     Batch, Context, Offsets, Open, Opening, Ownership, Plugin, Sink, Source, SourceOffset,
 };
 pub use error::{Error, Result};
+pub use monitor::{Measurement, Monitor};
 pub use record::{Header, Headers, Origin, Record, SinkRecord};
 pub use schema::{DATE, DECIMAL, Field, Schema, TIME, TIMESTAMP, Type};
 pub use validator::Validator;

@@ -162,8 +162,10 @@ impl Group {
     }
 
     async fn join(&mut self) -> Result<(), ClientError> {
-        let connection = self.coordinator().await?;
         let worker = self.worker.clone();
+        worker.local.with_now(|local| local.is_rebalancing = true);
+
+        let connection = self.coordinator().await?;
         let version = worker.configs.with(|configs| configs.version);
 
         // A task that is still stopping counts as held, like those of the last assignment.
@@ -239,6 +241,8 @@ impl Group {
         worker.update(|local| {
             local.membership = Some(Arc::new(membership));
             local.has_joined = true;
+            local.is_rebalancing = false;
+            local.rebalances += 1;
             local.reports.is_urgent = true;
         });
         Ok(())

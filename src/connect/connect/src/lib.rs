@@ -9,7 +9,7 @@
 //! Workers share only their topics (`store`) and a group (`group`); they never call each other. Any
 //! of them answers a request (`rest`) and changes the configurations (`change`). The leader of the
 //! group spreads the tasks (`assignment`), each worker runs its share (`supervisor`, `task`) and
-//! publishes their states (`reporter`). These parts share an `Inner`: the topics, and what only
+//! publishes their states (`reporter`, `metrics`). These parts share an `Inner`: the topics, and what only
 //! this worker knows (`local`). Connectors come from requests, so they reach only some files and
 //! variables (`confinement`, `own_secrets`).
 
@@ -22,6 +22,7 @@ mod group;
 mod inner;
 mod keys;
 mod local;
+mod metrics;
 mod own_secrets;
 mod plugins;
 mod reporter;

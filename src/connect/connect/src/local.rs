@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use milena_connect_api::Measurement;
+use milena_metrics::Counter;
 use milena_runtime::{Runtime, Shared, Signal, select};
 
 use crate::assignment::{Assignment, TaskId};
@@ -18,6 +20,9 @@ pub(crate) struct Local {
     pub reports: Reports,
     pub has_joined: bool,
     pub is_stopping: bool,
+    /// Whether it is joining its group, for the first time or again.
+    pub is_rebalancing: bool,
+    pub rebalances: u64,
 }
 
 /// The result of a rebalance.
@@ -35,6 +40,27 @@ pub(crate) struct Running {
     pub version: i64,
     pub target: Target,
     pub stop: Arc<Stop>,
+    pub counters: Arc<TaskCounters>,
+    /// What the monitor of its connector has last measured.
+    pub measurements: Vec<Measurement>,
+}
+
+/// The records of a task since this worker has started it. One that is repeated counts again.
+#[derive(Default)]
+pub(crate) struct TaskCounters {
+    /// From the source, or for a sink from Kafka.
+    pub read: Counter,
+    /// Committed to Kafka, or taken by the sink.
+    pub written: Counter,
+    /// Records that a converter, a transform or the sink has finally refused.
+    pub errors: Counter,
+    /// The errors that `errors.tolerance` has let pass.
+    pub skipped: Counter,
+    /// Attempts of a converter that were followed by another one.
+    pub retries: Counter,
+    pub dead_letters: Counter,
+    /// How often the task has opened again after a temporary failure.
+    pub restarts: Counter,
 }
 
 /// The request to a task to end.

@@ -8,7 +8,7 @@ use milena_runtime::Lane;
 
 use crate::assignment::TaskId;
 use crate::inner::Inner;
-use crate::local::{Local, Running, Stop};
+use crate::local::{Local, Running, Stop, TaskCounters};
 use crate::store::configs::{Connector, Restart};
 use crate::store::statuses::Phase;
 use crate::task::Task;
@@ -76,14 +76,18 @@ fn step(worker: &Arc<Inner>) -> bool {
             }
 
             let stop = Stop::new(&worker.runtime);
+            let counters = Arc::new(TaskCounters::default());
             let entry = Running {
                 version: connector.version,
                 target: connector.target,
                 stop: stop.clone(),
+                counters: counters.clone(),
+                measurements: Vec::new(),
             };
             running.insert(id.clone(), entry);
             reports.add(id, &worker.id);
-            starting.push(Task::new(worker.clone(), id.clone(), connector, stop));
+            let task = Task::new(worker.clone(), id.clone(), connector, stop, counters);
+            starting.push(task);
         }
 
         (starting, false)

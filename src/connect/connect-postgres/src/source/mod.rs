@@ -7,6 +7,7 @@ mod events;
 mod fuzz;
 mod history;
 mod keys;
+mod monitor;
 mod names;
 mod partitions;
 mod pgoutput;
@@ -30,7 +31,7 @@ use std::time::Duration;
 
 pub use fuzz::decode_untrusted;
 use milena_connect_api::{
-    Batch, BoxFuture, Context, Error, Offsets, Open, Plugin, Result, Source, SourceOffset,
+    Batch, BoxFuture, Context, Error, Monitor, Offsets, Open, Plugin, Result, Source, SourceOffset,
 };
 use milena_probe::reachable;
 use milena_runtime::Runtime;
@@ -38,6 +39,7 @@ use serde_json::{Value as Json, json};
 
 use self::events::{Events, Place};
 use self::history::{Loss, Server};
+use self::monitor::SlotMonitor;
 use self::pgoutput::parse_lsn;
 use self::position::{LogId, Phase, Position, Stored};
 use self::settings::Settings;
@@ -50,6 +52,9 @@ const CLASS: &str = "io.debezium.connector.postgresql.PostgresConnector";
 /// A batch ends when this much was read for it.
 const BATCH_BYTES: usize = 1 << 20;
 const POLL_TIME: Duration = Duration::from_secs(1);
+/// The SQL for the end of the write-ahead log, also on a standby.
+const LOG_END: &str =
+    "CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END";
 
 pub fn plugin() -> Plugin {
     let open = Open::Source(|context| {
@@ -198,9 +203,7 @@ impl Task {
         let commit = match (start.position, &mut replication) {
             (Some(position), _) => position.commit,
             (None, None) => {
-                let sql = "SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() \
-                           ELSE pg_current_wal_lsn() END";
-                let [end] = connection.row(sql).await?;
+                let [end] = connection.row(&format!("SELECT {LOG_END}")).await?;
                 parse_lsn(&end).unwrap_or(0)
             }
             (None, Some(exporter)) => {
@@ -368,5 +371,12 @@ impl Source for Task {
                 _ => Ok(()),
             }
         })
+    }
+
+    fn monitor(&self) -> Option<Box<dyn Monitor>> {
+        if !self.settings.snapshot.then_streams {
+            return None;
+        }
+        Some(Box::new(SlotMonitor::new(&self.runtime, &self.settings)))
     }
 }

@@ -13,11 +13,14 @@ use std::time::Duration;
 
 use milena_access::{Caller, Need};
 use milena_connect_api::Error;
-use milena_http::{Request, Response, Service, StatusCode, Target, encode, header, response};
+use milena_http::{
+    Request, Response, Scrape, Service, StatusCode, Target, encode, header, response,
+};
 use milena_runtime::{BoxFuture, Shared};
 use serde_json::{Value as Json, json};
 
 use crate::inner::Inner;
+use crate::metrics::report_metrics;
 use crate::store::configs::{Connector, Target as State};
 
 /// How long a query waits for the brokers before it answers with what the worker has read so far.
@@ -91,11 +94,25 @@ impl Api {
         };
         route(&worker, method, &target, request.body()).await
     }
+
+    async fn metrics(&self, request: &Request, mut scrape: Scrape) -> Response {
+        if let Err(denial) = Caller::of(request).require_metrics().await {
+            return self.refusal(denial.status(), &denial.to_string());
+        }
+
+        let worker = self.0.with_now(|worker| worker.clone());
+        report_metrics(worker.as_deref(), &mut scrape.report);
+        scrape.into_response()
+    }
 }
 
 impl Service for Api {
     fn call(&self, request: Request) -> BoxFuture<'_, Response> {
         Box::pin(async move {
+            if let Some(scrape) = Scrape::of(&request) {
+                return self.metrics(&request, scrape).await;
+            }
+
             let (status, body) = match self.answer(&request).await {
                 Ok(answer) => answer,
                 Err(Refusal(status, message)) => return self.refusal(status, &message),

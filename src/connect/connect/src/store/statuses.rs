@@ -24,6 +24,20 @@ pub(crate) enum Phase {
     Stopped,
 }
 
+impl Phase {
+    /// As the label `status` of Kafka Connect's metrics has it.
+    pub fn label(self) -> &'static str {
+        match self {
+            Phase::Unassigned => "unassigned",
+            Phase::Running => "running",
+            Phase::Paused => "paused",
+            Phase::Failed => "failed",
+            Phase::Restarting => "restarting",
+            Phase::Stopped => "stopped",
+        }
+    }
+}
+
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) struct LogLine {
     /// Milliseconds since 1970.

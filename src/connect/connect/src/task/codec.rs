@@ -213,6 +213,7 @@ impl<'t> Codec<'t> {
             return Err(Rejection::new(stage, self.converter(part).class(), error));
         }
 
+        self.task.counters.retries.inc();
         attempts.count = attempts.count.saturating_add(1);
         self.task.warn(&format!(
             "{error} (failure {} of a converter)",
@@ -229,6 +230,8 @@ impl<'t> Codec<'t> {
     /// `Ok` if the task goes on without the record that `what` describes. Only unusable records are
     /// skipped, never those that met an unavailable system.
     pub fn tolerate(&mut self, rejection: Rejection, what: &str) -> Result<()> {
+        self.task.counters.errors.inc();
+
         let stage = rejection.stage;
         let Error::Data(reason) = rejection.error else {
             return Err(rejection.error);
@@ -240,6 +243,7 @@ impl<'t> Codec<'t> {
             )));
         }
 
+        self.task.counters.skipped.inc();
         self.skipped += 1;
         if self.logs {
             self.task

@@ -202,8 +202,10 @@ impl Writer<'_> {
             // Send what the queue has until the deadline, all in this commit.
             let mut next = Some(first);
             let mut offsets = Offsets::new();
+            let mut record_count = 0;
             while let Some(batch) = next {
                 drop(batch.permit);
+                record_count += batch.records.len() as u64;
                 router.send(&mut commit, batch.records).await?;
 
                 // A long transaction has many polls, most often of one partition. Dropping the
@@ -236,6 +238,7 @@ impl Writer<'_> {
             }
 
             commit.finish(records).await?;
+            task.counters.written.inc_by(record_count);
             task.progressed();
             self.committed
                 .with_now(|unreported| *unreported = latest(unreported.drain(..).chain(offsets)));

@@ -102,6 +102,7 @@ impl DeadLetters {
 
         let delivery = self.producer.send(record).await;
         self.sent.push(delivery.map_err(Failure::into_error)?);
+        task.counters.dead_letters.inc();
         Ok(())
     }
 

@@ -3,6 +3,7 @@
 mod codec;
 mod commits;
 mod dead_letters;
+mod monitoring;
 mod ownership;
 mod sink;
 mod source;
@@ -16,11 +17,12 @@ use milena_machine::exponential_backoff;
 use milena_probe::{always, reachable};
 use milena_runtime::{Runtime, Shared, select};
 
+use self::monitoring::Monitoring;
 use crate::assignment::TaskId;
 use crate::clients::ClientSettings;
 use crate::inner::Inner;
 use crate::keys::with_defaults;
-use crate::local::Stop;
+use crate::local::{Stop, TaskCounters};
 use crate::secrets::Secrets;
 use crate::store::configs::{Connector, Target};
 use crate::store::statuses::{Phase, shorten};
@@ -37,13 +39,22 @@ pub(crate) struct Task {
     pub id: TaskId,
     connector: Connector,
     stop: Arc<Stop>,
+    counters: Arc<TaskCounters>,
+    monitoring: Monitoring,
     secrets: Shared<Secrets>,
     /// Whether offsets were committed since the last failure.
     has_progressed: Shared<bool>,
 }
 
 impl Task {
-    pub fn new(worker: Arc<Inner>, id: TaskId, connector: Connector, stop: Arc<Stop>) -> Task {
+    pub fn new(
+        worker: Arc<Inner>,
+        id: TaskId,
+        connector: Connector,
+        stop: Arc<Stop>,
+        counters: Arc<TaskCounters>,
+    ) -> Task {
+        let monitoring = Monitoring::new(&worker.runtime);
         let secrets = worker.runtime.shared(Secrets::default());
         let has_progressed = worker.runtime.shared(false);
         Task {
@@ -51,6 +62,8 @@ impl Task {
             id,
             connector,
             stop,
+            counters,
+            monitoring,
             secrets,
             has_progressed,
         }
@@ -71,6 +84,7 @@ impl Task {
                 reachable!("connect: a task was dropped because it did not stop in time");
                 self.warn("the task did not stop in time; what it has not committed is repeated");
             }
+            () = self.monitoring.run(self) => {}
         }
     }
 
@@ -109,6 +123,7 @@ impl Task {
             }
 
             reachable!("connect: a task waits to open again after a temporary failure");
+            self.counters.restarts.inc();
             failures += 1;
             let delay = self.delay(failures);
             let message = format!(

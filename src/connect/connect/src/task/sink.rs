@@ -75,6 +75,8 @@ impl<'t> Running<'t> {
         let settings = task.client_settings(config, false);
         let dead_letters = DeadLetters::open(task, config, &settings).await?;
         let sink = open(task.context(config, Vec::new())).await?;
+        task.monitoring.replace(sink.monitor());
+
         let cluster_id = task.worker.cluster_id().await?.unwrap_or_default();
         let group = sink_group(&task.id.connector, config);
         let client = task
@@ -179,6 +181,7 @@ impl<'t> Running<'t> {
         };
 
         self.task.uses(&partition.topic);
+        self.task.counters.read.inc_by(raws.len() as u64);
 
         let topic: Arc<str> = partition.topic.as_str().into();
         let mut records = Vec::with_capacity(raws.len());
@@ -239,7 +242,7 @@ impl<'t> Running<'t> {
 
             for (record, raw) in part.iter().zip(raws) {
                 let single = std::slice::from_ref(record);
-                if let Err(error) = self.sink.put_owned(single, owned).await {
+                if let Err(error) = self.put_counted(single, owned).await {
                     let config = &self.task.connector.config;
                     let class = config.get("connector.class").unwrap_or_default();
                     let rejection = Rejection::new("TASK_PUT", class, error);
@@ -253,11 +256,17 @@ impl<'t> Running<'t> {
     /// Passes `records` in one call. Returns false if the sink has refused one of them, and so
     /// taken none.
     async fn offer(&mut self, records: &[SinkRecord], owned: &OwnedPartition) -> Result<bool> {
-        match self.sink.put_owned(records, owned).await {
+        match self.put_counted(records, owned).await {
             Ok(()) => Ok(true),
             Err(Error::Data(_)) => Ok(false),
             Err(error) => Err(error),
         }
+    }
+
+    async fn put_counted(&mut self, records: &[SinkRecord], owned: &OwnedPartition) -> Result<()> {
+        self.sink.put_owned(records, owned).await?;
+        self.task.counters.written.inc_by(records.len() as u64);
+        Ok(())
     }
 
     async fn reject(&mut self, origin: &Origin, raw: &Record, rejection: Rejection) -> Result<()> {

@@ -114,10 +114,13 @@ async fn prepare<'t>(
     } else {
         None
     };
+    let source = open(task.context(config, latest(offsets))).await?;
+    task.monitoring.replace(source.monitor());
+
     let committed = task.runtime().shared(Offsets::new());
     let reader = Reader {
         task,
-        source: open(task.context(config, latest(offsets))).await?,
+        source,
         codec,
         creation,
         admin: worker.admin_of(config).await?,
@@ -217,6 +220,8 @@ impl Reader<'_> {
             }
 
             let batch = self.source.poll().await?;
+            self.task.counters.read.inc_by(batch.records.len() as u64);
+
             let mut records = Vec::with_capacity(batch.records.len());
             for record in batch.records {
                 let topic = record.topic.clone();
