@@ -22,6 +22,7 @@ mod registry;
 mod replication;
 mod security;
 mod serve;
+mod service_metrics;
 mod sql;
 mod stored_data;
 mod stored_settings;

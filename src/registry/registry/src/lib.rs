@@ -11,6 +11,7 @@ mod contract;
 mod error;
 mod keys;
 mod machine;
+mod metrics;
 mod rule;
 mod schemas;
 mod service;

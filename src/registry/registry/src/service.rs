@@ -7,7 +7,7 @@ use milena_access::{Caller, ClusterLogin};
 use milena_client::state_topic::{LoadRetry, client_config};
 use milena_client::{Client, ClientConfig};
 use milena_config::RegistryConfig;
-use milena_http::{Request, Response, Service, StatusCode, response};
+use milena_http::{Request, Response, Scrape, Service, StatusCode, response};
 use milena_runtime::{BoxFuture, Lane, Runtime};
 use milena_types::TopicName;
 use serde_json::json;
@@ -15,6 +15,7 @@ use serde_json::json;
 use crate::call::{Call, Decision, reply, to_json};
 use crate::error::{ApiError, Code};
 use crate::keys::{self, Keys};
+use crate::metrics::report_metrics;
 use crate::schemas::Schemas;
 use crate::store::Store;
 use crate::topic::{Topic, TopicError, UnusableTopic};
@@ -96,6 +97,15 @@ impl Registry {
         })
     }
 
+    async fn metrics(&self, request: &Request, mut scrape: Scrape) -> Response {
+        if let Err(denial) = Caller::of(request).require_metrics().await {
+            return self.refusal(denial.status(), &denial.to_string());
+        }
+
+        report_metrics(&self.schemas, &mut scrape.report).await;
+        scrape.into_response()
+    }
+
     async fn answer(&self, request: Request) -> Result<Decision, ApiError> {
         let caller = Caller::of(&request);
         let (head, body) = request.into_parts();
@@ -131,6 +141,10 @@ impl Registry {
 impl Service for Registry {
     fn call(&self, request: Request) -> BoxFuture<'_, Response> {
         Box::pin(async move {
+            if let Some(scrape) = Scrape::of(&request) {
+                return self.metrics(&request, scrape).await;
+            }
+
             // Some clients parse only the media type that they asked for.
             let accepted = request
                 .headers()

@@ -41,6 +41,14 @@ struct State<C> {
     /// The offset after the last applied record.
     position: Offset,
     health: Health,
+    /// The number of records that the core could not apply.
+    skipped: u64,
+}
+
+/// How reading the topic goes.
+pub(crate) struct Progress {
+    pub is_caught_up: bool,
+    pub skipped: u64,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -82,6 +90,7 @@ impl<C: Core> Store<C> {
             topic_id: None,
             position: Offset::ZERO,
             health: Health::Loading,
+            skipped: 0,
         };
         Store {
             runtime: runtime.clone(),
@@ -89,6 +98,16 @@ impl<C: Core> Store<C> {
             state: Mutex::new(state),
             writer: Mutex::new(()),
         }
+    }
+
+    /// What `look` finds in the core as it is now. It asks no broker.
+    pub async fn inspect<R>(&self, look: impl FnOnce(&C) -> R) -> (R, Progress) {
+        let state = self.state.lock().await;
+        let progress = Progress {
+            is_caught_up: state.health == Health::Current,
+            skipped: state.skipped,
+        };
+        (look(&state.core), progress)
     }
 
     /// Answers with the permissions of `caller`, and writes changes and denials to the audit log.
@@ -292,6 +311,7 @@ impl<C: Core> Store<C> {
                 continue;
             }
             if let Err(reason) = state.core.apply(&entry(record), record.timestamp) {
+                state.skipped += 1;
                 tracing::warn!(
                     "skipped offset {} of topic {}: {reason}",
                     record.offset,

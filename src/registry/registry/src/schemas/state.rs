@@ -51,6 +51,14 @@ pub(crate) struct Schemas {
     spellings: BTreeMap<Bytes, BTreeSet<Bytes>>,
 }
 
+/// How much is stored and not deleted.
+#[derive(PartialEq, Eq, Debug)]
+pub(crate) struct Census {
+    pub subjects: usize,
+    pub versions: usize,
+    pub schemas: usize,
+}
+
 /// Finds versions by a key that several may share.
 #[derive(Default)]
 struct Index<K>(BTreeSet<(K, Place)>);
@@ -226,6 +234,23 @@ impl Schemas {
 
     pub(super) fn all(&self) -> impl Iterator<Item = &Stored> {
         self.versions.values().map(Box::as_ref)
+    }
+
+    pub(crate) fn census(&self) -> Census {
+        let mut subjects = BTreeSet::new();
+        let mut ids = BTreeSet::new();
+        let mut versions = 0;
+        for stored in self.all().filter(|stored| !stored.deleted) {
+            subjects.insert(stored.subject.as_str());
+            ids.insert((stored.context(), stored.id));
+            versions += 1;
+        }
+
+        Census {
+            subjects: subjects.len(),
+            versions,
+            schemas: ids.len(),
+        }
     }
 
     /// The versions that a mode of `scope` concerns. The top level concerns all contexts.

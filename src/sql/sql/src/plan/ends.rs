@@ -80,9 +80,9 @@ impl Processor<Bytes, Bytes> for Parse {
                     learn_schema(&*self.surroundings.services, id, &mut self.known).await?
                 }
                 Err(Unread::Invalid(why)) => {
-                    self.surroundings
-                        .problems
-                        .report(format_args!("{origin} is skipped: {why}"));
+                    let problems = &self.surroundings.problems;
+                    problems.report(format_args!("{origin} is skipped: {why}"));
+                    problems.count_skipped();
                     return Ok(());
                 }
             }
@@ -336,6 +336,7 @@ impl Processor<Bytes, Row> for Finish {
                 Err(Unread::Invalid(why)) => {
                     let row = record.value.as_deref().unwrap_or_default();
                     problems.report_row(row, format_args!("the result is skipped: {why}"));
+                    problems.count_skipped();
                 }
                 Err(Unread::NeedsSchema(id)) => {
                     learn_schema(&*self.surroundings.services, id, &mut self.known).await?;

@@ -30,6 +30,8 @@ pub struct Problems {
 #[derive(Default)]
 struct Seen {
     count: u64,
+    /// The problems after which a record or a result was left out.
+    skipped: u64,
     first: String,
     latest: VecDeque<String>,
 }
@@ -158,6 +160,15 @@ impl Problems {
     /// now `count`. Beyond [`ANNOUNCED_MAX`], it hears only when the count passes a power of two.
     pub fn is_worth_announcing(announced: u64, count: u64) -> bool {
         count > announced && (announced < ANNOUNCED_MAX || count.ilog2() > announced.ilog2())
+    }
+
+    /// Notes that the record or result of a reported problem is left out.
+    pub fn count_skipped(&self) {
+        self.seen.with_now(|seen| seen.skipped += 1);
+    }
+
+    pub fn skipped(&self) -> u64 {
+        self.seen.with_now(|seen| seen.skipped)
     }
 
     pub fn count(&self) -> u64 {

@@ -66,7 +66,10 @@ pub fn topology(
         builder.keep_time_order();
     }
     let problems = surroundings.problems.clone();
-    builder.on_skip(move |warning| problems.report(warning));
+    builder.on_skip(move |warning| {
+        problems.report(warning);
+        problems.count_skipped();
+    });
     let traced = plan.clone();
     builder.trace_origins(move |topic, row: &Row| trace(&traced, topic, row));
 
@@ -422,6 +425,7 @@ impl Parts {
                     let has_key = key_of_row(row).is_some();
                     if !has_key {
                         problems.report_row(row, "the row is in no group, since its key is NULL");
+                        problems.count_skipped();
                     }
                     has_key
                 });

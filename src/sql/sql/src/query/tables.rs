@@ -105,6 +105,12 @@ impl Tables {
         }
     }
 
+    /// The memory of all copies.
+    pub fn bytes(&self) -> usize {
+        self.partitions
+            .with_now(|entries| entries.values().map(|entry| entry.reserved_bytes).sum())
+    }
+
     /// The last record of each key that starts with `prefix`, if its offset is at least the start
     /// of `offsets`. `None` if the partition does not fit in memory. The future may be dropped.
     pub async fn latest(

@@ -276,13 +276,13 @@ impl Server {
         })
     }
 
-    fn running(&self, query: &Persistent) -> Option<Arc<Running>> {
+    pub(super) fn running(&self, query: &Persistent) -> Option<Arc<Running>> {
         self.running
             .with_now(|running| running.get(&self.application_id(query)).cloned())
     }
 
     /// Its state on this server, and the error that stops it.
-    fn state(&self, query: &Persistent) -> (&'static str, Option<(String, i64)>) {
+    pub(super) fn state(&self, query: &Persistent) -> (&'static str, Option<(String, i64)>) {
         let running = self.running(query);
         let error =
             running.and_then(|running| running.report.with_now(|report| report.error.clone()));

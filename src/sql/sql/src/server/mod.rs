@@ -7,6 +7,7 @@ mod describe;
 mod headless;
 mod inserts;
 mod join_start;
+mod metrics;
 mod queries;
 mod rest;
 mod results;
@@ -52,6 +53,8 @@ pub struct Server {
     /// The queries that clients wait for, by their ids.
     transient: Shared<BTreeMap<String, results::Transient>>,
     phase: Shared<Phase>,
+    /// Whether the last attempt to read the command topic has failed.
+    is_behind: Shared<bool>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -84,6 +87,7 @@ impl Server {
             running: runtime.shared(BTreeMap::new()),
             transient: runtime.shared(BTreeMap::new()),
             phase: runtime.shared(Phase::Loading),
+            is_behind: runtime.shared(false),
         }))
     }
 
@@ -116,7 +120,10 @@ impl Server {
             while !server.is_stopping() {
                 server.start_queries();
                 server.runtime.sleep(FOLLOW_INTERVAL).await;
-                if let Err(error) = server.log.catch_up().await {
+
+                let caught_up = server.log.catch_up().await;
+                server.is_behind.with_now(|flag| *flag = caught_up.is_err());
+                if let Err(error) = caught_up {
                     tracing::debug!("cannot read the command topic: {error}");
                 }
             }

@@ -36,9 +36,17 @@ pub struct Report {
     instance: Option<(i64, Arc<Streams>)>,
     /// Why it does not run, and since when.
     pub error: Option<(String, i64)>,
+    /// The records that instances which have ended have read.
+    pub processed_earlier: u64,
+    pub failures: u64,
 }
 
 impl Report {
+    /// The instance, also if it runs a command that has just been replaced.
+    pub fn any_streams(&self) -> Option<Arc<Streams>> {
+        self.instance.as_ref().map(|(_, streams)| streams.clone())
+    }
+
     pub fn streams(&self, sequence: i64) -> Option<Arc<Streams>> {
         let (own_sequence, streams) = self.instance.as_ref()?;
         (*own_sequence == sequence).then(|| streams.clone())
@@ -136,7 +144,8 @@ impl Server {
             }
 
             running.report.with_now(|report| {
-                report.error = Some((error.to_string(), self.runtime.clock.wall().get()))
+                report.error = Some((error.to_string(), self.runtime.clock.wall().get()));
+                report.failures += 1;
             });
             _ = self
                 .runtime
@@ -267,10 +276,8 @@ impl Server {
         );
         let streams = Arc::new(starting.await.map_err(failed)?);
         running.report.with_now(|report| {
-            *report = Report {
-                instance: Some((query.sequence, streams.clone())),
-                error: None,
-            }
+            report.instance = Some((query.sequence, streams.clone()));
+            report.error = None;
         });
         select! {
             _ = outdated => {}
@@ -278,7 +285,11 @@ impl Server {
         }
 
         let closed = streams.close().await;
-        running.report.with_now(|report| report.instance = None);
+        let processed = streams.metrics().records.processed;
+        running.report.with_now(|report| {
+            report.instance = None;
+            report.processed_earlier += processed;
+        });
         closed.map_err(failed)
     }
 

@@ -1,7 +1,7 @@
 //! The routes of ksqlDB's REST API.
 
 use milena_access::{Caller, Need, Operation};
-use milena_http::{Request, Response, Service, StatusCode, Target, deferred, response};
+use milena_http::{Request, Response, Scrape, Service, StatusCode, Target, deferred, response};
 use milena_runtime::{BoxFuture, Lane};
 use milena_sql_core::ast::Statement;
 use milena_sql_core::{Context, Parsed, parse};
@@ -247,6 +247,12 @@ impl Server {
         let not_found = || self.refusal(StatusCode::NOT_FOUND, "HTTP 404 Not Found");
 
         let caller = Caller::of(request);
+        if let Some(mut scrape) = Scrape::of(request) {
+            caller.require_metrics().await?;
+            self.report_metrics(&mut scrape.report);
+            return Ok(scrape.into_response());
+        }
+
         if target.segments().first() == Some(&"status") {
             // The outcomes of all users' statements.
             caller
