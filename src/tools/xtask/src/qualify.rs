@@ -409,6 +409,12 @@ const SECTIONS: &[Section] = &[
         command: &["tests/full-disk"],
     },
     Section {
+        name: "monitoring",
+        shows: "Prometheus scrapes three loaded nodes and their services: each alert fires for its \
+                cause, none fires without one, and every query of the dashboard returns data",
+        command: &["tests/with-milena", "tests/monitoring/alerts.py"],
+    },
+    Section {
         name: "log-speed",
         shows: "append, group commit, read by offset, index search, recovery and open of one log \
                 on real files",
