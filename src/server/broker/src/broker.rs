@@ -2,12 +2,14 @@
 //! handlers know all of them.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use milena_metalog::MetaLog;
 use milena_metrics::Report;
+use milena_probe::sometimes;
 use milena_rpc::Request;
-use milena_runtime::sync::{Mutex, Semaphore, mpsc};
-use milena_runtime::{Lane, OffLane, Runtime};
+use milena_runtime::sync::{Mutex, Notify};
+use milena_runtime::{OffLane, Runtime};
 use milena_security::acl::{Access, Authorizer, Caller};
 
 use crate::batch_validation::Validators;
@@ -21,9 +23,10 @@ use crate::fetch::purgatory::Purgatory;
 use crate::fetch::sessions::FetchSessions;
 use crate::lifecycle::Lifecycle;
 use crate::log_directories::LogDirectories;
+use crate::log_jobs::{LOGS_AT_ONCE, LogJobs};
 use crate::maintenance::retention::{self, RetentionSchedule};
 use crate::maintenance::{checkpoints, cleaner, producer_expiry, scrubber};
-use crate::metadata_updates::{LOGS_AT_ONCE, MetadataUpdates};
+use crate::metadata_updates::MetadataUpdates;
 use crate::metadata_view::MetadataView;
 use crate::metrics::{BrokerMetrics, Turns};
 use crate::partition::PartitionServices;
@@ -45,6 +48,14 @@ use crate::replication::{leader, replica_repair};
 use crate::replication_throttles::Throttles;
 use crate::schema_validation::SchemaValidation;
 use crate::snapshot::{Hosted, Snapshot};
+
+/// A start waits for up to so many deferred logs, so that a small node usually begins with all of
+/// them open.
+const FEW_LOGS: usize = 100;
+/// How long it waits for them.
+const START_OPENING_WAIT: Duration = Duration::from_millis(500);
+/// How long a stop waits for deferred logs. It is clean only if all logs were open.
+const STOP_OPENING_WAIT: Duration = Duration::from_secs(1);
 
 /// A running broker.
 pub struct Broker {
@@ -74,8 +85,9 @@ pub struct Broker {
 
 impl Broker {
     /// Starts a broker over its log directories and a metadata log.
-    /// Returns once the controller has unfenced it, so that it can serve. Fails with the reason if
-    /// the controller rejects it for good, or if the log directories cannot be used any more.
+    /// Returns once the controller has unfenced it, so that it can serve; logs may still be opening.
+    /// Fails with the reason if the controller rejects it for good, or if the log directories
+    /// cannot be used any more.
     pub async fn start(
         runtime: &Runtime,
         config: BrokerConfig,
@@ -100,6 +112,11 @@ impl Broker {
         let _ = runtime
             .timeout(broker.config.server.broker_session_timeout, is_listed)
             .await;
+
+        if broker.snapshot().await.opening.len() <= FEW_LOGS {
+            let all_open = broker.metadata.until_all_open();
+            let _ = runtime.timeout(START_OPENING_WAIT, all_open).await;
+        }
 
         Ok(Arc::new(broker))
     }
@@ -190,12 +207,14 @@ impl Broker {
             throttles: services.throttles.clone(),
             opening: Arc::new(opening),
             removal: ReplicaRemoval {
+                runtime: runtime.clone(),
                 fetchers: Arc::new(fetchers),
                 logs,
             },
             reports,
             coordinators: coordinators.clone(),
             is_closed: Mutex::new(false),
+            open_failed: Notify::new(),
         };
 
         let metrics = BrokerMetrics {
@@ -316,6 +335,13 @@ impl Broker {
                 .await;
         }
 
+        let all_open = self.metadata.until_all_open();
+        let waited = self.runtime.timeout(STOP_OPENING_WAIT, all_open).await;
+        sometimes!(
+            "a broker stopped before all logs were open",
+            waited.is_err()
+        );
+
         // an update that is opening logs publishes them first, so that they are closed too, and
         // changes nothing after the clean shutdown
         self.updates.close().await;
@@ -334,7 +360,7 @@ impl Broker {
         // it (KAFKA-15375)
         let node_id = self.config.server.node_id;
         if !self.snapshot().await.holds_all_of(node_id) {
-            tracing::warn!("a partition is out of service, so the next start will check all logs");
+            tracing::warn!("a log is not open, so the next start will check all logs");
             return Ok(());
         }
 
@@ -343,8 +369,7 @@ impl Broker {
 
     /// Closes all partitions, several at the same time, and returns the first error.
     async fn close_all(&self) -> Result<(), String> {
-        let permits = Arc::new(Semaphore::new(LOGS_AT_ONCE));
-        let (sender, mut closed) = mpsc::channel(LOGS_AT_ONCE);
+        let jobs = LogJobs::new(&self.runtime, "close-log", LOGS_AT_ONCE);
         for hosted in self.snapshot().await.hosted.values() {
             let Hosted::Online(partition) = hosted.clone() else {
                 continue;
@@ -355,32 +380,15 @@ impl Broker {
                 continue;
             }
 
-            let permits = permits.clone();
-            let sender = sender.clone();
-            self.runtime.spawn(Lane::Data, "close-log", async move {
-                let permit = permits
-                    .acquire()
-                    .await
-                    .expect("the semaphore is never closed");
-                let result = partition.close().await;
-                drop(permit);
-
-                // this fails only if the node is being dropped
-                let _ = sender.send(result).await;
-            });
+            jobs.start(async move { partition.close().await }).await;
         }
-        drop(sender);
 
-        let mut outcome = Ok(());
-        while let Some(result) = closed.recv().await {
-            outcome = outcome.and(result);
-        }
-        outcome
+        jobs.finish().await.into_iter().collect()
     }
 
-    /// Whether no replica on this node is moving to another log directory.
+    /// Whether no log on this node is being opened, or moving to another log directory.
     pub fn is_settled(&self) -> bool {
-        self.moves.is_idle()
+        self.moves.is_idle() && !self.metadata.is_opening()
     }
 
     /// Adds the broker's metrics to a scrape. Returns within a few seconds even if a disk or

@@ -8,24 +8,32 @@
 //! This runs on the data lane, because it waits for logs that are opened or deleted. For logs in
 //! use it waits only briefly (`partition/metadata_changes.rs`). It never publishes a part of a
 //! metadata transaction.
+//!
+//! The first update leaves most existing logs unopened, and `deferred.rs` adds them later.
+
+mod deferred;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use milena_config::{Dynamic, InvalidConfig, Settings, TopicConfig};
 use milena_log::names;
-use milena_metadata::{Image, Partition as RegisteredPartition, Topic, dynamic};
+use milena_metadata::{ConfigResource, Image, Partition as RegisteredPartition, Topic, dynamic};
 use milena_metalog::{MetaEvent, MetaLog};
 use milena_probe::{always, sometimes};
 use milena_replica::{ActiveBrokers, Event, Leadership};
-use milena_runtime::sync::{Mutex, Semaphore, mpsc};
+use milena_runtime::sync::{Mutex, Notify};
 use milena_runtime::{Lane, Runtime, select};
-use milena_types::{HighWatermark, Offset, Timestamp, TopicId, TopicIdPartition, TopicPartition};
+use milena_types::{
+    HighWatermark, Offset, PartitionIndex, Timestamp, TopicId, TopicIdPartition, TopicName,
+    TopicPartition,
+};
 use milena_wire::metadata_record::MetadataRecord;
 
 use crate::broker_config::BrokerConfig;
 use crate::coordinators::Coordinators;
 use crate::log_directories::LogDirectories;
+use crate::log_jobs::{LOGS_AT_ONCE, LogJobs};
 use crate::metadata_view::MetadataView;
 use crate::partition::Partition;
 use crate::partition::metadata_changes::{MetadataChange, until_applied};
@@ -33,17 +41,12 @@ use crate::placement::assignments::DirectoryReports;
 use crate::placement::log_opening::{LogOpening, WantedLog};
 use crate::placement::log_placement::ReplicaMetadata;
 use crate::placement::reopen_schedule::ReopenSchedule;
-use crate::placement::stray_logs::StrayLogs;
 use crate::registration::Registration;
 use crate::replication::fetchers::Fetchers;
 use crate::replication::replica_removal::ReplicaRemoval;
 use crate::replication::replica_repair;
 use crate::replication_throttles::Throttles;
 use crate::snapshot::{Hosted, Snapshot};
-
-/// How many logs are opened, created or closed at the same time. Each waits for the disk several
-/// times.
-pub(crate) const LOGS_AT_ONCE: usize = 16;
 
 /// Applies committed metadata.
 pub(crate) struct MetadataUpdates {
@@ -60,6 +63,8 @@ pub(crate) struct MetadataUpdates {
     /// Locked during an update. True once the logs are being closed; then there are no more
     /// updates.
     pub(crate) is_closed: Mutex<bool>,
+    /// Notified when an error of the disk has kept a deferred log from opening.
+    pub(crate) open_failed: Notify,
 }
 
 /// The metadata that was read from the log and is not published yet.
@@ -84,7 +89,7 @@ impl MetadataUpdates {
             });
     }
 
-    async fn follow(&self, metalog: &MetaLog) {
+    async fn follow(self: &Arc<MetadataUpdates>, metalog: &MetaLog) {
         let mut subscription = metalog.subscribe(Offset::ZERO);
         let mut new = Unpublished::default();
         // The offset up to which the log must be read before anything is published.
@@ -109,6 +114,10 @@ impl MetadataUpdates {
                     // The metadata log has stopped, and reports the reason itself.
                     None => return,
                 },
+                () = self.open_failed.notified() => {
+                    reopening.failed(self.runtime.now().monotonic);
+                    continue;
+                }
                 // Logs that a disk error kept from opening are tried again: their topics count as
                 // changed.
                 () = self.runtime.sleep_until(reopening.next()), if history_end.is_some() => {
@@ -138,10 +147,11 @@ impl MetadataUpdates {
 
             if !is_cleaned_up {
                 is_cleaned_up = true;
-                self.clean_up(&new).await;
+                self.begin_opening(&new.image, new.deleted()).await;
             }
 
             let changed = std::mem::take(&mut new.changed);
+            self.open_leaving(&new.image, &changed).await;
             self.publish(&new.image, metalog.kraft_version(), changed.clone())
                 .await;
             if self.has_logs_to_retry(&changed).await {
@@ -166,23 +176,6 @@ impl MetadataUpdates {
     /// Waits for an update that is under way, and prevents further ones.
     pub(crate) async fn close(&self) {
         *self.is_closed.lock().await = true;
-    }
-
-    /// Cleans up the log directories before the first partition is opened.
-    async fn clean_up(&self, new: &Unpublished) {
-        let deleted = new
-            .changed
-            .iter()
-            .filter(|id| new.image.topic_by_id(**id).is_none())
-            .copied()
-            .collect();
-        let stray_logs = StrayLogs {
-            removal: &self.removal.logs,
-            node_id: self.registration.node_id,
-            image: &new.image,
-            deleted: &deleted,
-        };
-        stray_logs.clean_up().await;
     }
 
     /// Whether an error of the disk has kept a log of one of `topics` from opening.
@@ -212,6 +205,7 @@ impl MetadataUpdates {
     /// Removes the partitions that had an error of the disk from the snapshot, so that they are
     /// opened again. Returns their topics.
     async fn remove_offline(&self) -> BTreeSet<TopicId> {
+        let _updating = self.is_closed.lock().await;
         let snapshot = self.metadata.snapshot().await;
         let can_retry = |hosted: &Hosted| matches!(hosted, Hosted::Offline { can_retry: true });
         let topics: BTreeSet<TopicId> = snapshot
@@ -259,18 +253,23 @@ impl MetadataUpdates {
 
         // Replicas are removed before any log is opened, since a new log may need the name of a
         // removed one.
+        let mut leaving = Vec::new();
         for id in &changed {
+            if let Some(earlier) = before.image.topic_by_id(*id) {
+                leaving.extend(self.leaving_replicas(earlier, &next));
+            }
+
             match image.topic_by_id(*id) {
                 Some(topic) => {
                     let in_effect = self.topic_settings(topic, image, &before.image, &settings);
                     next.settings.insert(*id, Arc::new(in_effect));
-                    self.remove_moved(topic, &mut next).await;
                     replica_repair::remove_damaged(server.node_id, &self.removal, topic, &mut next)
                         .await;
                 }
-                None => self.remove_topic(*id, &mut next).await,
+                None => drop(next.settings.remove(id)),
             }
         }
+        self.removal.remove(leaving, &mut next).await;
 
         self.open_missing(&changed, &mut next).await;
 
@@ -305,22 +304,17 @@ impl MetadataUpdates {
     /// Opens the logs of new partitions on this node, several at the same time.
     async fn open_missing(&self, changed: &BTreeSet<TopicId>, next: &mut Snapshot) {
         let node = self.registration.node_id;
-        let permits = Arc::new(Semaphore::new(LOGS_AT_ONCE));
-        let (sender, mut opened) = mpsc::channel(LOGS_AT_ONCE);
+        let jobs = LogJobs::new(&self.runtime, "open-log", LOGS_AT_ONCE);
         let before = self.metadata.snapshot().await;
 
         for topic in changed.iter().filter_map(|id| next.image.topic_by_id(*id)) {
-            let settings = next
-                .settings
-                .get(&topic.id)
-                .expect("settings are made before logs are opened");
-
             for (index, registered) in &topic.partitions {
                 let id = TopicIdPartition {
                     topic_id: topic.id,
                     partition: *index,
                 };
-                if next.hosted.contains_key(&id) || !registered.replicas.contains(&node) {
+                let is_known = next.hosted.contains_key(&id) || next.opening.contains(&id);
+                if is_known || !registered.replicas.contains(&node) {
                     continue;
                 }
 
@@ -334,36 +328,14 @@ impl MetadataUpdates {
                 let is_first_update = before.image.next_offset() <= Offset::ZERO;
                 let is_new = !is_first_update && !was_here;
 
-                let resolve = |id| self.directories.resolve(id);
-                let wanted = WantedLog {
-                    name: TopicPartition {
-                        topic: topic.name.clone(),
-                        partition: *index,
-                    },
-                    id,
-                    settings: settings.clone(),
-                    replica: ReplicaMetadata::of(registered, node, is_new, resolve),
-                };
-
+                let wanted = self.wanted_log(next, topic, *index, is_new);
                 let opening = self.opening.clone();
-                let permits = permits.clone();
-                let sender = sender.clone();
-                self.runtime.spawn(Lane::Data, "open-log", async move {
-                    let permit = permits
-                        .acquire()
-                        .await
-                        .expect("the semaphore is never closed");
-                    let hosted = opening.open(wanted).await;
-                    drop(permit);
-
-                    // this fails only if the node is being dropped
-                    let _ = sender.send((id, hosted)).await;
-                });
+                jobs.start(async move { (id, opening.open(wanted).await) })
+                    .await;
             }
         }
 
-        drop(sender);
-        while let Some((id, hosted)) = opened.recv().await {
+        for (id, hosted) in jobs.finish().await {
             if let Hosted::Online(partition) = &hosted {
                 partition.change_active_brokers(next.active.clone()).await;
             }
@@ -373,46 +345,84 @@ impl MetadataUpdates {
         }
     }
 
+    /// What opening the log of partition `index` of `topic` needs to know from `snapshot`.
+    fn wanted_log(
+        &self,
+        snapshot: &Snapshot,
+        topic: &Topic,
+        index: PartitionIndex,
+        is_new: bool,
+    ) -> WantedLog {
+        let registered = topic.partition(index).expect("the topic has it");
+        let settings = snapshot
+            .settings
+            .get(&topic.id)
+            .expect("settings are made before logs are opened");
+
+        let resolve = |id| self.directories.resolve(id);
+        WantedLog {
+            name: TopicPartition {
+                topic: topic.name.clone(),
+                partition: index,
+            },
+            id: TopicIdPartition {
+                topic_id: topic.id,
+                partition: index,
+            },
+            settings: settings.clone(),
+            replica: ReplicaMetadata::of(registered, self.registration.node_id, is_new, resolve),
+            must_exist: false,
+        }
+    }
+
     /// Tells the partitions of `topic` on this node their settings and their leader. Returns those
     /// that were busy and apply the change later.
     async fn apply_to_partitions(&self, topic: &Topic, next: &Snapshot) -> Vec<Arc<Partition>> {
-        let settings = next
-            .settings
-            .get(&topic.id)
-            .expect("every topic of the image has settings");
-
         let mut busy = Vec::new();
-        for (index, registered) in &topic.partitions {
+        for index in topic.partitions.keys() {
             let id = TopicIdPartition {
                 topic_id: topic.id,
                 partition: *index,
             };
 
-            let Some(Hosted::Online(partition)) = next.hosted.get(&id) else {
-                continue;
-            };
-
-            let event = self.leadership_event(registered);
-            let leader_to_follow = match &event {
-                Event::Follow { leader, .. } => *leader,
-                _ => None,
-            };
-            self.fetchers().assign(partition, leader_to_follow).await;
-            if matches!(event, Event::Follow { .. }) {
-                partition.state.with(|state| state.repair.follows()).await;
-            }
-
-            let change = MetadataChange {
-                settings: self.opening.settings.with(settings, *index),
-                event,
-            };
-            let is_deferred = partition.apply_or_defer(change).await;
-            if is_deferred {
+            if let Some(Hosted::Online(partition)) = next.hosted.get(&id)
+                && self.apply_to_partition(partition, next).await
+            {
                 busy.push(partition.clone());
             }
         }
 
         busy
+    }
+
+    /// Tells `partition` its settings and its leader. Returns true if it was busy and applies the
+    /// change later.
+    async fn apply_to_partition(&self, partition: &Arc<Partition>, next: &Snapshot) -> bool {
+        let id = partition.id;
+        let registered = next
+            .image
+            .partition(id.topic_id, id.partition)
+            .expect("a hosted partition is in the image");
+        let settings = next
+            .settings
+            .get(&id.topic_id)
+            .expect("every topic of the image has settings");
+
+        let event = self.leadership_event(registered);
+        let leader_to_follow = match &event {
+            Event::Follow { leader, .. } => *leader,
+            _ => None,
+        };
+        self.fetchers().assign(partition, leader_to_follow).await;
+        if matches!(event, Event::Follow { .. }) {
+            partition.state.with(|state| state.repair.follows()).await;
+        }
+
+        let change = MetadataChange {
+            settings: self.opening.settings.with(settings, id.partition),
+            event,
+        };
+        partition.apply_or_defer(change).await
     }
 
     fn fetchers(&self) -> &Fetchers {
@@ -479,48 +489,41 @@ impl MetadataUpdates {
         stored.config
     }
 
-    /// Removes the partitions of a deleted topic. Their logs are deleted before another topic can
-    /// have its name (L18).
-    async fn remove_topic(&self, id: TopicId, next: &mut Snapshot) {
-        next.settings.remove(&id);
-        let removed: Vec<TopicIdPartition> = next
-            .hosted
-            .keys()
-            .filter(|partition| partition.topic_id == id)
-            .copied()
-            .collect();
-        let before = self.metadata.snapshot().await;
-
-        for partition in removed {
-            let topic = before
-                .image
-                .topic_by_id(id)
-                .expect("a hosted partition has a topic");
-            self.removal.remove(&topic.name, partition, next).await;
-            sometimes!("a partition was deleted");
-        }
-    }
-
-    /// Removes the partitions of `topic` that moved to other brokers, which have all committed
-    /// records (KIP-455).
-    async fn remove_moved(&self, topic: &Topic, next: &mut Snapshot) {
-        for (index, registered) in &topic.partitions {
+    /// The replicas of the topic `earlier` that must leave this node with `next`: the topic was
+    /// deleted, or the partition moved to other brokers, which have all committed records
+    /// (KIP-455). Their logs are deleted before another topic can have their name (L18).
+    fn leaving_replicas(
+        &self,
+        earlier: &Topic,
+        next: &Snapshot,
+    ) -> Vec<(TopicName, TopicIdPartition)> {
+        let mut leaving = Vec::new();
+        for index in earlier.partitions.keys() {
             let id = TopicIdPartition {
-                topic_id: topic.id,
+                topic_id: earlier.id,
                 partition: *index,
             };
-
-            if !registered.replicas.contains(&self.registration.node_id)
-                && next.hosted.contains_key(&id)
-            {
-                sometimes!("a partition went to other brokers");
-                tracing::info!(
-                    partition = %names::log_dir(&topic.name, *index),
-                    "the partition moved to other brokers, and is deleted here"
-                );
-                self.removal.remove(&topic.name, id, next).await;
+            if !next.hosted.contains_key(&id) {
+                continue;
             }
+
+            match next.image.partition(earlier.id, *index) {
+                Some(registered) if registered.replicas.contains(&self.registration.node_id) => {
+                    continue;
+                }
+                Some(_) => {
+                    sometimes!("a partition went to other brokers");
+                    tracing::info!(
+                        partition = %names::log_dir(&earlier.name, *index),
+                        "the partition moved to other brokers, and is deleted here"
+                    );
+                }
+                None => sometimes!("a partition was deleted"),
+            }
+            leaving.push((earlier.name.clone(), id));
         }
+
+        leaving
     }
 }
 
@@ -541,7 +544,11 @@ impl Unpublished {
                 MetadataRecord::RemoveTopic(topic) => {
                     self.changed.insert(topic.topic_id);
                 }
-                // a setting of brokers can apply to all topics, and the record has no topic ids
+                MetadataRecord::Config(config) if config.resource_type == ConfigResource::TOPIC => {
+                    let topic = self.image.topic(&config.resource_name);
+                    self.changed.extend(topic.map(|topic| topic.id));
+                }
+                // a setting of brokers can apply to all topics
                 MetadataRecord::Config(_) => self.all_changed(),
                 // it changes partition epochs, which leaders must know
                 MetadataRecord::ClearElr(_) => self.all_changed(),
@@ -561,6 +568,14 @@ impl Unpublished {
         self.all_changed();
         self.image = Image::restore(records, end);
         self.all_changed();
+    }
+
+    /// The changed topics that do not exist any more.
+    fn deleted(&self) -> BTreeSet<TopicId> {
+        let changed = self.changed.iter().copied();
+        changed
+            .filter(|id| self.image.topic_by_id(*id).is_none())
+            .collect()
     }
 
     fn all_changed(&mut self) {

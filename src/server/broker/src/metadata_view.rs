@@ -1,15 +1,23 @@
 //! The metadata that this broker shows its clients and its own tasks. It must never go back to
-//! older metadata.
+//! older metadata. After a start, it is also where tasks ask and wait for logs that are not open
+//! yet.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 use milena_metadata::Image;
-use milena_probe::always;
+use milena_probe::{always, sometimes};
 use milena_runtime::{Runtime, Shared, Signal};
-use milena_types::Offset;
+use milena_types::{Offset, TopicIdPartition};
 
+use crate::opening_queue::OpeningQueue;
 use crate::snapshot::Snapshot;
+
+/// How long a request waits for logs that the start has not opened yet. Later requests of its
+/// connection wait with it.
+pub(crate) const OPENING_WAIT: Duration = Duration::from_millis(500);
 
 /// The newest published snapshot. Clones share it.
 #[derive(Clone)]
@@ -17,6 +25,9 @@ pub(crate) struct MetadataView {
     snapshot: Shared<Arc<Snapshot>>,
     published: Arc<Signal>,
     has_quotas: Arc<AtomicBool>,
+    is_opening: Arc<AtomicBool>,
+    opening_queue: Shared<OpeningQueue>,
+    runtime: Runtime,
 }
 
 impl MetadataView {
@@ -27,6 +38,7 @@ impl MetadataView {
             kraft_version: 0,
             active: Default::default(),
             hosted: Default::default(),
+            opening: Default::default(),
             settings: Default::default(),
         };
 
@@ -34,6 +46,9 @@ impl MetadataView {
             snapshot: runtime.shared(Arc::new(empty)),
             published: Arc::new(Signal::new()),
             has_quotas: Arc::default(),
+            is_opening: Arc::default(),
+            opening_queue: runtime.shared(OpeningQueue::default()),
+            runtime: runtime.clone(),
         }
     }
 
@@ -56,7 +71,8 @@ impl MetadataView {
     /// Replaces the snapshot.
     pub(crate) async fn publish(&self, next: Snapshot) {
         let next = Arc::new(next);
-        self.snapshot
+        let previous = self
+            .snapshot
             .with(|snapshot| {
                 always!(
                     next.image.next_offset() >= snapshot.image.next_offset(),
@@ -64,11 +80,15 @@ impl MetadataView {
                 );
                 self.has_quotas
                     .store(!next.image.client_quotas().is_empty(), Ordering::Relaxed);
-                *snapshot = next;
+                self.is_opening
+                    .store(!next.opening.is_empty(), Ordering::Relaxed);
+                std::mem::replace(snapshot, next)
             })
             .await;
-
         self.published.raise();
+
+        // Freeing a large snapshot takes milliseconds, and every request needs the lock.
+        drop(previous);
     }
 
     /// Waits until a snapshot is published that meets `condition`.
@@ -82,5 +102,67 @@ impl MetadataView {
     pub(crate) fn offset(&self) -> Offset {
         self.snapshot
             .with_now(|snapshot| snapshot.image.next_offset().plus(-1))
+    }
+}
+
+/// The logs that a start opens while the broker serves.
+impl MetadataView {
+    /// Whether the newest snapshot has any. Every request asks, so this takes no lock.
+    #[inline]
+    pub(crate) fn is_opening(&self) -> bool {
+        self.is_opening.load(Ordering::Relaxed)
+    }
+
+    /// Queues the logs of `partitions`, before the first metadata is published.
+    pub(crate) async fn defer(&self, partitions: BTreeSet<TopicIdPartition>) {
+        let filled = OpeningQueue::new(&partitions);
+        self.opening_queue.with(|queue| *queue = filled).await;
+
+        let mut next = (*self.snapshot().await).clone();
+        next.opening = partitions;
+        self.publish(next).await;
+    }
+
+    /// Takes the log to open next from the queue.
+    pub(crate) async fn next_to_open(&self) -> Option<TopicIdPartition> {
+        self.opening_queue.with(OpeningQueue::pop).await
+    }
+
+    /// Moves the logs of `partitions` forward in the queue.
+    pub(crate) async fn open_first(&self, partitions: &[TopicIdPartition]) {
+        self.opening_queue.with(|queue| queue.ask(partitions)).await;
+    }
+
+    /// Waits until each log of `partitions` is open, or has failed to open.
+    pub(crate) async fn until_open(&self, mut partitions: &[TopicIdPartition]) {
+        self.until(|snapshot| {
+            while let [first, rest @ ..] = partitions
+                && !snapshot.opening.contains(first)
+            {
+                partitions = rest;
+            }
+            partitions.is_empty()
+        })
+        .await;
+    }
+
+    /// Has the logs of `partitions` opened next, and waits for them, but not longer than `wait`.
+    pub(crate) async fn wait_for_logs(&self, partitions: &[TopicIdPartition], wait: Duration) {
+        if partitions.is_empty() {
+            return;
+        }
+
+        self.open_first(partitions).await;
+        let waited = self
+            .runtime
+            .timeout(wait, self.until_open(partitions))
+            .await;
+        sometimes!("a request waited until its log was open", waited.is_ok());
+        sometimes!("a request met a log that was not open yet", waited.is_err());
+    }
+
+    /// Waits until all logs are open, or have failed to open.
+    pub(crate) async fn until_all_open(&self) {
+        self.until(|snapshot| snapshot.opening.is_empty()).await;
     }
 }

@@ -109,6 +109,9 @@ impl BrokerService {
     /// waits for the answer, and sees its effects.
     async fn answer(&self, request: Request) -> Call {
         let broker = &self.0;
+        if broker.metadata.is_opening() {
+            Box::pin(handler::unopened::wait_for_logs(broker, &request)).await;
+        }
         let access = &broker.access(&request);
 
         match request.key {

@@ -2,7 +2,7 @@
 //! on this node, which already behave as it says. A handler uses one snapshot for its whole
 //! request.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use milena_config::TopicConfig;
@@ -22,8 +22,10 @@ pub struct Snapshot {
     pub kraft_version: i16,
     /// The active brokers, as the partitions know them.
     pub active: Arc<ActiveBrokers>,
-    /// The partitions on this node.
+    /// The partitions on this node, except those in `opening`.
     pub hosted: BTreeMap<TopicIdPartition, Hosted>,
+    /// The partitions on this node whose logs the start has not opened yet.
+    pub opening: BTreeSet<TopicIdPartition>,
     /// The settings in effect for each topic.
     pub settings: BTreeMap<TopicId, Arc<TopicConfig>>,
 }
@@ -105,8 +107,8 @@ impl Snapshot {
     }
 
     /// The partition `index` of `topic`. Fails with `UNKNOWN_TOPIC_OR_PARTITION`, with
-    /// `NOT_LEADER_OR_FOLLOWER` if this node has no replica, or with `KAFKA_STORAGE_ERROR` if its
-    /// log could not be opened.
+    /// `NOT_LEADER_OR_FOLLOWER` if this node has no replica or its log is not open yet, or with
+    /// `KAFKA_STORAGE_ERROR` if its log could not be opened.
     pub fn partition_of(&self, topic: &Topic, index: i32) -> Result<Found, ErrorCode> {
         let partition = PartitionIndex(index);
         if topic.partition(partition).is_none() {

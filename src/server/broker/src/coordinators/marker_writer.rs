@@ -8,12 +8,12 @@ use milena_probe::sometimes;
 use milena_replica::{AckWait, Acknowledgement};
 use milena_runtime::{Runtime, select};
 use milena_types::internal_topics::CONSUMER_OFFSETS;
-use milena_types::{ErrorCode, Instant, TopicPartition};
+use milena_types::{ErrorCode, Instant, TopicIdPartition, TopicPartition};
 
 use crate::coordinators::group_rules::GroupRules;
 use crate::coordinators::topic_coordinators::TopicCoordinators;
 use crate::fetch::purgatory::{Expired, Kind, Purgatory};
-use crate::metadata_view::MetadataView;
+use crate::metadata_view::{MetadataView, OPENING_WAIT};
 use crate::partition::Partition;
 use crate::partition::refused::Refused;
 use crate::partition::transactions::OffsetsMarker;
@@ -58,6 +58,10 @@ impl MarkerWriter {
         marker: &NewMarker,
         deadline: Instant,
     ) -> ErrorCode {
+        if self.metadata.is_opening() {
+            self.wait_for_log(partition).await;
+        }
+
         let found = self
             .metadata
             .snapshot()
@@ -96,6 +100,22 @@ impl MarkerWriter {
                 );
                 refused.code
             }
+        }
+    }
+
+    /// Waits a moment if the start has not opened the log of `partition` yet.
+    async fn wait_for_log(&self, partition: &TopicPartition) {
+        let snapshot = self.metadata.snapshot().await;
+        let Some(topic) = snapshot.image.topic(partition.topic.as_str()) else {
+            return;
+        };
+
+        let id = TopicIdPartition {
+            topic_id: topic.id,
+            partition: partition.partition,
+        };
+        if snapshot.opening.contains(&id) {
+            self.metadata.wait_for_logs(&[id], OPENING_WAIT).await;
         }
     }
 

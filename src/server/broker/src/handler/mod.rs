@@ -15,6 +15,7 @@ pub mod offset_for_leader_epoch;
 pub mod produce;
 pub mod sasl;
 pub mod transactions;
+pub(crate) mod unopened;
 
 use milena_rpc::{Reply, ReplyFuture};
 use milena_security::acl::{Access, Operation, ResourceType};

@@ -119,6 +119,16 @@ impl LogDirectory {
             || self.points.get(dir) > Offset::ZERO
     }
 
+    /// Whether any of its checkpoints names a log in `dir`.
+    pub(crate) fn is_in_checkpoints(&self, dir: &str) -> bool {
+        let points = &self.points;
+        let checkpoints = [&self.high_watermarks, points.log_starts(), points.cleaned()];
+        points.get(dir) > Offset::ZERO
+            || checkpoints
+                .iter()
+                .any(|checkpoint| checkpoint.get(dir).is_some())
+    }
+
     /// The checkpoint of the high watermarks of its partitions.
     pub fn high_watermarks(&self) -> &OffsetCheckpoint {
         &self.high_watermarks

@@ -55,6 +55,8 @@ pub(crate) fn start(
     };
 
     runtime.spawn(Lane::Data, "log-scrubber", async move {
+        // a log that misses the first round would wait for a whole interval
+        scrubber.metadata.until_all_open().await;
         while scrubber.is_running() {
             scrubber.step().await;
         }

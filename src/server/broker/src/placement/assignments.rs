@@ -52,9 +52,14 @@ impl DirectoryReports {
                 topic_id: topic.id,
                 partition: *index,
             };
-            if self.directory_to_report(snapshot, id).is_some() {
-                self.queue.add(id, ());
-            }
+            self.check_partition(id, snapshot);
+        }
+    }
+
+    /// As [`DirectoryReports::check`], for one partition.
+    pub(crate) fn check_partition(&self, id: TopicIdPartition, snapshot: &Snapshot) {
+        if self.directory_to_report(snapshot, id).is_some() {
+            self.queue.add(id, ());
         }
     }
 

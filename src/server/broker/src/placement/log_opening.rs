@@ -19,6 +19,10 @@ use crate::placement::log_placement::{PlacementError, ReplicaMetadata, place};
 use crate::placement::log_removal::LogRemoval;
 use crate::snapshot::Hosted;
 
+/// Why a log is not created again.
+const DISAPPEARED: &str = "its directory has disappeared since the start: put it back, or start the \
+                           node again without it";
+
 /// A partition that needs a log on this node.
 pub(crate) struct WantedLog {
     /// Its name.
@@ -29,6 +33,8 @@ pub(crate) struct WantedLog {
     pub settings: Arc<TopicConfig>,
     /// What the metadata says about the replica here.
     pub replica: ReplicaMetadata,
+    /// Whether the start has seen the log, and so has not reported it as lost.
+    pub must_exist: bool,
 }
 
 /// Opens logs.
@@ -128,6 +134,10 @@ impl LogOpening {
     ) -> Result<Opened, OutOfService> {
         let (directory, exists) = match self.find(wanted).await? {
             Some(directory) => (directory, true),
+            // The replica may lead by now, and must not do so with an empty log.
+            None if wanted.must_exist && !wanted.replica.is_out_of_sync => {
+                return Err(OutOfService::permanent(DISAPPEARED.to_owned()));
+            }
             None => (self.place_new(wanted)?, false),
         };
         let was_missing = directory.is_missing(&wanted.name.to_string());

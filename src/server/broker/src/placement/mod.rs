@@ -4,6 +4,7 @@
 pub(crate) mod assignments;
 pub(crate) mod clean_shutdown;
 pub(crate) mod damaged_replicas;
+pub(crate) mod deferred_logs;
 pub(crate) mod log_opening;
 pub(crate) mod log_placement;
 pub(crate) mod log_removal;

@@ -1,17 +1,20 @@
 //! Cleans up the log directories at the start: logs that a crash kept from being deleted, and logs
 //! that do not belong to a partition on this node. It deletes only what the metadata says was
-//! deleted, and logs one message for everything that it leaves.
+//! deleted, and logs one message for everything that it leaves. A log that is opened later
+//! (`deferred_logs.rs`) is examined just before that.
 
 use std::collections::BTreeSet;
 
-use milena_log::deletion::{RootEntry, survey};
+use milena_log::deletion::{RootEntry, survey_entries};
 use milena_log::{Deletion, LogError, is_no_space, names};
-use milena_metadata::{Image, Topic};
+use milena_metadata::Image;
 use milena_metalog::names::DIR as METADATA_LOG;
 use milena_probe::sometimes;
+use milena_runtime::{Entry, EntryKind};
 use milena_types::{NodeId, Offset, TopicId};
 
 use crate::log_directories::log_directory::LogDirectory;
+use crate::placement::deferred_logs::{Listing, replica_named};
 use crate::placement::log_removal::LogRemoval;
 
 /// A directory that file systems create.
@@ -19,113 +22,92 @@ const LOST_AND_FOUND: &str = "lost+found";
 /// The most names in one message.
 const NAMED_MAX: usize = 3;
 
-/// The clean-up of the log directories, before any partition is opened.
-pub(crate) struct StrayLogs<'a> {
+/// The clean-up of the log directories. It comes before a log is opened.
+pub(crate) struct StrayLogs {
     /// Removes logs.
-    pub removal: &'a LogRemoval,
+    pub removal: LogRemoval,
     /// This node.
     pub node_id: NodeId,
-    /// The metadata.
-    pub image: &'a Image,
-    /// The topics that were deleted, according to the metadata log.
-    pub deleted: &'a BTreeSet<TopicId>,
+    /// The topics that were deleted before the start, according to the metadata log.
+    pub deleted: BTreeSet<TopicId>,
 }
 
-impl StrayLogs<'_> {
-    /// Cleans up all log directories. A directory with a disk error is taken out of service.
-    pub(crate) async fn clean_up(&self) {
-        for directory in self.removal.directories.all() {
-            if let Err(error) = self.clean_up_directory(directory).await {
+/// What became of an entry of a log directory.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Outcome {
+    /// It is the log of a partition on this node.
+    Owned,
+    /// It is something else, and was left as it is.
+    Left,
+    /// It was deleted or set aside.
+    Removed,
+}
+
+impl StrayLogs {
+    /// Cleans up the listed log directories. One with a disk error is taken out of service.
+    pub(crate) async fn clean_up(&self, image: &Image, listings: Vec<Listing>) {
+        for listing in listings {
+            let directory = listing.directory.clone();
+            if let Err(error) = self.clean_up_directory(image, listing).await {
                 directory.fail(&error.to_string());
             }
         }
     }
 
-    async fn clean_up_directory(&self, log_directory: &LogDirectory) -> Result<(), LogError> {
-        let disk = log_directory.disk();
-        let points = log_directory.points();
-        let surveyed = survey(disk).await?;
-
-        let mut existing = BTreeSet::new();
-        let mut removed = BTreeSet::new();
-        for (dir, found) in &surveyed {
-            if *found != RootEntry::StrayFile {
-                existing.insert(dir.clone());
-            }
-            if let Some(original) = removed_log(dir, *found) {
-                removed.insert(original);
-            }
+    /// Examines the deferred log `dir`, which may belong to an earlier topic of the same name.
+    /// Returns whether it stays.
+    pub(crate) async fn check_deferred(
+        &self,
+        image: &Image,
+        directory: &LogDirectory,
+        dir: String,
+    ) -> bool {
+        if directory.has_failed() {
+            return true;
         }
 
-        let mut partitions = 0;
+        let entry = Entry {
+            name: dir,
+            kind: EntryKind::Directory,
+        };
+        let mut surveyed = survey_entries(directory.disk(), vec![entry]).await;
+        let (dir, found) = surveyed.pop().expect("every directory is surveyed");
+
+        match self.clean_up_entry(image, directory, dir, found).await {
+            Ok(Outcome::Owned | Outcome::Left) => true,
+            Ok(Outcome::Removed) => {
+                sometimes!("a deferred log belonged to another topic");
+                self.removal.directories.uncount_log(directory);
+                false
+            }
+            Err(error) => {
+                directory.fail(&error.to_string());
+                true
+            }
+        }
+    }
+
+    async fn clean_up_directory(&self, image: &Image, listing: Listing) -> Result<(), LogError> {
+        let log_directory = &listing.directory;
+        let disk = log_directory.disk();
+        let surveyed = survey_entries(disk, listing.entries).await;
+
+        let mut partitions = listing.deferred.len();
+        let mut existing: BTreeSet<String> = listing.deferred.into_iter().collect();
+        let mut removed = BTreeSet::new();
         let mut stray_files = Vec::new();
         for (dir, found) in surveyed {
-            let directory = disk.path();
-            match found {
-                _ if dir == METADATA_LOG || dir == LOST_AND_FOUND => {}
-                RootEntry::Deleted => points
-                    .deletion_queue()
-                    .delete_later(Deletion::Directory(dir), self.removal.delay_ms),
-                RootEntry::Log(id) if log_directory.role().partitions && self.owns(&dir, id) => {
-                    partitions += 1
-                }
-                // a deleted log has no recovery point any more; one without was put back by an
-                // operator, or is very new
-                RootEntry::Log(id)
-                    if self.deleted.contains(&id) && points.get(&dir) > Offset::ZERO =>
-                {
-                    sometimes!("a start finished the deletion of a topic");
-                    self.removal.delete_later(log_directory, &dir).await?;
-                }
-                RootEntry::Log(id) => {
-                    let aside = self.removal.set_aside(log_directory, &dir).await?;
-                    tracing::warn!(
-                        directory,
-                        "`{dir}` belongs to topic id {id}, which has no such partition on this \
-                         node: it is kept as `{aside}` and not served; delete it if you do not \
-                         need it"
-                    );
-                }
-                RootEntry::Stray => {
-                    tracing::warn!(
-                        directory,
-                        "`{dir}` was set aside by an earlier start and is not served"
-                    );
-                }
-                // the partition of that name uses it, or reports what is wrong
-                RootEntry::Unfinished | RootEntry::UnknownTopic if self.expects(&dir) => {}
-                // an incomplete copy for another directory: the log is still in the old one
-                RootEntry::Unfinished | RootEntry::Future => {
-                    let is_copy = found == RootEntry::Future;
-                    sometimes!(
-                        "a start removed the partial copy of a log that was not moved",
-                        is_copy
-                    );
-                    sometimes!(
-                        "a start removed an incomplete log that belongs elsewhere now",
-                        !is_copy
-                    );
-                    self.removal.delete_later(log_directory, &dir).await?;
-                }
-                RootEntry::UnknownTopic => {
-                    let aside = self.removal.set_aside(log_directory, &dir).await?;
-                    tracing::warn!(
-                        directory,
-                        "`{dir}` has no topic id, and there is no partition of that name on this \
-                         node: it is kept as `{aside}` and not served; delete it if you do not \
-                         need it"
-                    );
-                }
-                // the survey logged it, and a partition in it fails to open
-                RootEntry::Unreadable => {}
-                RootEntry::Foreign => {
-                    tracing::warn!(
-                        directory,
-                        "`{dir}` is not the directory of a log, and is ignored"
-                    );
-                }
-                RootEntry::StrayFile => stray_files.push(dir),
+            if found == RootEntry::StrayFile {
+                stray_files.push(dir);
+                continue;
             }
+
+            existing.insert(dir.clone());
+            removed.extend(removed_log(&dir, found));
+            let outcome = self
+                .clean_up_entry(image, log_directory, dir, found)
+                .await?;
+            partitions += usize::from(outcome == Outcome::Owned);
         }
 
         self.removal
@@ -144,26 +126,90 @@ impl StrayLogs<'_> {
         forget_missing(log_directory, &existing, &removed).await
     }
 
-    /// Whether `dir` is the log of a partition on this node, with the topic id `id`.
-    fn owns(&self, dir: &str, id: TopicId) -> bool {
-        self.image
-            .topic_by_id(id)
-            .is_some_and(|topic| self.has_replica(topic, dir))
-    }
+    async fn clean_up_entry(
+        &self,
+        image: &Image,
+        log_directory: &LogDirectory,
+        dir: String,
+        found: RootEntry,
+    ) -> Result<Outcome, LogError> {
+        let directory = log_directory.disk().path();
+        let points = log_directory.points();
+        // The topic that has a partition of this name on this node.
+        let expected = replica_named(image, self.node_id, &dir).map(|(topic, _)| topic.id);
 
-    /// Whether `dir` is the name of a partition on this node.
-    fn expects(&self, dir: &str) -> bool {
-        let topic = dir
-            .rsplit_once('-')
-            .and_then(|(topic, _)| self.image.topic(topic));
-        topic.is_some_and(|topic| self.has_replica(topic, dir))
-    }
-
-    fn has_replica(&self, topic: &Topic, dir: &str) -> bool {
-        topic.partitions.iter().any(|(index, registration)| {
-            registration.replicas.contains(&self.node_id)
-                && names::log_dir(&topic.name, *index) == dir
-        })
+        let outcome = match found {
+            _ if dir == METADATA_LOG || dir == LOST_AND_FOUND => Outcome::Left,
+            RootEntry::Deleted => {
+                points
+                    .deletion_queue()
+                    .delete_later(Deletion::Directory(dir), self.removal.delay_ms);
+                Outcome::Removed
+            }
+            RootEntry::Log(id) if log_directory.role().partitions && expected == Some(id) => {
+                Outcome::Owned
+            }
+            // a deleted log has no recovery point any more; one without was put back by an
+            // operator, or is very new
+            RootEntry::Log(id) if self.deleted.contains(&id) && points.get(&dir) > Offset::ZERO => {
+                sometimes!("a start finished the deletion of a topic");
+                self.removal.delete_later(log_directory, &dir).await?;
+                Outcome::Removed
+            }
+            RootEntry::Log(id) => {
+                let aside = self.removal.set_aside(log_directory, &dir).await?;
+                tracing::warn!(
+                    directory,
+                    "`{dir}` belongs to topic id {id}, which has no such partition on this node: \
+                     it is kept as `{aside}` and not served; delete it if you do not need it"
+                );
+                Outcome::Removed
+            }
+            RootEntry::Stray => {
+                tracing::warn!(
+                    directory,
+                    "`{dir}` was set aside by an earlier start and is not served"
+                );
+                Outcome::Left
+            }
+            // the partition of that name uses it, or reports what is wrong
+            RootEntry::Unfinished | RootEntry::UnknownTopic if expected.is_some() => Outcome::Left,
+            // an incomplete copy for another directory: the log is still in the old one
+            RootEntry::Unfinished | RootEntry::Future => {
+                let is_copy = found == RootEntry::Future;
+                sometimes!(
+                    "a start removed the partial copy of a log that was not moved",
+                    is_copy
+                );
+                sometimes!(
+                    "a start removed an incomplete log that belongs elsewhere now",
+                    !is_copy
+                );
+                self.removal.delete_later(log_directory, &dir).await?;
+                Outcome::Removed
+            }
+            RootEntry::UnknownTopic => {
+                let aside = self.removal.set_aside(log_directory, &dir).await?;
+                tracing::warn!(
+                    directory,
+                    "`{dir}` has no topic id, and there is no partition of that name on this \
+                     node: it is kept as `{aside}` and not served; delete it if you do not need it"
+                );
+                Outcome::Removed
+            }
+            RootEntry::Foreign => {
+                tracing::warn!(
+                    directory,
+                    "`{dir}` is not the directory of a log, and is ignored"
+                );
+                Outcome::Left
+            }
+            // the survey logged it, and a partition in it fails to open
+            RootEntry::Unreadable => Outcome::Left,
+            // one message names all of them
+            RootEntry::StrayFile => Outcome::Left,
+        };
+        Ok(outcome)
     }
 }
 

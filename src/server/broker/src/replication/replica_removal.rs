@@ -4,27 +4,46 @@
 use std::sync::Arc;
 
 use milena_log::names;
+use milena_runtime::Runtime;
 use milena_types::{TopicIdPartition, TopicName};
 
+use crate::log_jobs::LogJobs;
 use crate::placement::log_removal::LogRemoval;
 use crate::replication::fetchers::Fetchers;
 use crate::snapshot::{Hosted, Snapshot};
 
+/// How many logs are deleted at the same time. Each deletion waits until the recovery points of all
+/// logs are written without its own, and those that wait together share one write.
+const DELETIONS_AT_ONCE: u32 = 1024;
+
 /// Removes replicas with their logs.
+#[derive(Clone)]
 pub(crate) struct ReplicaRemoval {
+    pub(crate) runtime: Runtime,
     pub(crate) fetchers: Arc<Fetchers>,
     pub(crate) logs: LogRemoval,
 }
 
 impl ReplicaRemoval {
-    /// Removes the replica of `id`, a partition of `topic`, from `next`, and deletes its log.
+    /// Removes `replicas`, each with the name of its topic, from `next`, and deletes their logs.
     pub(crate) async fn remove(
         &self,
-        topic: &TopicName,
-        id: TopicIdPartition,
+        replicas: Vec<(TopicName, TopicIdPartition)>,
         next: &mut Snapshot,
     ) {
-        let Some(Hosted::Online(partition)) = next.hosted.remove(&id) else {
+        let deletions = LogJobs::new(&self.runtime, "delete-log", DELETIONS_AT_ONCE);
+        for (topic, id) in replicas {
+            let hosted = next.hosted.remove(&id);
+            let removal = self.clone();
+            deletions
+                .start(async move { removal.delete(&topic, id, hosted).await })
+                .await;
+        }
+        deletions.finish().await;
+    }
+
+    async fn delete(&self, topic: &TopicName, id: TopicIdPartition, hosted: Option<Hosted>) {
+        let Some(Hosted::Online(partition)) = hosted else {
             let dir = names::log_dir(topic, id.partition);
             self.logs.delete_unopened(&dir, id.topic_id).await;
             return;

@@ -58,7 +58,8 @@ pub(crate) async fn remove_damaged(
             topic_id: topic.id,
             partition: *index,
         };
-        if !can_be_deleted(node, &removal.logs.directories, registered) {
+        let is_here = registered.replicas.contains(&node);
+        if !is_here || !can_be_deleted(node, &removal.logs.directories, registered) {
             continue;
         }
 
@@ -73,7 +74,7 @@ pub(crate) async fn remove_damaged(
                     partition = %partition.name,
                     "the log is damaged, and is created again from the other replicas"
                 );
-                removal.remove(&topic.name, id, next).await;
+                removal.remove(vec![(topic.name.clone(), id)], next).await;
             }
             // The log could not be opened. Without this entry it is opened again, and this time a
             // damaged log may be replaced.

@@ -181,7 +181,8 @@ async fn respond(
 
         // any client can claim to be a follower, but a real one fetches only partitions on this
         // node
-        let hosted = broker.snapshot().await.hosted.len();
+        let snapshot = broker.snapshot().await;
+        let hosted = snapshot.hosted.len() + snapshot.opening.len();
         let is_follower = matches!(fetch.client, Client::Follower(_))
             && fetch.partitions.len() <= hosted
             && fetch.access.allows_cluster(Operation::ClusterAction);

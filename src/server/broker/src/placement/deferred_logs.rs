@@ -1,0 +1,129 @@
+//! Which logs a start opens while the broker already serves. The choice costs one listing of each
+//! log directory, however many logs there are.
+//!
+//! The controller must know of every lost log before it unfences the broker (decision 0018). So a
+//! log is deferred only if its opening cannot end with the verdict "lost". All others are opened
+//! before the first metadata is published.
+
+use std::collections::BTreeMap;
+
+use milena_log::names;
+use milena_metadata::{Image, Topic};
+use milena_runtime::{Entry, EntryKind};
+use milena_types::internal_topics::is_internal;
+use milena_types::{DirectoryId, NodeId, PartitionIndex, TopicIdPartition};
+
+use crate::log_directories::LogDirectories;
+use crate::log_directories::log_directory::LogDirectory;
+
+/// The deferred logs, each with the log directory in which it was listed.
+pub(crate) type DeferredLogs = BTreeMap<TopicIdPartition, DirectoryId>;
+
+/// The root of a log directory at the start.
+pub(crate) struct Listing {
+    pub directory: LogDirectory,
+    /// The entries that must be examined before the broker serves, sorted by name.
+    pub entries: Vec<Entry>,
+    /// The names of the deferred logs.
+    pub deferred: Vec<String>,
+}
+
+/// Lists all log directories. One with a disk error is taken out of service.
+pub(crate) async fn list(directories: &LogDirectories) -> Vec<Listing> {
+    let mut listings = Vec::new();
+    for directory in directories.all() {
+        match directory.disk().list("").await {
+            Ok(entries) => listings.push(Listing {
+                directory: directory.clone(),
+                entries,
+                deferred: Vec::new(),
+            }),
+            Err(error) => directory.fail(&format!("listing it failed: {error}")),
+        }
+    }
+    listings
+}
+
+/// Chooses the logs of `node` that are deferred, and moves them out of the entries of `listings`.
+pub(crate) fn defer(listings: &mut [Listing], image: &Image, node: NodeId) -> DeferredLogs {
+    let mut deferred = DeferredLogs::new();
+
+    // Every log that a start has to create in a new directory counts as lost. That can be any log,
+    // since the one with its name may turn out to belong to an earlier topic.
+    let is_new = |directory: &LogDirectory| directory.role().partitions && directory.is_new();
+    if listings.iter().any(|listing| is_new(&listing.directory)) {
+        return deferred;
+    }
+
+    for number in 0..listings.len() {
+        let directory = listings[number].directory.clone();
+        if !directory.role().partitions || directory.has_failed() {
+            continue;
+        }
+
+        for entry in std::mem::take(&mut listings[number].entries) {
+            match deferrable(&entry, &directory, listings, image, node) {
+                Some(id) => {
+                    deferred.insert(id, directory.id());
+                    listings[number].deferred.push(entry.name);
+                }
+                None => listings[number].entries.push(entry),
+            }
+        }
+    }
+
+    deferred
+}
+
+/// The partition whose log is `entry` of `directory`, if that log can be deferred.
+fn deferrable(
+    entry: &Entry,
+    directory: &LogDirectory,
+    listings: &[Listing],
+    image: &Image,
+    node: NodeId,
+) -> Option<TopicIdPartition> {
+    let (topic, id) = replica_named(image, node, &entry.name)?;
+
+    // A broker that lacked some of its coordinators would list too few groups and transactions.
+    if entry.kind != EntryKind::Directory || is_internal(topic.name.as_str()) {
+        return None;
+    }
+
+    // The current log may be the other one, or may be missing from the other directory.
+    let is_known_elsewhere = listings
+        .iter()
+        .filter(|other| other.directory.id() != directory.id())
+        .any(|other| other.knows(&entry.name));
+    (!is_known_elsewhere).then_some(id)
+}
+
+impl Listing {
+    /// Whether the directory has an entry `dir` that is not deferred, or a checkpoint names one.
+    fn knows(&self, dir: &str) -> bool {
+        let listed = self
+            .entries
+            .binary_search_by(|entry| entry.name.as_str().cmp(dir));
+        listed.is_ok() || self.directory.is_in_checkpoints(dir)
+    }
+}
+
+/// The partition with a replica on `node` whose log has the name `dir`, and its topic.
+pub(crate) fn replica_named<'a>(
+    image: &'a Image,
+    node: NodeId,
+    dir: &str,
+) -> Option<(&'a Topic, TopicIdPartition)> {
+    let (name, index) = dir.rsplit_once('-')?;
+    let topic = image.topic(name)?;
+    let partition = PartitionIndex(index.parse().ok()?);
+
+    // `orders-01` parses like `orders-1`
+    let is_exact = names::log_dir(&topic.name, partition) == dir;
+    let is_here = topic.partition(partition)?.replicas.contains(&node);
+    let id = TopicIdPartition {
+        topic_id: topic.id,
+        partition,
+    };
+    (is_exact && is_here).then_some((topic, id))
+}
