@@ -8,8 +8,8 @@
 //!    directories.
 //! 4. Recover the metadata log, start the controller, and accept connections from controllers and
 //!    brokers.
-//! 5. Start the broker: recover the partitions, register, and wait until the broker is unfenced.
-//! 6. Accept connections from clients.
+//! 5. Start the broker: register, report missing logs, and wait until the broker is unfenced.
+//! 6. Accept connections from clients. Most logs are opened meanwhile.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;

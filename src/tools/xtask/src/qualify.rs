@@ -290,6 +290,12 @@ const SECTIONS: &[Section] = &[
         command: &["tests/bench/partitions"],
     },
     Section {
+        name: "many-partitions",
+        shows: "up to 50,000 partitions on one node with few open files: time and memory for each, \
+                and how soon they are served after SIGKILL",
+        command: &["tests/bench/many-partitions"],
+    },
+    Section {
         name: "hundred-brokers",
         shows: "the load of the active controller with 100 brokers and 200,000 partitions of three \
                 replicas, measured with its real code",

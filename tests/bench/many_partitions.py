@@ -1,0 +1,399 @@
+#!/usr/bin/env python3
+"""Measures one node with many partitions and a limit on its open files.
+
+    tests/bench/many_partitions.py target/release/milena [--case 50000:20000] [--json]
+
+Each case creates the partitions, writes a record to each and reads them all. Then it kills the
+node with SIGKILL, starts it again, and measures how soon it serves one partition and all of them.
+Last come a clean stop, another start, and the deletion of all topics. Every read is compared with
+what was written: a missing record, or an error that a client would not retry, fails the run. No
+time does. Needs Python's standard library, and prlimit of util-linux.
+"""
+
+import argparse
+import json
+import shutil
+import struct
+import subprocess
+import sys
+import tempfile
+import time
+import urllib.request
+from collections.abc import Callable, Iterable
+from pathlib import Path
+from typing import NamedTuple
+
+from first_ack import (
+    Connection,
+    Reader,
+    cpu_seconds,
+    free_ports,
+    record_batch,
+    resident_mib,
+    string,
+)
+
+PRODUCE, FETCH, CREATE_TOPICS, DELETE_TOPICS = 0, 1, 19, 20
+NOT_LEADER_OR_FOLLOWER = 6
+# The bytes of a batch before this position are the broker's: offset, length and leader epoch.
+BATCH_CONTENT = 16
+LIMIT_SECONDS = 600
+IDLE_SECONDS = 5
+RETRY_SECONDS = 0.005
+
+Figures = dict[str, float]
+
+
+class Case(NamedTuple):
+    partitions: int
+    files: int
+
+
+CASES = [
+    Case(1_000, 20_000),
+    Case(10_000, 20_000),
+    Case(50_000, 20_000),
+    Case(5_000, 1_024),
+]
+
+
+class Failure(Exception):
+    """The node did something wrong."""
+
+
+def array(items: Iterable[bytes]) -> bytes:
+    listed = list(items)
+    return struct.pack(">i", len(listed)) + b"".join(listed)
+
+
+def is_served(error: int, what: str) -> bool:
+    """False for the error of a partition that is not open yet."""
+    if error not in (0, NOT_LEADER_OR_FOLLOWER):
+        raise Failure(f"{what} failed with error {error}")
+    return error == 0
+
+
+class Client:
+    """A connection to the node."""
+
+    def __init__(self, port: int) -> None:
+        self.connection = Connection("127.0.0.1", port)
+        self.connection.socket.settimeout(LIMIT_SECONDS)
+
+    def call(self, key: int, version: int, body: bytes) -> Reader:
+        reader: Reader = self.connection.call(key, version, body, False, False)
+        return reader
+
+    def create(self, topic: str, partitions: int) -> None:
+        wanted = string(topic) + struct.pack(">ihii", partitions, 1, 0, 0)
+        body = array([wanted]) + struct.pack(">i?", LIMIT_SECONDS * 1000, False)
+        self.check_topic(self.call(CREATE_TOPICS, 2, body), f"creating {topic}")
+
+    def delete(self, topic: str) -> None:
+        body = array([string(topic)]) + struct.pack(">i", LIMIT_SECONDS * 1000)
+        self.check_topic(self.call(DELETE_TOPICS, 1, body), f"deleting {topic}")
+
+    @staticmethod
+    def check_topic(reader: Reader, what: str) -> None:
+        reader.take("ii")
+        reader.string()
+        error = reader.take("h")
+        if error != 0:
+            raise Failure(f"{what} failed with error {error}")
+
+    def produce(self, topic: str, batches: dict[int, bytes]) -> dict[int, int]:
+        """The offsets that the batches got, for the partitions that are served."""
+        partitions = array(
+            struct.pack(">ii", index, len(batch)) + batch
+            for index, batch in batches.items()
+        )
+        header = struct.pack(">hhi", -1, -1, LIMIT_SECONDS * 1000)
+        reader = self.call(PRODUCE, 3, header + array([string(topic) + partitions]))
+
+        reader.take("i")
+        reader.string()
+        offsets = {}
+        for _ in range(reader.take("i")):
+            index, error, offset, _ = reader.take("ihqq")
+            if is_served(error, f"writing {topic}-{index}"):
+                offsets[index] = offset
+        return offsets
+
+    def fetch(self, topic: str, indexes: Iterable[int]) -> dict[int, list[bytes]]:
+        """The contents of all batches, for the partitions that are served."""
+        partitions = array(struct.pack(">iqi", index, 0, 1 << 20) for index in indexes)
+        header = struct.pack(">iiiib", -1, 500, 1, 50 << 20, 0)
+        reader = self.call(FETCH, 4, header + array([string(topic) + partitions]))
+
+        reader.take("ii")
+        reader.string()
+        found = {}
+        for _ in range(reader.take("i")):
+            index, error, _, _, aborted = reader.take("ihqqi")
+            reader.bytes(16 * max(aborted, 0))
+            records = reader.bytes(max(reader.take("i"), 0))
+            if is_served(error, f"reading {topic}-{index}"):
+                found[index] = contents_of(records)
+        return found
+
+
+def contents_of(records: bytes) -> list[bytes]:
+    contents = []
+    while records:
+        end = 12 + struct.unpack_from(">i", records, 8)[0]
+        contents.append(records[BATCH_CONTENT:end])
+        records = records[end:]
+    return contents
+
+
+class Node:
+    """The process under test, and its directory."""
+
+    def __init__(self, binary: str, files: int, has_metrics: bool) -> None:
+        self.directory = Path(tempfile.mkdtemp(prefix="many-partitions-"))
+        self.output = self.directory / "output.log"
+        self.port, self.metrics_port = free_ports(2)
+        self.command = ["prlimit", f"--nofile={files}", binary, "serve"]
+        self.command += ["--data", str(self.directory / "data")]
+        self.command += ["--listen", f"127.0.0.1:{self.port}"]
+        if has_metrics:
+            listener = f"metrics://127.0.0.1:{self.metrics_port}"
+            self.command += ["--set", f"http.listeners={listener}"]
+        self.process = self.launch()
+
+    def launch(self) -> "subprocess.Popen[bytes]":
+        with self.output.open("ab") as output:
+            return subprocess.Popen(self.command, stdout=output, stderr=output)
+
+    def connect(self) -> Client:
+        while self.process.poll() is None:
+            try:
+                return Client(self.port)
+            except ConnectionRefusedError:
+                time.sleep(RETRY_SECONDS)
+        raise Failure(f"the node ended with status {self.process.returncode}")
+
+    def kill(self) -> None:
+        self.process.kill()
+        self.process.wait()
+
+    def stop(self) -> None:
+        self.process.terminate()
+        status = self.process.wait(LIMIT_SECONDS)
+        if status != 0 or not (self.directory / "data/.kafka_cleanshutdown").exists():
+            raise Failure(f"the stop was not clean; its status is {status}")
+
+    def resident_kib(self) -> float:
+        return float(resident_mib(self.process.pid)) * 1024
+
+    def cpu_seconds(self) -> float:
+        return float(cpu_seconds(self.process.pid))
+
+    def scrape(self) -> bytes:
+        direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        with direct.open(f"http://127.0.0.1:{self.metrics_port}/metrics") as response:
+            return bytes(response.read())
+
+
+def until(what: str, is_done: Callable[[], bool]) -> None:
+    deadline = time.monotonic() + LIMIT_SECONDS
+    while not is_done():
+        if time.monotonic() > deadline:
+            raise Failure(f"{what} has not ended after {LIMIT_SECONDS} s")
+        time.sleep(RETRY_SECONDS)
+
+
+class Run:
+    """One case, step by step."""
+
+    def __init__(self, node: Node, partitions: int, topic_size: int) -> None:
+        self.node = node
+        self.partitions = partitions
+        self.client = node.connect()
+        self.figures: Figures = {}
+
+        # What each partition of each topic must hold.
+        self.written: dict[str, list[list[bytes]]] = {}
+        for first in range(0, partitions, topic_size):
+            size = min(topic_size, partitions - first)
+            self.written[f"topic-{first // topic_size}"] = [[] for _ in range(size)]
+
+    def timed(self, what: str, step: Callable[[], None]) -> None:
+        """Notes the time of `step` and the node's processor time, for each partition."""
+        began = time.monotonic()
+        used = self.node.cpu_seconds()
+        step()
+
+        each = 1e6 / self.partitions
+        self.figures[f"{what}: µs a partition"] = (time.monotonic() - began) * each
+        cpu = self.node.cpu_seconds() - used
+        self.figures[f"{what}: µs of CPU a partition"] = cpu * each
+
+    def write(self, topic: str, batches: dict[int, bytes]) -> None:
+        left = dict(batches)
+
+        def attempt() -> bool:
+            for index, offset in self.client.produce(topic, left).items():
+                log = self.written[topic][index]
+                if offset != len(log):
+                    raise Failure(f"{topic}-{index}: offset {offset}, not {len(log)}")
+                log.append(left.pop(index)[BATCH_CONTENT:])
+            return not left
+
+        until(f"writing {topic}", attempt)
+
+    def read(self, topic: str, indexes: Iterable[int]) -> None:
+        left = set(indexes)
+
+        def attempt() -> bool:
+            for index, contents in self.client.fetch(topic, sorted(left)).items():
+                if contents != self.written[topic][index]:
+                    raise Failure(f"{topic}-{index} does not hold what was written")
+                left.remove(index)
+            return not left
+
+        until(f"reading {topic}", attempt)
+
+    def read_all(self) -> None:
+        for topic, logs in self.written.items():
+            self.read(topic, range(len(logs)))
+
+    def fill(self) -> None:
+        batches = {
+            topic: {i: record_batch(f"{topic}-{i}".encode()) for i in range(len(logs))}
+            for topic, logs in self.written.items()
+        }
+
+        def create_all() -> None:
+            for topic, logs in self.written.items():
+                self.client.create(topic, len(logs))
+
+        def write_all() -> None:
+            for topic, of_topic in batches.items():
+                self.write(topic, of_topic)
+
+        self.client.create("first", 1)
+        empty = self.node.resident_kib()
+        self.timed("create", create_all)
+        self.timed("write", write_all)
+        self.timed("read", self.read_all)
+        grown = self.node.resident_kib() - empty
+        self.figures["memory: KiB a partition"] = grown / self.partitions
+
+        used = self.node.cpu_seconds()
+        time.sleep(IDLE_SECONDS)
+        idle = (self.node.cpu_seconds() - used) / IDLE_SECONDS
+        self.figures["idle: % of a core"] = idle * 100
+
+    def scrape(self) -> None:
+        began = time.monotonic()
+        page = self.node.scrape()
+        self.figures["/metrics: ms"] = (time.monotonic() - began) * 1000
+        self.figures["/metrics: KiB"] = len(page) / 1024
+        if b"kafka_server_replicamanager_partitioncount" not in page:
+            raise Failure("/metrics does not count the partitions")
+
+    def restart(self, after: str) -> None:
+        # Without a request, the last partition of a topic is opened late.
+        topics = list(self.written)
+        to_write, to_read = topics[-1], topics[0]
+        last_written = len(self.written[to_write]) - 1
+        last_read = len(self.written[to_read]) - 1
+        batch = record_batch(after.encode())
+
+        began = time.monotonic()
+        self.node.process = self.node.launch()
+        self.client = self.node.connect()
+        self.write(to_write, {last_written: batch})
+        self.figures[f"{after}: s to the first produce"] = time.monotonic() - began
+        self.read(to_read, [last_read])
+        self.figures[f"{after}: s to the first fetch"] = time.monotonic() - began
+        self.read_all()
+        self.figures[f"{after}: s until all are read"] = time.monotonic() - began
+        self.figures[f"{after}: MiB in all"] = self.node.resident_kib() / 1024
+
+    def delete_all(self) -> None:
+        for topic in self.written:
+            self.client.delete(topic)
+
+    def measure(self, has_metrics: bool) -> Figures:
+        self.fill()
+        if has_metrics:
+            self.scrape()
+
+        self.node.kill()
+        self.restart("after kill -9")
+
+        began = time.monotonic()
+        self.node.stop()
+        took = time.monotonic() - began
+        self.figures["stop: µs a partition"] = took * 1e6 / self.partitions
+        self.restart("after a stop")
+
+        self.timed("delete", self.delete_all)
+        return self.figures
+
+
+def measure(binary: str, case: Case, topic_size: int, has_metrics: bool) -> Figures:
+    node = Node(binary, case.files, has_metrics)
+    try:
+        return Run(node, case.partitions, topic_size).measure(has_metrics)
+    except (Failure, OSError, subprocess.TimeoutExpired) as error:
+        last_lines = node.output.read_text(errors="replace")[-3000:]
+        sys.exit(f"{case}: {error}\n{last_lines}")
+    finally:
+        node.kill()
+        shutil.rmtree(node.directory)
+
+
+def case_of(text: str) -> Case:
+    partitions, files = text.split(":")
+    return Case(int(partitions), int(files))
+
+
+def print_table(results: dict[str, Figures]) -> None:
+    print("| partitions (files allowed) | " + " | ".join(results) + " |")
+    print("| --- |" + " ---: |" * len(results))
+    for what in next(iter(results.values())):
+        values = [figures[what] for figures in results.values()]
+        digits = 0 if max(values) >= 100 else 2
+        cells = " | ".join(f"{value:,.{digits}f}" for value in values)
+        print(f"| {what} | {cells} |")
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(
+        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
+    parser.add_argument("milena", metavar="BINARY")
+    parser.add_argument(
+        "--case",
+        type=case_of,
+        action="append",
+        metavar="PARTITIONS:FILES",
+        help="may be given several times; the default is four cases",
+    )
+    parser.add_argument(
+        "--topic-size", type=int, default=1000, help="partitions of each topic"
+    )
+    parser.add_argument(
+        "--no-metrics", action="store_true", help="run without a metrics listener"
+    )
+    parser.add_argument("--json", action="store_true", help="print JSON, not a table")
+    options = parser.parse_args()
+
+    results = {}
+    for case in options.case or CASES:
+        name = f"{case.partitions:,} ({case.files:,})"
+        print(f"measuring {name}", file=sys.stderr)
+        has_metrics = not options.no_metrics
+        results[name] = measure(options.milena, case, options.topic_size, has_metrics)
+
+    if options.json:
+        print(json.dumps(results, indent=1, ensure_ascii=False))
+    else:
+        print_table(results)
+
+
+if __name__ == "__main__":
+    main()
