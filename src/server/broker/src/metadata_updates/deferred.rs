@@ -27,6 +27,9 @@ use crate::snapshot::{Hosted, Snapshot};
 /// the snapshot; with this pause, the copies take the same small share of a start of any size.
 const PAUSE_A_PARTITION: Duration = Duration::from_micros(1);
 
+/// How long the opening gives way to the unfencing of the broker.
+const UNFENCING_WAIT: Duration = Duration::from_secs(1);
+
 /// An opening that takes longer is logged when it ends.
 const LONG_OPENING: Duration = Duration::from_secs(1);
 
@@ -84,6 +87,14 @@ impl MetadataUpdates {
         self.metadata
             .until(|snapshot| snapshot.image.next_offset() > Offset::ZERO)
             .await;
+
+        // Until the broker is unfenced, no open log is of use, and the elections need the
+        // processors.
+        let node = self.registration.node_id;
+        let unfenced = self
+            .metadata
+            .until(|snapshot| snapshot.image.is_active(node));
+        let _ = self.runtime.timeout(UNFENCING_WAIT, unfenced).await;
 
         while let Some(id) = self.metadata.next_to_open().await {
             if buggify!("start: a log takes long to open") {

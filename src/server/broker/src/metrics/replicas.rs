@@ -25,6 +25,10 @@ const OFFLINE: Metric = Metric::gauge(
     "kafka_server_replicamanager_offlinereplicacount",
     "Replicas on this broker that are out of service.",
 );
+const OPENING: Metric = Metric::gauge(
+    "milena_opening_partitions",
+    "Replicas on this broker whose logs the start has not opened yet.",
+);
 const DAMAGED: Metric = Metric::gauge(
     "milena_damaged_partitions",
     "Replicas on this broker with records that are known to be damaged.",
@@ -105,6 +109,9 @@ pub(super) async fn report(
     let mut sizes = Top::new(report);
     let mut transactions = Top::new(report);
     let mut budget = WorkBudget::new();
+
+    report.add(&OPENING, &[], snapshot.opening.len());
+    totals.replicas += snapshot.opening.len();
 
     for (id, hosted) in &snapshot.hosted {
         budget.next_partition(runtime).await;
