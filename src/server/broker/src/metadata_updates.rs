@@ -254,6 +254,8 @@ impl MetadataUpdates {
         // Replicas are removed before any log is opened, since a new log may need the name of a
         // removed one.
         let mut leaving = Vec::new();
+        // Topics without settings of their own share one value.
+        let mut inherited = None;
         for id in &changed {
             if let Some(earlier) = before.image.topic_by_id(*id) {
                 leaving.extend(self.leaving_replicas(earlier, &next));
@@ -261,8 +263,14 @@ impl MetadataUpdates {
 
             match image.topic_by_id(*id) {
                 Some(topic) => {
-                    let in_effect = self.topic_settings(topic, image, &before.image, &settings);
-                    next.settings.insert(*id, Arc::new(in_effect));
+                    let make =
+                        || Arc::new(self.topic_settings(topic, image, &before.image, &settings));
+                    let in_effect = if image.topic_overrides(topic.name.as_str()).is_empty() {
+                        inherited.get_or_insert_with(make).clone()
+                    } else {
+                        make()
+                    };
+                    next.settings.insert(*id, in_effect);
                     replica_repair::remove_damaged(server.node_id, &self.removal, topic, &mut next)
                         .await;
                 }
