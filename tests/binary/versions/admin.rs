@@ -305,7 +305,7 @@ async fn list_config_resources(client: &RpcClient, version: i16) {
         if version == 0 {
             vec![]
         } else {
-            vec![(4, "1"), (2, TOPIC)]
+            vec![(8, "1"), (4, "1"), (2, TOPIC)]
         }
     );
 

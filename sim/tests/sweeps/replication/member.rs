@@ -149,6 +149,7 @@ impl Member {
             cluster_id: CLUSTER.to_owned(),
             advertised: self.config.advertised_listeners.clone(),
             inter_broker: Default::default(),
+            loggers: Arc::new(milena_metadata::NoLoggers),
             shutdown_patience: Duration::from_secs(5),
             checkpoint_interval: Duration::from_secs(1),
         };

@@ -364,6 +364,7 @@ impl Running<'_> {
 
         match admit(frame, &self.info, self.service) {
             Admission::Call(request) => {
+                request.log();
                 let now = self.runtime.clock.now();
                 self.metrics.count_request(request.key);
                 self.started.push_back(Some((request.key, now)));

@@ -67,4 +67,4 @@ pub use quotas::{ConnectionLimits, ConnectionQuotas};
 pub use reply::{Call, FileRange, Reply, ReplyFuture, Response, ResponsePiece, Ticket};
 #[cfg(feature = "security")]
 pub use server::{Server, serve, serve_secured};
-pub use service::{ConnectionInfo, Mute, Request, Service};
+pub use service::{ClientSoftware, ConnectionInfo, Mute, REQUEST_LOG_TARGET, Request, Service};

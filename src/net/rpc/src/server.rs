@@ -551,6 +551,7 @@ impl Accepted {
             identity: Identity::anonymous(),
             is_authenticated: true,
             mute: Mute::default(),
+            software: Arc::default(),
         };
 
         let Some(authenticator) = &self.authenticator else {

@@ -2,8 +2,8 @@
 
 use std::net::{IpAddr, SocketAddr};
 use std::ops::RangeInclusive;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -13,6 +13,9 @@ use milena_types::Instant;
 use milena_wire::{ApiKey, DecodeError, Str};
 
 use crate::{Call, Ticket};
+
+/// The tracing target of the line that each request writes at the level DEBUG.
+pub const REQUEST_LOG_TARGET: &str = "milena_rpc::requests";
 
 /// Answers requests.
 pub trait Service: Send + Sync + 'static {
@@ -57,11 +60,22 @@ pub struct ConnectionInfo {
     pub listener: String,
     /// The client's identity: `User:ANONYMOUS` without SASL and without a client certificate.
     pub identity: Identity,
-    /// False only for ApiVersions before SASL authentication. The handler must have no side effects
-    /// then: it may be dropped.
+    /// False only for ApiVersions before SASL authentication. The handler must change nothing
+    /// outside the connection then: it may be dropped.
     pub is_authenticated: bool,
     /// Set by [`ConnectionInfo::mute_until`].
     pub mute: Mute,
+    /// Set by a service that needs it, when the client sends ApiVersions. Clones share it.
+    pub software: Arc<OnceLock<ClientSoftware>>,
+}
+
+/// The library that a client says it uses (KIP-511).
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct ClientSoftware {
+    /// Such as `apache-kafka-java`.
+    pub name: String,
+    /// Such as `4.3.1`.
+    pub version: String,
 }
 
 impl ConnectionInfo {
@@ -120,6 +134,22 @@ impl Request {
     pub fn decode<R: milena_wire::Request>(&self) -> Result<R, DecodeError> {
         milena_probe::always!(R::KEY == self.key, "a handler decodes its own API");
         milena_wire::decode_prefix::<R>(&mut self.body.clone(), self.version)
+    }
+
+    /// Writes the request's line, which shows nothing of its body.
+    pub(crate) fn log(&self) {
+        tracing::debug!(
+            target: REQUEST_LOG_TARGET,
+            api = self.key.name(),
+            version = self.version,
+            correlation_id = self.correlation_id,
+            client_id = self.client_id.as_deref(),
+            principal = self.connection.identity.principal.as_str(),
+            listener = self.connection.listener,
+            peer = %self.connection.peer,
+            bytes = self.body.len(),
+            "request"
+        );
     }
 
     /// The parts of the request that its reply needs, without the body.

@@ -16,10 +16,12 @@
 //! - [`TopicConfig`], [`validate_topic_config`]: the typed configuration of a topic.
 //! - [`TopicConfig::stored`]: the same for a stored configuration, which may be invalid.
 //! - [`GroupConfig`]: the typed configuration of a consumer or streams group.
+//! - [`ClientMetricsConfig`]: a subscription to the metrics of clients.
 //! - [`Dynamic`]: configuration that is changed while brokers run.
 //! - [`describe_topic`], [`describe_broker`], [`DescribeTarget`]: DescribeConfigs.
 //! - [`broker_keys`], [`own_keys`], [`topic_keys`], [`Key`]: the tables.
 
+mod client_metrics;
 mod describe;
 mod endpoint;
 mod error;
@@ -41,10 +43,11 @@ mod topic;
 mod unknown_keys;
 mod value;
 
+pub use client_metrics::{ClientMetricsConfig, ClientProperty, InvalidSubscription};
 pub use describe::target::{DescribeTarget, only_named};
 pub use describe::{
-    ConfigSource, Described, Synonym, describe_broker, describe_cluster, describe_group,
-    describe_topic, list_default,
+    ConfigSource, Described, Synonym, describe_broker, describe_client_metrics, describe_cluster,
+    describe_group, describe_topic, list_default,
 };
 pub use endpoint::{Endpoint, Listener, Voter};
 pub use error::{ConfigError, InvalidConfig};
@@ -61,6 +64,7 @@ pub use node::quorum::QuorumConfig;
 pub use node::registry::RegistryConfig;
 pub use node::replication::ReplicationConfig;
 pub use node::server::{CleanerConfig, ScrubberConfig, ServerConfig};
+pub use node::telemetry::TelemetryConfig;
 pub use node::transactions::TransactionsConfig;
 pub use origin::Origin;
 pub use roles::Roles;

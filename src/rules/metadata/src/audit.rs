@@ -77,6 +77,7 @@ fn config_change(config: &ConfigRecord) -> String {
     let kind = match config.resource_type {
         ConfigResource::TOPIC => "topic",
         ConfigResource::GROUP => "group",
+        ConfigResource::CLIENT_METRICS => "subscription to client metrics",
         _ => "broker",
     };
     format!(

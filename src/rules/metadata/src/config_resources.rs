@@ -64,7 +64,7 @@ pub fn list_config_resources(
 fn names(image: &Image, listener: &str, kind: i8) -> Vec<Str> {
     match kind {
         ConfigResource::TOPIC => image.topics().map(|topic| Str::from(&topic.name)).collect(),
-        ConfigResource::BROKER => {
+        ConfigResource::BROKER | ConfigResource::BROKER_LOGGER => {
             let reachable = image
                 .brokers()
                 .filter(|broker| broker.endpoint(listener).is_some());
@@ -72,8 +72,6 @@ fn names(image: &Image, listener: &str, kind: i8) -> Vec<Str> {
                 .map(|broker| Str::from(broker.id.to_string()))
                 .collect()
         }
-        // Logger levels cannot be set or described yet.
-        ConfigResource::BROKER_LOGGER => Vec::new(),
         _ => image.configured(kind).map(Str::copy_from).collect(),
     }
 }

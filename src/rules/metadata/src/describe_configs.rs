@@ -1,12 +1,12 @@
 //! DescribeConfigs (KIP-133, KIP-226, KIP-569) of brokers and controllers: the effective
-//! configuration of a topic, a group or the node itself, and its sources. It must never show a
-//! password.
+//! configuration of a topic, a group, a subscription to client metrics or the node itself, and its
+//! sources. It must never show a password.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use milena_config::{
-    DescribeTarget, Described, Dynamic, Settings, describe_broker, describe_cluster,
-    describe_group, describe_topic, only_named,
+    DescribeTarget, Described, Dynamic, Settings, describe_broker, describe_client_metrics,
+    describe_cluster, describe_group, describe_topic, only_named,
 };
 use milena_types::{ErrorCode, NodeId};
 use milena_wire::Str;
@@ -18,6 +18,7 @@ use milena_wire::messages::describe_configs_response::{
     DescribeConfigsSynonym,
 };
 
+use crate::broker_loggers::{Loggers, describe_loggers};
 use crate::image::{ConfigResource, Image};
 use crate::topic_name::check_topic_name;
 
@@ -27,10 +28,11 @@ const CHOICES_MAX: usize = 8;
 /// The wire type of a value with an unknown key.
 const UNKNOWN_TYPE: i8 = 0;
 
-/// Answers DescribeConfigs for `node`, which has these settings.
+/// Answers DescribeConfigs for `node`, which has these settings and loggers.
 pub fn describe_configs(
     image: &Image,
     (node, settings): (NodeId, &Settings),
+    loggers: &dyn Loggers,
     request: &DescribeConfigsRequest,
 ) -> DescribeConfigsResponse {
     let mut seen = BTreeMap::<_, BTreeSet<_>>::new();
@@ -46,8 +48,20 @@ pub fn describe_configs(
             continue;
         }
 
-        let mut result = match describe(image, node, settings, resource) {
-            Ok((all, target)) => selected(request, resource, all, target),
+        let described = if resource.resource_type == ConfigResource::BROKER_LOGGER {
+            describe_loggers(loggers, node, resource)
+                .map_err(|message| (ErrorCode::InvalidRequest, Some(message)))
+        } else {
+            describe(image, node, settings, resource)
+                .map(|(all, target)| selected(request, resource, all, target))
+        };
+
+        let mut result = match described {
+            Ok(configs) => DescribeConfigsResult {
+                error_message: None,
+                configs,
+                ..Default::default()
+            },
             Err((code, message)) => DescribeConfigsResult {
                 error_code: code.code(),
                 error_message: message.map(Str::from),
@@ -104,6 +118,9 @@ fn describe<'a>(
         DescribeTarget::Group(id) => {
             describe_group(settings, image.overrides(&ConfigResource::group(id)))
         }
+        DescribeTarget::ClientMetrics(name) => {
+            describe_client_metrics(image.overrides(&ConfigResource::client_metrics(name)))
+        }
         DescribeTarget::AllBrokers => describe_cluster(dynamic.cluster),
         DescribeTarget::ThisNode => describe_broker(settings, dynamic),
     };
@@ -116,7 +133,7 @@ fn selected(
     resource: &DescribeConfigsResource,
     all: Vec<Described>,
     target: DescribeTarget<'_>,
-) -> DescribeConfigsResult {
+) -> Vec<DescribeConfigsResourceResult> {
     let keys: Vec<&str> = resource
         .configuration_keys
         .iter()
@@ -124,14 +141,9 @@ fn selected(
         .map(|key| key.as_str())
         .collect();
     let wanted = only_named(all, &keys).into_iter();
-    let configs = wanted
+    wanted
         .map(|described| entry(request, described, target))
-        .collect();
-    DescribeConfigsResult {
-        error_message: None,
-        configs,
-        ..Default::default()
-    }
+        .collect()
 }
 
 fn entry(

@@ -20,13 +20,15 @@
 //! - I3: each block of producer ids is allocated once.
 //!
 //! This crate must never do I/O, read a clock or draw a random number: time and entropy are
-//! parameters. Its only side effect is the audit log.
+//! parameters. Its only side effects are the audit log, and calls of the [`Loggers`] that it is
+//! given.
 
 mod acls;
 mod api_error;
 mod api_versions;
 mod apply;
 mod audit;
+mod broker_loggers;
 mod client_quotas;
 mod config_resources;
 mod decide;
@@ -51,6 +53,7 @@ mod topic_name;
 pub use acls::{acls_disabled, describe_acls};
 pub use api_error::ApiError;
 pub use api_versions::{add_features, has_valid_software_names};
+pub use broker_loggers::{LogLevel, Loggers, NoLoggers, ROOT_LOGGER, alter_loggers};
 pub use client_quotas::describe_client_quotas;
 pub use config_resources::list_config_resources;
 pub use describe_configs::{describe_configs, dynamic};

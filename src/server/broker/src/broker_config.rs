@@ -1,8 +1,10 @@
 //! The configuration of a broker.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use milena_config::{Listener, ServerConfig};
+use milena_metadata::Loggers;
 use milena_rpc::ClientSecurity;
 
 /// The configuration of a broker.
@@ -16,6 +18,8 @@ pub struct BrokerConfig {
     pub advertised: Vec<Listener>,
     /// TLS and the login for connections to other brokers.
     pub inter_broker: ClientSecurity,
+    /// The loggers of the process.
+    pub loggers: Arc<dyn Loggers>,
     /// How long a stop waits for the controller to move leadership away.
     pub shutdown_patience: Duration,
     /// How often recovery points are written; Kafka's `log.flush.offset.checkpoint.interval.ms`.

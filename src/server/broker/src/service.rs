@@ -229,7 +229,7 @@ impl BrokerService {
             ApiKey::UpdateFeatures => admin::update_features::handle(broker, request).await,
             ApiKey::AlterConfigs => admin::alter_configs::handle(broker, request).await,
             ApiKey::IncrementalAlterConfigs => {
-                admin::alter_configs::handle_incremental(broker, request).await
+                admin::alter_configs::handle_incremental(broker, access, request).await
             }
             ApiKey::UnregisterBroker | ApiKey::UnregisterController => {
                 admin::unregister::handle(broker, request).await

@@ -5,7 +5,9 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
-use milena_metadata::{ApiError, CommittedReply, Request as Decision, Requester};
+use milena_metadata::{
+    ApiError, CommittedReply, Reply as Decided, Request as Decision, Requester, alter_loggers,
+};
 use milena_metalog::{MetaLog, RpcPort};
 use milena_metrics::Report;
 use milena_rpc::{Call, Reply, ReplyFuture, Request, Service};
@@ -15,6 +17,8 @@ use milena_security::acl::Access;
 use milena_security::sasl::Credentials;
 use milena_types::{ErrorCode, HighWatermark};
 use milena_wire::ApiKey;
+use milena_wire::messages::incremental_alter_configs_request::IncrementalAlterConfigsRequest;
+use milena_wire::messages::incremental_alter_configs_response::IncrementalAlterConfigsResponse;
 
 use crate::authorization::{Authorization, requester_of};
 use crate::handler::Outcome;
@@ -194,6 +198,10 @@ impl ControllerService {
                     handler::describe_security::answer(&self.config, &self.controller, &request);
                 Outcome::Reply(reply.await)
             }
+            ApiKey::IncrementalAlterConfigs if client.is_none() => match request.decode() {
+                Ok(body) => self.alter_configs(&request, &access, body).await,
+                Err(error) => Outcome::Reply(handler::undecodable(error)),
+            },
             key if Decision::KEYS.contains(&key) => self.decide(&request, client).await,
             key => {
                 let is_misdirected = apis::is_leaders(key) && !self.leads();
@@ -205,6 +213,41 @@ impl ControllerService {
                 }
             }
         }
+    }
+
+    /// Changes the log levels of this node, which needs no active controller, and requests a
+    /// decision about all other resources.
+    async fn alter_configs(
+        &self,
+        request: &Request,
+        access: &Access,
+        mut body: IncrementalAlterConfigsRequest,
+    ) -> Outcome {
+        let loggers = &*self.config.loggers;
+        let of_loggers = alter_loggers(loggers, self.config.node_id, access, &mut body);
+        if of_loggers.is_empty() {
+            return self.decide(request, None).await;
+        }
+
+        let mut response = IncrementalAlterConfigsResponse {
+            responses: of_loggers,
+            ..Default::default()
+        };
+        if !body.resources.is_empty() {
+            let rest = Decision::AlterConfigs(body);
+            let reply = match self.call(rest.clone(), Some(requester_of(request))).await {
+                Ok(committed) => committed.reply,
+                Err(not_controller) => {
+                    let message = not_controller.to_string();
+                    rest.error_reply(&ApiError::new(ErrorCode::NotController, message))
+                }
+            };
+            if let Decided::AlterConfigs(decided) = reply {
+                response.responses.extend(decided.responses);
+            }
+        }
+
+        Outcome::Reply(Reply::of(request, &response))
     }
 
     async fn decide(&self, request: &Request, client: Option<Requester>) -> Outcome {

@@ -10,7 +10,7 @@ use milena_controller::{
     Channel, ChannelConfig, Controller, ControllerService, Registration, ServiceConfig,
 };
 use milena_log::meta_properties::MetaProperties;
-use milena_metadata::{CommittedReply, Request, Requester, SecuritySettings, TokenRules};
+use milena_metadata::{CommittedReply, Loggers, Request, Requester, SecuritySettings, TokenRules};
 use milena_metalog::MetaLog;
 use milena_metalog::names::BOOTSTRAP_RECORDS;
 use milena_rpc::{ClientSecurity, Reply};
@@ -38,6 +38,7 @@ pub(crate) fn start(
     config: &ServerConfig,
     properties: &MetaProperties,
     bootstrap: Bootstrap,
+    loggers: Arc<dyn Loggers>,
 ) -> Arc<ControllerService> {
     let authorizer = Authorizer::from_config(&config.security);
     let settings = milena_metadata::Settings {
@@ -65,6 +66,7 @@ pub(crate) fn start(
         cluster_id: properties.cluster_id.clone(),
         node_id: config.node_id,
         settings: config.settings.clone(),
+        loggers,
         authorizer,
     };
 

@@ -23,6 +23,7 @@ use milena_config::{Endpoint, Listener, ServerConfig};
 use milena_controller::ControllerService;
 use milena_log::meta_properties::MetaProperties;
 use milena_log::{LogError, RecoveryPoints};
+use milena_metadata::{Loggers, NoLoggers};
 use milena_metalog::MetaLog;
 use milena_rpc::{
     ClientSecurity, ConnectionLimits, ConnectionQuotas, Limits, RequestMemory, Server, Service,
@@ -64,17 +65,19 @@ pub struct Node {
 }
 
 impl Node {
-    /// Starts a node. Returns when it accepts connections.
+    /// Starts a node whose log levels cannot be changed. Returns when it accepts connections.
     pub async fn start(runtime: &Runtime, config: ServerConfig) -> Result<Node, StartError> {
         let monitor = Monitor::start(runtime, &config, Arc::new(|_| {})).await?;
-        Node::start_monitored(runtime, config, monitor).await
+        Node::start_monitored(runtime, config, monitor, Arc::new(NoLoggers)).await
     }
 
-    /// Like [`Node::start`], with a monitor that was started with the same `config`.
+    /// Like [`Node::start`], with a monitor that was started with the same `config`. Clients can
+    /// change the levels of `loggers`.
     pub async fn start_monitored(
         runtime: &Runtime,
         config: ServerConfig,
         monitor: Monitor,
+        loggers: Arc<dyn Loggers>,
     ) -> Result<Node, StartError> {
         let listeners = Listeners::bind(runtime, &config).await?;
         security::check_open_listeners(&config, &listeners)?;
@@ -138,10 +141,10 @@ impl Node {
         )
         .await?;
 
-        let controller = config
-            .roles
-            .controller
-            .then(|| controllers::start(runtime, &member, &config, &properties, bootstrap));
+        let controller = config.roles.controller.then(|| {
+            let loggers = loggers.clone();
+            controllers::start(runtime, &member, &config, &properties, bootstrap, loggers)
+        });
 
         let port = controller_port(
             runtime,
@@ -187,7 +190,7 @@ impl Node {
         if !listeners.brokers.is_empty() {
             let directories = LogDirectories::new(runtime, loaded, directories.offline);
             let broker = node
-                .start_broker(runtime, &config, directories, port)
+                .start_broker(runtime, &config, directories, port, loggers)
                 .await?;
             node.serve_clients(runtime, &config, broker, listeners.brokers, quotas)
                 .await;
@@ -204,6 +207,7 @@ impl Node {
         config: &ServerConfig,
         directories: LogDirectories,
         controller: Arc<dyn ControllerPort>,
+        loggers: Arc<dyn Loggers>,
     ) -> Result<Arc<Broker>, StartError> {
         let config = BrokerConfig {
             cluster_id: self.properties.cluster_id.clone(),
@@ -211,6 +215,7 @@ impl Node {
             shutdown_patience: SHUTDOWN_TIMEOUT,
             checkpoint_interval: config.checkpoint_interval.max(CHECKPOINT_INTERVAL_MIN),
             inter_broker: self.security.inter_broker.clone(),
+            loggers,
             server: config.clone(),
         };
 

@@ -148,6 +148,7 @@ mod tests {
                 identity: Identity::of(Principal::user(user)),
                 is_authenticated: true,
                 mute: Default::default(),
+                software: Default::default(),
             };
             proof
                 .service(&connection, client_id)

@@ -8,7 +8,7 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::key::{Key, Kind};
-use crate::keys::{group_key, group_keys, listener_key};
+use crate::keys::{client_metrics_key, client_metrics_keys, group_key, group_keys, listener_key};
 use crate::stored::dynamic::{Dynamic, set_while_running};
 use crate::value::Value;
 use crate::{Settings, broker_key, broker_keys, dynamic_key, own_keys, topic_key, topic_keys};
@@ -27,6 +27,10 @@ pub enum ConfigSource {
     StaticBroker = 4,
     /// The default.
     Default = 5,
+    /// The level of a logger.
+    DynamicBrokerLogger = 6,
+    /// Set for the subscription to client metrics.
+    DynamicClientMetrics = 7,
     /// Set for the group.
     DynamicGroup = 8,
 }
@@ -147,6 +151,18 @@ pub fn describe_group(settings: &Settings, own: &BTreeMap<String, String>) -> Ve
     };
     let keys = group_keys().collect();
     describe_resource(settings, own, ConfigSource::DynamicGroup, dynamic, keys)
+}
+
+/// As [`describe_topic`], for a subscription to client metrics, which inherits nothing.
+pub fn describe_client_metrics(own: &BTreeMap<String, String>) -> Vec<Described> {
+    let none = BTreeMap::new();
+    let dynamic = Dynamic {
+        own: &none,
+        cluster: &none,
+    };
+    let keys = client_metrics_keys().collect();
+    let source = ConfigSource::DynamicClientMetrics;
+    describe_resource(&Settings::default(), own, source, dynamic, keys)
 }
 
 fn describe_resource(
@@ -395,6 +411,7 @@ fn same_in_other_units(key: &'static Key) -> Vec<&'static str> {
 pub fn list_default(name: &str) -> Option<&'static str> {
     let key = topic_key(name)
         .or_else(|| group_key(name))
+        .or_else(|| client_metrics_key(name))
         .or_else(|| dynamic_key(name))
         .filter(|key| key.kind() == Kind::List)?;
     Some(key.default().text().unwrap_or_default())

@@ -1,4 +1,5 @@
-//! The resource of a DescribeConfigs request: a topic, a group, this broker or all brokers.
+//! The resource of a DescribeConfigs request: a topic, a group, a subscription to client metrics,
+//! this broker or all brokers.
 
 use milena_types::NodeId;
 
@@ -9,6 +10,8 @@ use crate::dynamic_key;
 const TOPIC: i8 = 2;
 /// Kafka's number of the resource type BROKER.
 const BROKER: i8 = 4;
+/// Kafka's number of the resource type CLIENT_METRICS.
+const CLIENT_METRICS: i8 = 16;
 /// Kafka's number of the resource type GROUP.
 const GROUP: i8 = 32;
 
@@ -19,6 +22,8 @@ pub enum DescribeTarget<'a> {
     Topic(&'a str),
     /// The group with this id, which need not exist.
     Group(&'a str),
+    /// The subscription to client metrics of this name, which need not exist.
+    ClientMetrics(&'a str),
     /// The dynamic defaults of all brokers.
     AllBrokers,
     /// The node that handles the request.
@@ -33,6 +38,10 @@ impl<'a> DescribeTarget<'a> {
             TOPIC => Ok(DescribeTarget::Topic(name)),
             GROUP if name.is_empty() => Err("Group name must not be empty".to_owned()),
             GROUP => Ok(DescribeTarget::Group(name)),
+            CLIENT_METRICS if name.is_empty() => {
+                Err("Client metrics subscription name must not be empty".to_owned())
+            }
+            CLIENT_METRICS => Ok(DescribeTarget::ClientMetrics(name)),
             BROKER if name.is_empty() => Ok(DescribeTarget::AllBrokers),
             BROKER => match name.parse::<i32>() {
                 Ok(id) if id == node.get() => Ok(DescribeTarget::ThisNode),
@@ -47,7 +56,7 @@ impl<'a> DescribeTarget<'a> {
 
     /// Whether the key `name` cannot be changed while the broker runs.
     pub fn is_read_only(self, name: &str) -> bool {
-        !matches!(self, DescribeTarget::Topic(_) | DescribeTarget::Group(_))
+        matches!(self, DescribeTarget::AllBrokers | DescribeTarget::ThisNode)
             && dynamic_key(name).is_none()
     }
 }
@@ -111,7 +120,7 @@ mod tests {
             "Broker id must be an integer, but it is: seven"
         );
 
-        for kind in [i8::MIN, -1, 0, 1, 3, 8, 16, i8::MAX] {
+        for kind in [i8::MIN, -1, 0, 1, 3, 8, 64, i8::MAX] {
             assert_eq!(
                 message(kind, "letters"),
                 format!("Unsupported resource type: {kind}")

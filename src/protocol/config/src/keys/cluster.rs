@@ -430,7 +430,8 @@ pub(super) static KEYS: &[Key] = &[
         Kind::Int,
         Text("1048576"),
         AtLeast(1),
-    ),
+    )
+    .supported("The largest push of a client's metrics, as it is sent."),
     key(
         "unstable.api.versions.enable",
         Kind::Boolean,

@@ -3,6 +3,7 @@
 
 use crate::key::{Key, Kind};
 
+mod client_metrics;
 mod cluster;
 mod dynamic;
 mod groups;
@@ -67,11 +68,12 @@ pub fn own_keys() -> impl Iterator<Item = &'static Key> {
 /// The broker keys that protect a node: those of TLS, SASL, tokens, the authorizer and HTTP. A new
 /// key of Milena's own is one of them unless it is excepted here.
 pub fn security_keys() -> impl Iterator<Item = &'static Key> {
-    const OTHERS: [&str; 4] = [
+    const OTHERS: &[&str] = &[
         "http.listeners",
         "milena.log.",
         "milena.metrics.max.series",
         "milena.registry.",
+        "milena.telemetry.",
     ];
 
     let own = own_keys().filter(|key| !OTHERS.iter().any(|other| key.name().starts_with(other)));
@@ -88,6 +90,16 @@ pub fn security_keys() -> impl Iterator<Item = &'static Key> {
 pub(crate) fn security_key(name: &str) -> Option<&'static Key> {
     let name = listener_key(name).map_or(name, |key| key.name());
     security_keys().find(|key| key.name() == name)
+}
+
+/// All keys of a subscription to client metrics, in order of names.
+pub(crate) fn client_metrics_keys() -> impl Iterator<Item = &'static Key> {
+    client_metrics::KEYS.iter()
+}
+
+/// The key `name` of a subscription to client metrics.
+pub(crate) fn client_metrics_key(name: &str) -> Option<&'static Key> {
+    find(client_metrics::KEYS, name)
 }
 
 /// The broker key `name`.

@@ -255,6 +255,16 @@ pub(super) static KEYS: &[Key] = &[
         "The properties file of the SQL server that http.listeners starts, with the keys of \
          ksql-server.properties.",
     ),
+    key(
+        "milena.telemetry.max.series",
+        Kind::Int,
+        Text("10000"),
+        AtLeast(0),
+    )
+    .supported(
+        "The most series that a broker keeps of the metrics that clients push. Further series are \
+         counted and dropped.",
+    ),
     key("super.users", Kind::Text, Null, Any)
         .internal()
         .supported(

@@ -7,4 +7,5 @@ pub(crate) mod quorum;
 pub(crate) mod registry;
 pub(crate) mod replication;
 pub(crate) mod server;
+pub(crate) mod telemetry;
 pub(crate) mod transactions;

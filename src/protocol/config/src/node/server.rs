@@ -15,7 +15,7 @@ use crate::settings::{flag, int, long, millis, size};
 use crate::{
     ConfigError, ConnectionsConfig, GroupsConfig, HttpConfig, InvalidConfig, Listener, Origin,
     QuorumConfig, RegistryConfig, ReplicationConfig, SecurityConfig, Setting, Settings,
-    TopicConfig, TransactionsConfig,
+    TelemetryConfig, TopicConfig, TransactionsConfig,
 };
 
 /// A node's configuration.
@@ -109,6 +109,8 @@ pub struct ServerConfig {
     pub cleaner: CleanerConfig,
     /// `milena.log.scrub.*`.
     pub scrubber: ScrubberConfig,
+    /// The limits for the metrics that clients push.
+    pub telemetry: TelemetryConfig,
     /// `http.listeners` and `milena.http.*`.
     pub http: HttpConfig,
     /// `milena.registry.*`.
@@ -268,6 +270,7 @@ impl ServerConfig {
                 .and_then(|files| usize::try_from(files).ok()),
             cleaner: CleanerConfig::new(&settings),
             scrubber: ScrubberConfig::new(&settings),
+            telemetry: TelemetryConfig::new(&settings),
             http: HttpConfig::new(&settings)?,
             registry: RegistryConfig::new(&settings)?,
             topic_defaults: TopicConfig::of_node(&settings)?,

@@ -3,7 +3,7 @@
 
 mod brokers;
 mod cluster;
-mod configs;
+pub(crate) mod configs;
 mod partitions;
 mod security;
 mod topics;

@@ -24,9 +24,9 @@ impl ConfigResource {
     /// The resource type of brokers.
     pub const BROKER: i8 = 4;
     /// The resource type of the loggers of a broker.
-    pub(crate) const BROKER_LOGGER: i8 = 8;
+    pub const BROKER_LOGGER: i8 = 8;
     /// The resource type of subscriptions to client metrics.
-    pub(crate) const CLIENT_METRICS: i8 = 16;
+    pub const CLIENT_METRICS: i8 = 16;
     /// The resource type of groups.
     pub const GROUP: i8 = 32;
 
@@ -35,6 +35,14 @@ impl ConfigResource {
         ConfigResource {
             kind: Self::GROUP,
             name: id.to_owned(),
+        }
+    }
+
+    /// A subscription to client metrics.
+    pub fn client_metrics(name: &str) -> ConfigResource {
+        ConfigResource {
+            kind: Self::CLIENT_METRICS,
+            name: name.to_owned(),
         }
     }
 

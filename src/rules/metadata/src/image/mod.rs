@@ -179,7 +179,7 @@ impl Image {
     }
 
     /// The names of the resources of a type that have overrides.
-    pub(crate) fn configured(&self, kind: i8) -> impl Iterator<Item = &str> {
+    pub fn configured(&self, kind: i8) -> impl Iterator<Item = &str> {
         let first = ConfigResource {
             kind,
             name: String::new(),

@@ -222,9 +222,11 @@ fn invalid_changes_get_kafkas_messages() {
     assert_eq!(of(2, ""), "42 Default topic resources are not allowed.");
     assert_eq!(of(2, ".."), "17 Topic name is invalid: '..' is not allowed");
     assert_eq!(of(77, "x"), "42 Unknown resource type 77");
+    assert_eq!(of(8, "1"), "42 Unknown resource type 8");
+    assert_eq!(of(16, ""), "42 Subscription name can't be empty");
     assert_eq!(
-        of(8, "1"),
-        "42 Only configurations of topics, brokers and groups can be altered."
+        of(16, "all"),
+        "42 Unknown client metrics configuration: retention.ms"
     );
     assert_eq!(of(32, ""), "42 Default group resources are not allowed.");
     assert_eq!(

@@ -44,8 +44,9 @@ pub(crate) async fn answer(
 
     let node = config.node_id;
     let settings = config.settings.clone();
+    let loggers = config.loggers.clone();
     let response = controller
-        .read(move |image| describe_configs(image, (node, &settings), &body))
+        .read(move |image| describe_configs(image, (node, &settings), &*loggers, &body))
         .await;
     let Some(mut response) = response else {
         return Reply::Close {

@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use milena_config::{ClientMetricsConfig, InvalidSubscription};
 use milena_probe::sometimes;
 use milena_security::acl::{self, Access};
 use milena_types::ErrorCode;
@@ -42,7 +43,7 @@ const SUBTRACT: i8 = 3;
 
 /// An operation on a configuration key.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Operation {
+pub(crate) enum Operation {
     Set,
     Delete,
     /// Adds items to a list, unless it has them.
@@ -52,7 +53,7 @@ enum Operation {
 }
 
 impl Operation {
-    fn of(number: i8) -> Result<Operation, ApiError> {
+    pub(crate) fn of(number: i8) -> Result<Operation, ApiError> {
         Ok(match number {
             SET => Operation::Set,
             DELETE => Operation::Delete,
@@ -62,7 +63,7 @@ impl Operation {
         })
     }
 
-    fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             Operation::Set => "SET",
             Operation::Delete => "DELETE",
@@ -142,7 +143,7 @@ pub(crate) fn answer(
     }
 }
 
-fn invalid_request(message: impl Into<String>) -> ApiError {
+pub(crate) fn invalid_request(message: impl Into<String>) -> ApiError {
     ApiError::new(ErrorCode::InvalidRequest, message)
 }
 
@@ -164,9 +165,7 @@ fn alter(
         ConfigResource::TOPIC => alter_topic(image, settings, resource),
         ConfigResource::BROKER => alter_broker(image, settings, resource),
         ConfigResource::GROUP => alter_group(image, settings, resource),
-        ConfigResource::BROKER_LOGGER | ConfigResource::CLIENT_METRICS => Err(invalid_request(
-            "Only configurations of topics, brokers and groups can be altered.",
-        )),
+        ConfigResource::CLIENT_METRICS => alter_client_metrics(image, settings, resource),
         other => Err(invalid_request(format!("Unknown resource type {other}"))),
     }
 }
@@ -249,6 +248,25 @@ fn alter_group(
     Ok(records(image, resource, before, &after, &[]))
 }
 
+/// Changes a subscription to client metrics (KIP-714). It exists while one of its keys is set.
+fn alter_client_metrics(
+    image: &Image,
+    settings: &Settings,
+    resource: &AlterConfigsResource,
+) -> Result<Vec<MetadataRecord>, ApiError> {
+    if resource.resource_name.is_empty() {
+        return Err(invalid_request("Subscription name can't be empty"));
+    }
+
+    let before = image.overrides(&ConfigResource::client_metrics(&resource.resource_name));
+    let after = altered(settings, before, resource)?;
+    ClientMetricsConfig::parse(&after).map_err(|invalid| match invalid {
+        InvalidSubscription::Request(message) => invalid_request(message),
+        InvalidSubscription::Config(message) => ApiError::new(ErrorCode::InvalidConfig, message),
+    })?;
+    Ok(records(image, resource, before, &after, &[]))
+}
+
 /// Changes the configuration of one broker, or with an empty name the default of all brokers
 /// (KIP-226).
 fn alter_broker(
@@ -313,7 +331,7 @@ fn check_min_insync_replicas(
 }
 
 /// Checks that apply to all resource types.
-fn check_form(resource: &AlterConfigsResource) -> Result<(), ApiError> {
+pub(crate) fn check_form(resource: &AlterConfigsResource) -> Result<(), ApiError> {
     let mut names = BTreeSet::new();
     let mut nulls = Vec::new();
     for config in &resource.configs {

@@ -1,4 +1,4 @@
 //! Changes the configurations of topics, brokers and other resources.
 
-pub(super) mod alter_configs;
+pub(crate) mod alter_configs;
 pub(super) mod replace_configs;

@@ -1,9 +1,12 @@
-//! AlterConfigs (KIP-133) and IncrementalAlterConfigs (KIP-339): forwarded to the controller.
+//! AlterConfigs (KIP-133) and IncrementalAlterConfigs (KIP-339): forwarded to the controller, except
+//! for the log levels of this node.
 
 use std::sync::Arc;
 
-use milena_metadata::{Reply as ControllerReply, Request as ControllerRequest};
+use milena_metadata::{Reply as ControllerReply, Request as ControllerRequest, alter_loggers};
 use milena_rpc::{Reply, ReplyFuture, Request};
+use milena_security::acl::Access;
+use milena_wire::messages::incremental_alter_configs_response::IncrementalAlterConfigsResponse;
 
 use super::{forward, unexpected_reply};
 use crate::broker::Broker;
@@ -12,26 +15,48 @@ use crate::handler::undecodable;
 
 /// Replaces the whole configuration of resources.
 pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
-    match request.decode() {
-        Ok(body) => alter(broker, &request, ControllerRequest::ReplaceConfigs(body)).await,
-        Err(error) => undecodable(&error),
+    let change = match request.decode() {
+        Ok(body) => ControllerRequest::ReplaceConfigs(body),
+        Err(error) => return undecodable(&error),
+    };
+
+    match alter(broker, &request, change).await {
+        ControllerReply::ReplaceConfigs(response) => Reply::of(&request, &response).ready(),
+        _ => unexpected_reply().ready(),
     }
 }
 
 /// Alters single keys of resources.
-pub async fn handle_incremental(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
-    match request.decode() {
-        Ok(body) => alter(broker, &request, ControllerRequest::AlterConfigs(body)).await,
-        Err(error) => undecodable(&error),
+pub async fn handle_incremental(
+    broker: &Arc<Broker>,
+    access: &Access,
+    request: Request,
+) -> ReplyFuture {
+    let mut body = match request.decode() {
+        Ok(body) => body,
+        Err(error) => return undecodable(&error),
+    };
+
+    // Log levels must change while no controller answers: that is when operators need them.
+    let config = &broker.config;
+    let mut responses = alter_loggers(&*config.loggers, config.server.node_id, access, &mut body);
+
+    if !body.resources.is_empty() {
+        match alter(broker, &request, ControllerRequest::AlterConfigs(body)).await {
+            ControllerReply::AlterConfigs(decided) => responses.extend(decided.responses),
+            _ => return unexpected_reply().ready(),
+        }
     }
+
+    let response = IncrementalAlterConfigsResponse {
+        responses,
+        ..Default::default()
+    };
+    Reply::of(&request, &response).ready()
 }
 
-async fn alter(broker: &Broker, request: &Request, change: ControllerRequest) -> ReplyFuture {
+async fn alter(broker: &Broker, request: &Request, change: ControllerRequest) -> ControllerReply {
     // the requests have no timeout, and their responses no error for a change that this broker does
     // not show yet
-    match forward(broker, request, change, TIMEOUT_MAX).await {
-        ControllerReply::ReplaceConfigs(response) => Reply::of(request, &response).ready(),
-        ControllerReply::AlterConfigs(response) => Reply::of(request, &response).ready(),
-        _ => unexpected_reply().ready(),
-    }
+    forward(broker, request, change, TIMEOUT_MAX).await
 }

@@ -35,7 +35,8 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
 
     let server = &broker.config.server;
     let this_node = (server.node_id, &server.settings);
-    let mut response = describe_configs(&broker.snapshot().await.image, this_node, &body);
+    let loggers = &*broker.config.loggers;
+    let mut response = describe_configs(&broker.snapshot().await.image, this_node, loggers, &body);
     for ((resource_type, resource_name), error) in denied {
         response.results.push(DescribeConfigsResult {
             error_code: error.code.code(),
