@@ -28,12 +28,13 @@ const SCHEMA_STACK_BYTES: usize = 16 << 20;
 
 fn main() -> ExitCode {
     let cli = Cli::parse();
-    logging::start();
+    let result = logging::start().and_then(|()| run(cli));
+    logging::flush();
 
-    match run(cli) {
+    match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(problem) => {
-            output::problem(&problem);
+            logging::fatal(&problem);
             ExitCode::FAILURE
         }
     }

@@ -123,6 +123,8 @@ enum Action {
         #[command(flatten)]
         bootstrap: Bootstrap,
     },
+    /// Show or change the log levels of a running broker
+    Loggers(super::loggers::Loggers),
     /// Unregister a broker or controller that was stopped permanently
     #[command(after_help = "Example:
   milena cluster drain 3 --wait; stop node 3; milena cluster forget 3")]
@@ -173,6 +175,7 @@ pub async fn run(host: &Host, cluster: Cluster) -> Result<(), Problem> {
             check_running(&client, broker).await?;
             settings::show(&client, config_resource(broker), all, json).await
         }
+        Action::Loggers(options) => super::loggers::run(runtime, options).await,
         Action::Forget { id, bootstrap } => forget(runtime, &bootstrap, id).await,
     }
 }

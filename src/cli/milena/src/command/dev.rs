@@ -154,7 +154,7 @@ async fn run_node(
 
     let monitor = monitor::start(runtime, usage, &config, &companions).await?;
     let node = select! {
-        started = Node::start_monitored(runtime, config, monitor) => {
+        started = Node::start_monitored(runtime, config, monitor, crate::logging::loggers()) => {
             started.map_err(|error| format!("node {id}: {error}"))?
         }
         _ = &mut stopped => return Ok(()),

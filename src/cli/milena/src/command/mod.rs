@@ -8,6 +8,7 @@ pub mod consume;
 pub mod dev;
 pub mod format;
 pub mod group;
+mod loggers;
 pub mod moves;
 pub mod produce;
 #[cfg(all(test, feature = "connect", feature = "sql", feature = "streams"))]

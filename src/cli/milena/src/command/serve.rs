@@ -64,7 +64,7 @@ pub async fn run(host: &Host, serve: Serve) -> Result<(), Problem> {
         .variable()
         .map(str::to_owned);
     let node = select! {
-        started = Node::start_monitored(&runtime, config, monitor) => {
+        started = Node::start_monitored(&runtime, config, monitor, crate::logging::loggers()) => {
             started.map_err(|error| explain(&error, id_from))?
         }
         _ = signals.next() => return Ok(()),

@@ -1,4 +1,7 @@
 //! The log of the process: standard error, and optionally a file for the audit log.
+//!
+//! `levels` decides which events are logged, `repeats` which of them are only counted, and `line`
+//! how they look. This file connects them with `tracing` and with the operating system.
 
 #![allow(
     clippy::disallowed_methods,
@@ -6,42 +9,77 @@
     reason = "the log is outside the runtime"
 )]
 
+mod levels;
+mod line;
+mod repeats;
+
+use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
-use std::sync::OnceLock;
+use std::sync::{Arc, Mutex, MutexGuard, Once, OnceLock, PoisonError};
+use std::time::Duration;
 
+use milena_metadata::{LogLevel, Loggers};
 use milena_security::acl::AUDIT_TARGET;
-use tracing::Metadata;
-use tracing_subscriber::EnvFilter;
-use tracing_subscriber::fmt::MakeWriter;
+use tracing::{Event, Level, Subscriber};
+use tracing_subscriber::filter::Targets;
+use tracing_subscriber::fmt::format::Writer;
+use tracing_subscriber::fmt::time::{FormatTime, SystemTime};
+use tracing_subscriber::layer::{Context, SubscriberExt};
+use tracing_subscriber::util::SubscriberInitExt;
+use tracing_subscriber::{Layer, Registry, reload};
 
-static AUDIT_FILE: OnceLock<File> = OnceLock::new();
+use crate::{Problem, output};
+use levels::Levels;
+use line::{Format, Line};
+use repeats::Repeats;
 
-/// Logs the audit log, and warnings and errors or what `RUST_LOG` selects.
-pub fn start() {
-    let selected = std::env::var("RUST_LOG")
-        .ok()
-        .filter(|text| EnvFilter::try_new(text).is_ok());
+/// How often the counts of repeated lines are written.
+const REPEAT_INTERVAL: Duration = Duration::from_secs(10);
 
-    // a later directive for the same target wins, so only one that names the audit log switches it
-    // off
-    let filter = EnvFilter::new(format!(
-        "{AUDIT_TARGET}=info,{}",
-        selected.as_deref().unwrap_or("warn")
-    ));
-    let log = tracing_subscriber::fmt()
-        .with_env_filter(filter)
-        .with_writer(Writers)
-        .with_target(false);
+static LOG: OnceLock<Log> = OnceLock::new();
 
-    // ignore log lines that cannot be written: reporting the error would panic and end the node
-    log.with_ansi(false).log_internal_errors(false).init();
+#[derive(Debug)]
+struct Log {
+    format: Format,
+    levels: Mutex<Levels>,
+    /// `tracing` asks the filter once for each place in the code, and again after each change. So
+    /// an event that is switched off costs one atomic load.
+    filter: reload::Handle<Targets, Registry>,
+    repeats: Mutex<Repeats>,
+    audit_file: OnceLock<File>,
+}
+
+/// Logs the audit log, and warnings and errors or what `RUST_LOG` selects, in the format of
+/// `MILENA_LOG_FORMAT`. Child processes inherit both variables.
+pub fn start() -> Result<(), Problem> {
+    let format = Format::parse(&std::env::var("MILENA_LOG_FORMAT").unwrap_or_default())?;
+    let selected = Levels::parse(&std::env::var("RUST_LOG").unwrap_or_default());
+    let levels = selected.clone().unwrap_or_default();
+
+    let (filter, handle) = reload::Layer::new(levels.filter());
+    LOG.get_or_init(|| Log {
+        format,
+        levels: Mutex::new(levels),
+        filter: handle,
+        repeats: Mutex::default(),
+        audit_file: OnceLock::new(),
+    });
+    tracing_subscriber::registry()
+        .with(filter)
+        .with(ProcessLog)
+        .init();
+
+    if let Err(error) = selected {
+        tracing::warn!("RUST_LOG is ignored: {error}");
+    }
+    Ok(())
 }
 
 /// From now on appends the audit log to the file at `path`, if there is one. A new file is readable
 /// only by its owner.
-pub fn audit_to(path: Option<&str>) -> Result<(), String> {
+pub fn audit_to(path: Option<&str>) -> Result<(), Problem> {
     let Some(path) = path else { return Ok(()) };
     let file = OpenOptions::new()
         .append(true)
@@ -49,41 +87,117 @@ pub fn audit_to(path: Option<&str>) -> Result<(), String> {
         .mode(0o600)
         .open(path);
     let file = file.map_err(|error| format!("milena.audit.log: cannot open {path}: {error}"))?;
-    AUDIT_FILE.get_or_init(|| file);
+    log().audit_file.get_or_init(|| file);
     Ok(())
 }
 
-struct Writers;
+/// The handle through which a node changes the levels.
+pub fn loggers() -> Arc<dyn Loggers> {
+    Arc::new(ProcessLog)
+}
 
-/// Writes whole lines. Without a file, or if that fails, they go to standard error.
-struct Writer(Option<&'static File>);
-
-impl MakeWriter<'_> for Writers {
-    type Writer = Writer;
-
-    fn make_writer(&self) -> Writer {
-        Writer(None)
-    }
-
-    fn make_writer_for(&self, event: &Metadata<'_>) -> Writer {
-        if event.target() == AUDIT_TARGET {
-            Writer(AUDIT_FILE.get())
-        } else {
-            Writer(None)
-        }
+/// Writes the counts of repeated lines. Call it before the process ends.
+pub fn flush() {
+    let Some(log) = LOG.get() else { return };
+    let counted = lock(&log.repeats).end_interval();
+    for line in &counted {
+        log.write(line);
     }
 }
 
-impl Write for Writer {
-    fn write(&mut self, line: &[u8]) -> io::Result<usize> {
-        let is_in_file = self.0.is_some_and(|mut file| file.write_all(line).is_ok());
-        if !is_in_file {
-            io::stderr().write_all(line)?;
+/// Writes the reason why the process ends, whatever the levels are.
+pub fn fatal(problem: &str) {
+    match LOG.get() {
+        Some(log) if log.format == Format::Json => log.write(&Line::fatal(problem)),
+        _ => output::problem(problem),
+    }
+}
+
+/// The face of [`LOG`] for `tracing` and for nodes.
+#[derive(Debug)]
+struct ProcessLog;
+
+impl<S: Subscriber> Layer<S> for ProcessLog {
+    fn on_event(&self, event: &Event<'_>, _: Context<'_, S>) {
+        let log = log();
+        let line = Line::of(event);
+        let metadata = event.metadata();
+
+        // Whoever debugs a logger gets all of its lines.
+        let may_be_counted = *metadata.level() <= Level::WARN
+            && lock(&log.levels).of_target(line.logger) < LogLevel::Debug;
+        if may_be_counted {
+            start_flushing();
+            if !lock(&log.repeats).admit(metadata.name(), &line) {
+                return;
+            }
         }
-        Ok(line.len())
+
+        log.write(&line);
+    }
+}
+
+impl Loggers for ProcessLog {
+    fn levels(&self) -> BTreeMap<String, LogLevel> {
+        lock(&log().levels).all()
     }
 
-    fn flush(&mut self) -> io::Result<()> {
-        Ok(())
+    fn set_level(&self, logger: &str, level: Option<LogLevel>) {
+        // This line comes first, because the change may switch the audit log off.
+        let name = level.map_or("inherited", LogLevel::name);
+        tracing::info!(target: AUDIT_TARGET, "log-level logger={logger} level={name}");
+
+        // The lock is held until the filter is replaced, so that the last change also wins there.
+        let log = log();
+        let mut levels = lock(&log.levels);
+        levels.set(logger, level);
+        log.filter
+            .reload(levels.filter())
+            .expect("the filter lives as long as the process");
     }
+}
+
+impl Log {
+    /// Writes a whole line at once. Audit lines go to standard error if they have no file, or if
+    /// that fails.
+    fn write(&self, line: &Line) {
+        let mut timestamp = String::new();
+        let _ = SystemTime.format_time(&mut Writer::new(&mut timestamp));
+        let text = line.render(self.format, &timestamp);
+
+        if line.logger == AUDIT_TARGET
+            && let Some(mut file) = self.audit_file.get()
+            && file.write_all(text.as_bytes()).is_ok()
+        {
+            return;
+        }
+
+        // There is no place to report that the log cannot be written, and the node must go on.
+        let _ = io::stderr().write_all(text.as_bytes());
+    }
+}
+
+/// Starts the thread that ends each interval, at the first warning. It is no task, so that counts
+/// also appear while the lanes hang.
+fn start_flushing() {
+    static STARTED: Once = Once::new();
+
+    STARTED.call_once(|| {
+        let thread = std::thread::Builder::new().name("log-repeats".to_owned());
+        // Without the thread, the counts appear when the process ends.
+        let _ = thread.spawn(|| {
+            loop {
+                std::thread::sleep(REPEAT_INTERVAL);
+                flush();
+            }
+        });
+    });
+}
+
+fn log() -> &'static Log {
+    LOG.get().expect("the log is started first")
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -52,6 +52,7 @@ pub fn attach_to_parent() -> Result<Parent, Problem> {
     // Standard input closes when the parent ends.
     std::thread::spawn(|| {
         let _ = io::copy(&mut io::stdin(), &mut io::sink());
+        crate::logging::flush();
         std::process::exit(0);
     });
 
