@@ -17,6 +17,7 @@ mod groups;
 mod health;
 mod kcat;
 mod listeners;
+mod logs;
 mod manual;
 mod registry;
 mod replication;

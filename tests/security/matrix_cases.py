@@ -247,6 +247,7 @@ def administration(ids):
 
 
 # SaslHandshake is sent by every user when it logs in. UnregisterController is not in Apache Kafka 4.3.1, see matrix.py.
+# GetTelemetrySubscriptions and PushTelemetry need no permission, and these clusters do not offer them.
 NOT_COMPARED = ["SaslHandshake", "UnregisterController"]
 
 

@@ -9,6 +9,7 @@ mod json;
 mod key_stores;
 mod patterns;
 mod sql;
+mod telemetry;
 
 use std::env;
 use std::sync::LazyLock;
@@ -30,6 +31,7 @@ fn chosen_target() -> fn(&[u8]) {
         "patterns" => patterns::run,
         "postgres" => milena_connect_postgres::decode_untrusted,
         "sql" => sql::run,
+        "telemetry" => telemetry::run,
         name => panic!("MILENA_FUZZ_TARGET is `{name}`, which is no target"),
     }
 }

@@ -34,6 +34,7 @@ mod configs;
 mod controllers;
 mod features;
 mod isr;
+mod loggers;
 mod random;
 mod reassignments;
 mod replace_configs;

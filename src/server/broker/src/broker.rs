@@ -48,6 +48,7 @@ use crate::replication::{leader, replica_repair};
 use crate::replication_throttles::Throttles;
 use crate::schema_validation::SchemaValidation;
 use crate::snapshot::{Hosted, Snapshot};
+use crate::telemetry::Telemetry;
 
 /// A start waits for up to so many deferred logs, so that a small node usually begins with all of
 /// them open.
@@ -74,6 +75,7 @@ pub struct Broker {
     pub(crate) off_lane: OffLane,
     pub(crate) validators: Validators,
     pub(crate) schemas: Arc<SchemaValidation>,
+    pub(crate) telemetry: Telemetry,
     pub(crate) producer_ids: Arc<ProducerIds>,
     pub(crate) auto_topic_creation: AutoTopicCreation,
     pub(crate) coordinators: Arc<Coordinators>,
@@ -236,6 +238,7 @@ impl Broker {
             fetch_sessions: FetchSessions::new(runtime, config.server.fetch_session_slots),
             validators: Validators::new(runtime, &off_lane),
             schemas: SchemaValidation::new(runtime, &metadata, &config, &off_lane),
+            telemetry: Telemetry::new(runtime, config.server.telemetry, &metadata, &off_lane),
             off_lane,
             producer_ids,
             auto_topic_creation: AutoTopicCreation::new(runtime, &controller, &config.server),
@@ -397,6 +400,7 @@ impl Broker {
         self.quotas.report_metrics(report);
         self.fetch_sessions.report_metrics(report);
         self.auto_topic_creation.report_metrics(report);
+        self.telemetry.report_metrics(report);
 
         let (jobs, jobs_max) = self.off_lane.slots_in_use();
         report.add_limit("decompression.jobs", jobs, jobs_max);

@@ -6,6 +6,7 @@ use std::time::Duration;
 use milena_config::{Listener, ServerConfig};
 use milena_metadata::Loggers;
 use milena_rpc::ClientSecurity;
+use milena_wire::ApiKey;
 
 /// The configuration of a broker.
 #[derive(Clone, Debug)]
@@ -24,4 +25,17 @@ pub struct BrokerConfig {
     pub shutdown_patience: Duration,
     /// How often recovery points are written; Kafka's `log.flush.offset.checkpoint.interval.ms`.
     pub checkpoint_interval: Duration,
+}
+
+impl BrokerConfig {
+    /// Whether clients may use `key`, if the broker can serve it. They are asked for their metrics
+    /// only if somebody can read them, which needs a metrics listener.
+    pub(crate) fn offers(&self, key: ApiKey) -> bool {
+        match key {
+            ApiKey::GetTelemetrySubscriptions | ApiKey::PushTelemetry => {
+                !self.server.http.registry.is_empty()
+            }
+            _ => true,
+        }
+    }
 }

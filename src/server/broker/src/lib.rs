@@ -29,6 +29,7 @@ mod replication_throttles;
 mod schema_validation;
 mod service;
 mod snapshot;
+mod telemetry;
 mod work_budget;
 
 pub use broker::Broker;

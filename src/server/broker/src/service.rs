@@ -1,5 +1,5 @@
-//! The APIs that this broker serves, and their handlers. ApiVersions returns exactly those in
-//! `SERVED`.
+//! The APIs that this broker serves, and their handlers. ApiVersions returns exactly those that
+//! `supports` accepts.
 
 use std::net::IpAddr;
 use std::ops::RangeInclusive;
@@ -80,6 +80,8 @@ pub const SERVED: &[ApiKey] = &[
     ApiKey::RenewDelegationToken,
     ApiKey::ExpireDelegationToken,
     ApiKey::DescribeDelegationToken,
+    ApiKey::GetTelemetrySubscriptions,
+    ApiKey::PushTelemetry,
 ];
 
 /// Answers the requests that `rpc` receives.
@@ -87,7 +89,7 @@ pub struct BrokerService(pub Arc<Broker>);
 
 impl Service for BrokerService {
     fn supports(&self, key: ApiKey) -> Option<RangeInclusive<i16>> {
-        SERVED.contains(&key).then(|| key.versions())
+        (SERVED.contains(&key) && self.0.config.offers(key)).then(|| key.versions())
     }
 
     fn admits(&self, peer: IpAddr) -> Result<(), Duration> {
@@ -195,6 +197,12 @@ impl BrokerService {
             | ApiKey::DescribeDelegationToken => {
                 admin::delegation_tokens::handle(broker, access, request).await
             }
+
+            // open to every client that has logged in
+            ApiKey::GetTelemetrySubscriptions => {
+                handler::telemetry::subscriptions(broker, request).await
+            }
+            ApiKey::PushTelemetry => handler::telemetry::push(broker, request).await,
 
             ApiKey::JoinGroup => groups::join_group::handle(broker, access, request).await,
             ApiKey::SyncGroup => groups::sync_group::handle(broker, access, request).await,

@@ -22,6 +22,14 @@ const CONTROLLERS_FROM: u16 = 1_000;
 const NODES_MAX: u16 = 9;
 /// The file with the port of the first node, next to the nodes' directories.
 const PORT_FILE: &str = "port";
+/// The modules that warn when another node does not answer. When all nodes stop, that is expected.
+const WARN_OF_OTHER_NODES: [&str; 5] = [
+    "milena_broker::lifecycle",
+    "milena_broker::replication::fetcher",
+    "milena_controller::channel",
+    "milena_metalog::rpc_port",
+    "milena_rpc::server",
+];
 
 /// Runs a cluster of several nodes in this process, for trying one out.
 #[derive(Args)]
@@ -107,6 +115,7 @@ pub async fn run(host: &Host, dev: Dev) -> Result<(), Problem> {
     };
 
     // nodes need each other to move their leaderships, so stop all at the same time
+    crate::logging::omit_warnings(&WARN_OF_OTHER_NODES);
     for stop in stops {
         // this fails if the node has already stopped
         let _ = stop.send(());

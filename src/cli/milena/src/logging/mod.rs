@@ -56,7 +56,7 @@ struct Log {
 pub fn start() -> Result<(), Problem> {
     let format = Format::parse(&std::env::var("MILENA_LOG_FORMAT").unwrap_or_default())?;
     let selected = Levels::parse(&std::env::var("RUST_LOG").unwrap_or_default());
-    let levels = selected.clone().unwrap_or_default();
+    let levels = selected.as_ref().cloned().unwrap_or_default();
 
     let (filter, handle) = reload::Layer::new(levels.filter());
     LOG.get_or_init(|| Log {
@@ -94,6 +94,17 @@ pub fn audit_to(path: Option<&str>) -> Result<(), Problem> {
 /// The handle through which a node changes the levels.
 pub fn loggers() -> Arc<dyn Loggers> {
     Arc::new(ProcessLog)
+}
+
+/// From now on leaves out the warnings of `targets`, unless more than warnings was asked for.
+pub fn omit_warnings(targets: &[&str]) {
+    log().change_levels(|levels| {
+        for target in targets {
+            if levels.of_target(target) == LogLevel::Warn {
+                levels.set(target, Some(LogLevel::Error));
+            }
+        }
+    });
 }
 
 /// Writes the counts of repeated lines. Call it before the process ends.
@@ -147,17 +158,20 @@ impl Loggers for ProcessLog {
         let name = level.map_or("inherited", LogLevel::name);
         tracing::info!(target: AUDIT_TARGET, "log-level logger={logger} level={name}");
 
-        // The lock is held until the filter is replaced, so that the last change also wins there.
-        let log = log();
-        let mut levels = lock(&log.levels);
-        levels.set(logger, level);
-        log.filter
-            .reload(levels.filter())
-            .expect("the filter lives as long as the process");
+        log().change_levels(|levels| levels.set(logger, level));
     }
 }
 
 impl Log {
+    fn change_levels(&self, change: impl FnOnce(&mut Levels)) {
+        // The lock is held until the filter is replaced, so that the last change also wins there.
+        let mut levels = lock(&self.levels);
+        change(&mut levels);
+        self.filter
+            .reload(levels.filter())
+            .expect("the filter lives as long as the process");
+    }
+
     /// Writes a whole line at once. Audit lines go to standard error if they have no file, or if
     /// that fails.
     fn write(&self, line: &Line) {

@@ -7,12 +7,16 @@ use milena_wire::messages::incremental_alter_configs_request::{
 use super::*;
 use crate::ConfigResource;
 
-const SET: i8 = 0;
-const DELETE: i8 = 1;
-const APPEND: i8 = 2;
+pub(super) const SET: i8 = 0;
+pub(super) const DELETE: i8 = 1;
+pub(super) const APPEND: i8 = 2;
 const SUBTRACT: i8 = 3;
 
-fn resource(kind: i8, name: &str, configs: &[(&str, i8, Option<&str>)]) -> AlterConfigsResource {
+pub(super) fn resource(
+    kind: i8,
+    name: &str,
+    configs: &[(&str, i8, Option<&str>)],
+) -> AlterConfigsResource {
     let configs = configs
         .iter()
         .map(|(name, operation, value)| AlterableConfig {
@@ -390,4 +394,27 @@ fn under_a_lower_minimum_a_single_leader_clears_the_elr() {
         (Some(NodeId(1)), &[][..]),
         "the leader now commits alone"
     );
+}
+
+#[test]
+fn subscriptions_to_client_metrics_are_checked_and_stored() {
+    let mut world = World::new();
+    let mut change = |key, operation, value| {
+        let changes = [(key, operation, Some(value))];
+        alter(&mut world, vec![resource(16, "apps", &changes)], false)[0].0
+    };
+
+    assert_eq!(change("metrics", SET, "a.,b."), 0);
+    assert_eq!(change("metrics", APPEND, "c."), 0);
+    assert_eq!(change("interval.ms", SET, "99"), 42);
+    assert_eq!(change("interval.ms", SET, "soon"), 40);
+    for invalid in ["client_id", "colour=red", "client_id=("] {
+        assert_eq!(change("match", SET, invalid), 40, "{invalid}");
+    }
+
+    let stored = world
+        .controller
+        .image()
+        .overrides(&ConfigResource::client_metrics("apps"));
+    assert_eq!(format!("{stored:?}"), r#"{"metrics": "a.,b.,c."}"#);
 }

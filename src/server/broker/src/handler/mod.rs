@@ -14,6 +14,7 @@ pub mod metadata;
 pub mod offset_for_leader_epoch;
 pub mod produce;
 pub mod sasl;
+pub mod telemetry;
 pub mod transactions;
 pub(crate) mod unopened;
 
