@@ -12,4 +12,5 @@ mod pool;
 mod scenarios;
 mod scrub;
 mod streams;
+mod telemetry;
 mod view;

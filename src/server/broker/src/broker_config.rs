@@ -33,7 +33,7 @@ impl BrokerConfig {
     pub(crate) fn offers(&self, key: ApiKey) -> bool {
         match key {
             ApiKey::GetTelemetrySubscriptions | ApiKey::PushTelemetry => {
-                !self.server.http.registry.is_empty()
+                !self.server.http.metrics.is_empty()
             }
             _ => true,
         }
