@@ -37,7 +37,6 @@ mod descriptors;
 mod frame;
 mod latch;
 mod limits;
-mod log_limiter;
 #[cfg(feature = "security")]
 mod metrics;
 #[cfg(feature = "security")]

@@ -14,7 +14,6 @@ use crate::authentication::{Authenticator, Established};
 use crate::connection::{self, End};
 use crate::descriptors::{Descriptor, DescriptorGate};
 use crate::latch::Latch;
-use crate::log_limiter::LogLimiter;
 use crate::metrics::ListenerMetrics;
 use crate::open_connections::{ConnectionId, OpenConnection, Scope};
 use crate::quotas::{Full, Pace, QuotaPermit};
@@ -98,8 +97,6 @@ pub fn serve_secured(
         stop: stop.clone(),
         slots: slots.clone(),
         delayed: Arc::new(Semaphore::new(DELAYED_MAX)),
-        refusal_log: LogLimiter::new(runtime),
-        limit_log: LogLimiter::new(runtime),
         listener: quotas.add_listener(),
         quotas,
         pace: Pace::default(),
@@ -177,10 +174,6 @@ struct Acceptor {
     slots: Arc<Semaphore>,
     /// One permit for each connection that waits to be closed; see [`DELAYED_MAX`].
     delayed: Arc<Semaphore>,
-    /// For connections that end because of their client's mistake.
-    refusal_log: LogLimiter,
-    /// For connections that a limit rejects or replaces.
-    limit_log: LogLimiter,
     quotas: ConnectionQuotas,
     /// The number of this listener among those that share the quotas.
     listener: u16,
@@ -210,10 +203,7 @@ impl Acceptor {
                 Ok(connection) => connection,
                 Err(error) => {
                     let name = &self.name;
-                    let log = |suppressed| {
-                        tracing::warn!(listener = name, suppressed, "cannot accept: {error}")
-                    };
-                    self.limit_log.log(log).await;
+                    tracing::warn!(listener = name, "cannot accept: {error}");
                     self.runtime.sleep(ACCEPT_PAUSE).await;
                     continue;
                 }
@@ -251,10 +241,7 @@ impl Acceptor {
         if descriptor.as_ref().is_none_or(|own| own.trial.is_some()) {
             let listener = &self.name;
             let share = gate.share();
-            let log = |suppressed| {
-                tracing::warn!(listener, suppressed, "new clients are turned away: {share}");
-            };
-            self.limit_log.log(log).await;
+            tracing::warn!(listener, "new clients are turned away: {share}");
         }
         descriptor
     }
@@ -271,10 +258,7 @@ impl Acceptor {
         let listener = &self.name;
         let peer = connection.peer;
         let reason = "its address exceeds its connection_creation_rate";
-        let log = |suppressed| {
-            tracing::warn!(listener, %peer, suppressed, "connection rejected: {reason}");
-        };
-        self.limit_log.log(log).await;
+        tracing::warn!(listener, %peer, "connection rejected: {reason}");
 
         // A spare descriptor is not held for a client that is refused anyway.
         if descriptor.as_ref().is_some_and(|own| own.trial.is_some()) {
@@ -356,8 +340,7 @@ impl Acceptor {
         }
 
         sometimes!("an idle connection was replaced by a new one");
-        self.log_replacement(Full::Listener(self.limits.max_connections))
-            .await;
+        self.log_replacement(Full::Listener(self.limits.max_connections));
         milena_runtime::select! {
             slot = self.slots.clone().acquire_owned() => slot.ok(),
             () = self.runtime.sleep(REPLACE_TIMEOUT) => None,
@@ -381,7 +364,7 @@ impl Acceptor {
             }
         }
 
-        self.log_replacement(Full::Node(max)).await;
+        self.log_replacement(Full::Node(max));
 
         let mut timeout = self.runtime.sleep(REPLACE_TIMEOUT);
         loop {
@@ -401,16 +384,12 @@ impl Acceptor {
         }
     }
 
-    async fn log_replacement(&self, full: Full) {
+    fn log_replacement(&self, full: Full) {
         let name = &self.name;
-        let log = |suppressed| {
-            tracing::warn!(
-                listener = name,
-                suppressed,
-                "{full}: an idle or unauthenticated connection is replaced by a new one"
-            )
-        };
-        self.limit_log.log(log).await;
+        tracing::warn!(
+            listener = name,
+            "{full}: an idle or unauthenticated connection is replaced by a new one"
+        );
     }
 
     async fn admit(&mut self, connection: Connection, descriptor: Option<Descriptor>) {
@@ -421,10 +400,7 @@ impl Acceptor {
 
                 let listener = &self.name;
                 let peer = connection.peer;
-                let log = |suppressed| {
-                    tracing::warn!(listener, %peer, suppressed, "connection rejected: {full}");
-                };
-                self.limit_log.log(log).await;
+                tracing::warn!(listener, %peer, "connection rejected: {full}");
                 return;
             }
         };
@@ -453,7 +429,6 @@ impl Acceptor {
             metrics: self.metrics.clone(),
             limits: self.limits.clone(),
             stop: self.stop.clone(),
-            refusal_log: self.refusal_log.clone(),
             quotas: self.quotas.clone(),
             _descriptor: descriptor,
             id,
@@ -489,7 +464,6 @@ struct Accepted {
     metrics: Arc<ListenerMetrics>,
     limits: Limits,
     stop: Latch,
-    refusal_log: LogLimiter,
     quotas: ConnectionQuotas,
     _descriptor: Option<Descriptor>,
     id: ConnectionId,
@@ -513,7 +487,6 @@ impl Accepted {
             metrics,
             limits,
             stop,
-            refusal_log,
             quotas,
             id,
             ..
@@ -533,7 +506,7 @@ impl Accepted {
         .await;
         service.disconnected(&info);
         quotas.connections.remove(id).await;
-        report(&info, end, refusal_log).await;
+        report(&info, end);
     }
 
     /// Authenticates the client if the listener requires that. `None` if it fails.
@@ -583,15 +556,13 @@ impl Accepted {
     }
 }
 
-async fn report(info: &ConnectionInfo, end: End, refusal_log: LogLimiter) {
+fn report(info: &ConnectionInfo, end: End) {
     let listener = &info.listener;
     let peer = info.peer;
     let id = info.id;
     tracing::debug!(listener, %peer, id, "connection closed: {end}");
 
     if matches!(end, End::Refused(_) | End::Expired) {
-        let log =
-            |suppressed| tracing::warn!(listener, %peer, suppressed, "connection closed: {end}");
-        refusal_log.log(log).await;
+        tracing::warn!(listener, %peer, "connection closed: {end}");
     }
 }

@@ -133,7 +133,9 @@ fn the_audit_log_has_a_rate_limit() {
         ..sasl_only(None)
     });
     (0..130).for_each(|_| drop(test.raw().log_in("ann", "guessed")));
-    assert_eq!(log().len(), 100);
+    let lines = log();
+    let count = |text| lines.iter().filter(|line| line.contains(text)).count();
+    assert_eq!((count("login-failed"), count("left out")), (100, 30));
     test.world.advance(Duration::from_secs(10));
     test.raw().log_in("ann\nforged", "guessed");
     assert_logged(&["suppressed=30", "user=\"ann?forged\""]);

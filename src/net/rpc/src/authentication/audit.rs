@@ -1,18 +1,20 @@
 //! Logs why a connection was not authenticated: failed logins in the audit log, and mistakes of
-//! configuration as warnings. Each has its own rate limit, so that a port scan does not hide a
-//! guessed password.
+//! configuration as warnings. The log of the process counts repeated warnings. It never leaves out
+//! an audit line, so failed logins are limited here.
 
 use std::fmt::Display;
+use std::time::Duration;
 
 use milena_metrics::Counter;
-use milena_runtime::Runtime;
+use milena_runtime::{Runtime, Shared};
 use milena_security::acl::{AUDIT_TARGET, host_text};
+use milena_types::Instant;
 
 use crate::ConnectionInfo;
-use crate::log_limiter::LogLimiter;
 
-/// The failed logins of one listener that are logged in ten seconds.
+/// The failed logins of one listener that are logged in one interval.
 const FAILURES_LOGGED: u32 = 100;
+const INTERVAL: Duration = Duration::from_secs(10);
 /// Longer texts are cut, so that a client cannot choose the size of a line.
 const TEXT_CHARS_MAX: usize = 512;
 
@@ -44,19 +46,19 @@ impl Rejection {
     }
 }
 
-/// The rate limits of one listener.
+/// The audit log of one listener.
 pub(super) struct Audit {
     failed_logins: Counter,
-    failures: LogLimiter,
-    mistakes: LogLimiter,
+    runtime: Runtime,
+    failures: Shared<FailureLimit>,
 }
 
 impl Audit {
     pub(super) fn new(runtime: &Runtime, failed_logins: Counter) -> Audit {
         Audit {
             failed_logins,
-            failures: LogLimiter::with_lines(runtime, FAILURES_LOGGED),
-            mistakes: LogLimiter::new(runtime),
+            runtime: runtime.clone(),
+            failures: runtime.shared(FailureLimit::default()),
         }
     }
 
@@ -70,10 +72,7 @@ impl Audit {
             }
             Rejection::Protocol(reason) => {
                 let reason = printable(reason);
-                let log = |suppressed| {
-                    tracing::warn!(listener, %peer, suppressed, "connection closed: {reason}");
-                };
-                self.mistakes.log(log).await;
+                tracing::warn!(listener, %peer, "connection closed: {reason}");
             }
             Rejection::Failed {
                 method,
@@ -82,27 +81,56 @@ impl Audit {
             } => {
                 self.failed_logins.inc();
 
-                let log = |suppressed: u64| {
-                    let host = host_text(peer.ip());
-                    let counted = if suppressed == 0 {
-                        String::new()
-                    } else {
-                        format!(" suppressed={suppressed}")
-                    };
-                    let user = match user {
-                        Some(user) => format!(" user={user:?}"),
-                        None => String::new(),
-                    };
-                    tracing::info!(
-                        target: AUDIT_TARGET,
-                        "login-failed listener={listener} method={method} \
-                         host={host}{counted}{user}: {}",
-                        printable(reason)
-                    );
+                let now = self.runtime.clock.now();
+                let Some(suppressed) = self.failures.with(|limit| limit.admit(now)).await else {
+                    // The count of this warning appears even if no other login fails.
+                    tracing::warn!(listener, "a failed login is left out of the audit log");
+                    return;
                 };
-                self.failures.log(log).await;
+
+                let host = host_text(peer.ip());
+                let counted = if suppressed == 0 {
+                    String::new()
+                } else {
+                    format!(" suppressed={suppressed}")
+                };
+                let user = match user {
+                    Some(user) => format!(" user={user:?}"),
+                    None => String::new(),
+                };
+                tracing::info!(
+                    target: AUDIT_TARGET,
+                    "login-failed listener={listener} method={method} \
+                     host={host}{counted}{user}: {}",
+                    printable(reason)
+                );
             }
         }
+    }
+}
+
+/// Limits the failed logins in the audit log.
+#[derive(Default)]
+struct FailureLimit {
+    /// The start of the current interval, and the number of lines in it.
+    interval: Option<(Instant, u32)>,
+    suppressed: u64,
+}
+
+impl FailureLimit {
+    /// Counts a line. If it may be logged, returns how many were suppressed before it.
+    fn admit(&mut self, now: Instant) -> Option<u64> {
+        let (start, logged) = match self.interval {
+            Some((start, logged)) if now.since(start) < INTERVAL => (start, logged),
+            _ => (now, 0),
+        };
+        if logged >= FAILURES_LOGGED {
+            self.suppressed += 1;
+            return None;
+        }
+
+        self.interval = Some((start, logged + 1));
+        Some(std::mem::take(&mut self.suppressed))
     }
 }
 

@@ -65,7 +65,11 @@ pub fn audit_as(
     let (verdict, suppressed) = match outcome {
         Outcome::Denied(limit, now) => match limit.admit(principal, now) {
             Some(suppressed) => ("denied", suppressed),
-            None => return,
+            None => {
+                // The count of this warning appears even if no other denial follows.
+                tracing::warn!("a denial is left out of the audit log");
+                return;
+            }
         },
         Outcome::Allowed => ("allowed", 0),
         Outcome::Changed => ("changed", 0),
