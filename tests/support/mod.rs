@@ -6,6 +6,7 @@
 pub mod cluster;
 pub mod kafka;
 pub mod metadata_log;
+pub mod metrics;
 pub mod mixed;
 pub mod namespaces;
 pub mod session;

@@ -7,6 +7,7 @@ mod world;
 use std::task::Poll;
 use std::time::Duration;
 
+use milena_machine::Decide;
 use milena_types::{ErrorCode, Offset};
 
 use crate::batches::DECISION_BYTES_MAX;
@@ -50,6 +51,28 @@ fn replies_wait_for_the_commit_of_everything_that_they_depend_on() {
     assert_eq!(done(write), Ok(Said::Done));
     assert_eq!(done(read), text("1"));
     assert_eq!(world.with(|state| state.jobs.clone()), ["a"]);
+}
+
+#[test]
+fn an_inspection_waits_neither_for_a_commit_nor_for_a_load() {
+    let (world, board) = World::serving();
+    let inspect = |coordinator: &crate::Coordinator<board::Rules>| {
+        let mut result = Box::pin(coordinator.inspect(|board| board.next_deadline().is_some()));
+        world.settle();
+        poll(result.as_mut())
+    };
+    assert_eq!(inspect(&board), Poll::Ready(Some(false)));
+
+    let mut write = world.call(&board, Board::set("a", "1"));
+    let _ring = world.call(&board, Asked::Ring);
+    assert_eq!(inspect(&board), Poll::Ready(Some(true)));
+    assert!(waits(&mut write));
+
+    world.commit();
+    world.elect();
+    world.with(|state| state.reads_hang = true);
+    assert_eq!(inspect(&board), Poll::Ready(None));
+    assert_eq!(inspect(&world.start()), Poll::Ready(None));
 }
 
 #[test]
