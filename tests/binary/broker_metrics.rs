@@ -89,8 +89,10 @@ fn traffic_and_sizes_match_the_logs_and_end_with_their_topic() {
     assert_eq!(replicas("partitioncount"), Some(3.0));
     assert_eq!(replicas("produceridcount"), Some(3.0));
 
-    let partitions = [("log", "partitions")];
-    assert!(scrape.sum("milena_fsync_seconds_count", &partitions) >= Some(3.0));
+    let syncs = |log| scrape.sum("milena_fsync_seconds_count", &[("log", log)]);
+    assert!(syncs("partitions") >= Some(3.0));
+    assert!(syncs("metadata") >= Some(1.0));
+
     let free = scrape.sum("milena_disk_free_bytes", &[]);
     assert!(Some(0.0) < free && free < scrape.sum("milena_disk_size_bytes", &[]));
 

@@ -28,6 +28,8 @@ pub(crate) struct Member {
     pub(crate) port: RpcPort,
     /// Whether the node communicates with other nodes.
     pub(crate) has_peers: bool,
+    /// Syncs the metadata log, and knows how long that takes.
+    pub(crate) committer: Committer,
 }
 
 /// Whether the node communicates with other nodes: it is not a controller, or has a listener for
@@ -65,15 +67,16 @@ pub(crate) async fn start(
     let has_peers = has_other_controllers(config);
     let metalog = if has_peers {
         let peers = peers(config, port.clone(), own);
-        MetaLog::join(runtime, disk, points, committer, log_config, peers).await?
+        MetaLog::join(runtime, disk, points, committer.clone(), log_config, peers).await?
     } else {
-        MetaLog::start(runtime, disk, points, committer, log_config).await?
+        MetaLog::start(runtime, disk, points, committer.clone(), log_config).await?
     };
 
     Ok(Member {
         metalog,
         port,
         has_peers,
+        committer,
     })
 }
 

@@ -67,6 +67,7 @@ impl Scraper {
         if let Some(member) = &parts.member {
             member.metalog.report_metrics(&mut report);
             member.port.report_metrics(&mut report);
+            member.committer.report_metrics(&mut report, "metadata");
         }
         if let Some(controller) = &parts.controller {
             controller.report_metrics(&mut report).await;
