@@ -257,7 +257,7 @@ fn lag_is_right_across_three_nodes_and_a_frozen_leader_does_not_stop_a_scrape() 
         command
             .args(["-b", &cluster.address(0)])
             .stdin(Stdio::piped());
-        let mut producer = command.spawn().unwrap();
+        let mut producer = command.stderr(Stdio::null()).spawn().unwrap();
         let lines = "record\n".repeat(count);
         let input = producer.stdin.take();
         input.unwrap().write_all(lines.as_bytes()).unwrap();
