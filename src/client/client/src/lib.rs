@@ -79,7 +79,7 @@ pub mod state_topic;
 mod streams;
 mod transaction;
 
-pub use admin::configs::{ConfigChange, ConfigSetting, Configured};
+pub use admin::configs::{ConfigChange, ConfigSetting, Configured, SettingSource};
 pub use admin::partition_offsets::PerPartition;
 pub use admin::reassign::{Move, Reassignment};
 pub use admin::topics::{NewTopic, TopicCreated, TopicDeleted};

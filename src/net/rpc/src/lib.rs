@@ -33,6 +33,8 @@ mod authentication;
 mod client;
 #[cfg(feature = "security")]
 mod connection;
+#[cfg(feature = "security")]
+mod control;
 mod descriptors;
 mod frame;
 mod latch;
@@ -57,6 +59,8 @@ pub use client::{
     ClientSecurity, FetchSession, Pending, RpcClient, RpcConfig, RpcError, SessionRequest, Traffic,
     Versions, forgotten_topics,
 };
+#[cfg(feature = "security")]
+pub use control::{ListenerLimits, ServerControl};
 pub use descriptors::{ConnectionDescriptors, DescriptorShare, DescriptorUse};
 pub use frame::{Cut, FrameCutter, FrameError};
 pub use limits::{Limits, MemoryPermit, RequestMemory};

@@ -45,7 +45,7 @@ impl Default for ConnectionLimits {
 /// Counts the connections of several listeners, which must share this value.
 #[derive(Clone)]
 pub struct ConnectionQuotas {
-    limits: Arc<ConnectionLimits>,
+    limits: Shared<Arc<ConnectionLimits>>,
     counts: Shared<Counts>,
     pub(crate) connections: OpenConnections,
     /// Notified when a connection ends.
@@ -54,7 +54,7 @@ pub struct ConnectionQuotas {
 
 impl fmt::Debug for ConnectionQuotas {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.limits.fmt(f)
+        self.limits().fmt(f)
     }
 }
 
@@ -97,7 +97,7 @@ impl ConnectionQuotas {
     /// Quotas without any connections.
     pub fn new(runtime: &Runtime, limits: ConnectionLimits) -> ConnectionQuotas {
         ConnectionQuotas {
-            limits: Arc::new(limits),
+            limits: runtime.shared(Arc::new(limits)),
             counts: runtime.shared(Counts::default()),
             connections: OpenConnections::new(runtime),
             left: Arc::new(Notify::new()),
@@ -107,7 +107,7 @@ impl ConnectionQuotas {
     /// The setting, use and maximum of each limit on the number of connections. For the limit per
     /// address it is the use of the busiest address that has no override.
     pub(crate) fn usage(&self) -> [(&'static str, usize, usize); 2] {
-        let limits = &self.limits;
+        let limits = self.limits();
         self.counts.with_now(|counts| {
             let mut busiest = 0;
             for (address, open) in &counts.by_address {
@@ -123,6 +123,15 @@ impl ConnectionQuotas {
         })
     }
 
+    /// Replaces the limits. Connections above a lower limit stay until new ones replace them.
+    pub fn change_limits(&self, new: ConnectionLimits) {
+        self.limits.with_now(|limits| *limits = Arc::new(new));
+    }
+
+    fn limits(&self) -> Arc<ConnectionLimits> {
+        self.limits.with_now(|limits| limits.clone())
+    }
+
     /// Registers a listener and returns its number.
     pub(crate) fn add_listener(&self) -> u16 {
         self.counts.with_now(|counts| {
@@ -133,16 +142,18 @@ impl ConnectionQuotas {
 
     /// Whether `address` may open another connection.
     pub(crate) fn check_address(&self, address: IpAddr) -> Result<(), Full> {
+        let limits = self.limits();
         self.counts
-            .with_now(|counts| self.limits.check_address(counts, address))
+            .with_now(|counts| limits.check_address(counts, address))
     }
 
     /// Counts a new connection. A protected listener ignores the node's total limit.
     pub(crate) fn enter(&self, address: IpAddr, is_protected: bool) -> Result<QuotaPermit, Full> {
+        let limits = self.limits();
         self.counts.with_now(|counts| {
-            self.limits.check_address(counts, address)?;
-            if counts.all >= self.limits.max && !is_protected {
-                return Err(Full::Node(self.limits.max));
+            limits.check_address(counts, address)?;
+            if counts.all >= limits.max && !is_protected {
+                return Err(Full::Node(limits.max));
             }
 
             counts.all += 1;
@@ -156,7 +167,8 @@ impl ConnectionQuotas {
 
     /// Whether protected listeners have exceeded the total limit.
     pub(crate) fn is_exceeded(&self) -> bool {
-        self.counts.with_now(|counts| counts.all > self.limits.max)
+        let max = self.limits().max;
+        self.counts.with_now(|counts| counts.all > max)
     }
 
     /// Ends the connection that has been idle for the longest time, among those of unprotected
@@ -169,7 +181,7 @@ impl ConnectionQuotas {
 
     /// How long a new connection must be delayed to respect the rate.
     pub(crate) fn wait(&self, now: Instant) -> Duration {
-        match self.limits.rate {
+        match self.limits().rate {
             Some(rate) => self.counts.with_now(|counts| counts.pace.next(now, rate)),
             None => Duration::ZERO,
         }

@@ -6,12 +6,13 @@ use std::time::Duration;
 
 use milena_probe::{always, sometimes};
 use milena_runtime::sync::{OwnedSemaphorePermit, Semaphore};
-use milena_runtime::{Connection, Listener, Runtime, Task};
+use milena_runtime::{Connection, Listener, Runtime, Shared, Task};
 use milena_security::Identity;
 use milena_types::Instant;
 
 use crate::authentication::{Authenticator, Established};
 use crate::connection::{self, End};
+use crate::control::{ListenerLimits, ServerControl};
 use crate::descriptors::{Descriptor, DescriptorGate};
 use crate::latch::Latch;
 use crate::metrics::ListenerMetrics;
@@ -32,13 +33,16 @@ const REPLACE_TIMEOUT: Duration = Duration::from_millis(100);
 /// closed at once.
 const DELAYED_MAX: usize = 1000;
 
+/// The number of permits with which a server counts its connections. It is not their limit, which
+/// can change.
+const SLOTS: u32 = u32::MAX;
+
 /// A running server. It continues if this is dropped; [`Server::stop`] ends it.
 pub struct Server {
     name: String,
     local: SocketAddr,
-    stop: Latch,
+    control: ServerControl,
     slots: Arc<Semaphore>,
-    max_connections: u32,
     accepting: Task,
     metrics: Arc<ListenerMetrics>,
 }
@@ -76,17 +80,15 @@ pub fn serve_secured(
         "the limit of requests in flight is at least 1"
     );
 
-    let max_connections = u32::try_from(limits.max_connections).unwrap_or(u32::MAX);
     let local = listener.local_addr();
     let stop = Latch::new();
-    let slots = Arc::new(Semaphore::new(max_connections as usize));
+    let slots = Arc::new(Semaphore::new(SLOTS as usize));
     let quotas = match &limits.quotas {
         Some(quotas) => quotas.clone(),
         None => ConnectionQuotas::new(runtime, ConnectionLimits::default()),
     };
 
     let metrics = ListenerMetrics::new(runtime, name);
-    metrics.max_connections.set(i64::from(max_connections));
 
     let acceptor = Acceptor {
         runtime: runtime.clone(),
@@ -99,6 +101,10 @@ pub fn serve_secured(
         delayed: Arc::new(Semaphore::new(DELAYED_MAX)),
         listener: quotas.add_listener(),
         quotas,
+        changing: runtime.shared(ListenerLimits {
+            max_connections: limits.max_connections,
+            max_connection_rate: limits.max_connection_rate,
+        }),
         pace: Pace::default(),
         full_until: Instant::default(),
         node_full_until: Instant::default(),
@@ -106,14 +112,27 @@ pub fn serve_secured(
         accepted: 0,
     };
 
+    let control = ServerControl {
+        local,
+        limits: acceptor.changing.clone(),
+        authenticator: acceptor.authenticator.clone(),
+        stop,
+        is_unbound: Latch::new(),
+        metrics: metrics.clone(),
+    };
+    control.show_limit();
+
     let lane = acceptor.limits.lane;
-    let accepting = runtime.spawn(lane, "rpc-accept", acceptor.run(listener));
+    let is_unbound = control.is_unbound.clone();
+    let accepting = runtime.spawn(lane, "rpc-accept", async move {
+        acceptor.run(listener).await;
+        is_unbound.set();
+    });
     Server {
         name: name.to_owned(),
         local,
-        stop,
+        control,
         slots,
-        max_connections,
         accepting,
         metrics,
     }
@@ -123,6 +142,11 @@ impl Server {
     /// The name of the listener.
     pub fn name(&self) -> &str {
         &self.name
+    }
+
+    /// The control with which the server is changed while it runs.
+    pub fn control(&self) -> ServerControl {
+        self.control.clone()
     }
 
     /// The address of the listener.
@@ -137,15 +161,15 @@ impl Server {
 
     /// The number of open connections.
     pub fn connections(&self) -> usize {
-        self.max_connections as usize - self.slots.available_permits()
+        SLOTS as usize - self.slots.available_permits()
     }
 
     /// Stops accepting connections, and waits until all connections have ended. Each one finishes
     /// its running request and sends its pending replies, for at most [`Limits::drain`].
     pub async fn stop(self) {
-        self.stop.set();
+        self.control.close();
         self.accepting.join().await;
-        let all = self.slots.acquire_many(self.max_connections).await;
+        let all = self.slots.acquire_many(SLOTS).await;
         always!(all.is_ok(), "the slots are never closed");
     }
 
@@ -153,7 +177,7 @@ impl Server {
     /// drains.
     pub async fn stop_all(servers: Vec<Server>) {
         for server in &servers {
-            server.stop.set();
+            server.control.close();
         }
         for server in servers {
             server.stop().await;
@@ -170,13 +194,15 @@ struct Acceptor {
     metrics: Arc<ListenerMetrics>,
     limits: Limits,
     stop: Latch,
-    /// One permit for each connection that the listener may have.
+    /// Each connection holds one of [`SLOTS`] permits.
     slots: Arc<Semaphore>,
     /// One permit for each connection that waits to be closed; see [`DELAYED_MAX`].
     delayed: Arc<Semaphore>,
     quotas: ConnectionQuotas,
     /// The number of this listener among those that share the quotas.
     listener: u16,
+    /// The limits in effect; those in `limits` are the first ones.
+    changing: Shared<ListenerLimits>,
     pace: Pace,
     /// No connection of this listener can be replaced before this time.
     full_until: Instant,
@@ -284,7 +310,7 @@ impl Acceptor {
     /// unprotected ones.
     fn rate_delay(&mut self) -> Duration {
         let now = self.runtime.clock.now();
-        let own = match self.limits.max_connection_rate {
+        let own = match self.changing.with_now(|limits| limits.max_connection_rate) {
             Some(rate) => self.pace.next(now, rate),
             None => Duration::ZERO,
         };
@@ -300,11 +326,11 @@ impl Acceptor {
     async fn reserve_place(
         &mut self,
         address: IpAddr,
-    ) -> Result<(QuotaPermit, OwnedSemaphorePermit), Full> {
+    ) -> Result<(OwnedSemaphorePermit, QuotaPermit), Full> {
         // An address that has reached its limit must not replace other connections.
         self.quotas.check_address(address)?;
         let Some(slot) = self.reserve_slot().await else {
-            return Err(Full::Listener(self.limits.max_connections));
+            return Err(Full::Listener(self.max_connections()));
         };
 
         let is_protected = self.limits.is_protected;
@@ -316,12 +342,13 @@ impl Acceptor {
             make_room(&self.quotas).await;
         }
 
-        Ok((place, slot))
+        // The slot is released first, so that it is free when the quota reports the end.
+        Ok((slot, place))
     }
 
     /// A free place on this listener, or that of an idle connection, which is ended.
     async fn reserve_slot(&mut self) -> Option<OwnedSemaphorePermit> {
-        if let Ok(slot) = self.slots.clone().try_acquire_owned() {
+        if let Some(slot) = self.free_slot() {
             return Some(slot);
         }
 
@@ -340,11 +367,35 @@ impl Acceptor {
         }
 
         sometimes!("an idle connection was replaced by a new one");
-        self.log_replacement(Full::Listener(self.limits.max_connections));
-        milena_runtime::select! {
-            slot = self.slots.clone().acquire_owned() => slot.ok(),
-            () = self.runtime.sleep(REPLACE_TIMEOUT) => None,
+        self.log_replacement(Full::Listener(self.max_connections()));
+
+        let mut timeout = self.runtime.sleep(REPLACE_TIMEOUT);
+        loop {
+            // Listen before trying, so that a connection that ends in between is not missed.
+            let mut left = std::pin::pin!(self.quotas.left.notified());
+            left.as_mut().enable();
+            if let Some(slot) = self.free_slot() {
+                return Some(slot);
+            }
+
+            milena_runtime::select! {
+                () = left => {}
+                () = &mut timeout => return None,
+            }
         }
+    }
+
+    fn max_connections(&self) -> usize {
+        self.changing.with_now(|limits| limits.max_connections)
+    }
+
+    /// A place on this listener, if it is below its limit.
+    fn free_slot(&self) -> Option<OwnedSemaphorePermit> {
+        let open = SLOTS as usize - self.slots.available_permits();
+        if open >= self.max_connections() {
+            return None;
+        }
+        self.slots.clone().try_acquire_owned().ok()
     }
 
     /// The place of an idle connection of any unprotected listener, after the node's limit `max` is

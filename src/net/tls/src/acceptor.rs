@@ -24,7 +24,7 @@ const WARNING_PAUSE: Duration = Duration::from_secs(1);
 pub struct TlsAcceptor {
     runtime: Runtime,
     stores: Arc<Reloading<ServerConfig>>,
-    rules: Arc<MappingRules>,
+    rules: Shared<Arc<MappingRules>>,
     alpn: Arc<[Vec<u8>]>,
     next_warning: Shared<Instant>,
 }
@@ -57,7 +57,7 @@ impl TlsAcceptor {
         Ok(TlsAcceptor {
             runtime: runtime.clone(),
             stores,
-            rules,
+            rules: runtime.shared(rules),
             alpn: Arc::new([]),
             next_warning: runtime.shared(Instant(0)),
         })
@@ -103,7 +103,8 @@ impl TlsAcceptor {
     /// The user name that `ssl.principal.mapping.rules` gives to `distinguished_name`. Fails if no
     /// rule applies.
     pub fn principal_name(&self, distinguished_name: &str) -> Result<String, TlsError> {
-        self.rules.apply(distinguished_name)
+        let rules = self.rules.with_now(|rules| rules.clone());
+        rules.apply(distinguished_name)
     }
 
     /// When the stores expire that a new connection would get.
@@ -111,14 +112,19 @@ impl TlsAcceptor {
         self.stores.expiry(&self.runtime).await
     }
 
-    /// Whether the stores of `settings` could replace the current ones. Changes nothing.
+    /// Whether `settings` could replace the current ones. Changes nothing.
     pub async fn check(&self, settings: TlsSettings) -> Result<(), TlsError> {
+        MappingRules::parse(&settings.principal_mapping_rules)?;
         self.stores.check(&self.runtime, settings).await
     }
 
-    /// Uses the stores of `settings` for new connections. While they cannot be used, the earlier
-    /// ones stay, and the reason is logged.
+    /// Uses `settings` for new connections. While they cannot be used, the earlier ones stay, and
+    /// the reason is logged.
     pub async fn reconfigure(&self, settings: TlsSettings) {
+        match MappingRules::parse(&settings.principal_mapping_rules) {
+            Ok(parsed) => self.rules.with_now(|rules| *rules = Arc::new(parsed)),
+            Err(error) => return tracing::error!("the earlier TLS settings stay in use: {error}"),
+        }
         self.stores.reconfigure(&self.runtime, settings).await;
     }
 }

@@ -240,7 +240,12 @@ mod tests {
             [50, 45, 60, 46]
         );
 
-        let all = describe_group(&node, &own(SESSION, "50000"));
+        let none = BTreeMap::new();
+        let dynamic = crate::Dynamic {
+            own: &none,
+            cluster: &none,
+        };
+        let all = describe_group(&node, &own(SESSION, "50000"), dynamic);
         let synonyms = &all
             .iter()
             .find(|described| described.name == SESSION)

@@ -17,12 +17,13 @@
 //! - [`TopicConfig::stored`]: the same for a stored configuration, which may be invalid.
 //! - [`GroupConfig`]: the typed configuration of a consumer or streams group.
 //! - [`ClientMetricsConfig`]: a subscription to the metrics of clients.
-//! - [`Dynamic`]: configuration that is changed while brokers run.
+//! - [`Dynamic`], [`RunningConfig`]: configuration that is changed while brokers run.
 //! - [`describe_topic`], [`describe_broker`], [`DescribeTarget`]: DescribeConfigs.
 //! - [`broker_keys`], [`own_keys`], [`topic_keys`], [`Key`]: the tables.
 
 mod client_metrics;
 mod describe;
+mod dynamic_change;
 mod endpoint;
 mod error;
 mod group;
@@ -49,12 +50,14 @@ pub use describe::{
     ConfigSource, Described, Synonym, describe_broker, describe_client_metrics, describe_cluster,
     describe_group, describe_topic, list_default,
 };
+pub use dynamic_change::check_cluster_wide;
 pub use endpoint::{Endpoint, Listener, Voter};
 pub use error::{ConfigError, InvalidConfig};
 pub use group::{Assignor, ConsumerGroupConfig, GroupConfig, StreamsGroupConfig};
 pub use key::{Check, Default, Key, Kind};
 pub use keys::{
-    broker_key, broker_keys, dynamic_key, own_keys, security_keys, topic_key, topic_keys,
+    broker_key, broker_keys, dynamic_key, is_listener_setting, own_keys, security_keys, topic_key,
+    topic_keys,
 };
 pub use milena_types::{AllowList, ForbiddenPath, PathRules, SecurityProtocol};
 pub use node::connections::ConnectionsConfig;
@@ -63,6 +66,7 @@ pub use node::http::{HttpAuthentication, HttpConfig, HttpUser};
 pub use node::quorum::QuorumConfig;
 pub use node::registry::RegistryConfig;
 pub use node::replication::ReplicationConfig;
+pub use node::running::RunningConfig;
 pub use node::server::{CleanerConfig, ScrubberConfig, ServerConfig};
 pub use node::telemetry::TelemetryConfig;
 pub use node::transactions::TransactionsConfig;

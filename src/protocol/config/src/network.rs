@@ -30,18 +30,9 @@ impl Network {
         }
 
         let map = protocol_map(settings)?;
-        let protocol = |name: &str| {
-            if let Some((_, protocol)) = map.iter().find(|(mapped, _)| mapped == name) {
-                return Some(*protocol);
-            }
+        let protocol = |name: &str| mapped_protocol(&map, &controller_names, name);
 
-            // as in Kafka, a controller listener needs no entry in the map
-            let is_controller = controller_names.iter().any(|controller| controller == name);
-            is_controller.then_some(SecurityProtocol::Plaintext)
-        };
-
-        let listeners = listeners(settings, "listeners", protocol)?;
-        check_ports(settings, &listeners)?;
+        let listeners = configured_listeners(settings, &controller_names)?;
         check_unmapped_controllers(settings, roles, &map, &listeners, &controller_names)?;
 
         let is_broker = |listener: &&Listener| !controller_names.contains(&listener.name);
@@ -82,6 +73,28 @@ impl Network {
             inter_broker,
             mapped_names: map.into_iter().map(|(name, _)| name).collect(),
         })
+    }
+
+    /// Takes the listeners from `settings`, which a running broker has changed. Those that clients
+    /// and other nodes know stay as they are: the advertised ones, and those of controllers.
+    pub(crate) fn change_listeners(&mut self, settings: &Settings) -> Result<(), ConfigError> {
+        let mut wanted = configured_listeners(settings, &self.controller_names)?;
+        let is_fixed = |listener: &Listener| {
+            let is_advertised = self
+                .advertised
+                .iter()
+                .any(|other| other.name == listener.name);
+            is_advertised || self.controller_names.contains(&listener.name)
+        };
+
+        wanted.retain(|listener| !is_fixed(listener));
+        self.listeners.retain(is_fixed);
+        self.listeners.extend(wanted);
+        self.mapped_names = protocol_map(settings)?
+            .into_iter()
+            .map(|(name, _)| name)
+            .collect();
+        Ok(())
     }
 
     /// The listeners that the node has or connects to, each once.
@@ -194,6 +207,32 @@ impl Network {
         }
         false
     }
+}
+
+/// The value of `listeners`, with their protocols.
+pub(crate) fn configured_listeners(
+    settings: &Settings,
+    controller_names: &[String],
+) -> Result<Vec<Listener>, ConfigError> {
+    let map = protocol_map(settings)?;
+    let protocol = |name: &str| mapped_protocol(&map, controller_names, name);
+    let listeners = listeners(settings, "listeners", protocol)?;
+    check_ports(settings, &listeners)?;
+    Ok(listeners)
+}
+
+/// The protocol of the listener `name`. As in Kafka, a controller listener needs no entry in `map`.
+fn mapped_protocol(
+    map: &[(String, SecurityProtocol)],
+    controller_names: &[String],
+    name: &str,
+) -> Option<SecurityProtocol> {
+    if let Some((_, protocol)) = map.iter().find(|(mapped, _)| mapped == name) {
+        return Some(*protocol);
+    }
+
+    let is_controller = controller_names.iter().any(|controller| controller == name);
+    is_controller.then_some(SecurityProtocol::Plaintext)
 }
 
 /// A controller listener without an entry in the map is PLAINTEXT. That must not happen because the

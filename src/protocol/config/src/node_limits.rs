@@ -46,6 +46,41 @@ pub(crate) fn check_node(settings: &Settings) -> Result<(), ConfigError> {
     Ok(())
 }
 
+/// Checks that records stay on the local disk no longer than they are kept at all. Kafka checks
+/// this only when a running broker's settings change.
+pub(crate) fn check_local_retention(settings: &Settings) -> Result<(), InvalidConfig> {
+    /// The local limit is the same as the total one.
+    const SAME: i64 = -2;
+
+    for (topic_key, total_key, key) in [
+        ("retention.ms", "log.retention.ms", "log.local.retention.ms"),
+        (
+            "retention.bytes",
+            "log.retention.bytes",
+            "log.local.retention.bytes",
+        ),
+    ] {
+        let (_, total) = inherited(settings, topic_key);
+        let local = long(settings, key);
+        let expected = if total < 0 || local == SAME {
+            continue;
+        } else if local == -1 {
+            format!("Value must not be -1 as {total_key} value is set as {total}.")
+        } else if local > total {
+            format!("Value must not be more than {total_key} property value: {total}")
+        } else {
+            continue;
+        };
+
+        return Err(InvalidConfig::Value {
+            key,
+            value: local.to_string(),
+            expected,
+        });
+    }
+    Ok(())
+}
+
 fn log(settings: &Settings) -> Result<(), Conflict> {
     let (key, roll) = inherited(settings, "segment.ms");
     if roll < 1 {

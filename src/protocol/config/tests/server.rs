@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use milena_config::{
-    ClientAuth, ConfigSources, Dynamic, GroupConfig, NodeSettings, Origin, SecurityProtocol,
-    ServerConfig, broker_keys, describe_broker, describe_cluster, describe_group, own_keys,
-    parse_properties, parse_set, topic_keys,
+    ClientAuth, ConfigSources, Dynamic, GroupConfig, NodeSettings, Origin, RunningConfig,
+    SecurityProtocol, ServerConfig, broker_keys, describe_broker, describe_cluster, describe_group,
+    own_keys, parse_properties, parse_set, topic_keys,
 };
 use milena_types::NodeId;
 
@@ -363,7 +363,7 @@ fn stores_of_a_listener_change_dynamically_and_secrets_are_never_shown() {
         config
             .settings
             .check_dynamic([("listener.name.sasl_ssl.ssl.client.auth", "none")])
-            .is_err()
+            .is_ok()
     );
 
     let own = changes
@@ -374,14 +374,11 @@ fn stores_of_a_listener_change_dynamically_and_secrets_are_never_shown() {
         own: &own,
         cluster: &BTreeMap::new(),
     };
-    let changed = config.settings.under(dynamic);
-    let tls = changed
-        .tls_of("SASL_SSL", SecurityProtocol::SaslSsl)
-        .unwrap()
-        .unwrap();
+    let changed = config.with_listeners_of(dynamic).unwrap();
+    let tls = changed.security.listeners["SASL_SSL"].tls.clone().unwrap();
     assert_eq!(tls.keystore_password.unwrap().expose(), "hunter3");
     assert_eq!(
-        changed.get("ssl.keystore.location"),
+        changed.settings.get("ssl.keystore.location"),
         Some("/k"),
         "other listeners keep theirs"
     );
@@ -548,7 +545,12 @@ fn keys_have_an_effect_if_and_only_if_another_value_changes_the_configuration() 
 
         // the limits for groups show only in groups with settings of their own
         let groups = ["", "0", "1", "2000000000"].map(|value| {
-            let all = describe_group(&config.settings, &BTreeMap::new());
+            let none = BTreeMap::new();
+            let dynamic = Dynamic {
+                own: &none,
+                cluster: &none,
+            };
+            let all = describe_group(&config.settings, &none, dynamic);
             let names = all
                 .iter()
                 .map(|key| &*key.name)
@@ -559,8 +561,9 @@ fn keys_have_an_effect_if_and_only_if_another_value_changes_the_configuration() 
             GroupConfig::new(&config.settings, &own)
         });
 
-        config.settings = Default::default();
-        Some((config, groups))
+        let mut running = RunningConfig::new(std::mem::take(&mut config.settings));
+        running.settings = Default::default();
+        Some((config, running, groups))
     };
 
     // `milena-security` reads the keys of mechanisms, and a store needs two keys or has no type

@@ -5,8 +5,8 @@
 use std::collections::BTreeSet;
 
 use milena_config::{
-    Default as Initial, Key, Kind, Origin, ServerConfig, Setting, TopicConfig, Value, broker_key,
-    dynamic_key, topic_key, validate_topic_config,
+    Default as Initial, Dynamic, Key, Kind, Origin, ServerConfig, Setting, TopicConfig, Value,
+    broker_key, dynamic_key, topic_key, validate_topic_config,
 };
 
 const VERDICTS: &str = include_str!("../../../../tests/golden/verdicts.txt");
@@ -84,10 +84,6 @@ const INTENDED: &[(&str, &str)] = &[
     (
         "cordoned.log.dirs=/tmp/kafka-logs",
         "the default of log.dir differs",
-    ),
-    (
-        "cordoned.log.dirs=",
-        "the controller, which checks dynamic settings, does not know the log.dirs of other nodes",
     ),
     ("=NaN ", "NaN passes every range check but has no meaning"),
     ("=0x1p3 ", "hexadecimal numbers are not supported"),
@@ -268,9 +264,21 @@ impl<'a> Judge<'a> {
 
     fn alone(&mut self, setting: Pair, kafkas: Verdict) {
         let ours = self.ours(&[setting]);
-        let while_it_runs =
-            dynamic_key(setting.0).map(|_| self.node.settings.check_dynamic([setting]).is_ok());
-        if while_it_runs.is_some_and(|taken| taken != ours.is_ok()) {
+        // A running broker refuses more than a file may have; tests/binary compares that with Kafka.
+        let own = [(setting.0.to_owned(), setting.1.to_owned())].into();
+        let none = Default::default();
+        let before = Dynamic {
+            own: &none,
+            cluster: &none,
+        };
+        let after = Dynamic {
+            own: &own,
+            ..before
+        };
+        let is_taken_while_it_runs = dynamic_key(setting.0).is_some()
+            && self.node.settings.check_dynamic([setting]).is_ok()
+            && self.node.check_change(before, after).is_ok();
+        if is_taken_while_it_runs && ours.is_err() {
             self.disagree(format!(
                 "{}={} | Milena: a dynamic change has another result",
                 setting.0, setting.1

@@ -115,9 +115,11 @@ fn describe<'a>(
             }
             describe_topic(settings, image.topic_overrides(name), dynamic)
         }
-        DescribeTarget::Group(id) => {
-            describe_group(settings, image.overrides(&ConfigResource::group(id)))
-        }
+        DescribeTarget::Group(id) => describe_group(
+            settings,
+            image.overrides(&ConfigResource::group(id)),
+            dynamic,
+        ),
         DescribeTarget::ClientMetrics(name) => {
             describe_client_metrics(image.overrides(&ConfigResource::client_metrics(name)))
         }

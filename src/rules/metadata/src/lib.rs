@@ -56,6 +56,7 @@ pub use api_versions::{add_features, has_valid_software_names};
 pub use broker_loggers::{LogLevel, Loggers, NoLoggers, ROOT_LOGGER, alter_loggers};
 pub use client_quotas::describe_client_quotas;
 pub use config_resources::list_config_resources;
+pub use decide::BrokerChange;
 pub use describe_configs::{describe_configs, dynamic};
 pub use features::{
     KRAFT_VERSION, METADATA_VERSION, SYNCS_BEFORE_ACK, check_initial_levels, initial_levels,

@@ -134,7 +134,7 @@ impl Broker {
         let previous_epoch = clean_shutdown::take_all(&directories).await;
         let incarnation = runtime.entropy.uuid();
         let config = Arc::new(config);
-        let metadata = MetadataView::new(runtime);
+        let metadata = MetadataView::new(runtime, &config.server.settings);
         let registration = Registration::new(runtime, config.server.node_id);
         let controller = ControllerClient::new(runtime, controller, &metadata);
         let off_lane = OffLane::new(runtime);
@@ -197,7 +197,7 @@ impl Broker {
             directories: directories.clone(),
             removal: logs.clone(),
             services: services.clone(),
-            settings: BrokerSettings::of(&config.server),
+            settings: BrokerSettings::new(runtime, &config.server, &metadata.snapshot_now().config),
         };
 
         let updates = MetadataUpdates {
@@ -300,11 +300,16 @@ impl Broker {
         isr_changes.start();
         reports.start();
         leader::start_lag_checks(runtime, metadata, server.replication.lag_time_max);
-        producer_expiry::start(runtime, directories, metadata);
+        producer_expiry::start(
+            runtime,
+            directories,
+            metadata,
+            server.producer_expiry_interval,
+        );
         mover.start();
         retention::start_retention(runtime, directories, metadata, retention);
         retention::start_trash(runtime, directories);
-        cleaner::start(runtime, directories, metadata, registration, server.cleaner);
+        cleaner::start(runtime, directories, metadata, registration);
         scrubber::start(
             runtime,
             directories,

@@ -26,6 +26,7 @@ mod quotas;
 mod registration;
 mod replication;
 mod replication_throttles;
+mod running_config;
 mod schema_validation;
 mod service;
 mod snapshot;

@@ -16,7 +16,7 @@ mod deferred;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use milena_config::{Dynamic, InvalidConfig, Settings, TopicConfig};
+use milena_config::{InvalidConfig, RunningConfig, Settings, TopicConfig};
 use milena_log::names;
 use milena_metadata::{ConfigResource, Image, Partition as RegisteredPartition, Topic, dynamic};
 use milena_metalog::{MetaEvent, MetaLog};
@@ -46,6 +46,7 @@ use crate::replication::fetchers::Fetchers;
 use crate::replication::replica_removal::ReplicaRemoval;
 use crate::replication::replica_repair;
 use crate::replication_throttles::Throttles;
+use crate::running_config;
 use crate::snapshot::{Hosted, Snapshot};
 
 /// Applies committed metadata.
@@ -241,15 +242,11 @@ impl MetadataUpdates {
         apply_active_brokers(image, &mut next).await;
 
         let server = &self.config.server;
-        let settings = server.settings.under(dynamic(image, server.node_id));
         let before = self.metadata.snapshot().await;
-        log_ignored_settings(
-            dynamic(&before.image, server.node_id),
-            dynamic(image, server.node_id),
-        );
-        self.throttles.configure(&settings).await;
-        self.directories
-            .cordon(settings.value("cordoned.log.dirs").list());
+        next.config = running_config::after(server, &before, image);
+        let config = next.config.clone();
+        let settings = &config.settings;
+        self.configure(&config).await;
 
         // Replicas are removed before any log is opened, since a new log may need the name of a
         // removed one.
@@ -264,7 +261,7 @@ impl MetadataUpdates {
             match image.topic_by_id(*id) {
                 Some(topic) => {
                     let make =
-                        || Arc::new(self.topic_settings(topic, image, &before.image, &settings));
+                        || Arc::new(self.topic_settings(topic, image, &before.image, settings));
                     let in_effect = if image.topic_overrides(topic.name.as_str()).is_empty() {
                         inherited.get_or_insert_with(make).clone()
                     } else {
@@ -307,6 +304,16 @@ impl MetadataUpdates {
         for topic in changed.iter().filter_map(|id| image.topic_by_id(*id)) {
             self.reports.check(topic, &published);
         }
+    }
+
+    /// Passes the dynamic settings to the parts that do not read them from a snapshot. Partitions
+    /// get theirs afterwards, since every change of a setting counts as a change of all topics.
+    async fn configure(&self, config: &RunningConfig) {
+        self.throttles.configure(&config.settings).await;
+        self.directories
+            .cordon(config.settings.value("cordoned.log.dirs").list());
+        self.opening.settings.configure(config);
+        self.fetchers().resize(config.replica_fetchers);
     }
 
     /// Opens the logs of new partitions on this node, several at the same time.
@@ -605,27 +612,5 @@ async fn apply_active_brokers(image: &Image, next: &mut Snapshot) {
         if let Hosted::Online(partition) = hosted {
             partition.change_active_brokers(next.active.clone()).await;
         }
-    }
-}
-
-/// Logs the dynamic settings of brokers that are ignored, if they are new.
-fn log_ignored_settings(before: Dynamic<'_>, now: Dynamic<'_>) {
-    if (before.own, before.cluster) == (now.own, now.cluster) {
-        return;
-    }
-
-    for problem in now.unreadable() {
-        tracing::warn!(
-            %problem,
-            "a broker setting cannot be read; topics that would delete records by it keep all of \
-             them"
-        );
-    }
-
-    for key in now.ignored() {
-        tracing::info!(
-            %key,
-            "a broker setting that cannot be changed while the broker runs is ignored"
-        );
     }
 }

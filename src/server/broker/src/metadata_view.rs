@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use milena_config::{RunningConfig, Settings};
 use milena_metadata::Image;
 use milena_probe::{always, sometimes};
 use milena_runtime::{Runtime, Shared, Signal};
@@ -31,11 +32,12 @@ pub(crate) struct MetadataView {
 }
 
 impl MetadataView {
-    /// A view without topics and brokers.
-    pub(crate) fn new(runtime: &Runtime) -> MetadataView {
+    /// A view without topics and brokers, of a broker with `settings`.
+    pub(crate) fn new(runtime: &Runtime, settings: &Settings) -> MetadataView {
         let empty = Snapshot {
             image: Image::new(),
             kraft_version: 0,
+            config: Arc::new(RunningConfig::new(settings.clone())),
             active: Default::default(),
             hosted: Default::default(),
             opening: Default::default(),

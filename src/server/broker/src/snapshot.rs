@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use milena_config::TopicConfig;
+use milena_config::{RunningConfig, TopicConfig};
 use milena_metadata::{Image, Topic};
 use milena_replica::ActiveBrokers;
 use milena_security::acl::{Access, Operation, ResourceType};
@@ -20,6 +20,8 @@ pub struct Snapshot {
     pub image: Image,
     /// The `kraft.version` of the metadata quorum.
     pub kraft_version: i16,
+    /// The settings of this broker under the dynamic ones. A new value means that those changed.
+    pub config: Arc<RunningConfig>,
     /// The active brokers, as the partitions know them.
     pub active: Arc<ActiveBrokers>,
     /// The partitions on this node, except those in `opening`.

@@ -266,6 +266,14 @@ impl ControllerService {
             return Outcome::Reply(messages::encode(ticket, decoded.error_reply(&error)));
         }
 
+        // Nobody would find out whether the broker can apply the setting.
+        if is_direct && let Some(key) = decoded.listener_setting() {
+            let message =
+                format!("Only the broker itself can check {key}: send the request there.");
+            let error = ApiError::new(ErrorCode::InvalidRequest, message);
+            return Outcome::Reply(messages::encode(ticket, decoded.error_reply(&error)));
+        }
+
         let requester = client.unwrap_or_else(|| requester_of(request));
         let reply = match self.call(decoded.clone(), Some(requester)).await {
             Ok(committed) => committed.reply,

@@ -1,10 +1,12 @@
 //! The listeners of a node and their advertised addresses. No connection is accepted here: that
 //! starts when the broker and the controller are ready.
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use milena_config::{Listener, ServerConfig};
+use milena_config::{ConnectionsConfig, Listener, ServerConfig};
+use milena_rpc::ConnectionLimits;
 use milena_runtime::{Runtime, io};
 
 use crate::error::StartError;
@@ -161,7 +163,40 @@ fn name_or_localhost(found: io::Result<String>, is_alone: bool) -> Result<String
     }
 }
 
-async fn listen(runtime: &Runtime, config: Listener) -> Result<BoundListener, StartError> {
+/// The connection limits for all listeners of clients and brokers together. Also returns one
+/// sentence for each host in them that is unknown, and so has no limit of its own.
+pub(crate) async fn shared_limits(
+    runtime: &Runtime,
+    connections: &ConnectionsConfig,
+) -> (ConnectionLimits, Vec<String>) {
+    let mut limits = ConnectionLimits {
+        max: connections.max,
+        max_per_address: connections.max_per_address,
+        overrides: BTreeMap::new(),
+        rate: connections.rate,
+    };
+
+    let mut unknown = Vec::new();
+    for (host, max) in &connections.overrides {
+        match runtime.network.resolve(host).await {
+            Ok(addresses) => {
+                let of_host = addresses.into_iter().map(|address| (address, *max));
+                limits.overrides.extend(of_host);
+            }
+            Err(error) => unknown.push(format!(
+                "max.connections.per.ip.overrides has an unknown host {host}: {error}"
+            )),
+        }
+    }
+
+    (limits, unknown)
+}
+
+/// Binds the listener `config`.
+pub(crate) async fn listen(
+    runtime: &Runtime,
+    config: Listener,
+) -> Result<BoundListener, StartError> {
     let endpoint = &config.endpoint;
     let listener = runtime.network.listen(&endpoint.host, endpoint.port).await;
     let listener = listener.map_err(|error| StartError::Listen {

@@ -11,7 +11,6 @@
 //! 5. Start the broker: register, report missing logs, and wait until the broker is unfenced.
 //! 6. Accept connections from clients. Most logs are opened meanwhile.
 
-use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,12 +28,13 @@ use milena_rpc::{
     ClientSecurity, ConnectionLimits, ConnectionQuotas, Limits, RequestMemory, Server, Service,
 };
 use milena_runtime::sync::oneshot;
-use milena_runtime::{Lane, Runtime, Task, select};
+use milena_runtime::{Lane, Runtime, select};
 use milena_security::sasl::Credentials;
 
 use crate::cluster_check;
 use crate::controllers::{self, AnyController, OwnController};
 use crate::data_directory::{self, NodeDirectories, NodeDirectory};
+use crate::dynamic_settings::{self, Listening, Serving};
 use crate::error::StartError;
 use crate::listeners::{self, Listeners};
 use crate::monitor::{Monitor, Phase};
@@ -59,8 +59,8 @@ pub struct Node {
     advertised: Vec<Listener>,
     properties: MetaProperties,
     pub(crate) security: NodeSecurity,
-    /// Applies dynamic changes of key stores. `None` without TLS.
-    reloading: Option<Task>,
+    /// Applies the dynamic settings of listeners.
+    pub(crate) listening: Arc<Listening>,
     monitor: Monitor,
 }
 
@@ -154,7 +154,8 @@ impl Node {
             &advertised.controllers,
             security.controller.clone(),
         );
-        let port = security.stores.guard(port);
+        let listening = Listening::new(runtime, &config);
+        let port = dynamic_settings::guard(port, &listening);
 
         let controllers = match &controller {
             Some(service) => {
@@ -183,7 +184,7 @@ impl Node {
             advertised: advertised.brokers,
             properties,
             security,
-            reloading: None,
+            listening,
             monitor,
         };
 
@@ -193,7 +194,7 @@ impl Node {
                 .start_broker(runtime, &config, directories, port, loggers)
                 .await?;
             node.serve_clients(runtime, &config, broker, listeners.brokers, quotas)
-                .await;
+                .await?;
         }
 
         node.monitor.accept_logins(runtime, &config, &node.security);
@@ -234,27 +235,38 @@ impl Node {
         broker: Arc<Broker>,
         bound: Vec<listeners::BoundListener>,
         quotas: ConnectionQuotas,
-    ) {
-        self.reloading = self.security.stores.follow(&broker).await;
-
+    ) -> Result<(), StartError> {
         let service = with_service_principals(Arc::new(BrokerService(broker.clone())), config);
         let credentials: Arc<dyn Credentials> = Arc::new(BrokerCredentials(broker.clone()));
-        let shared = limits(config, Lane::Data, quotas);
-        self.servers = serve(
-            runtime,
-            config,
-            bound,
-            &service,
-            &shared,
-            &self.security,
-            &credentials,
-        );
+        let shared = limits(config, Lane::Data, quotas.clone());
+
+        let runtime = runtime.clone();
+        let users = credentials.clone();
+        let limits = shared.clone();
+        let serving = Serving {
+            serve: Box::new(move |config, security, bound| {
+                serve(
+                    &runtime,
+                    config,
+                    vec![bound],
+                    &service,
+                    &limits,
+                    security,
+                    &users,
+                )
+            }),
+            quotas,
+            credentials,
+            security: self.security.clone(),
+        };
+        self.servers = Box::pin(self.listening.start(&broker, bound, serving)).await?;
 
         self.monitor.update(|parts| {
             parts.broker = Some(broker.clone());
             parts.add_listeners("broker", &self.servers, shared);
         });
         self.broker = Some(broker);
+        Ok(())
     }
 
     /// The address for clients, or for controllers if the node is not a broker.
@@ -331,10 +343,9 @@ impl Node {
             broker.prepare_to_stop().await;
         }
 
-        Server::stop_all(self.servers).await;
-        if let Some(reloading) = &self.reloading {
-            reloading.abort();
-        }
+        let mut servers = self.servers;
+        servers.extend(self.listening.stop().await);
+        Server::stop_all(servers).await;
 
         // The broker awaits this once it has closed its own logs.
         let close_metalog = async {
@@ -419,7 +430,7 @@ fn serve(
     security: &NodeSecurity,
     credentials: &Arc<dyn Credentials>,
 ) -> Vec<Server> {
-    let is_shared = bound.len() > 1;
+    let is_shared = config.broker_listeners().count() > 1;
 
     let mut servers = Vec::new();
     for bound in bound {
@@ -509,27 +520,11 @@ async fn shared_limits(
     runtime: &Runtime,
     config: &ServerConfig,
 ) -> Result<ConnectionQuotas, StartError> {
-    let connections = &config.connections;
-    let mut limits = ConnectionLimits {
-        max: connections.max,
-        max_per_address: connections.max_per_address,
-        overrides: BTreeMap::new(),
-        rate: connections.rate,
-    };
-
-    for (host, max) in &connections.overrides {
-        let unknown = |error| {
-            StartError::NotYet(format!(
-                "max.connections.per.ip.overrides has an unknown host {host}: {error}"
-            ))
-        };
-        let addresses = runtime.network.resolve(host).await.map_err(unknown)?;
-        for address in addresses {
-            limits.overrides.insert(address, *max);
-        }
+    let (limits, mut unknown_hosts) = listeners::shared_limits(runtime, &config.connections).await;
+    match unknown_hosts.pop() {
+        Some(problem) => Err(StartError::NotYet(problem)),
+        None => Ok(ConnectionQuotas::new(runtime, limits)),
     }
-
-    Ok(ConnectionQuotas::new(runtime, limits))
 }
 
 fn limits(config: &ServerConfig, lane: Lane, quotas: ConnectionQuotas) -> Limits {

@@ -2,14 +2,16 @@
 //! is read and checked before the node starts, so that a mistake ends the start with one sentence.
 
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use milena_broker::Broker;
-use milena_config::{ClientSecuritySettings, ListenerSecuritySettings, ServerConfig};
+use milena_config::{ClientSecuritySettings, ListenerSecuritySettings, SaslSettings, ServerConfig};
 use milena_rpc::{ClientSecurity, ListenerSecurity, SaslListener};
-use milena_runtime::{Runtime, SecurityProtocol};
+use milena_runtime::{Runtime, SecurityProtocol, Shared};
 use milena_security::sasl::{
-    Credentials, DelegationToken, SaslServer, ScramCredential, ScramMechanism,
+    Credentials, DelegationToken, SaslClient, SaslServer, ScramCredential, ScramMechanism,
 };
 use milena_tls::{TlsAcceptor, TlsConnector};
 
@@ -19,7 +21,8 @@ use crate::quorum::{controller_listener, has_other_controllers};
 use crate::sasl::NodeSasl;
 use crate::tls_stores::TlsStores;
 
-/// The security of a node. Without security settings it is empty.
+/// The security of a node. Without security settings it is empty. Clones share the logins.
+#[derive(Clone)]
 pub(crate) struct NodeSecurity {
     /// For connections to other brokers.
     pub(crate) inter_broker: ClientSecurity,
@@ -27,7 +30,19 @@ pub(crate) struct NodeSecurity {
     pub(crate) controller: ClientSecurity,
     pub(crate) stores: TlsStores,
     /// By the name of the listener.
-    sasl: BTreeMap<String, SaslServer>,
+    sasl: Shared<BTreeMap<String, Logins>>,
+    /// The login to other brokers, once dynamic settings have changed it.
+    changed_login: Shared<Option<SaslClient>>,
+    /// What SCRAM derives the salts of unknown users from.
+    seed: String,
+}
+
+/// The SASL side of one listener.
+#[derive(Clone)]
+struct Logins {
+    server: SaslServer,
+    /// The longest session, by the name of the mechanism.
+    max_reauth: BTreeMap<String, Duration>,
 }
 
 impl NodeSecurity {
@@ -56,8 +71,10 @@ impl NodeSecurity {
         let mut security = NodeSecurity {
             inter_broker: ClientSecurity::default(),
             controller: ClientSecurity::default(),
-            stores: TlsStores::new(runtime, config),
-            sasl: BTreeMap::new(),
+            stores: TlsStores::new(runtime),
+            sasl: runtime.shared(BTreeMap::new()),
+            changed_login: runtime.shared(None),
+            seed,
         };
         let has_peers = has_other_controllers(config);
         let between_brokers = &config.inter_broker_listener_name;
@@ -70,14 +87,12 @@ impl NodeSecurity {
                     TlsAcceptor::load(runtime, tls).await
                 };
                 let acceptor = acceptor.map_err(|error| of_listener(name, error))?;
-                security
-                    .stores
-                    .add_acceptor(name, listener.protocol(), acceptor);
+                security.stores.set_acceptor(name, Some(acceptor));
             }
 
             if !listener.sasl.is_empty() {
                 let server = sasl.server(&listener.sasl, name).await.map_err(refused)?;
-                security.sasl.insert(name.clone(), server);
+                security.set_sasl(name, &listener.sasl, server);
             }
         }
 
@@ -118,7 +133,134 @@ impl NodeSecurity {
             security.inter_broker = to_itself.unwrap_or_default();
         }
 
+        security.inter_broker = security
+            .inter_broker
+            .clone()
+            .following(security.changed_login.clone());
         Ok(security)
+    }
+
+    /// A copy whose listeners can be changed without an effect on this one.
+    pub(crate) fn detached(&self, runtime: &Runtime) -> NodeSecurity {
+        NodeSecurity {
+            sasl: runtime.shared(BTreeMap::new()),
+            ..self.clone()
+        }
+    }
+
+    /// Loads the settings of the listener `name`, which the running node did not have. The error is
+    /// one sentence.
+    pub(crate) async fn add_listener(
+        &mut self,
+        runtime: &Runtime,
+        config: &ServerConfig,
+        name: &str,
+    ) -> Result<(), String> {
+        let listener = &config.security.listeners[name];
+
+        let mut acceptor = None;
+        if let Some(tls) = listener.tls.clone() {
+            let loaded = TlsAcceptor::load(runtime, tls).await;
+            acceptor = Some(loaded.map_err(|error| of_listener(name, error).to_string())?);
+        }
+        self.stores.set_acceptor(name, acceptor);
+
+        if listener.sasl.is_empty() {
+            self.sasl.with_now(|all| all.remove(name));
+        } else {
+            let server = self.sasl_server(runtime, config, name).await?;
+            self.set_sasl(name, &listener.sasl, server);
+        }
+        Ok(())
+    }
+
+    /// The SASL server that `config` gives the listener `name`. The error is one sentence.
+    pub(crate) async fn sasl_server(
+        &self,
+        runtime: &Runtime,
+        config: &ServerConfig,
+        name: &str,
+    ) -> Result<SaslServer, String> {
+        // A new node without SASL has no seed yet.
+        let seed = match self.seed.as_str() {
+            "" => runtime.entropy.uuid().to_string(),
+            seed => seed.to_owned(),
+        };
+
+        let sasl = NodeSasl::new(runtime, config, &seed).await;
+        let sasl = sasl.map_err(|error| error.to_string())?;
+        let server = sasl.server(&config.security.listeners[name].sasl, name);
+        server.await.map_err(|error| error.to_string())
+    }
+
+    /// Replaces the SASL side that [`NodeSecurity::of_listener`] returns for `name`.
+    pub(crate) fn set_sasl(&self, name: &str, mechanisms: &[SaslSettings], server: SaslServer) {
+        let max_reauth = mechanisms
+            .iter()
+            .filter_map(|settings| Some((settings.mechanism.clone(), settings.max_reauth?)))
+            .collect();
+        let logins = Logins { server, max_reauth };
+        self.sasl
+            .with_now(|all| all.insert(name.to_owned(), logins));
+    }
+
+    /// The login to other brokers in `new`, if it differs from that in `old`.
+    pub(crate) async fn changed_login(
+        &self,
+        runtime: &Runtime,
+        old: &ServerConfig,
+        new: &ServerConfig,
+    ) -> Result<Option<SaslClient>, String> {
+        let wanted = &new.security.inter_broker.sasl;
+        let Some(login) = wanted
+            .as_ref()
+            .filter(|_| *wanted != old.security.inter_broker.sasl)
+        else {
+            return Ok(None);
+        };
+
+        let sasl = NodeSasl::new(runtime, new, &self.seed).await;
+        let sasl = sasl.map_err(|error| error.to_string())?;
+        match sasl.client(login, &new.inter_broker_listener_name) {
+            Ok(client) => Ok(Some(client)),
+            // As at its start, a broker that is its own quorum needs no login.
+            Err(_) if new.quorum.is_own && self.inter_broker.sasl().is_none() => Ok(None),
+            Err(error) => Err(error.to_string()),
+        }
+    }
+
+    /// Uses the settings of `new` for new connections to other nodes.
+    pub(crate) async fn change_outgoing(
+        &self,
+        runtime: &Runtime,
+        old: &ServerConfig,
+        new: &ServerConfig,
+    ) -> Result<(), String> {
+        let controller = controller_listener(new);
+        for (listener, before, settings) in [
+            (
+                &new.inter_broker_listener_name,
+                &old.security.inter_broker,
+                &new.security.inter_broker,
+            ),
+            (
+                &controller,
+                &old.security.controller,
+                &new.security.controller,
+            ),
+        ] {
+            if let Some(tls) = &settings.tls
+                && settings.tls != before.tls
+            {
+                self.stores.change_outgoing(listener, tls).await;
+            }
+        }
+
+        if let Some(login) = self.changed_login(runtime, old, new).await? {
+            self.changed_login
+                .with_now(|current| *current = Some(login));
+        }
+        Ok(())
     }
 
     /// For connections to the listener `name` of other nodes.
@@ -135,8 +277,7 @@ impl NodeSecurity {
             tls.load(runtime)
                 .await
                 .map_err(|error| of_listener(name, error))?;
-            self.stores
-                .add_connector(name, settings.protocol(), tls.clone());
+            self.stores.add_connector(name, tls.clone());
         }
 
         let login = match &settings.sasl {
@@ -154,24 +295,17 @@ impl NodeSecurity {
         credentials: &Arc<dyn Credentials>,
     ) -> ListenerSecurity {
         let settings = &config.security;
-        let mechanisms = settings
-            .listeners
-            .get(name)
-            .into_iter()
-            .flat_map(|listener| &listener.sasl);
-
-        let sasl = |server: &SaslServer| SaslListener {
-            server: server.clone(),
+        let logins = self.sasl.with_now(|all| all.get(name).cloned());
+        let sasl = |Logins { server, max_reauth }| SaslListener {
+            server,
             credentials: credentials.clone(),
             max_receive_bytes: settings.sasl_max_receive_size,
-            max_reauth: mechanisms
-                .filter_map(|settings| Some((settings.mechanism.clone(), settings.max_reauth?)))
-                .collect(),
+            max_reauth,
         };
 
         ListenerSecurity {
             tls: self.stores.acceptor(name),
-            sasl: self.sasl.get(name).map(sasl),
+            sasl: logins.map(sasl),
             failure_delay: settings.failed_authentication_delay,
             ..ListenerSecurity::default()
         }
@@ -241,10 +375,20 @@ pub(crate) fn check_open_listeners(
     config: &ServerConfig,
     bound: &Listeners,
 ) -> Result<(), StartError> {
+    let all = bound.brokers.iter().chain(&bound.controllers);
+    let addresses: Vec<(&String, SocketAddr)> = all
+        .map(|listener| (&listener.config.name, listener.address()))
+        .collect();
+    check_open_addresses(config, &addresses)
+}
+
+/// As [`check_open_listeners`], for the listeners with these names and addresses.
+pub(crate) fn check_open_addresses(
+    config: &ServerConfig,
+    addresses: &[(&String, SocketAddr)],
+) -> Result<(), StartError> {
     let mut open = Vec::new();
-    for listener in bound.brokers.iter().chain(&bound.controllers) {
-        let name = &listener.config.name;
-        let address = listener.address();
+    for &(name, address) in addresses {
         let settings = config.security.listeners.get(name);
         let authenticates = settings.is_some_and(|settings| settings.authenticates());
         if !authenticates && !address.ip().to_canonical().is_loopback() {

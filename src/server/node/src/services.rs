@@ -103,7 +103,9 @@ impl ServiceListeners {
             && let Some((name, _)) = user_listener(config)
             && let Some(sasl) = node.security.of_listener(config, name, &credentials).sasl
         {
-            users = Some(serve(name, service, sasl).await?);
+            let server = serve(name, service, sasl).await?;
+            node.listening.share_users(name, server.control()).await;
+            users = Some(server);
         }
 
         Ok(ServiceListeners {

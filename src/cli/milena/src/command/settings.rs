@@ -1,6 +1,6 @@
 //! Changes and shows settings of topics and of running brokers.
 
-use milena_client::{Client, ConfigChange, Configured};
+use milena_client::{Client, ConfigChange, Configured, SettingSource};
 use serde_json::{Value, json};
 
 use crate::{Problem, output};
@@ -35,13 +35,13 @@ pub async fn show(
     as_json: bool,
 ) -> Result<(), Problem> {
     let mut settings = client
-        .settings(of)
+        .settings_with_sources(of)
         .await
         .map_err(|error| error.to_string())?;
-    settings.retain(|setting| all || setting.is_own);
+    settings.retain(|(setting, _)| all || setting.is_own);
 
     if as_json {
-        let object = settings.iter().map(|setting| {
+        let object = settings.iter().map(|(setting, _)| {
             let value = json!({ "value": setting.value, "own": setting.is_own });
             (setting.name.clone(), value)
         });
@@ -49,15 +49,16 @@ pub async fn show(
         return Ok(());
     }
 
-    let others = match of {
-        Configured::Topic(_) => "the broker",
-        Configured::Broker(_) | Configured::Brokers => "others",
-    };
-
     let own = of.to_string();
     let mut rows = Vec::new();
-    for setting in settings {
-        let set_for = if setting.is_own { &own } else { others };
+    for (setting, source) in settings {
+        let set_for = match (of, source) {
+            _ if setting.is_own => own.as_str(),
+            (Configured::Topic(_), _) => "the broker",
+            (_, SettingSource::AllBrokers) => "all brokers",
+            (_, SettingSource::Properties) => "its start",
+            _ => "default",
+        };
         rows.push(vec![
             setting.name,
             setting.value.unwrap_or_default(),

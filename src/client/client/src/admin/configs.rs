@@ -8,6 +8,7 @@ use milena_wire::messages::describe_configs_request::{
 use milena_wire::messages::incremental_alter_configs_request::{
     AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
 };
+use milena_wire::messages::incremental_alter_configs_response::IncrementalAlterConfigsResponse;
 
 use super::acls::check;
 use crate::{Client, ClientError};
@@ -18,6 +19,7 @@ const RESOURCE_BROKER: i8 = 4;
 const SOURCE_TOPIC: i8 = 1;
 const SOURCE_DYNAMIC_BROKER: i8 = 2;
 const SOURCE_DYNAMIC_DEFAULT_BROKER: i8 = 3;
+const SOURCE_STATIC_BROKER: i8 = 4;
 const OPERATION_SET: i8 = 0;
 const OPERATION_DELETE: i8 = 1;
 
@@ -101,6 +103,34 @@ pub struct ConfigSetting {
     pub is_own: bool,
 }
 
+/// Where a configuration value comes from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum SettingSource {
+    /// It was set for the topic.
+    Topic,
+    /// It was set for the broker while it ran.
+    Broker,
+    /// It was set for all brokers.
+    AllBrokers,
+    /// The broker was started with it.
+    Properties,
+    /// Nobody set it.
+    Default,
+}
+
+impl SettingSource {
+    fn from_wire(source: i8) -> SettingSource {
+        match source {
+            SOURCE_TOPIC => SettingSource::Topic,
+            SOURCE_DYNAMIC_BROKER => SettingSource::Broker,
+            SOURCE_DYNAMIC_DEFAULT_BROKER => SettingSource::AllBrokers,
+            SOURCE_STATIC_BROKER => SettingSource::Properties,
+            _ => SettingSource::Default,
+        }
+    }
+}
+
 impl Client {
     /// Applies all of `changes` or none. Repeating this request is harmless, so it is repeated when
     /// its outcome is unknown.
@@ -124,7 +154,7 @@ impl Client {
 
         let mut retry = self.retry_change("altering a configuration");
         loop {
-            let reply = match self.call_any(&request).await {
+            let reply = match self.send_alteration(of, &request).await {
                 Ok(reply) => reply,
                 Err(error) => {
                     retry.after(error, None).await?;
@@ -143,9 +173,34 @@ impl Client {
         }
     }
 
+    /// Sends `request` to the broker that it concerns, which checks it against its own properties.
+    /// If that broker is down, or for other resources, any broker takes it.
+    async fn send_alteration(
+        &self,
+        of: Configured<'_>,
+        request: &IncrementalAlterConfigsRequest,
+    ) -> Result<IncrementalAlterConfigsResponse, ClientError> {
+        if let Configured::Broker(id) = of
+            && self.describe_cluster().await.is_ok()
+            && let Ok(connection) = self.connection(id).await
+        {
+            return Ok(connection.call(request).await?);
+        }
+        self.call_any(request).await
+    }
+
     /// All values in effect, by key. For [`Configured::Brokers`], the values that were set as
     /// defaults. A broker is asked directly.
     pub async fn settings(&self, of: Configured<'_>) -> Result<Vec<ConfigSetting>, ClientError> {
+        let all = self.settings_with_sources(of).await?;
+        Ok(all.into_iter().map(|(setting, _)| setting).collect())
+    }
+
+    /// As [`Client::settings`], with the source of each value.
+    pub async fn settings_with_sources(
+        &self,
+        of: Configured<'_>,
+    ) -> Result<Vec<(ConfigSetting, SettingSource)>, ClientError> {
         let (resource_type, resource_name) = of.resource();
         let resource = DescribeConfigsResource {
             resource_type,
@@ -184,10 +239,13 @@ impl Client {
             let result = reply.results.first().ok_or_else(|| missing_result(&what))?;
             match check(&what, result.error_code, result.error_message.as_ref()) {
                 Ok(()) => {
-                    let settings = result.configs.iter().map(|config| ConfigSetting {
-                        name: config.name.to_string(),
-                        value: config.value.as_ref().map(Str::to_string),
-                        is_own: config.config_source == of.source(),
+                    let settings = result.configs.iter().map(|config| {
+                        let setting = ConfigSetting {
+                            name: config.name.to_string(),
+                            value: config.value.as_ref().map(Str::to_string),
+                            is_own: config.config_source == of.source(),
+                        };
+                        (setting, SettingSource::from_wire(config.config_source))
                     });
                     return Ok(settings.collect());
                 }

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use milena_metrics::Counter;
 use milena_runtime::sync::Semaphore;
-use milena_runtime::{Connection, ReadHalf, Runtime, SecurityProtocol, WriteHalf};
+use milena_runtime::{Connection, ReadHalf, Runtime, SecurityProtocol, Shared, WriteHalf};
 use milena_security::sasl::{Credentials, SaslServer};
 use milena_security::{Identity, Principal};
 use milena_tls::{HandshakeError, TlsAcceptor};
@@ -86,6 +86,8 @@ pub struct SaslListener {
 pub(crate) struct Authenticator {
     runtime: Runtime,
     security: ListenerSecurity,
+    /// The SASL side for logins that begin now. It starts as that of `security`.
+    sasl: Shared<Option<SaslListener>>,
     memory: RequestMemory,
     computing: Arc<Semaphore>,
     audit: Audit,
@@ -106,11 +108,23 @@ impl Authenticator {
         let computing = half_of_cores.clamp(*COMPUTING.start(), *COMPUTING.end());
         Some(Arc::new(Authenticator {
             runtime: runtime.clone(),
+            sasl: runtime.shared(security.sasl.clone()),
             security,
             memory: RequestMemory::new(LOGIN_MEMORY_BYTES),
             computing: Arc::new(Semaphore::new(computing)),
             audit: Audit::new(runtime, failed_logins),
         }))
+    }
+
+    /// Uses `sasl` for all further logins, if the listener has SASL.
+    pub(crate) fn change_sasl(&self, sasl: SaslListener) {
+        if self.security.sasl.is_some() {
+            self.sasl.with_now(|current| *current = Some(sasl));
+        }
+    }
+
+    fn current_sasl(&self) -> Option<SaslListener> {
+        self.sasl.with_now(|current| current.clone())
     }
 
     /// Authenticates the client of `connection`, or logs why not. It may be dropped at any time.
@@ -160,7 +174,7 @@ impl Authenticator {
         }
 
         let mut session = None;
-        if let Some(sasl) = &self.security.sasl {
+        if let Some(sasl) = &self.current_sasl() {
             let authenticated = self
                 .log_in(sasl, &mut connection, unauthenticated, service)
                 .await?;

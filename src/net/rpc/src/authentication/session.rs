@@ -96,6 +96,10 @@ impl Session {
                 .is_none_or(|renewed| now.since(renewed) >= RENEWAL_INTERVAL);
             if state.login.is_none() && is_handshake && may_renew {
                 state.renewed = Some(now);
+                // A user who was removed from the listener must not renew a session.
+                if let Some(sasl) = self.authenticator.current_sasl() {
+                    state.sasl = sasl;
+                }
                 let previous = state.current.clone();
                 state.login = Some(Login::new(runtime, &state.sasl, Some(previous)));
             }

@@ -76,7 +76,7 @@ impl ClientSecurity {
         runtime: &Runtime,
         client: &RpcClient,
     ) -> Result<Option<Renewal>, RpcError> {
-        match &self.sasl {
+        match &self.current_login() {
             Some(sasl) => log_in(runtime, client, sasl).await,
             None => Ok(None),
         }

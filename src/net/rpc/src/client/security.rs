@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use milena_config::{ClientSecuritySettings, InvalidConfig};
-use milena_runtime::{Runtime, SecurityProtocol};
+use milena_runtime::{Runtime, SecurityProtocol, Shared};
 use milena_security::sasl::{SaslClient, SettingsError};
 use milena_tls::{TlsConnector, TlsError};
 
@@ -13,6 +13,8 @@ use milena_tls::{TlsConnector, TlsError};
 pub struct ClientSecurity {
     pub(super) tls: Option<TlsConnector>,
     pub(super) sasl: Option<SaslClient>,
+    /// A login that has replaced `sasl` in all clones.
+    replacement: Option<Shared<Option<SaslClient>>>,
 }
 
 /// Security settings that cannot be used. The message is one sentence without secrets.
@@ -32,7 +34,11 @@ pub enum SecurityError {
 impl ClientSecurity {
     /// Security with the given parts.
     pub fn new(tls: Option<TlsConnector>, sasl: Option<SaslClient>) -> ClientSecurity {
-        ClientSecurity { tls, sasl }
+        ClientSecurity {
+            tls,
+            sasl,
+            replacement: None,
+        }
     }
 
     /// Reads `security.protocol`, `ssl.*` and `sasl.*` as Kafka's tools do, and the files that they
@@ -48,15 +54,12 @@ impl ClientSecurity {
         if let Some(tls) = &tls {
             tls.load(runtime).await?;
         }
-        Ok(ClientSecurity { tls, sasl })
+        Ok(ClientSecurity::new(tls, sasl))
     }
 
     /// The same TLS settings with another login.
     pub fn with_sasl(self, sasl: SaslClient) -> ClientSecurity {
-        ClientSecurity {
-            sasl: Some(sasl),
-            ..self
-        }
+        ClientSecurity::new(self.tls, Some(sasl))
     }
 
     /// Replaces the login, if there is one.
@@ -64,10 +67,23 @@ impl ClientSecurity {
         self,
         change: impl FnOnce(SaslClient) -> Result<SaslClient, SettingsError>,
     ) -> Result<ClientSecurity, SecurityError> {
-        Ok(ClientSecurity {
-            tls: self.tls,
-            sasl: self.sasl.map(change).transpose()?,
-        })
+        let sasl = self.sasl.map(change).transpose()?;
+        Ok(ClientSecurity::new(self.tls, sasl))
+    }
+
+    /// The same settings. Whenever `replacement` has a login, connections use that one.
+    pub fn following(self, replacement: Shared<Option<SaslClient>>) -> ClientSecurity {
+        ClientSecurity {
+            replacement: Some(replacement),
+            ..self
+        }
+    }
+
+    /// The login to use now.
+    pub(super) fn current_login(&self) -> Option<SaslClient> {
+        let replacement = self.replacement.as_ref();
+        let replaced = replacement.and_then(|shared| shared.with_now(|login| login.clone()));
+        replaced.or_else(|| self.sasl.clone())
     }
 
     /// The login; `None` without SASL.

@@ -143,12 +143,11 @@ pub fn describe_topic(
 }
 
 /// As [`describe_topic`], for a group.
-pub fn describe_group(settings: &Settings, own: &BTreeMap<String, String>) -> Vec<Described> {
-    let none = BTreeMap::new();
-    let dynamic = Dynamic {
-        own: &none,
-        cluster: &none,
-    };
+pub fn describe_group(
+    settings: &Settings,
+    own: &BTreeMap<String, String>,
+    dynamic: Dynamic<'_>,
+) -> Vec<Described> {
     let keys = group_keys().collect();
     describe_resource(settings, own, ConfigSource::DynamicGroup, dynamic, keys)
 }
@@ -308,6 +307,8 @@ fn of_listeners(settings: &Settings, dynamic: Dynamic<'_>) -> Vec<Described> {
         }
 
         if let Some(in_effect) = synonyms.first().cloned() {
+            // Without its own value, the listener would have that of the node.
+            synonyms.extend(broker_value(settings, dynamic, key).synonyms);
             entries.push(Described {
                 name: in_effect.name,
                 key: Some(key),
@@ -360,7 +361,7 @@ fn broker_value(settings: &Settings, dynamic: Dynamic<'_>, key: &'static Key) ->
         }
     }
     for name in &names {
-        if let Some(text) = broker_default(key, name) {
+        if let Some(text) = broker_default(name) {
             synonyms.push(synonym(name, text, ConfigSource::Default));
         }
     }
@@ -388,10 +389,8 @@ fn in_file<'a>(settings: &'a Settings, name: &str) -> Option<&'a str> {
     settings.get(if name == "broker.id" { "node.id" } else { name })
 }
 
-fn broker_default(key: &'static Key, name: &str) -> Option<&'static str> {
-    if key.name() == name {
-        return key.default().text();
-    }
+/// `None` also for the keys that can only be set dynamically, as in Kafka.
+fn broker_default(name: &str) -> Option<&'static str> {
     broker_key(name)?.default().text()
 }
 

@@ -4,7 +4,7 @@
 use milena_types::NodeId;
 
 use crate::describe::Described;
-use crate::dynamic_key;
+use crate::keys::{UpdateMode, update_mode};
 
 /// Kafka's number of the resource type TOPIC.
 const TOPIC: i8 = 2;
@@ -54,10 +54,11 @@ impl<'a> DescribeTarget<'a> {
         }
     }
 
-    /// Whether the key `name` cannot be changed while the broker runs.
+    /// Whether the key `name` is described as read-only. As in Kafka, a key with the prefix of a
+    /// listener is, although it can be changed.
     pub fn is_read_only(self, name: &str) -> bool {
         matches!(self, DescribeTarget::AllBrokers | DescribeTarget::ThisNode)
-            && dynamic_key(name).is_none()
+            && update_mode(name) == UpdateMode::ReadOnly
     }
 }
 

@@ -18,8 +18,10 @@ mod security;
 mod tiered;
 mod topic;
 mod transactions;
+mod update_mode;
 
 pub(crate) use cluster::RACK_SELECTOR;
+pub(crate) use update_mode::{LISTENER_LIMITS, UpdateMode, is_store_key};
 
 const BROKER: [&[Key]; 7] = [
     cluster::KEYS,
@@ -43,10 +45,11 @@ const OPEN_PREFIXES: [&str; 4] = [
 /// The prefix of settings for one listener. The listener's name follows in lower case.
 const LISTENER_PREFIX: &str = "listener.name.";
 /// The keys that can be set for one listener, beside `ssl.*` and `sasl.*`.
-const LISTENER_KEYS: [&str; 4] = [
+const LISTENER_KEYS: [&str; 5] = [
     "connections.max.reauth.ms",
     "max.connection.creation.rate",
     "max.connections",
+    "num.network.threads",
     "principal.builder.class",
 ];
 
@@ -132,31 +135,44 @@ pub(crate) fn split_listener_key(name: &str) -> Option<(&str, &'static Key)> {
     None
 }
 
-/// The key `name`, if it can be changed while a broker runs (KIP-226): a default of topics, a
-/// replication quota, `cordoned.log.dirs`, or a key or trust store with the prefix of a listener.
+/// The key of the setting `name`, if that can be changed while a broker runs (KIP-226). All keys
+/// with the prefix of a listener can.
 pub fn dynamic_key(name: &str) -> Option<&'static Key> {
-    if let Some(key) = find(dynamic::KEYS, name) {
-        return Some(key);
+    match update_mode(name) {
+        UpdateMode::PerBroker | UpdateMode::ClusterWide => {
+            find(dynamic::KEYS, name).or_else(|| broker_key(name))
+        }
+        UpdateMode::ReadOnly | UpdateMode::PerListener => listener_key(name),
     }
-    if let Some(key) = broker_key(name)
-        && (name == "cordoned.log.dirs" || is_topic_default(name))
-    {
-        return Some(key);
+}
+
+/// How the broker key `name` can change while the broker runs.
+pub(crate) fn update_mode(name: &str) -> UpdateMode {
+    let is_quota = find(dynamic::KEYS, name).is_some();
+    if is_quota || update_mode::CLUSTER_WIDE.contains(&name) || is_topic_default(name) {
+        UpdateMode::ClusterWide
+    } else if update_mode::PER_BROKER.contains(&name) {
+        UpdateMode::PerBroker
+    } else if is_store_key(name) {
+        UpdateMode::PerListener
+    } else {
+        UpdateMode::ReadOnly
     }
-    listener_key(name).filter(|key| is_dynamic(key))
+}
+
+/// Whether the dynamic setting `name` decides where a broker listens, or how a listener is secured.
+/// Only that broker can tell whether it works.
+pub fn is_listener_setting(name: &str) -> bool {
+    let Some(key) = dynamic_key(name) else {
+        return false;
+    };
+    let is_of_security = security_keys().any(|security| security.name() == key.name());
+    name == "listeners" || (is_of_security && !LISTENER_LIMITS.contains(&key.name()))
 }
 
 /// Whether `name` is the broker key that a topic key inherits from first.
 fn is_topic_default(name: &str) -> bool {
     topic_keys().any(|key| matches!(key.broker_synonyms(), [(first, _), ..] if *first == name))
-}
-
-/// Whether `key` can be changed for a listener while the broker runs.
-pub(crate) fn is_dynamic(key: &Key) -> bool {
-    let name = key.name();
-    name == "ssl.key.password"
-        || name.starts_with("ssl.keystore.")
-        || name.starts_with("ssl.truststore.")
 }
 
 /// The keys that can only be set dynamically, in order of names.
@@ -287,6 +303,16 @@ mod tests {
             "no.such.key",
         ] {
             assert_eq!(dynamic_key(name), None, "{name}");
+        }
+    }
+
+    #[test]
+    fn the_lists_of_dynamic_keys_name_keys_of_brokers() {
+        for name in update_mode::CLUSTER_WIDE
+            .iter()
+            .chain(update_mode::PER_BROKER)
+        {
+            assert_eq!(dynamic_key(name).map(Key::name), Some(*name));
         }
     }
 

@@ -5,7 +5,10 @@
     reason = "the test reads and writes a page of the manual"
 )]
 
-use super::{broker_keys, dynamic_key, group_keys, is_dynamic, own_keys, running_keys, topic_keys};
+use super::{
+    UpdateMode, broker_keys, group_keys, listener_key, own_keys, running_keys, topic_keys,
+    update_mode,
+};
 use crate::key::{Default, Key};
 
 const PAGE: &str = concat!(
@@ -24,6 +27,7 @@ fn the_page_of_settings_is_current() {
         MARK,
         &broker_table("Brokers", broker_keys().chain(running_keys())),
         &broker_table("Brokers: keys beyond Kafka's list", own_keys()),
+        &dynamic_without_effect(),
         &inheriting_table("Topics", topic_keys()),
         &inheriting_table("Groups", group_keys()),
     ]
@@ -105,15 +109,40 @@ fn shown(default: Default) -> String {
 }
 
 fn how_dynamic(key: &Key) -> &'static str {
-    if running_keys().any(|running| running.name() == key.name()) {
-        "only"
-    } else if dynamic_key(key.name()).is_some() {
-        "yes"
-    } else if is_dynamic(key) {
-        "per listener"
-    } else {
-        "no"
+    let name = key.name();
+    if running_keys().any(|running| running.name() == name) {
+        return "only";
     }
+
+    let is_of_listeners = listener_key(&format!("listener.name.any.{name}")).is_some();
+    let is_of_all_listeners = [
+        "sasl.mechanism.controller.protocol",
+        "sasl.server.max.receive.size",
+    ]
+    .contains(&name);
+    match update_mode(name) {
+        UpdateMode::ClusterWide if name != "config.providers" => "yes",
+        UpdateMode::PerBroker => "per broker",
+        _ if is_of_listeners && !is_of_all_listeners => "per listener",
+        _ => "no",
+    }
+}
+
+/// The keys that Kafka lets users change on a running broker, and that have no effect in Milena.
+fn dynamic_without_effect() -> String {
+    let mut names: Vec<&str> = broker_keys()
+        .filter(|key| !key.has_effect() && !key.is_internal())
+        .map(Key::name)
+        .filter(|name| update_mode(name) != UpdateMode::ReadOnly)
+        .collect();
+    names.sort_unstable();
+
+    let mut list = "\n## Brokers: dynamic keys without effect\n\n".to_owned();
+    list += "A running broker accepts, stores and shows these keys, as Kafka does.\n\n";
+    for name in names {
+        list += &format!("- `{name}`\n");
+    }
+    list
 }
 
 /// Refers to the topic key whose default `key` sets. That key's own text would mislead here,

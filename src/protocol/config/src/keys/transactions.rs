@@ -24,7 +24,8 @@ pub(super) static KEYS: &[Key] = &[
         Text("600000"),
         AtLeast(1),
     )
-    .internal(),
+    .internal()
+    .supported("How often the state of idle producers is removed, in milliseconds."),
     key(
         "producer.id.expiration.ms",
         Kind::Int,
@@ -56,6 +57,11 @@ pub(super) static KEYS: &[Key] = &[
         Kind::Boolean,
         Text("true"),
         Any,
+    )
+    .supported(
+        "Whether a partition asks the coordinator before it takes the first record of a \
+         transaction from a producer that adds partitions itself (KIP-890). Without it, a late \
+         record can open a transaction that never ends.",
     ),
     key(
         "transaction.remove.expired.transaction.cleanup.interval.ms",

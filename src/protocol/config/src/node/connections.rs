@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use crate::network::Network;
 use crate::settings::{int, size};
-use crate::{Settings, Value, keys};
+use crate::{Key, Settings, Value, keys};
 
 /// The values of `max.connections` and the keys related to it.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -25,13 +25,7 @@ pub struct ConnectionsConfig {
 }
 
 impl ConnectionsConfig {
-    /// `settings` must be checked. Adds a warning for each key of a listener that this node does
-    /// not have.
-    pub(crate) fn new(
-        settings: &Settings,
-        network: &Network,
-        warnings: &mut Vec<String>,
-    ) -> ConnectionsConfig {
+    pub(crate) fn of(settings: &Settings) -> ConnectionsConfig {
         let value = settings.value("max.connections.per.ip.overrides");
         let mut overrides = Vec::new();
         for entry in value.text().unwrap_or_default().split(',') {
@@ -50,21 +44,10 @@ impl ConnectionsConfig {
             listener_rate: BTreeMap::new(),
         };
 
-        for (name, text, origin) in settings.of_listeners() {
-            let Some((listener, key)) = keys::split_listener_key(name) else {
+        for (name, text, _) in settings.of_listeners() {
+            let Some((listener, key)) = limit_of_listener(name) else {
                 continue;
             };
-            if !key.name().starts_with("max.") {
-                continue;
-            }
-
-            let listener = listener.to_ascii_uppercase();
-            if !network.listens_at(&listener) {
-                warnings.push(format!(
-                    "{origin}: `{name}` has no effect, as `listeners` has no {listener}"
-                ));
-                continue;
-            }
 
             let number = Value::parse(key, text)
                 .ok()
@@ -82,6 +65,23 @@ impl ConnectionsConfig {
         config
     }
 
+    /// Adds a warning for each limit of a listener that this node does not have.
+    pub(crate) fn warn_of_unused(
+        settings: &Settings,
+        network: &Network,
+        warnings: &mut Vec<String>,
+    ) {
+        for (name, _, origin) in settings.of_listeners() {
+            if let Some((listener, _)) = limit_of_listener(name)
+                && !network.listens_at(&listener)
+            {
+                warnings.push(format!(
+                    "{origin}: `{name}` has no effect, as `listeners` has no {listener}"
+                ));
+            }
+        }
+    }
+
     /// The most connections of `listener`: its own limit, or `max.connections`.
     pub fn max_of(&self, listener: &str) -> usize {
         self.listener_max.get(listener).copied().unwrap_or(self.max)
@@ -94,6 +94,14 @@ impl ConnectionsConfig {
             .copied()
             .unwrap_or(self.rate)
     }
+}
+
+/// The listener and the key, if the setting `name` limits the connections of a listener.
+fn limit_of_listener(name: &str) -> Option<(String, &'static Key)> {
+    let (listener, key) = keys::split_listener_key(name)?;
+    key.name()
+        .starts_with("max.")
+        .then(|| (listener.to_ascii_uppercase(), key))
 }
 
 /// Kafka's default, the largest integer, means no limit.

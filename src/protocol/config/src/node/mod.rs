@@ -6,6 +6,7 @@ pub(crate) mod http;
 pub(crate) mod quorum;
 pub(crate) mod registry;
 pub(crate) mod replication;
+pub(crate) mod running;
 pub(crate) mod server;
 pub(crate) mod telemetry;
 pub(crate) mod transactions;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::settings::long;
 use crate::{ConfigError, Settings};
 
-/// The `replica.*` keys, and `num.replica.fetchers`.
+/// The `replica.*` keys.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ReplicationConfig {
     /// `replica.lag.time.max.ms`: a follower that has not been caught up for this long is removed
@@ -24,8 +24,6 @@ pub struct ReplicationConfig {
     pub fetch_backoff: Duration,
     /// `replica.socket.timeout.ms`: how long a follower waits for a response.
     pub socket_timeout: Duration,
-    /// `num.replica.fetchers`: the number of fetchers for each leader.
-    pub fetchers: usize,
 }
 
 impl ReplicationConfig {
@@ -51,9 +49,6 @@ impl ReplicationConfig {
             fetch_response_max_bytes: bytes("replica.fetch.response.max.bytes"),
             fetch_backoff: span("replica.fetch.backoff.ms"),
             socket_timeout: span("replica.socket.timeout.ms"),
-            fetchers: usize::try_from(long(settings, "num.replica.fetchers"))
-                .unwrap_or(1)
-                .max(1),
         })
     }
 }

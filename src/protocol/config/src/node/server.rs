@@ -80,8 +80,8 @@ pub struct ServerConfig {
     pub retention_check_interval: Duration,
     /// `log.initial.task.delay.ms`: the time from the start to the first retention check.
     pub initial_task_delay: Duration,
-    /// `producer.id.expiration.ms`.
-    pub producer_id_expiration_ms: i64,
+    /// `producer.id.expiration.check.interval.ms`.
+    pub producer_expiry_interval: Duration,
     /// `controlled.shutdown.enable`.
     pub controlled_shutdown: bool,
     /// `broker.heartbeat.interval.ms`.
@@ -105,8 +105,6 @@ pub struct ServerConfig {
     pub transactions: TransactionsConfig,
     /// `milena.log.max.open.files`. `None`: only the process's limit counts.
     pub max_open_log_files: Option<usize>,
-    /// `log.cleaner.*`.
-    pub cleaner: CleanerConfig,
     /// `milena.log.scrub.*`.
     pub scrubber: ScrubberConfig,
     /// The limits for the metrics that clients push.
@@ -145,7 +143,7 @@ const UNCLEAN_ELECTION_MIN: Duration = Duration::from_secs(1);
 const CLEANER_BACKOFF_MIN: Duration = Duration::from_millis(100);
 
 impl CleanerConfig {
-    fn new(settings: &Settings) -> CleanerConfig {
+    pub(super) fn new(settings: &Settings) -> CleanerConfig {
         let real = |key: &str| {
             settings
                 .value(key)
@@ -215,7 +213,7 @@ impl ServerConfig {
         network.advertise_wildcards(&settings, &quorum.servers(), quorum.is_own, &mut warnings)?;
         check_early_start(&settings, &network)?;
 
-        let connections = ConnectionsConfig::new(&settings, &network, &mut warnings);
+        ConnectionsConfig::warn_of_unused(&settings, &network, &mut warnings);
         let security = SecurityConfig::new(&settings, &network, &mut warnings)?;
         let log_dirs = log_dirs(&settings);
         let socket_request_max_bytes = size(&settings, "socket.request.max.bytes");
@@ -243,7 +241,7 @@ impl ServerConfig {
             auto_create_topics: flag(&settings, "auto.create.topics.enable"),
             socket_request_max_bytes,
             queued_max_request_bytes: request_budget(&settings, socket_request_max_bytes),
-            connections,
+            connections: ConnectionsConfig::of(&settings),
             security,
             connections_max_idle: connections_max_idle(&settings),
             fetch_max_bytes: size(&settings, "fetch.max.bytes"),
@@ -252,7 +250,7 @@ impl ServerConfig {
             delete_topics: flag(&settings, "delete.topic.enable"),
             retention_check_interval: span(&settings, "log.retention.check.interval.ms")?,
             initial_task_delay: millis(&settings, "log.initial.task.delay.ms"),
-            producer_id_expiration_ms: long(&settings, "producer.id.expiration.ms"),
+            producer_expiry_interval: millis(&settings, "producer.id.expiration.check.interval.ms"),
             controlled_shutdown: flag(&settings, "controlled.shutdown.enable"),
             broker_heartbeat_interval: span(&settings, "broker.heartbeat.interval.ms")?,
             broker_session_timeout: span(&settings, "broker.session.timeout.ms")?,
@@ -268,7 +266,6 @@ impl ServerConfig {
                 .value("milena.log.max.open.files")
                 .number()
                 .and_then(|files| usize::try_from(files).ok()),
-            cleaner: CleanerConfig::new(&settings),
             scrubber: ScrubberConfig::new(&settings),
             telemetry: TelemetryConfig::new(&settings),
             http: HttpConfig::new(&settings)?,

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use super::source::{Refusal, Source};
 use super::{ClientAuth, ClientSecuritySettings, SaslSettings, TlsSettings, sasl};
-use crate::{ConfigError, InvalidConfig, SecurityProtocol, Settings, broker_keys};
+use crate::{ConfigError, SecurityProtocol, Settings, broker_keys};
 
 const MECHANISMS: &str = "sasl.enabled.mechanisms";
 
@@ -164,22 +164,5 @@ impl OfListener<'_> {
             values,
             max_reauth: source.millis("connections.max.reauth.ms")?,
         })
-    }
-}
-
-impl Settings {
-    /// The TLS settings of the listener `name`, or `None` if `protocol` has no TLS. With
-    /// [`Settings::under`] it gives the settings after a dynamic change.
-    pub fn tls_of(
-        &self,
-        name: &str,
-        protocol: SecurityProtocol,
-    ) -> Result<Option<TlsSettings>, InvalidConfig> {
-        let listener = OfListener {
-            settings: self,
-            name,
-            protocol,
-        };
-        listener.tls().map_err(|refusal| refusal.invalid)
     }
 }

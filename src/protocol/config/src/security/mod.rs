@@ -95,6 +95,27 @@ impl SecurityConfig {
         network: &Network,
         warnings: &mut Vec<String>,
     ) -> Result<SecurityConfig, ConfigError> {
+        let config = SecurityConfig::read(settings, network)?;
+        config.check_unused(settings, network, warnings)?;
+        Ok(config)
+    }
+
+    /// Fails for a key whose protection is missing, and adds a warning for each other key that no
+    /// listener uses.
+    pub(crate) fn check_unused(
+        &self,
+        settings: &Settings,
+        network: &Network,
+        warnings: &mut Vec<String>,
+    ) -> Result<(), ConfigError> {
+        unused::check(self, settings, network, warnings)
+    }
+
+    /// Reads the keys that the listeners of `network` use.
+    pub(crate) fn read(
+        settings: &Settings,
+        network: &Network,
+    ) -> Result<SecurityConfig, ConfigError> {
         let source = Source::Node(settings, &[]);
         for key in [
             "alter.config.policy.class.name",
@@ -128,7 +149,7 @@ impl SecurityConfig {
             protocol: network.controller_protocol,
         };
 
-        let config = SecurityConfig {
+        Ok(SecurityConfig {
             inter_broker: outgoing(
                 inter_broker,
                 "sasl.mechanism.inter.broker.protocol",
@@ -157,9 +178,7 @@ impl SecurityConfig {
             controller_quota_window: window(settings, "controller.quota.window"),
             allows_open_listeners: flag(settings, "milena.allow.open.listeners"),
             audit_log: source.text("milena.audit.log"),
-        };
-        unused::check(&config, settings, network, warnings)?;
-        Ok(config)
+        })
     }
 }
 

@@ -74,6 +74,21 @@ impl TlsSettings {
         self.keystore_location.is_some() || self.keystore_key.is_some()
     }
 
+    /// These settings without the key store and the trust store.
+    pub(crate) fn without_stores(&self) -> TlsSettings {
+        TlsSettings {
+            keystore_location: None,
+            keystore_password: None,
+            key_password: None,
+            keystore_key: None,
+            keystore_certificate_chain: None,
+            truststore_location: None,
+            truststore_password: None,
+            truststore_certificates: None,
+            ..self.clone()
+        }
+    }
+
     pub(super) fn read(source: Source<'_>) -> Result<TlsSettings, Refusal> {
         source.class("ssl.engine.factory.class", Some("DefaultSslEngineFactory"))?;
         check_stores(source)?;

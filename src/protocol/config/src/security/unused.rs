@@ -118,7 +118,7 @@ impl Node<'_> {
     fn unused_listener_key(&self, name: &str, value: &str, origin: &Origin) -> Option<Unused> {
         let (scope, key) = keys::split_listener_key(name)?;
         let key = key.name();
-        if key.starts_with("max.") {
+        if keys::LISTENER_LIMITS.contains(&key) {
             return None;
         }
 

@@ -215,6 +215,18 @@ struct Variable<'v> {
     key: &'v str,
 }
 
+/// Fails if `value` of the dynamic setting `name` has a variable. Providers read only for the
+/// properties file, and the text of a variable must not become a password.
+pub(crate) fn refuse_variable(name: &str, value: &str) -> Result<(), ConfigError> {
+    match next_variable(value, 0) {
+        Some(_) => Err(ConfigError::Contradiction(format!(
+            "`{name}` has a variable of a configuration provider, which only the properties file \
+             can have: set the value itself"
+        ))),
+        None => Ok(()),
+    }
+}
+
 /// The first variable in `value` at or after `from`.
 fn next_variable(value: &str, mut from: usize) -> Option<Variable<'_>> {
     loop {

@@ -1,16 +1,14 @@
 //! Configuration that is changed while brokers run (KIP-226). It overrides the properties files.
-//! Only keys that a running broker can apply are accepted.
+//! What is stored cannot be refused any more: a value that cannot be read is left out.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::key::Key;
-use crate::keys::is_dynamic;
 use crate::stored::readable::readable;
-use crate::value::Value;
-use crate::{InvalidConfig, Settings, TopicConfig, broker_key, dynamic_key};
+use crate::{InvalidConfig, Settings, dynamic_key};
 
 /// The dynamic configuration of a broker.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Dynamic<'a> {
     /// Set for this broker; overrides `cluster`.
     pub own: &'a BTreeMap<String, String>,
@@ -18,9 +16,9 @@ pub struct Dynamic<'a> {
     pub cluster: &'a BTreeMap<String, String>,
 }
 
-impl Dynamic<'_> {
+impl<'a> Dynamic<'a> {
     /// The value for `name`.
-    fn get(&self, name: &str) -> Option<&str> {
+    pub(crate) fn get(&self, name: &str) -> Option<&str> {
         self.own
             .get(name)
             .or_else(|| self.cluster.get(name))
@@ -46,17 +44,17 @@ impl Dynamic<'_> {
             .collect()
     }
 
-    /// The keys that this version cannot apply dynamically. Another version or another
-    /// implementation stored them.
-    pub fn ignored(&self) -> Vec<&str> {
-        self.iter()
-            .map(|(name, _)| name)
-            .filter(|name| dynamic_key(name).is_none())
-            .collect()
+    /// The keys whose value differs from that in `before`, in order of names.
+    pub fn changed_since(self, before: Dynamic<'a>) -> impl Iterator<Item = &'a str> {
+        let all = self.iter().chain(before.iter());
+        let names: BTreeSet<&str> = all.map(|(name, _)| name).collect();
+        names
+            .into_iter()
+            .filter(move |name| self.get(name) != before.get(name))
     }
 
     /// All values, in ascending order of precedence.
-    fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
+    pub(crate) fn iter(self) -> impl Iterator<Item = (&'a str, &'a str)> {
         self.cluster
             .iter()
             .chain(self.own)
@@ -66,7 +64,7 @@ impl Dynamic<'_> {
 
 impl Settings {
     /// These settings, overridden by the valid values in `dynamic`. For invalid ones see
-    /// [`TopicConfig::stored`].
+    /// [`crate::TopicConfig::stored`].
     #[must_use]
     pub fn under(&self, dynamic: Dynamic<'_>) -> Settings {
         let mut all = self.clone();
@@ -91,46 +89,6 @@ impl Settings {
             Some(rate) => rate as f64,
         }
     }
-
-    /// Checks the changed values of an AlterConfigs request for a broker or for all brokers. Errors
-    /// are Kafka's messages.
-    pub fn check_dynamic<'a>(
-        &self,
-        changed: impl IntoIterator<Item = (&'a str, &'a str)>,
-    ) -> Result<(), InvalidConfig> {
-        let mut all = self.clone();
-        let mut others = Vec::new();
-        for (name, value) in changed {
-            match dynamic_key(name) {
-                Some(key) => {
-                    Value::parse(key, value)?;
-                    all.alter(name, key, value);
-                }
-                // Kafka accepts them, and without Kerberos there is nothing to apply
-                None if name.starts_with("sasl.kerberos.") => {
-                    if let Some(key) = broker_key(name) {
-                        Value::parse(key, value)?;
-                    }
-                }
-                None if broker_key(name).is_some_and(is_dynamic) => {
-                    return Err(InvalidConfig::Conflict(format!(
-                        "These security configs can be dynamically updated only per-listener using \
-                         the listener prefix: [{name}]"
-                    )));
-                }
-                None => others.push(name),
-            }
-        }
-
-        if !others.is_empty() {
-            let others = others.join(", ");
-            return Err(InvalidConfig::Conflict(format!(
-                "Cannot update these configs dynamically: [{others}]"
-            )));
-        }
-
-        TopicConfig::new(&all, []).map(drop)
-    }
 }
 
 /// The keys that can only be set dynamically, if they are set.
@@ -143,6 +101,7 @@ pub(crate) fn set_while_running(dynamic: Dynamic<'_>) -> impl Iterator<Item = &'
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::TopicConfig;
 
     fn map(pairs: &[(&str, &str)]) -> BTreeMap<String, String> {
         pairs
@@ -183,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn values_that_no_broker_applies_are_listed() {
+    fn values_that_cannot_be_read_are_listed() {
         let cluster = map(&[
             ("log.retention.ms", "soon"),
             ("my.plugin.key", "1"),
@@ -197,7 +156,6 @@ mod tests {
             own: &own,
             cluster: &cluster,
         };
-        assert_eq!(dynamic.ignored(), ["my.plugin.key", "num.partitions"]);
 
         let unreadable: Vec<String> = dynamic
             .unreadable()
@@ -207,53 +165,6 @@ mod tests {
         assert_eq!(unreadable.len(), 2);
         assert!(
             unreadable[0].contains("log.retention.ms") && unreadable[1].contains("throttled.rate")
-        );
-    }
-
-    #[test]
-    fn changes_that_a_running_broker_cannot_apply_are_refused() {
-        let said = |changed: &[_]| {
-            Settings::default()
-                .check_dynamic(changed.iter().copied())
-                .map_err(|error| error.to_string())
-        };
-
-        assert_eq!(
-            said(&[
-                ("log.retention.ms", "5"),
-                ("leader.replication.throttled.rate", "0")
-            ]),
-            Ok(())
-        );
-
-        let refused = |changed: &[_]| said(changed).expect_err("it is refused");
-        assert_eq!(
-            refused(&[
-                ("log.retention.hours", "5"),
-                ("log.retention.ms", "5"),
-                ("num.partitions", "4")
-            ]),
-            "Cannot update these configs dynamically: [log.retention.hours, num.partitions]"
-        );
-
-        assert_eq!(
-            refused(&[("leader.replication.throttled.rate", "abc")]),
-            "Invalid value abc for configuration leader.replication.throttled.rate: Not a number \
-             of type LONG"
-        );
-        assert_eq!(
-            refused(&[("leader.replication.throttled.rate", "-1")]),
-            "Invalid value -1 for configuration leader.replication.throttled.rate: Value must be \
-             at least 0"
-        );
-
-        let lags = [
-            ("log.cleaner.min.compaction.lag.ms", "9"),
-            ("log.cleaner.max.compaction.lag.ms", "8"),
-        ];
-        assert!(refused(&lags).starts_with("conflict topic config setting"));
-        assert!(
-            refused(&[("log.retention.ms", "0")]).starts_with("log.retention.ms must be unlimited")
         );
     }
 }

@@ -24,6 +24,7 @@ pub(crate) use cluster::register_controller::register_controller;
 pub(crate) use cluster::unregister_controller::unregister_controller;
 pub(crate) use cluster::update_features::{answer as features_updated, update_features};
 pub(crate) use configs::alter_configs::{alter_configs, answer as altered};
+pub use configs::broker_changes::BrokerChange;
 pub(crate) use configs::replace_configs::{answer as replaced, replace_configs};
 pub(crate) use partitions::alter_partition::alter_partition;
 pub(crate) use partitions::alter_reassignments::alter_reassignments;

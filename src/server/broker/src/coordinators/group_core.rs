@@ -20,19 +20,13 @@ use crate::snapshot::Snapshot;
 /// Where the metadata and the settings of groups come from.
 pub(crate) struct ClusterSource {
     metadata: MetadataView,
-    config: Arc<BrokerConfig>,
-    /// For groups without settings of their own.
-    defaults: Arc<GroupConfig>,
     authorizer: Option<Authorizer>,
 }
 
 impl ClusterSource {
     pub(crate) fn new(config: &Arc<BrokerConfig>, metadata: &MetadataView) -> ClusterSource {
-        let defaults = GroupConfig::new(&config.server.settings, &Default::default());
         ClusterSource {
             metadata: metadata.clone(),
-            config: config.clone(),
-            defaults: Arc::new(defaults),
             authorizer: Authorizer::from_config(&config.server.security),
         }
     }
@@ -146,13 +140,10 @@ impl Cluster for Published {
             .image
             .overrides(&ConfigResource::group(group_id));
         if overrides.is_empty() {
-            return self.source.defaults.clone();
+            return self.snapshot.config.group_defaults.clone();
         }
 
-        Arc::new(GroupConfig::new(
-            &self.source.config.server.settings,
-            overrides,
-        ))
+        Arc::new(GroupConfig::new(&self.snapshot.config.settings, overrides))
     }
 
     fn acl_fingerprint(&self) -> Option<u128> {

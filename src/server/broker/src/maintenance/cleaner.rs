@@ -3,14 +3,13 @@
 //! or above the high watermark, and tries a damaged partition only once in a process.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use milena_config::{CleanerConfig, TopicConfig};
 use milena_log::clean::{
     CleanError, CleanRules, Cleaning, DirtySection, KeyMemory, KeySecret, TaskContext, Throttle,
 };
 use milena_probe::{always, sometimes};
-use milena_runtime::{Lane, Runtime};
+use milena_runtime::{Lane, Runtime, select};
 use milena_types::{Offset, Timestamp};
 
 use crate::log_directories::LogDirectories;
@@ -44,9 +43,9 @@ struct Cleaner {
     directories: LogDirectories,
     metadata: MetadataView,
     registration: Registration,
-    backoff: Duration,
+    config: CleanerConfig,
     throttle: Throttle,
-    memory: KeyMemory,
+    secret: KeySecret,
     schedule: CleaningSchedule,
 }
 
@@ -56,8 +55,8 @@ pub(crate) fn start(
     directories: &LogDirectories,
     metadata: &MetadataView,
     registration: &Registration,
-    config: CleanerConfig,
 ) {
+    let config = metadata.snapshot_now().config.cleaner;
     if !config.enabled {
         return;
     }
@@ -68,19 +67,15 @@ pub(crate) fn start(
         directories: directories.clone(),
         metadata: metadata.clone(),
         registration: registration.clone(),
-        backoff: config.backoff,
+        config,
         throttle: Throttle::new(runtime, config.bytes_per_second),
-        memory: KeyMemory {
-            bytes: config.dedupe_buffer_bytes,
-            load_factor: config.load_factor,
-            secret,
-        },
+        secret,
         schedule: CleaningSchedule::default(),
     };
 
     runtime.spawn(Lane::Data, "log-cleaner", async move {
         while cleaner.is_running() {
-            cleaner.runtime.sleep(config.backoff).await;
+            cleaner.pause().await;
 
             // There is no pause while some partition is dirty enough.
             while cleaner.is_running() && cleaner.clean_dirtiest().await {}
@@ -93,8 +88,38 @@ impl Cleaner {
         !self.directories.has_failed() && !self.registration.is_stopping()
     }
 
+    /// Waits for the backoff, or until the settings of the cleaner change.
+    async fn pause(&self) {
+        let changed = self
+            .metadata
+            .until(|snapshot| snapshot.config.cleaner != self.config);
+        select! {
+            () = self.runtime.sleep(self.config.backoff) => {}
+            () = changed => {}
+        }
+    }
+
+    /// Takes over the newest settings.
+    fn configure(&mut self) {
+        let config = self.metadata.snapshot_now().config.cleaner;
+        if config != self.config {
+            sometimes!("the settings of the cleaner were changed");
+            self.throttle = Throttle::new(&self.runtime, config.bytes_per_second);
+            self.config = config;
+        }
+    }
+
+    /// Whether the rate was changed. A cleaning then begins again, since at the old rate it could
+    /// take days.
+    fn has_old_rate(&self) -> bool {
+        let newest = self.metadata.snapshot_now().config.cleaner;
+        newest.bytes_per_second != self.config.bytes_per_second
+    }
+
     /// Cleans the dirtiest partition that may be cleaned now. Returns false if there is none.
     async fn clean_dirtiest(&mut self) -> bool {
+        self.configure();
+
         let candidates = self.candidates().await;
         let measured = candidates.iter().map(|candidate| {
             (
@@ -133,7 +158,7 @@ impl Cleaner {
                 let now = self.runtime.clock.now();
                 let is_new_error =
                     self.schedule
-                        .retry_later(id, now, self.backoff, error.to_string());
+                        .retry_later(id, now, self.config.backoff, error.to_string());
                 if matches!(error, CleanError::Stopped(_)) || !is_new_error {
                     tracing::debug!(partition = %name, %error, "cleaning given up");
                 } else {
@@ -207,7 +232,8 @@ impl Cleaner {
 
     async fn clean(&self, candidate: &Candidate) -> Result<(), CleanError> {
         let partition = &candidate.partition;
-        let is_stopped = || !self.is_running() || !may_be_written(&partition.directory());
+        let is_stopped =
+            || !self.is_running() || self.has_old_rate() || !may_be_written(&partition.directory());
         let context = TaskContext {
             runtime: &self.runtime,
             throttle: &self.throttle,
@@ -219,7 +245,12 @@ impl Cleaner {
 
         let is_in_sync = self.is_in_sync_everywhere(partition);
         let mut cleaning = partition.begin_cleaning(candidate, is_in_sync).await?;
-        let end = cleaning.prepare(&context, self.memory).await?;
+        let memory = KeyMemory {
+            bytes: self.config.dedupe_buffer_bytes,
+            load_factor: self.config.load_factor,
+            secret: self.secret,
+        };
+        let end = cleaning.prepare(&context, memory).await?;
         while let Some(new) = cleaning.next_group(&context).await? {
             partition.swap_in(new).await?;
         }

@@ -9,17 +9,19 @@ use crate::log_directories::LogDirectories;
 use crate::metadata_view::MetadataView;
 use crate::snapshot::Hosted;
 
-/// Kafka's `producer.id.expiration.check.interval.ms`.
-const INTERVAL: Duration = Duration::from_secs(600);
-
-/// Checks every partition at regular intervals.
-pub(crate) fn start(runtime: &Runtime, directories: &LogDirectories, metadata: &MetadataView) {
+/// Checks every partition after each `interval`.
+pub(crate) fn start(
+    runtime: &Runtime,
+    directories: &LogDirectories,
+    metadata: &MetadataView,
+    interval: Duration,
+) {
     let timer = runtime.clone();
     let directories = directories.clone();
     let metadata = metadata.clone();
     runtime.spawn(Lane::Data, "producer-expiry", async move {
         while !directories.has_failed() {
-            timer.sleep(INTERVAL).await;
+            timer.sleep(interval).await;
             for hosted in metadata.snapshot().await.hosted.values() {
                 if let Hosted::Online(partition) = hosted {
                     partition.expire_producers().await;

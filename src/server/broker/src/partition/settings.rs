@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
-use milena_config::{ServerConfig, TopicConfig};
+use milena_config::{RunningConfig, ServerConfig, TopicConfig};
 use milena_log::{LogConfig, Retention};
 use milena_replica::ReplicaConfig;
+use milena_runtime::{Runtime, Shared};
 use milena_types::{NodeId, PartitionIndex};
 
 use crate::partition::flush::FlushLimits;
@@ -23,22 +24,32 @@ pub struct PartitionSettings {
     pub(crate) throttled: Throttled,
 }
 
-/// The settings of a broker that apply to all its partitions.
-#[derive(Clone, Copy, Debug)]
+/// The settings of a broker that apply to all its partitions. Clones share them.
+#[derive(Clone, Debug)]
 pub(crate) struct BrokerSettings {
     node_id: NodeId,
-    producer_id_expiration_ms: i64,
+    producer_id_expiration_ms: Shared<i64>,
     lag_time_max: Duration,
 }
 
 impl BrokerSettings {
-    /// Those in `server`.
-    pub(crate) fn of(server: &ServerConfig) -> BrokerSettings {
+    /// Those in `server` and `running`.
+    pub(crate) fn new(
+        runtime: &Runtime,
+        server: &ServerConfig,
+        running: &RunningConfig,
+    ) -> BrokerSettings {
         BrokerSettings {
             node_id: server.node_id,
-            producer_id_expiration_ms: server.producer_id_expiration_ms,
+            producer_id_expiration_ms: runtime.shared(running.producer_id_expiration_ms),
             lag_time_max: server.replication.lag_time_max,
         }
+    }
+
+    /// Takes the values of `running` from now on.
+    pub(crate) fn configure(&self, running: &RunningConfig) {
+        self.producer_id_expiration_ms
+            .with_now(|ms| *ms = running.producer_id_expiration_ms);
     }
 
     /// The settings of `partition` of a topic with the settings `topic`.
@@ -57,7 +68,7 @@ impl BrokerSettings {
                     ms: topic.retention_ms,
                     bytes: topic.retention_bytes,
                 },
-                producer_id_expiration_ms: self.producer_id_expiration_ms,
+                producer_id_expiration_ms: self.producer_id_expiration_ms.with_now(|ms| *ms),
                 // offsets may be missing if the topic may have been compacted
                 compacted: topic.cleanup_policy.compact || topic.deletes_nothing,
             },

@@ -1,6 +1,7 @@
 //! Assigns the followers on this node to fetchers. There are up to `num.replica.fetchers` for each
 //! leader, each with its own connection, so that one that waits does not delay the others. A
-//! partition never has two fetchers.
+//! partition never has two fetchers. When it moves to another one, a late answer to the first is
+//! stale, or has the records that the second asks for.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,6 +20,8 @@ type Slot = (NodeId, usize);
 /// All fetchers on this node.
 pub(crate) struct Fetchers {
     assignment: Shared<Assignment>,
+    /// `num.replica.fetchers`.
+    per_leader: Shared<usize>,
     context: FetcherContext,
 }
 
@@ -41,10 +44,17 @@ struct Target {
 impl Fetchers {
     /// No fetchers yet.
     pub(crate) fn new(context: FetcherContext) -> Fetchers {
+        let per_leader = context.metadata.snapshot_now().config.replica_fetchers;
         Fetchers {
+            per_leader: context.runtime.shared(per_leader),
             assignment: context.runtime.shared(Assignment::default()),
             context,
         }
+    }
+
+    /// Changes the number of fetchers for each leader. A partition moves when it is assigned again.
+    pub(crate) fn resize(&self, per_leader: usize) {
+        self.per_leader.with_now(|current| *current = per_leader);
     }
 
     /// Fetches `partition` from `leader` from now on; from no broker if that is `None`. This comes
@@ -52,7 +62,7 @@ impl Fetchers {
     pub(crate) async fn assign(&self, partition: &Arc<Partition>, leader: Option<NodeId>) {
         let id = partition.id;
         let slot = leader.map(|leader| (leader, self.fetcher_number(id)));
-        let (previous, target) = self
+        let (previous, target, has_same_leader) = self
             .assignment
             .with(|assignment| {
                 let previous_slot = match slot {
@@ -60,13 +70,14 @@ impl Fetchers {
                     None => assignment.slots.remove(&id),
                 };
                 if previous_slot == slot {
-                    return (None, None);
+                    return (None, None, true);
                 }
 
                 let previous =
                     previous_slot.and_then(|slot| assignment.fetchers.get(&slot).cloned());
                 let target = slot.map(|slot| assignment.target(slot, &self.context.runtime));
-                (previous, target)
+                let previous_leader = previous_slot.map(|(leader, _)| leader);
+                (previous, target, previous_leader == leader)
             })
             .await;
 
@@ -94,13 +105,16 @@ impl Fetchers {
 
             if is_new {
                 fetcher::start(&self.context, leader, followed);
+            } else if has_same_leader {
+                // The core learns nothing new, so it will not wake the fetcher.
+                followed.changed.notify_one();
             }
         }
     }
 
-    /// The number of the fetcher for a partition, which is always the same.
+    /// The number of the fetcher for a partition. It changes only with the number of fetchers.
     fn fetcher_number(&self, id: TopicIdPartition) -> usize {
-        let fetchers = self.context.config.server.replication.fetchers;
+        let fetchers = self.per_leader.with_now(|current| *current);
         let topic_hash = id.topic_id.0.iter().fold(0u32, |hash, byte| {
             hash.wrapping_mul(31).wrapping_add(u32::from(*byte))
         });

@@ -25,7 +25,7 @@ use crate::decide::{Decision, RECORDS_MAX};
 use crate::features::ELIGIBLE_LEADER_REPLICAS;
 use crate::image::{ConfigResource, Image, MIN_INSYNC_REPLICAS, Topic, ids};
 use crate::permissions::check_config;
-use crate::settings::Settings;
+use crate::settings::{ConfigRules, Settings};
 use crate::topic_name::check_topic_name;
 
 /// The maximum length of a value, as in Kafka: old versions of DescribeConfigs cannot return longer
@@ -189,9 +189,18 @@ fn altered(
     before: &BTreeMap<String, String>,
     resource: &AlterConfigsResource,
 ) -> Result<BTreeMap<String, String>, ApiError> {
+    altered_under(&*settings.rules, before, resource)
+}
+
+/// As [`altered`], for a node that is not a controller.
+pub(super) fn altered_under(
+    rules: &dyn ConfigRules,
+    before: &BTreeMap<String, String>,
+    resource: &AlterConfigsResource,
+) -> Result<BTreeMap<String, String>, ApiError> {
     let mut after = before.clone();
     for config in &resource.configs {
-        match new_value(settings, after.get(config.name.as_str()), config)? {
+        match new_value(rules, after.get(config.name.as_str()), config)? {
             Some(value) => {
                 check_size(&value)?;
                 after.insert(config.name.to_string(), value);
@@ -291,7 +300,7 @@ fn alter_broker(
         check_min_insync_replicas(resource, &after)?;
     }
 
-    let changed = after
+    let changed: BTreeMap<String, String> = after
         .iter()
         .filter(|(key, value)| before.get(*key) != Some(*value))
         .map(|(key, value)| (key.clone(), value.clone()))
@@ -300,6 +309,10 @@ fn alter_broker(
         .rules
         .check_broker(&changed)
         .map_err(invalid_request)?;
+    if name.is_empty() {
+        let checked = milena_config::check_cluster_wide(changed.keys().map(String::as_str));
+        checked.map_err(|error| invalid_request(error.to_string()))?;
+    }
 
     sometimes!("a broker's configuration was altered", after != *before);
     let topics: Vec<&Topic> = image.topics().collect();
@@ -352,7 +365,7 @@ pub(crate) fn check_form(resource: &AlterConfigsResource) -> Result<(), ApiError
 
 /// The value of a key after the change; `None` if it is deleted.
 fn new_value(
-    settings: &Settings,
+    rules: &dyn ConfigRules,
     current: Option<&String>,
     config: &AlterableConfig,
 ) -> Result<Option<String>, ApiError> {
@@ -365,7 +378,7 @@ fn new_value(
     }
 
     let name = config.name.as_str();
-    let Some(default) = settings.rules.list_default(name) else {
+    let Some(default) = rules.list_default(name) else {
         let message = format!(
             "Can't {} to key {name} because its type is not LIST.",
             operation.name()

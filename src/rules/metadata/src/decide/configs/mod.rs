@@ -1,4 +1,5 @@
 //! Changes the configurations of topics, brokers and other resources.
 
 pub(crate) mod alter_configs;
+pub(super) mod broker_changes;
 pub(super) mod replace_configs;

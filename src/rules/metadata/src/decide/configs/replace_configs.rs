@@ -75,7 +75,11 @@ pub(crate) fn answer(
 }
 
 /// Sets the named keys. `with_deletions` also deletes all others.
-fn changes(image: &Image, resource: &AlterConfigsResource, with_deletions: bool) -> Changes {
+pub(super) fn changes(
+    image: &Image,
+    resource: &AlterConfigsResource,
+    with_deletions: bool,
+) -> Changes {
     let change = |name, config_operation, value| Change {
         name,
         config_operation,

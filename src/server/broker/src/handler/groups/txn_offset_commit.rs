@@ -127,7 +127,8 @@ async fn verify_and_commit(
         first_sequence: Sequence(0),
     };
     let (verification, is_confirmed) = partition.begin_offsets_verification(&batch).await?;
-    if !is_confirmed {
+    let is_trusted = version < ADDS_PARTITION_SINCE && !snapshot.config.verifies_transactions;
+    if !is_confirmed && !is_trusted {
         confirm_transaction(broker, snapshot, body, index, version).await?;
     }
 

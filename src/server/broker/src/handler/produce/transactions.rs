@@ -143,6 +143,14 @@ pub(super) async fn verify(
     }
 
     let verify_only = version < ADDS_PARTITIONS_SINCE;
+    if verify_only && !snapshot.config.verifies_transactions {
+        let trusted = begun
+            .iter()
+            .map(|begun| (begun.place, Ok(begun.verification)));
+        verified.extend(trusted);
+        return verified;
+    }
+
     let request = coordinator_request(transactional_id, producer, &begun, verify_only);
     let answer = broker
         .coordinators
