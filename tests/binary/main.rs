@@ -13,6 +13,7 @@ mod command_line;
 mod configuration;
 mod connect;
 mod directories;
+mod dynamic_settings;
 mod group_command;
 mod groups;
 mod health;

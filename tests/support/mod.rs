@@ -231,6 +231,11 @@ impl Server {
         assert!(status.success(), "SIGTERM was sent");
     }
 
+    /// Waits until the process has ended.
+    pub fn wait_for_end(&mut self) {
+        self.child.wait().expect("the server ends");
+    }
+
     /// Waits until the process ends by itself. Returns its status and its standard error.
     pub fn ended(mut self) -> (ExitStatus, String) {
         let status = self.child.wait().expect("the server ends");

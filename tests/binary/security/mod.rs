@@ -11,7 +11,7 @@ use std::process::{Command, Stdio};
 use crate::support::{Scratch, Starting, foreign, free_port, milena};
 
 /// The output of a command that succeeds, or the errors of one that fails.
-fn run(command: &mut Command, folder: &Path, input: &str) -> Result<String, String> {
+pub(crate) fn run(command: &mut Command, folder: &Path, input: &str) -> Result<String, String> {
     command
         .current_dir(folder)
         .stdin(Stdio::piped())
@@ -36,7 +36,7 @@ fn run(command: &mut Command, folder: &Path, input: &str) -> Result<String, Stri
 }
 
 /// `ca.crt`, and `node.pem` with a key and a certificate for 127.0.0.1.
-fn make_certificates(folder: &Path) {
+pub(crate) fn make_certificates(folder: &Path) {
     const NEW: &str = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2";
     const NODE: &str = "-addext subjectAltName=IP:127.0.0.1 -addext basicConstraints=CA:FALSE";
 

@@ -41,6 +41,7 @@ pub struct Operation {
 
 /// Every operation. To add one, write its file and add it here and to its folder's `mod.rs`.
 pub const OPERATIONS: &[&Operation] = &[
+    &placement::alter_brokers::OPERATION,
     &topic::alter_configs::OPERATION,
     &group::commit_offsets::OPERATION,
     &topic::compact::OPERATION,
