@@ -198,6 +198,11 @@ impl Node {
         }
 
         node.monitor.accept_logins(runtime, &config, &node.security);
+        if let Some(logins) = node.monitor.login_server() {
+            node.listening
+                .share_users(logins.name(), logins.control())
+                .await;
+        }
         node.monitor.update(|parts| parts.phase = Phase::Serving);
         Ok(node)
     }

@@ -94,6 +94,14 @@ impl UserLogins {
         *self = UserLogins::Serving(server);
     }
 
+    /// The server, once it checks users.
+    pub(super) fn server(&self) -> Option<&Server> {
+        match self {
+            UserLogins::Serving(server) => Some(server),
+            UserLogins::None | UserLogins::Bound(_) => None,
+        }
+    }
+
     pub(super) async fn stop(&mut self) {
         if let UserLogins::Serving(server) = std::mem::replace(self, UserLogins::None) {
             server.stop().await;

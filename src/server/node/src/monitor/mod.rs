@@ -107,6 +107,11 @@ impl Monitor {
         self.logins.serve(runtime, config, security, &parts);
     }
 
+    /// The server at which Kafka's users are checked. It has the name of their listener.
+    pub(crate) fn login_server(&self) -> Option<&milena_rpc::Server> {
+        self.logins.server()
+    }
+
     /// Closes the listeners.
     pub(crate) async fn stop(mut self) {
         self.logins.stop().await;
