@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use milena_config::{
     ClientAuth, ConfigSources, Dynamic, GroupConfig, NodeSettings, Origin, RunningConfig,
-    SecurityProtocol, ServerConfig, broker_keys, describe_broker, describe_cluster, describe_group,
-    own_keys, parse_properties, parse_set, topic_keys,
+    ServerConfig, broker_keys, describe_broker, describe_cluster, describe_group, own_keys,
+    parse_properties, parse_set, topic_keys,
 };
 use milena_types::NodeId;
 
