@@ -153,6 +153,7 @@ async fn listen(
     let started = started.await.expect("the task always sends a result");
     started.map_err(|error| StartError::Listen {
         address: format!("metrics://{endpoint}"),
-        reason: error.to_string(),
+        // The error's own text repeats the address.
+        reason: error.kind().to_string(),
     })
 }
