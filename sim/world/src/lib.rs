@@ -47,6 +47,7 @@ compile_error!(
 
 mod clock;
 mod crash_disk;
+mod descriptor;
 mod disk;
 mod double;
 mod entropy;

@@ -363,6 +363,23 @@ impl Node {
             .collect()
     }
 
+    /// Sets how many files and sockets a process on it may have open; `None`: any number. As with
+    /// prlimit(1), a running process keeps those that it has.
+    pub fn limit_descriptors(&self, limit: Option<usize>) {
+        let mut state = self.world.lock();
+        if std::mem::replace(&mut state.nodes[self.index].descriptor_limit, limit) != limit {
+            let number = limit.map_or(u64::MAX, |limit| limit as u64);
+            state.note(self.index, "descriptor-limit", &[number], || {
+                format!("{limit:?}")
+            });
+        }
+    }
+
+    /// How many files and sockets its process has open.
+    pub fn descriptors(&self) -> usize {
+        self.world.lock().nodes[self.index].descriptors
+    }
+
     /// Changes how the kernel handles incoming connections.
     pub fn set_accept(&self, change: impl FnOnce(&mut NodeFaults)) {
         let mut state = self.world.lock();

@@ -13,6 +13,7 @@ use std::task::{Context, Poll, Waker};
 use bytes::Bytes;
 use milena_runtime::{BoxFuture, Disk, Entry, File, Open, Space, Storage};
 
+use crate::descriptor::Descriptor;
 use crate::entropy::{Ratio, Salt, Stream};
 use crate::executor::Delay;
 use crate::port::Port;
@@ -358,6 +359,10 @@ impl Storage for Port {
         })
     }
 
+    fn descriptor_limit(&self) -> Option<usize> {
+        self.world.lock().nodes[self.node].descriptor_limit
+    }
+
     fn peek<'a>(&'a self, path: &'a str) -> BoxFuture<'a, io::Result<Option<Vec<Entry>>>> {
         Box::pin(async move {
             let mut world = self.world.lock();
@@ -392,6 +397,19 @@ impl SimDisk {
             }
             act(volume, call)
         }))
+    }
+
+    /// An operation on names that opens the directory `path` while it runs.
+    fn in_directory<'a, T: Send + 'a>(
+        &'a self,
+        op: DiskOp,
+        path: &'a str,
+        act: impl FnOnce(&mut Volume, &mut Call) -> Outcome<T> + Send + 'a,
+    ) -> BoxFuture<'a, io::Result<T>> {
+        Box::pin(async move {
+            let _descriptor = self.access.port.take_descriptor()?;
+            self.names(op, path, 0, act).await
+        })
     }
 
     fn sync_one(
@@ -457,6 +475,7 @@ impl SimDisk {
 impl Disk for SimDisk {
     fn open<'a>(&'a self, path: &'a str, how: Open) -> BoxFuture<'a, io::Result<Arc<dyn File>>> {
         Box::pin(async move {
+            let descriptor = self.access.port.take_descriptor()?;
             let open = self.names(DiskOp::Open, path, how as u64, move |volume, _| {
                 let opened = volume.open(path, how);
                 let number = *opened.as_ref().unwrap_or(&0);
@@ -467,8 +486,14 @@ impl Disk for SimDisk {
                 access: self.access.clone(),
                 ino,
                 path: path.to_owned(),
+                _descriptor: descriptor,
             }) as Arc<dyn File>)
         })
+    }
+
+    fn reopen<'a>(&'a self, path: &'a str, _: Open) -> BoxFuture<'a, io::Result<Arc<dyn File>>> {
+        // Any simulated file can be written.
+        self.open(path, Open::Read)
     }
 
     fn create_dir<'a>(&'a self, path: &'a str) -> BoxFuture<'a, io::Result<()>> {
@@ -478,7 +503,7 @@ impl Disk for SimDisk {
     }
 
     fn list<'a>(&'a self, dir: &'a str) -> BoxFuture<'a, io::Result<Vec<Entry>>> {
-        self.names(DiskOp::List, dir, 0, move |volume, _| {
+        self.in_directory(DiskOp::List, dir, move |volume, _| {
             let listed = volume.list(dir);
             let number = digest(format!("{listed:?}").as_bytes());
             (listed, number)
@@ -507,7 +532,7 @@ impl Disk for SimDisk {
     }
 
     fn sync_dir<'a>(&'a self, dir: &'a str) -> BoxFuture<'a, io::Result<()>> {
-        self.names(DiskOp::SyncDir, dir, 0, move |volume, call| {
+        self.in_directory(DiskOp::SyncDir, dir, move |volume, call| {
             let ino = match volume.resolve(dir) {
                 Ok(ino) => ino,
                 Err(error) => return plain(Err(error)),
@@ -595,6 +620,7 @@ pub(crate) struct SimFile {
     access: Arc<Access>,
     ino: Ino,
     path: String,
+    _descriptor: Descriptor,
 }
 
 impl fmt::Debug for SimFile {

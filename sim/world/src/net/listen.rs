@@ -5,11 +5,13 @@ use std::collections::VecDeque;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 
 use milena_runtime::{BoxFuture, Connection, Listener, Network};
 
 use super::stream::connection;
+use crate::descriptor::{Descriptor, EMFILE};
 use crate::entropy::Salt;
 use crate::executor::{Delay, now_ns};
 use crate::port::Port;
@@ -22,12 +24,12 @@ use crate::trace::digest;
 pub const CONNECT_TIMEOUT_NS: u64 = 20_000_000_000;
 /// When an unanswered connect is retried first. The time doubles.
 const SYN_AGAIN_NS: u64 = 1_000_000_000;
-const EMFILE: i32 = 24;
 
 struct SimListener {
     port: Port,
     addr: SocketAddr,
     timer: Option<(u64, Delay)>,
+    _descriptor: Descriptor,
 }
 
 impl SimListener {
@@ -49,6 +51,7 @@ impl SimListener {
                 state.net.stats.accept_errors += 1;
                 return Poll::Ready(Err(io::Error::from_raw_os_error(EMFILE)));
             }
+            state.check_descriptors(&self.port)?;
 
             let listening = state.net.listening.get_mut(&key).expect("looked up above");
             listening.backlog.pop_front();
@@ -59,7 +62,9 @@ impl SimListener {
             }
 
             state.note(node, "accept", &[conn], || conn.to_string());
-            return Poll::Ready(Ok(connection(&mut state, &self.port, conn, SERVER)));
+            let descriptor = Arc::new(state.take_descriptor(&self.port)?);
+            let accepted = connection(&mut state, &self.port, conn, SERVER, &descriptor);
+            return Poll::Ready(Ok(accepted));
         }
 
         let listening = state.net.listening.get_mut(&key).expect("looked up above");
@@ -196,6 +201,7 @@ impl Port {
         node: usize,
         to: u16,
         deadline: u64,
+        descriptor: &Arc<Descriptor>,
     ) -> io::Result<Option<Connection>> {
         let Some(syn) = self.world.lock().arrival(self.node, node, 0) else {
             return Ok(None);
@@ -208,7 +214,7 @@ impl Port {
             let mut state = self.world.lock();
             match state.syn_arrives(self, node, to) {
                 // from now on dropping the connection informs the other kernel
-                Answer::Made(id) => Some(connection(&mut state, self, id, CLIENT)),
+                Answer::Made(id) => Some(connection(&mut state, self, id, CLIENT, descriptor)),
                 Answer::Refused => None,
                 Answer::Silence => return Ok(None),
             }
@@ -251,6 +257,7 @@ impl Network for Port {
     ) -> BoxFuture<'a, io::Result<Box<dyn Listener>>> {
         Box::pin(async move {
             self.alive()?;
+            let descriptor = self.take_descriptor()?;
             let mut state = self.world.lock();
             let is_wildcard = matches!(host, "" | "0.0.0.0" | "::");
             if !is_wildcard && state.resolve(self.node, host) != Some(self.node) {
@@ -278,6 +285,7 @@ impl Network for Port {
                 port: self.clone(),
                 addr,
                 timer: None,
+                _descriptor: descriptor,
             }) as Box<dyn Listener>)
         })
     }
@@ -292,11 +300,13 @@ impl Network for Port {
                 state.resolve(self.node, host)
             };
             let node = node.ok_or_else(|| unknown_host(host))?;
+            let descriptor = Arc::new(self.take_descriptor()?);
             let deadline = now_ns().saturating_add(CONNECT_TIMEOUT_NS);
 
             let mut backoff_ns = SYN_AGAIN_NS;
             loop {
-                if let Some(connection) = self.try_connect(node, port, deadline).await? {
+                let attempt = self.try_connect(node, port, deadline, &descriptor);
+                if let Some(connection) = attempt.await? {
                     return Ok(connection);
                 }
 

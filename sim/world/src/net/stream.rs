@@ -2,11 +2,13 @@
 
 use std::io;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll, Waker, ready};
 
 use milena_runtime::io::{AsyncRead, AsyncWrite, ReadBuf};
 use milena_runtime::{Connection, ConnectionSecurity, File, ReadHalf, WriteHalf};
 
+use crate::descriptor::Descriptor;
 use crate::disk::SimFile;
 use crate::entropy::{Ratio, Salt};
 use crate::executor::{Delay, now_ns};
@@ -28,10 +30,18 @@ struct Half {
     conn: u64,
     side: usize,
     timer: Option<(u64, Delay)>,
+    /// Both halves share it.
+    _descriptor: Arc<Descriptor>,
 }
 
 /// The connection that the process at `side` of `conn` gets.
-pub(super) fn connection(state: &mut State, port: &Port, conn: u64, side: usize) -> Connection {
+pub(super) fn connection(
+    state: &mut State,
+    port: &Port,
+    conn: u64,
+    side: usize,
+    descriptor: &Arc<Descriptor>,
+) -> Connection {
     let pair = state
         .net
         .conns
@@ -45,6 +55,7 @@ pub(super) fn connection(state: &mut State, port: &Port, conn: u64, side: usize)
         conn,
         side,
         timer: None,
+        _descriptor: descriptor.clone(),
     };
 
     Connection {

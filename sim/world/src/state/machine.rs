@@ -31,6 +31,8 @@ pub struct NodeStats {
     pub pauses: u64,
     /// Changes of a clock's drift and jumps of a wall clock.
     pub clock_faults: u64,
+    /// Calls that failed because their process had reached its limit of descriptors.
+    pub descriptors_denied: u64,
 }
 
 pub(crate) struct NodeState {
@@ -48,6 +50,9 @@ pub(crate) struct NodeState {
     pub(crate) clocks: Clocks,
     pub(crate) volumes: BTreeMap<String, Volume>,
     pub(crate) faults: NodeFaults,
+    /// How many descriptors the process has, and how many any process here may have.
+    pub(crate) descriptors: usize,
+    pub(crate) descriptor_limit: Option<usize>,
     pub(crate) start: Option<Start>,
     pub(crate) stats: NodeStats,
 }
@@ -66,6 +71,8 @@ impl NodeState {
             clocks: Clocks::start(0, 0, 0),
             volumes: BTreeMap::new(),
             faults: NodeFaults::default(),
+            descriptors: 0,
+            descriptor_limit: None,
             start: None,
             stats: NodeStats::default(),
         }
@@ -87,6 +94,7 @@ impl State {
             sum.exits += stats.exits;
             sum.pauses += stats.pauses;
             sum.clock_faults += stats.clock_faults;
+            sum.descriptors_denied += stats.descriptors_denied;
         }
 
         sum
@@ -99,6 +107,7 @@ impl State {
         let machine = &mut self.nodes[node];
         machine.up = false;
         machine.paused = false;
+        machine.descriptors = 0;
 
         // wake them, so that they notice that they are gone
         machine.parked.drain(..).for_each(Waker::wake);
