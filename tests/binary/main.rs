@@ -21,6 +21,7 @@ mod kcat;
 mod listeners;
 mod logs;
 mod manual;
+mod open_files;
 mod registry;
 mod replication;
 mod security;

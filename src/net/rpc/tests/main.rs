@@ -4,6 +4,7 @@
 
 mod client;
 mod connection_limits;
+mod descriptors;
 mod sasl_server;
 mod secure_client;
 mod secured;

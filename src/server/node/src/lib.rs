@@ -4,6 +4,7 @@
 mod cluster_check;
 mod controllers;
 mod data_directory;
+mod descriptors;
 mod dynamic_settings;
 mod error;
 mod format;

@@ -34,6 +34,7 @@ use milena_security::sasl::Credentials;
 use crate::cluster_check;
 use crate::controllers::{self, AnyController, OwnController};
 use crate::data_directory::{self, NodeDirectories, NodeDirectory};
+use crate::descriptors::Descriptors;
 use crate::dynamic_settings::{self, Listening, Serving};
 use crate::error::StartError;
 use crate::listeners::{self, Listeners};
@@ -57,6 +58,7 @@ pub struct Node {
     controllers: Vec<Server>,
     /// The advertised addresses of `servers`.
     advertised: Vec<Listener>,
+    descriptors: Descriptors,
     properties: MetaProperties,
     pub(crate) security: NodeSecurity,
     /// Applies the dynamic settings of listeners.
@@ -79,6 +81,9 @@ impl Node {
         monitor: Monitor,
         loggers: Arc<dyn Loggers>,
     ) -> Result<Node, StartError> {
+        let descriptors = Descriptors::new(runtime, &config);
+        let runtime = &descriptors.files.runtime();
+
         let listeners = Listeners::bind(runtime, &config).await?;
         security::check_open_listeners(&config, &listeners)?;
         let advertised = listeners.advertised(runtime, &config).await?;
@@ -182,6 +187,7 @@ impl Node {
             servers: Vec::new(),
             controllers,
             advertised: advertised.brokers,
+            descriptors,
             properties,
             security,
             listening,
@@ -243,7 +249,10 @@ impl Node {
     ) -> Result<(), StartError> {
         let service = with_service_principals(Arc::new(BrokerService(broker.clone())), config);
         let credentials: Arc<dyn Credentials> = Arc::new(BrokerCredentials(broker.clone()));
-        let shared = limits(config, Lane::Data, quotas.clone());
+        let shared = Limits {
+            descriptors: Some(self.descriptors.connections.clone()),
+            ..limits(config, Lane::Data, quotas.clone())
+        };
 
         let runtime = runtime.clone();
         let users = credentials.clone();
@@ -444,6 +453,7 @@ fn serve(
             max_connections: config.connections.max_of(name),
             max_connection_rate: config.connections.rate_of(name),
             is_protected: is_shared && name == config.inter_broker_listener_name,
+            is_for_brokers: name == config.inter_broker_listener_name,
             ..limits.clone()
         };
 
