@@ -70,6 +70,7 @@ pub(super) fn sums(outcome: &Outcome) -> BTreeMap<String, u64> {
         ("node: exits", nodes.exits),
         ("node: pauses", nodes.pauses),
         ("node: clock faults", nodes.clock_faults),
+        ("node: descriptors denied", nodes.descriptors_denied),
     ];
 
     let mut all: BTreeMap<String, u64> = sums

@@ -766,6 +766,7 @@ impl Cluster {
     fn heal_node(&self) {
         self.node
             .set_accept(|kernel| *kernel = milena_world::NodeFaults::default());
+        self.node.limit_descriptors(None);
 
         for disk in self.disks() {
             disk.clear_faults();

@@ -34,6 +34,8 @@ const BEYOND: Ratio = Ratio::new(1, 3);
 const RETAINED: Ratio = Ratio::new(1, 4);
 /// How many seeds have nodes with several log directories.
 const SEVERAL_DISKS: Ratio = Ratio::new(1, 4);
+/// How many seeds have nodes that keep only a few files open.
+const FEW_OPEN_FILES: Ratio = Ratio::new(1, 4);
 /// The most log directories.
 const DISKS_MAX: u64 = 3;
 /// The share of fault families that a seed has. A few seeds have few, since other faults could hide
@@ -122,6 +124,7 @@ fn draw_of(seed: u64, nodes: u16, families: Option<&[String]>) -> Plan {
     let readers = readers(&mut work, clients, topics.len() as u64);
     compaction(seed, &mut knobs);
     snapshots(seed, &mut knobs);
+    open_files(seed, &mut knobs);
 
     let faults = faults(seed, &mut chance, safety_ms, clients, nodes, families);
     let (disks, mut faults) = disks(seed, faults);
@@ -289,6 +292,19 @@ fn snapshots(seed: u64, knobs: &mut [Args]) {
                 .with("metadata.log.max.snapshot.interval.ms", snapshot_ms)
                 .with("internal.metadata.log.segment.bytes", segment_bytes);
         }
+    }
+}
+
+/// In some seeds, nodes may have far fewer files open than they have. It has its own random stream.
+fn open_files(seed: u64, knobs: &mut [Args]) {
+    let mut random = Stream::new(seed, Salt::Config, "open files");
+    if !random.chance(FEW_OPEN_FILES) {
+        return;
+    }
+
+    for knobs in knobs {
+        let files = pick(&mut random, &[4, 4, 8, 32]);
+        *knobs = std::mem::take(knobs).with("milena.log.max.open.files", files);
     }
 }
 

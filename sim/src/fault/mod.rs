@@ -102,6 +102,7 @@ pub const FAMILIES: &[&Family] = &[
     &process::successive_failures::FAMILY,
     &process::quorum_timing::FAMILY,
     &network::late_isr_change::FAMILY,
+    &process::few_descriptors::FAMILY,
 ];
 
 fn kind(name: &str) -> Option<&'static Kind> {

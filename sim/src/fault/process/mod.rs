@@ -1,5 +1,6 @@
-//! Faults that end or suspend a node: signals and power losses, at any time or at a chosen moment.
+//! Faults that end, suspend or restrict a node: signals, power losses and a low limit of open files.
 
+pub(super) mod few_descriptors;
 pub(super) mod hang_power;
 pub(super) mod kill;
 pub(super) mod long_outage;
