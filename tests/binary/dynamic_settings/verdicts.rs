@@ -33,6 +33,10 @@ const INTENDED: &[(&str, &str)] = &[
         ".class=x",
         "no class is loaded, and a listener that would use it is refused",
     ),
+    (
+        "try 1 min.insync.replicas=",
+        "both refuse it for one broker; Kafka looks at the value first",
+    ),
     ("try 1 metric.reporters=x", "no class is loaded"),
     (
         "listeners=PLAINTEXT://127.0.0.1:{free},",
