@@ -146,6 +146,10 @@ fn the_largest_lags_stay_when_series_are_omitted() {
     );
     let members = scrape.value("kafka_consumergroup_members", &[BILLING]);
     assert_eq!(members, Some(0.0));
+
+    let purgatory = "kafka_server_delayedoperationpurgatory_purgatorysize";
+    let writes = scrape.value(purgatory, &[("delayedOperation", "Produce")]);
+    assert_eq!(writes, Some(0.0), "an idle coordinator is no request");
 }
 
 #[test]

@@ -113,11 +113,14 @@ impl Purgatory {
         });
     }
 
-    /// The number of waiting requests of one kind.
+    /// The number of waiting requests of one kind. A coordinator watches its partition without a
+    /// deadline, and does not count.
     pub(crate) fn count(&self, kind: Kind) -> usize {
         self.waiting.with_now(|waiting| {
             let requests = waiting.requests.values();
-            requests.filter(|request| request.kind == kind).count()
+            requests
+                .filter(|request| request.kind == kind && request.deadline != FOREVER)
+                .count()
         })
     }
 

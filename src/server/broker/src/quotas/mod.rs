@@ -112,8 +112,8 @@ impl Quotas {
         report.add(&REJECTED_CONNECTIONS, &[], self.rejected_connections.get());
 
         let (used, max) = self.usage.with_now(|usage| usage.bytes_in_use());
-        report.add_limit("quota.client.bytes", used, max);
+        report.add_limit("quota.client.cache.bytes", used, max);
         let (used, max) = self.connections.with_now(|usage| usage.bytes_in_use());
-        report.add_limit("quota.address.bytes", used, max);
+        report.add_limit("quota.address.cache.bytes", used, max);
     }
 }
