@@ -72,6 +72,11 @@ impl Task {
     /// Returns only after the request to stop, and at most `task.shutdown.graceful.timeout.ms`
     /// later.
     pub async fn run(&self) {
+        // A task that has failed waits here, while its monitor goes on.
+        let until_stop = async {
+            self.keep_open().await;
+            self.stop.requested().await;
+        };
         let overdue = async {
             self.stop.requested().await;
             self.runtime()
@@ -79,7 +84,7 @@ impl Task {
                 .await;
         };
         select! {
-            () = self.keep_open() => self.stop.requested().await,
+            () = until_stop => {}
             () = overdue => {
                 reachable!("connect: a task was dropped because it did not stop in time");
                 self.warn("the task did not stop in time; what it has not committed is repeated");
