@@ -21,7 +21,6 @@ import socket
 import subprocess
 import sys
 import time
-import urllib.error
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -45,6 +44,8 @@ MONITORING = Path(__file__).parents[2] / "deploy/monitoring"
 JOB = "milena"
 # Longer than the range of the alert about idle partitions.
 QUIET_SECONDS = 12 * SECONDS_PER_MINUTE
+# These come from Kubernetes and from Strimzi's operator, so an alert on them does not apply.
+FOREIGN_METRICS = re.compile("container_last_seen|kubelet_|strimzi_certificate_")
 
 # The values of the variables in our dashboard and in Strimzi's. Any other variable matches everything.
 VARIABLES = {
@@ -106,11 +107,14 @@ class Proof:
         return empty
 
     def false_alarms(self) -> list[Labels]:
-        """Strimzi's alert about idle topics also fires for Kafka's internal topics, which are idle."""
+        foreign = {rule["name"] for rule in self.prometheus.rules() if FOREIGN_METRICS.search(rule["query"])}
+
         alarms = []
         for alert in self.prometheus.firing():
+            # Strimzi's alert about idle topics does not leave out the internal ones.
             is_internal = alert.get("topic", "").startswith(("_", "connect-"))
-            if alert["alertname"] != "NoMessageForTooLong" or not is_internal:
+            is_rightly_idle = alert["alertname"] == "NoMessageForTooLong" and is_internal
+            if alert["alertname"] not in foreign and not is_rightly_idle:
                 alarms.append(alert)
         return alarms
 
@@ -125,11 +129,8 @@ class Proof:
 
     def logins(self) -> None:
         for listener in ("metrics1", *SERVICES):
-            try:
-                self.cluster.http(listener, "GET", "/metrics", has_login=False)
-                sys.exit(f"FAILED: {listener} shows its metrics without a login")
-            except urllib.error.HTTPError as refusal:
-                expect(f"the status of {listener} without a login", refusal.code, 401)
+            status = self.cluster.http(listener, "GET", "/metrics", has_login=False)
+            expect(f"the status of {listener} without a login", status, 401)
         print("ok: metrics need a login", flush=True)
 
     def names_stay_text(self) -> None:
@@ -303,6 +304,8 @@ class Proof:
             expect(f"the last error of {name}", rule.get("lastError", ""), "")
             if name.startswith("Milena"):
                 expect(f"{name} has fired for its cause", name in self.proven, True)
+            elif FOREIGN_METRICS.search(rule["query"]):
+                print(f"{name}: does not apply")
             else:
                 print(f"{name}: {'has fired' if name in fired else 'has never fired'}")
 

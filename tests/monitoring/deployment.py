@@ -7,6 +7,7 @@ import json
 import subprocess
 import sys
 import threading
+import urllib.error
 import urllib.parse
 import urllib.request
 from pathlib import Path
@@ -43,6 +44,7 @@ class Deployment:
         self.ports: dict[str, int] = dict(zip(names, free_ports(len(names)), strict=True))
 
         self.issue_certificate(days=365)
+        (folder / "files").mkdir()
         self.configure_worker()
         write_properties(folder / "sql.properties", {"ksql.streams.state.dir": folder / "sql-state"})
         for node in NODES:
@@ -108,6 +110,7 @@ class Deployment:
             "http.listeners": ",".join(http),
             "milena.http.users": f"{USER}:{PASSWORD}",
             "milena.connect.config": self.folder / "worker.properties",
+            "milena.connect.allowed.paths": self.folder / "files",
             "milena.sql.config": self.folder / "sql.properties",
         }
         write_properties(file, settings)
@@ -143,15 +146,21 @@ class Deployment:
             sys.exit(f"FAILED: milena {' '.join(arguments)}: {done.stderr}")
         return done.returncode == 0
 
-    def http(self, listener: str, method: str, path: str, body: Any = None, has_login: bool = True) -> str:
+    def http(self, listener: str, method: str, path: str, body: Any = None, has_login: bool = True) -> int:
+        """The status. A request with the login must succeed."""
         headers = {"Content-Type": "application/json"}
         if has_login:
             headers["Authorization"] = "Basic " + base64.b64encode(f"{USER}:{PASSWORD}".encode()).decode()
 
         data = None if body is None else json.dumps(body).encode()
         request = urllib.request.Request(f"http://{self.address(listener)}{path}", data, headers, method=method)
-        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=60) as response:
-            return bytes(response.read()).decode()
+        try:
+            with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=60) as response:
+                return int(response.status)
+        except urllib.error.HTTPError as refusal:
+            if has_login:
+                sys.exit(f"FAILED: {method} {path}: {refusal.read().decode()}")
+            return refusal.code
 
     def put_connector(self, name: str, config: dict[str, str]) -> None:
         self.http("connect", "PUT", f"/connectors/{urllib.parse.quote(name, safe='')}/config", config)
@@ -181,7 +190,7 @@ class Deployment:
         sink = {
             "connector.class": "FileStreamSink",
             "topics": "orders",
-            "file": str(self.folder / "orders.txt"),
+            "file": str(self.folder / "files/orders.txt"),
             "key.converter": "StringConverter",
             "value.converter": "JsonConverter",
             "value.converter.schemas.enable": "false",
