@@ -31,7 +31,7 @@ groups:
       - alert: MilenaLimitNearlyUsed
         # Caches and pools of workers are meant to be full.
         expr: |
-          milena_limit_used{limit!~"decompression.jobs|.*cache.*|fetch.session.partitions"}
+          milena_limit_used{limit!~"decompression.jobs|.*cache.*|fetch.session.partitions|.*open.files"}
             / milena_limit_max > 0.9
         for: 5m
         labels:
