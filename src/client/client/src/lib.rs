@@ -79,6 +79,7 @@ pub mod state_topic;
 mod streams;
 mod transaction;
 
+pub use admin::brokers::{LogDir, RegisteredBroker};
 pub use admin::configs::{ConfigChange, ConfigSetting, Configured, SettingSource};
 pub use admin::partition_offsets::PerPartition;
 pub use admin::reassign::{Move, Reassignment};

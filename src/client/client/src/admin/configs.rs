@@ -1,9 +1,14 @@
 //! Describes and changes the configuration of topics and brokers.
 
-use milena_types::{ErrorCode, NodeId};
+use std::collections::BTreeMap;
+
+use milena_types::{ErrorCode, NodeId, TopicName};
 use milena_wire::Str;
 use milena_wire::messages::describe_configs_request::{
     DescribeConfigsRequest, DescribeConfigsResource,
+};
+use milena_wire::messages::describe_configs_response::{
+    DescribeConfigsResourceResult, DescribeConfigsResult,
 };
 use milena_wire::messages::incremental_alter_configs_request::{
     AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
@@ -22,6 +27,9 @@ const SOURCE_DYNAMIC_DEFAULT_BROKER: i8 = 3;
 const SOURCE_STATIC_BROKER: i8 = 4;
 const OPERATION_SET: i8 = 0;
 const OPERATION_DELETE: i8 = 1;
+
+/// The most topics whose configuration one request asks for.
+const TOPICS_PER_REQUEST: usize = 1_000;
 
 /// A resource that has a configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -189,6 +197,38 @@ impl Client {
         self.call_any(request).await
     }
 
+    /// The values of `keys` that are in effect for each of `topics`. Topics that do not exist are
+    /// left out.
+    pub async fn topic_settings(
+        &self,
+        topics: &[TopicName],
+        keys: &[&str],
+    ) -> Result<BTreeMap<TopicName, Vec<ConfigSetting>>, ClientError> {
+        let keys: Vec<Str> = keys.iter().map(|key| Str::copy_from(key)).collect();
+
+        let mut all = BTreeMap::new();
+        for topics in topics.chunks(TOPICS_PER_REQUEST) {
+            let resources = topics.iter().map(|topic| DescribeConfigsResource {
+                resource_type: RESOURCE_TOPIC,
+                resource_name: Str::from(topic),
+                configuration_keys: Some(keys.clone()),
+                ..Default::default()
+            });
+            let request = DescribeConfigsRequest {
+                resources: resources.collect(),
+                ..Default::default()
+            };
+
+            let retry = self.retry("describing a configuration");
+            let described = self
+                .ask_any(retry, &request, |reply| settings_by_topic(&reply.results))
+                .await?;
+            all.extend(described);
+        }
+
+        Ok(all)
+    }
+
     /// All values in effect, by key. For [`Configured::Brokers`], the values that were set as
     /// defaults. A broker is asked directly.
     pub async fn settings(&self, of: Configured<'_>) -> Result<Vec<ConfigSetting>, ClientError> {
@@ -240,12 +280,8 @@ impl Client {
             match check(&what, result.error_code, result.error_message.as_ref()) {
                 Ok(()) => {
                     let settings = result.configs.iter().map(|config| {
-                        let setting = ConfigSetting {
-                            name: config.name.to_string(),
-                            value: config.value.as_ref().map(Str::to_string),
-                            is_own: config.config_source == of.source(),
-                        };
-                        (setting, SettingSource::from_wire(config.config_source))
+                        let source = SettingSource::from_wire(config.config_source);
+                        (setting(config, of), source)
                     });
                     return Ok(settings.collect());
                 }
@@ -254,6 +290,38 @@ impl Client {
             }
         }
     }
+}
+
+fn setting(config: &DescribeConfigsResourceResult, of: Configured<'_>) -> ConfigSetting {
+    ConfigSetting {
+        name: config.name.to_string(),
+        value: config.value.as_ref().map(Str::to_string),
+        is_own: config.config_source == of.source(),
+    }
+}
+
+fn settings_by_topic(
+    results: &[DescribeConfigsResult],
+) -> Result<Vec<(TopicName, Vec<ConfigSetting>)>, ClientError> {
+    let mut topics = Vec::new();
+    for result in results {
+        let Ok(topic) = TopicName::new(&result.resource_name) else {
+            continue;
+        };
+        if result.error_code == ErrorCode::UnknownTopicOrPartition.code() {
+            continue;
+        }
+
+        let of = Configured::Topic(topic.as_str());
+        let what = format!("describing {of}");
+        check(&what, result.error_code, result.error_message.as_ref())?;
+
+        let configs = result.configs.iter();
+        let settings = configs.map(|config| setting(config, of)).collect();
+        topics.push((topic, settings));
+    }
+
+    Ok(topics)
 }
 
 /// Whether the request should be repeated after this error of a resource. Kafka counts an unknown

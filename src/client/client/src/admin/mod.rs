@@ -1,6 +1,7 @@
-//! Administration of topics, settings, replicas, ACLs and users.
+//! Administration of brokers, topics, settings, replicas, ACLs and users.
 
 pub(crate) mod acls;
+pub(crate) mod brokers;
 pub(crate) mod configs;
 pub(crate) mod partition_offsets;
 pub(crate) mod reassign;
