@@ -81,6 +81,7 @@ impl ConfigResource {
 
 pub(crate) const MIN_INSYNC_REPLICAS: &str = "min.insync.replicas";
 pub(crate) const UNCLEAN_LEADER_ELECTION: &str = "unclean.leader.election.enable";
+const CORDONED_LOG_DIRS: &str = "cordoned.log.dirs";
 const FLUSH_MESSAGES: &str = "flush.messages";
 /// The broker's default for topics without `flush.messages`.
 const LOG_FLUSH_INTERVAL_MESSAGES: &str = "log.flush.interval.messages";
@@ -112,6 +113,15 @@ impl Image {
             .topic_config(topic, MIN_INSYNC_REPLICAS)
             .and_then(|value| value.trim().parse().ok());
         value.unwrap_or(1usize).max(1)
+    }
+
+    /// Whether an operator has cordoned all log directories of a broker (KIP-1066). The broker
+    /// reports its cordons too, but only with its next heartbeat, and never while it is down.
+    pub(crate) fn is_cordoned(&self, broker: NodeId) -> bool {
+        let overrides = self.overrides(&ConfigResource::broker(broker));
+        overrides
+            .get(CORDONED_LOG_DIRS)
+            .is_some_and(|value| value.trim() == "*")
     }
 
     /// Whether a topic allows unclean leader elections.

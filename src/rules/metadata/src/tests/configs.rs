@@ -418,3 +418,20 @@ fn subscriptions_to_client_metrics_are_checked_and_stored() {
         .overrides(&ConfigResource::client_metrics("apps"));
     assert_eq!(format!("{stored:?}"), r#"{"metrics": "a.,b.,c."}"#);
 }
+
+#[test]
+fn a_cordon_of_all_directories_applies_before_the_next_heartbeat() {
+    let mut world = World::new();
+    world.start(1);
+
+    let cordon = resource(4, "1", &[("cordoned.log.dirs", SET, Some("*"))]);
+    assert_eq!(alter(&mut world, vec![cordon], false)[0].0, 0);
+    assert_eq!(
+        world.create(vec![topic("t", 1, 1)])[0].error_code,
+        code(ErrorCode::InvalidReplicationFactor)
+    );
+
+    let lift = resource(4, "1", &[("cordoned.log.dirs", DELETE, None)]);
+    assert_eq!(alter(&mut world, vec![lift], false)[0].0, 0);
+    assert_eq!(world.create(vec![topic("t", 1, 1)])[0].error_code, 0);
+}

@@ -50,6 +50,7 @@ pub(crate) fn placed_partitions(
     let usable: Vec<Usable> = image
         .brokers()
         .filter(|broker| broker.takes_partitions() && !broker.in_controlled_shutdown)
+        .filter(|broker| !image.is_cordoned(broker.id))
         .map(Usable::of)
         .collect();
 
