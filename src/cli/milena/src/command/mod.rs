@@ -21,6 +21,7 @@ pub mod settings;
 pub mod sql;
 #[cfg(feature = "streams")]
 pub mod streams;
+mod throttle;
 pub mod topic;
 pub mod txn;
 pub mod user;

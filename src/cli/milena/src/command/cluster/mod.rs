@@ -1,29 +1,28 @@
-//! `milena cluster`: the state and the voters of the controllers' quorum, and the settings and
-//! contents of brokers.
+//! `milena cluster`: the state and the voters of the controllers' quorum, the settings and
+//! contents of brokers, and the restart of all nodes.
 
-use std::time::Duration;
+mod balance;
+mod brokers;
+mod drain;
+mod quorum;
+mod roll;
 
 use clap::{Args, Subcommand};
 use milena_client::{Client, Configured};
 use milena_config::Endpoint;
 use milena_host::Host;
 use milena_runtime::Runtime;
-use milena_types::internal_topics::CLUSTER_METADATA;
 use milena_types::{ErrorCode, NodeId};
 use milena_wire::Str;
 use milena_wire::messages::add_raft_voter_request::{AddRaftVoterRequest, Listener};
-use milena_wire::messages::describe_quorum_request::{
-    DescribeQuorumRequest, PartitionData, TopicData,
-};
-use milena_wire::messages::describe_quorum_response::{
-    DescribeQuorumResponse, PartitionData as Quorum, ReplicaState,
-};
+use milena_wire::messages::describe_quorum_response::{PartitionData as Quorum, ReplicaState};
 use milena_wire::messages::remove_raft_voter_request::RemoveRaftVoterRequest;
 use milena_wire::messages::unregister_broker_request::UnregisterBrokerRequest;
 use milena_wire::messages::unregister_controller_request::UnregisterControllerRequest;
 use serde_json::{Value, json};
 
-use super::moves::{self, Pace};
+use self::quorum::check;
+use super::moves::Pace;
 use super::{Bootstrap, settings};
 use crate::{Problem, output};
 
@@ -32,15 +31,8 @@ const LISTENER: &str = "CONTROLLER";
 /// Two replicas that fetched within this many milliseconds of each other count as running at the
 /// same time.
 const AT_ONCE_MS: i64 = 5_000;
-/// The timeout for the state of the quorum.
-const STATUS_MAX: Duration = Duration::from_secs(5);
 /// The timeout for a change of the voters.
 const CHANGE_MS: i32 = 10_000;
-
-/// The error if the quorum has no leader.
-const NO_LEADER: &str = "no leader of the controllers' quorum answers: more than half of the \
-    voters must run and be able to reach each other. If they do, use -b with the address of a \
-    broker or of the leading controller";
 
 /// Show the controllers' quorum and change its voters; settings and contents of brokers.
 #[derive(Args)]
@@ -75,6 +67,10 @@ enum Action {
         #[command(flatten)]
         bootstrap: Bootstrap,
     },
+    /// Restart one node after the other, without taking a partition out of service
+    Roll(roll::Roll),
+    /// Even out replicas, leaders and bytes across brokers and racks
+    Balance(balance::Balance),
     /// Move all partitions of a broker to other brokers, before the broker is removed
     #[command(after_help = "Example:\n  milena cluster drain 3 --wait")]
     Drain {
@@ -141,7 +137,7 @@ pub async fn run(host: &Host, cluster: Cluster) -> Result<(), Problem> {
     let runtime = &host.runtime();
     match cluster.action {
         Action::Status { json, bootstrap } => {
-            let (_, quorum) = describe(runtime, &bootstrap).await?;
+            let (_, quorum) = quorum::describe(&bootstrap.client(runtime).await?).await?;
             show(&quorum, json);
             Ok(())
         }
@@ -150,11 +146,13 @@ pub async fn run(host: &Host, cluster: Cluster) -> Result<(), Problem> {
             bootstrap,
         } => add(runtime, &bootstrap, &controller).await,
         Action::Remove { id, bootstrap } => remove(runtime, &bootstrap, id).await,
+        Action::Roll(options) => Box::pin(roll::run(host, options)).await,
+        Action::Balance(options) => Box::pin(balance::run(host, options)).await,
         Action::Drain {
             id,
             pace,
             bootstrap,
-        } => moves::drain(host, &bootstrap.client(runtime).await?, id, pace).await,
+        } => drain::run(host, &bootstrap.client(runtime).await?, id, pace).await,
         Action::Alter {
             broker,
             settings,
@@ -214,61 +212,6 @@ async fn ask<R: milena_wire::Request>(
         .call(request)
         .await
         .map_err(|error| error.to_string())
-}
-
-async fn describe(
-    runtime: &Runtime,
-    bootstrap: &Bootstrap,
-) -> Result<(DescribeQuorumResponse, Quorum), Problem> {
-    let topic = TopicData {
-        topic_name: Str::from(CLUSTER_METADATA),
-        partitions: vec![PartitionData::default()],
-        ..Default::default()
-    };
-    let request = DescribeQuorumRequest {
-        topics: vec![topic],
-        ..Default::default()
-    };
-    let Ok(response) = runtime
-        .timeout(STATUS_MAX, ask(runtime, bootstrap, &request))
-        .await
-    else {
-        return Err(format!("{NO_LEADER} (no answer within {STATUS_MAX:?})"));
-    };
-    let response = response?;
-    if response.error_code == ErrorCode::ClusterAuthorizationFailed.code() {
-        check(response.error_code, response.error_message.as_ref())?;
-    }
-
-    let quorum = response
-        .topics
-        .first()
-        .and_then(|topic| topic.partitions.first())
-        .cloned()
-        .ok_or("the answer does not contain the metadata log")?;
-    let message = match ErrorCode::from_wire(quorum.error_code) {
-        Some(ErrorCode::NotLeaderOrFollower | ErrorCode::RequestTimedOut) => {
-            Some(Str::from(NO_LEADER))
-        }
-        _ => None,
-    };
-    check(quorum.error_code, message.as_ref())?;
-    Ok((response, quorum))
-}
-
-fn check(code: i16, message: Option<&Str>) -> Result<(), Problem> {
-    if code == ErrorCode::None.code() {
-        return Ok(());
-    }
-
-    let name = match ErrorCode::from_wire(code) {
-        Some(known) => known.name().to_owned(),
-        None => code.to_string(),
-    };
-    match message {
-        Some(message) if !message.is_empty() => Err(format!("{message} ({name})")),
-        _ => Err(name),
-    }
 }
 
 fn show(quorum: &Quorum, as_json: bool) {
@@ -363,7 +306,7 @@ async fn add(runtime: &Runtime, bootstrap: &Bootstrap, controller: &str) -> Resu
     let voter_id: i32 = id.parse().map_err(|_| wrong())?;
     let address = Endpoint::parse(address)?;
 
-    let (described, quorum) = describe(runtime, bootstrap).await?;
+    let (described, quorum) = quorum::describe(&bootstrap.client(runtime).await?).await?;
     if find_voter(&quorum, voter_id).is_some() {
         return Err(format!("node {voter_id} is already a voter"));
     }
@@ -442,7 +385,7 @@ fn find_voter(quorum: &Quorum, id: i32) -> Option<&ReplicaState> {
 }
 
 async fn remove(runtime: &Runtime, bootstrap: &Bootstrap, voter_id: i32) -> Result<(), Problem> {
-    let (_, quorum) = describe(runtime, bootstrap).await?;
+    let (_, quorum) = quorum::describe(&bootstrap.client(runtime).await?).await?;
     let Some(voter) = find_voter(&quorum, voter_id) else {
         return Err(format!("node {voter_id} is not a voter"));
     };
@@ -472,14 +415,14 @@ async fn forget(runtime: &Runtime, bootstrap: &Bootstrap, id: i32) -> Result<(),
     if cluster.brokers.contains_key(&NodeId(id)) {
         return Err(format!("broker {id} is running: stop it first"));
     }
-    if let Some(last) = moves::last_copy_on(&cluster, NodeId(id)) {
+    if let Some(last) = drain::last_copy_on(&cluster, NodeId(id)) {
         return Err(format!(
             "no other broker has all records of {last}: start broker {id} again and drain it, or \
              delete that topic"
         ));
     }
 
-    let (_, quorum) = describe(runtime, bootstrap).await?;
+    let (_, quorum) = quorum::describe(&bootstrap.client(runtime).await?).await?;
     if find_voter(&quorum, id).is_some() {
         return Err(format!(
             "node {id} is a voter: run `milena cluster remove {id}` first"
@@ -488,7 +431,7 @@ async fn forget(runtime: &Runtime, bootstrap: &Bootstrap, id: i32) -> Result<(),
 
     // remove the cordon that draining has set, or the next broker with this id would get no
     // partitions
-    if let Err(problem) = moves::lift_cordon(&bootstrap.client(runtime).await?, id).await {
+    if let Err(problem) = drain::lift_cordon(&bootstrap.client(runtime).await?, id).await {
         // brokers of Apache Kafka cannot change the settings of other brokers
         output::problem(format_args!(
             "the cordon of broker {id}, if there is one, could not be removed: {problem}"

@@ -1,0 +1,205 @@
+//! `milena cluster balance`: shows the moves that even out the brokers, makes them, or cancels them.
+//! It keeps no state: each run plans from what the cluster says, and so continues an earlier one.
+
+mod execute;
+mod report;
+
+use std::collections::BTreeMap;
+
+use clap::Args;
+use milena_client::{Client, Cluster, Move, Reassignment};
+use milena_host::Host;
+use milena_maintenance::{Placed, PlannedMove, plan_balance};
+use milena_runtime::select;
+use milena_types::{ErrorCode, NodeId, TopicName, TopicPartition};
+
+use self::report::Report;
+use super::brokers::{self, Brokers};
+use crate::Problem;
+use crate::command::moves::{self, all_partitions, led_by_others, reassignments, settled};
+use crate::command::{Bootstrap, throttle};
+
+/// The bytes per second if neither `--throttle` nor the cluster has a rate.
+const DEFAULT_RATE: u64 = 50_000_000;
+
+/// What a user can do after a run has stopped.
+const HOW_TO_GO_ON: &str = "moves that have begun go on under their throttle. Continue with milena \
+    cluster balance --execute, or use --cancel; both remove the throttle";
+
+/// The options.
+#[derive(Args)]
+#[command(after_help = "Examples:
+  milena cluster balance
+  milena cluster balance --execute --throttle 20000000")]
+pub struct Balance {
+    /// Make the moves and wait for them, instead of only showing them
+    #[arg(long)]
+    execute: bool,
+    /// Copy at most this many bytes per second from and to each broker [default: 50000000]
+    #[arg(
+        long,
+        value_name = "BYTES",
+        requires = "execute",
+        value_parser = clap::value_parser!(u64).range(1..=i64::MAX as u64)
+    )]
+    throttle: Option<u64>,
+    /// Cancel the moves in progress, except those of a drain, and remove their throttle
+    #[arg(long, conflicts_with = "execute")]
+    cancel: bool,
+    /// Print JSON, one object on each line
+    #[arg(long)]
+    json: bool,
+    #[command(flatten)]
+    bootstrap: Bootstrap,
+}
+
+/// Runs the command.
+pub async fn run(host: &Host, options: Balance) -> Result<(), Problem> {
+    let client = &options.bootstrap.client(&host.runtime()).await?;
+    let report = Report {
+        as_json: options.json,
+    };
+
+    let brokers = brokers::survey(client).await?;
+    let under_way = reassignments(client).await?;
+    let cluster = client
+        .list_topics()
+        .await
+        .map_err(|error| error.to_string())?;
+    let topics: Vec<TopicName> = cluster.topics.keys().cloned().collect();
+
+    if options.cancel {
+        let cancelled = cancel(client, &brokers, &under_way).await?;
+        throttle::remove_leftovers(client, &topics).await?;
+        report.cancelled(cancelled);
+        return Ok(());
+    }
+
+    // The plan starts where the moves in progress end.
+    let sizes = sizes(client, &cluster).await?;
+    let cluster = settled(cluster, &under_way);
+    let plan = plan_balance(&brokers.all, &placed(&cluster, &sizes));
+
+    let is_open = |id| {
+        brokers
+            .all
+            .iter()
+            .any(|broker| broker.id == id && broker.is_open)
+    };
+    let elections = led_by_others(&cluster, is_open).len();
+    report.plan(&brokers, &plan, under_way.len(), elections);
+
+    if !options.execute {
+        if !plan.moves.is_empty() || elections > 0 {
+            report.preview_ends();
+        }
+        return Ok(());
+    }
+
+    let mut signals = host
+        .shutdown_signal()
+        .map_err(|error| format!("cannot wait for signals: {error}"))?;
+    let rate = take_over_throttle(client, &topics, options.throttle).await?;
+    let earlier = under_way.iter().map(|begun| as_move(begun, &sizes));
+
+    let done = select! {
+        done = execute::run(client, earlier.collect(), plan.moves, rate, report) => done,
+        _ = signals.next() => Err("interrupted".to_owned()),
+    };
+    done.map_err(|problem| format!("{problem}; {HOW_TO_GO_ON}"))
+}
+
+/// Removes the throttle of an interrupted run. Returns the rate to set; `None` if a user has set
+/// one.
+async fn take_over_throttle(
+    client: &Client,
+    topics: &[TopicName],
+    requested: Option<u64>,
+) -> Result<Option<u64>, Problem> {
+    let known = throttle::cluster_rate(client).await?;
+    let was_ours = throttle::remove_leftovers(client, topics).await?;
+
+    match known.filter(|_| !was_ours) {
+        None => Ok(Some(requested.unwrap_or(DEFAULT_RATE))),
+        Some(known) if requested.is_some() => Err(known.conflict()),
+        Some(known) => {
+            crate::output::problem(format_args!("{known}, so the moves use that throttle"));
+            Ok(None)
+        }
+    }
+}
+
+/// The size of the largest replica of each partition.
+async fn sizes(
+    client: &Client,
+    cluster: &Cluster,
+) -> Result<BTreeMap<TopicPartition, u64>, Problem> {
+    let mut sizes = BTreeMap::new();
+    for &broker in cluster.brokers.keys() {
+        let directories = client
+            .log_dirs(broker, None)
+            .await
+            .map_err(|error| format!("broker {broker}: {error}"))?;
+
+        for (partition, bytes) in directories
+            .into_iter()
+            .flat_map(|directory| directory.replicas)
+        {
+            let largest: &mut u64 = sizes.entry(partition).or_default();
+            *largest = bytes.max(*largest);
+        }
+    }
+    Ok(sizes)
+}
+
+fn placed(cluster: &Cluster, sizes: &BTreeMap<TopicPartition, u64>) -> Vec<Placed> {
+    let partitions = all_partitions(cluster).map(|(partition, info)| Placed {
+        bytes: sizes.get(&partition).copied().unwrap_or(0),
+        partition,
+        replicas: info.replicas.clone(),
+        is_pinned: info.leader == NodeId::NONE,
+    });
+    partitions.collect()
+}
+
+fn as_move(begun: &Reassignment, sizes: &BTreeMap<TopicPartition, u64>) -> PlannedMove {
+    let without = |left_out: &[NodeId]| {
+        let replicas = begun.replicas.iter().copied();
+        replicas.filter(|id| !left_out.contains(id)).collect()
+    };
+    PlannedMove {
+        partition: begun.partition.clone(),
+        from: without(&begun.adding),
+        to: without(&begun.removing),
+        bytes: sizes.get(&begun.partition).copied().unwrap_or(0),
+    }
+}
+
+/// Cancels the moves in progress, except those that leave a cordoned broker. Returns their number.
+async fn cancel(
+    client: &Client,
+    brokers: &Brokers,
+    under_way: &[Reassignment],
+) -> Result<usize, Problem> {
+    let mut cancellations = Vec::new();
+    for begun in under_way {
+        if !begun
+            .removing
+            .iter()
+            .any(|id| brokers.cordoned.contains(id))
+        {
+            cancellations.push(Move {
+                partition: begun.partition.clone(),
+                to: None,
+            });
+        }
+    }
+
+    // A move may have been completed in the meantime.
+    let refused = moves::reassign(client, &cancellations).await?;
+    let completed = Some(ErrorCode::NoReassignmentInProgress);
+    match refused.iter().find(|error| error.code() != completed) {
+        Some(error) => Err(error.to_string()),
+        None => Ok(cancellations.len() - refused.len()),
+    }
+}

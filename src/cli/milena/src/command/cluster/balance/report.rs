@@ -1,0 +1,224 @@
+//! What `milena cluster balance` prints, as text or as JSON.
+
+use milena_maintenance::{BalancePlan, Broker, Load, PlannedMove};
+use milena_types::NodeId;
+use serde_json::{Value, json};
+
+use crate::command::cluster::brokers::Brokers;
+use crate::output;
+
+/// The most moves that the text lists. JSON has all.
+const MOVES_SHOWN: usize = 50;
+
+/// Prints the plan and its progress.
+#[derive(Clone, Copy)]
+pub struct Report {
+    /// Whether each line is a JSON object.
+    pub as_json: bool,
+}
+
+/// How far the moves are.
+#[derive(Clone, Copy)]
+pub struct Progress {
+    /// The moves that are complete.
+    pub moved: usize,
+    /// All moves.
+    pub moves: usize,
+    /// The bytes that have been copied.
+    pub copied_bytes: u64,
+    /// All bytes to copy.
+    pub bytes: u64,
+}
+
+impl Report {
+    /// The plan, the number of moves that are in progress already, and the number of partitions
+    /// that their preferred replica does not lead.
+    pub fn plan(self, brokers: &Brokers, plan: &BalancePlan, under_way: usize, elections: usize) {
+        let sizes = plan.moves.iter().map(PlannedMove::copied_bytes);
+        let bytes = sizes.fold(0, u64::saturating_add);
+
+        if self.as_json {
+            let all = brokers.all.iter().map(|broker| {
+                json!({
+                    "broker": broker.id.get(),
+                    "rack": broker.rack,
+                    "state": state(brokers, broker),
+                    "before": load_json(plan.before[&broker.id]),
+                    "after": load_json(plan.after[&broker.id]),
+                })
+            });
+            output::line(json!({
+                "event": "plan",
+                "brokers": Vec::from_iter(all),
+                "moves": Vec::from_iter(plan.moves.iter().map(move_json)),
+                "bytes": bytes,
+                "in_progress": under_way,
+                "elections": elections,
+            }));
+            return;
+        }
+
+        show_brokers(brokers, plan);
+        output::line("");
+        if under_way > 0 {
+            output::line(format_args!(
+                "{under_way} partitions are on their way already"
+            ));
+        }
+        if elections > 0 {
+            output::line(format_args!(
+                "{elections} partitions are not led by their preferred replica"
+            ));
+        }
+        if plan.moves.is_empty() {
+            output::line("no move makes the brokers more even");
+            return;
+        }
+
+        show_moves(&plan.moves);
+        let copies = plan
+            .moves
+            .iter()
+            .filter(|planned| planned.added().count() > 0);
+        let copies = copies.count();
+        output::line(format_args!(
+            "\n{copies} partitions move and copy {}; {} only get another preferred leader",
+            size(bytes),
+            plan.moves.len() - copies
+        ));
+    }
+
+    /// The plan was only shown.
+    pub fn preview_ends(self) {
+        if !self.as_json {
+            output::line("nothing was changed: add --execute to do this");
+        }
+    }
+
+    /// One line of progress.
+    pub fn progress(self, progress: Progress) {
+        let Progress {
+            moved,
+            moves,
+            copied_bytes,
+            bytes,
+        } = progress;
+
+        if self.as_json {
+            output::line(json!({
+                "event": "progress",
+                "moved": moved,
+                "moves": moves,
+                "copied_bytes": copied_bytes,
+                "bytes": bytes,
+            }));
+        } else {
+            output::line(format_args!(
+                "{moved} of {moves} have arrived, {} of {} copied",
+                size(copied_bytes),
+                size(bytes)
+            ));
+        }
+    }
+
+    /// All moves and elections are done.
+    pub fn balanced(self) {
+        if self.as_json {
+            output::line(json!({"event": "balanced"}));
+        } else {
+            output::line("the cluster is balanced");
+        }
+    }
+
+    /// So many moves were cancelled.
+    pub fn cancelled(self, moves: usize) {
+        if self.as_json {
+            output::line(json!({"event": "cancelled", "moves": moves}));
+        } else {
+            output::line(format_args!("{moves} moves are cancelled"));
+        }
+    }
+}
+
+fn show_brokers(brokers: &Brokers, plan: &BalancePlan) {
+    let mut rows = Vec::new();
+    for broker in &brokers.all {
+        let change = |show: fn(Load) -> String| {
+            let before = show(plan.before[&broker.id]);
+            let after = show(plan.after[&broker.id]);
+            if before == after {
+                before
+            } else {
+                format!("{before} -> {after}")
+            }
+        };
+        rows.push(vec![
+            broker.id.to_string(),
+            broker.rack.clone().unwrap_or_else(|| "-".to_owned()),
+            state(brokers, broker).to_owned(),
+            change(|load| load.replicas.to_string()),
+            change(|load| load.leaders.to_string()),
+            change(|load| size(load.bytes)),
+        ]);
+    }
+    output::table(
+        &["BROKER", "RACK", "STATE", "REPLICAS", "LEADERS", "SIZE"],
+        &rows,
+    );
+}
+
+fn show_moves(moves: &[PlannedMove]) {
+    let ids = |nodes: &[NodeId]| Vec::from_iter(nodes.iter().map(NodeId::to_string)).join(",");
+
+    let mut rows = Vec::new();
+    for planned in moves.iter().take(MOVES_SHOWN) {
+        rows.push(vec![
+            planned.partition.topic.to_string(),
+            planned.partition.partition.to_string(),
+            ids(&planned.from),
+            ids(&planned.to),
+            size(planned.copied_bytes()),
+        ]);
+    }
+    output::table(&["TOPIC", "PARTITION", "FROM", "TO", "COPIES"], &rows);
+
+    if moves.len() > MOVES_SHOWN {
+        let more = moves.len() - MOVES_SHOWN;
+        output::line(format_args!("and {more} more, which --json lists"));
+    }
+}
+
+fn state(brokers: &Brokers, broker: &Broker) -> &'static str {
+    if broker.is_open {
+        "running"
+    } else if brokers.cordoned.contains(&broker.id) {
+        "cordoned"
+    } else {
+        "fenced"
+    }
+}
+
+fn load_json(load: Load) -> Value {
+    json!({"replicas": load.replicas, "leaders": load.leaders, "bytes": load.bytes})
+}
+
+fn move_json(planned: &PlannedMove) -> Value {
+    let numbers = |nodes: &[NodeId]| Vec::from_iter(nodes.iter().map(|node| node.get()));
+    json!({
+        "topic": planned.partition.topic.as_str(),
+        "partition": planned.partition.partition.get(),
+        "from": numbers(&planned.from),
+        "to": numbers(&planned.to),
+        "bytes": planned.copied_bytes(),
+    })
+}
+
+/// A number of bytes for people, such as `1.5 GB`.
+fn size(bytes: u64) -> String {
+    for (unit, name) in [(1e12, "TB"), (1e9, "GB"), (1e6, "MB"), (1e3, "kB")] {
+        if bytes as f64 >= unit {
+            return format!("{:.1} {name}", bytes as f64 / unit);
+        }
+    }
+    format!("{bytes} B")
+}

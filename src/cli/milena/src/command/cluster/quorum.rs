@@ -1,0 +1,76 @@
+//! Asks for the state of the controllers' quorum.
+
+use std::time::Duration;
+
+use milena_client::{Client, ClientError};
+use milena_types::ErrorCode;
+use milena_types::internal_topics::CLUSTER_METADATA;
+use milena_wire::Str;
+use milena_wire::messages::describe_quorum_request::{
+    DescribeQuorumRequest, PartitionData, TopicData,
+};
+use milena_wire::messages::describe_quorum_response::{
+    DescribeQuorumResponse, PartitionData as Quorum,
+};
+
+use crate::Problem;
+
+/// The timeout for the state of the quorum.
+const STATUS_MAX: Duration = Duration::from_secs(5);
+
+/// The error if the quorum has no leader.
+const NO_LEADER: &str = "no leader of the controllers' quorum answers: more than half of the \
+    voters must run and be able to reach each other. If they do, use -b with the address of a \
+    broker or of the leading controller";
+
+/// The whole answer, and its part about the metadata log.
+pub async fn describe(client: &Client) -> Result<(DescribeQuorumResponse, Quorum), Problem> {
+    let topic = TopicData {
+        topic_name: Str::from(CLUSTER_METADATA),
+        partitions: vec![PartitionData::default()],
+        ..Default::default()
+    };
+    let request = DescribeQuorumRequest {
+        topics: vec![topic],
+        ..Default::default()
+    };
+    let asking = async { Ok(client.any_connection().await?.call(&request).await?) };
+    let Ok(response) = client.runtime().timeout(STATUS_MAX, asking).await else {
+        return Err(format!("{NO_LEADER} (no answer within {STATUS_MAX:?})"));
+    };
+    let response = response.map_err(|error: ClientError| error.to_string())?;
+    if response.error_code == ErrorCode::ClusterAuthorizationFailed.code() {
+        check(response.error_code, response.error_message.as_ref())?;
+    }
+
+    let quorum = response
+        .topics
+        .first()
+        .and_then(|topic| topic.partitions.first())
+        .cloned()
+        .ok_or("the answer does not contain the metadata log")?;
+    let message = match ErrorCode::from_wire(quorum.error_code) {
+        Some(ErrorCode::NotLeaderOrFollower | ErrorCode::RequestTimedOut) => {
+            Some(Str::from(NO_LEADER))
+        }
+        _ => None,
+    };
+    check(quorum.error_code, message.as_ref())?;
+    Ok((response, quorum))
+}
+
+/// Fails unless `code` is 0.
+pub fn check(code: i16, message: Option<&Str>) -> Result<(), Problem> {
+    if code == ErrorCode::None.code() {
+        return Ok(());
+    }
+
+    let name = match ErrorCode::from_wire(code) {
+        Some(known) => known.name().to_owned(),
+        None => code.to_string(),
+    };
+    match message {
+        Some(message) if !message.is_empty() => Err(format!("{message} ({name})")),
+        _ => Err(name),
+    }
+}

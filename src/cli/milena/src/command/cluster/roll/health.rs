@@ -1,0 +1,168 @@
+//! Asks the cluster whether a node may stop, and whether it has recovered from a restart. Each
+//! function looks once; its error says what is missing.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use milena_client::{Client, Cluster};
+use milena_maintenance::{PartitionState, StopVerdict, Voter, check_stop};
+use milena_types::{NodeId, TopicName};
+
+use super::node::Node;
+use crate::Problem;
+use crate::command::cluster::quorum;
+use crate::command::moves::{self, all_partitions};
+
+const MIN_INSYNC_REPLICAS: &str = "min.insync.replicas";
+/// A broker that does not answer within this time counts as down.
+const ANSWER_MAX: Duration = Duration::from_secs(3);
+
+/// What a stop of each of `nodes` alone would do now.
+pub async fn verdicts(client: &Client, nodes: &[Node]) -> Result<Vec<StopVerdict>, Problem> {
+    let (_, quorum) = quorum::describe(client).await?;
+    let mut voters = Voter::all_of(&quorum);
+    let mut cluster = client
+        .list_topics()
+        .await
+        .map_err(|error| error.to_string())?;
+    let minimums = minimums(client, &cluster).await?;
+
+    // A broker that has just died stays in the ISRs until the controller fences it.
+    let silent = silent_brokers(client, &cluster).await;
+    for topic in cluster.topics.values_mut() {
+        for partition in topic.partitions.values_mut() {
+            partition.isr.retain(|replica| !silent.contains(replica));
+        }
+    }
+    for voter in &mut voters {
+        voter.is_caught_up &= !silent.contains(&voter.id);
+    }
+
+    let mut partitions = Vec::new();
+    for (topic, info) in &cluster.topics {
+        // The broker that was asked for the settings may not know a new topic yet.
+        let minimum = minimums
+            .get(topic)
+            .ok_or_else(|| format!("{MIN_INSYNC_REPLICAS} of topic {topic} is unknown"))?;
+        for (index, partition) in &info.partitions {
+            partitions.push(PartitionState {
+                topic,
+                index: *index,
+                replicas: &partition.replicas,
+                isr: &partition.isr,
+                min_insync_replicas: *minimum,
+            });
+        }
+    }
+
+    let verdict = |node: &Node| check_stop(node.id, partitions.iter().copied(), &voters);
+    Ok(nodes.iter().map(verdict).collect())
+}
+
+async fn minimums(
+    client: &Client,
+    cluster: &Cluster,
+) -> Result<BTreeMap<TopicName, usize>, Problem> {
+    let topics: Vec<TopicName> = cluster.topics.keys().cloned().collect();
+    let described = client
+        .topic_settings(&topics, &[MIN_INSYNC_REPLICAS])
+        .await
+        .map_err(|error| error.to_string())?;
+
+    let mut minimums = BTreeMap::new();
+    for (topic, settings) in described {
+        let setting = settings
+            .iter()
+            .find(|setting| setting.name == MIN_INSYNC_REPLICAS);
+        let minimum = setting.and_then(|setting| setting.value.as_deref()?.parse().ok());
+        if let Some(minimum) = minimum {
+            minimums.insert(topic, minimum);
+        }
+    }
+    Ok(minimums)
+}
+
+async fn silent_brokers(client: &Client, cluster: &Cluster) -> BTreeSet<NodeId> {
+    let mut silent = BTreeSet::new();
+    for &broker in cluster.brokers.keys() {
+        let asking = client.log_dirs(broker, Some(&[]));
+        let answer = client.runtime().timeout(ANSWER_MAX, asking).await;
+        if !matches!(answer, Ok(Ok(_))) {
+            silent.insert(broker);
+        }
+    }
+    silent
+}
+
+/// The last fetch of the active controller, which is the present on its clock, with its epoch.
+#[derive(Clone, Copy)]
+pub struct QuorumTime {
+    epoch: i32,
+    timestamp: i64,
+}
+
+/// Checks that the voter `id` has caught up after `since`, which the first call sets. An earlier
+/// time could be that of the process that has stopped.
+pub async fn check_voter(
+    client: &Client,
+    id: NodeId,
+    since: &mut Option<QuorumTime>,
+) -> Result<(), Problem> {
+    let (_, quorum) = quorum::describe(client).await?;
+    let caught_up_at = |id: i32| {
+        let voter = quorum
+            .current_voters
+            .iter()
+            .find(|voter| voter.replica_id == id);
+        voter.map_or(-1, |voter| voter.last_caught_up_timestamp)
+    };
+
+    let now = QuorumTime {
+        epoch: quorum.leader_epoch,
+        timestamp: caught_up_at(quorum.leader_id),
+    };
+    let start = since
+        .filter(|since| since.epoch == now.epoch)
+        .unwrap_or(now);
+    *since = Some(start);
+
+    if caught_up_at(id.get()) > start.timestamp {
+        Ok(())
+    } else {
+        Err("it is behind the metadata log".to_owned())
+    }
+}
+
+/// Checks that the broker `id` is in sync for all its partitions, and gives it those that it should
+/// lead. The broker itself is asked, because another one may not have heard of its stop yet.
+pub async fn check_broker(client: &Client, id: NodeId) -> Result<(), Problem> {
+    let under_way = moves::reassignments(client).await?;
+    let cluster = client
+        .list_topics_at(id)
+        .await
+        .map_err(|error| error.to_string())?;
+    if !cluster.brokers.contains_key(&id) {
+        return Err("it is fenced".to_owned());
+    }
+
+    // A replica that a move adds was not in sync before either, and may need hours.
+    let arriving = under_way.iter().filter(|begun| begun.adding.contains(&id));
+    let arriving: BTreeSet<_> = arriving.map(|begun| &begun.partition).collect();
+
+    let mut behind = all_partitions(&cluster).filter(|(partition, info)| {
+        info.replicas.contains(&id) && !info.isr.contains(&id) && !arriving.contains(partition)
+    });
+    if let Some((first, _)) = behind.next() {
+        let count = 1 + behind.count();
+        return Err(format!(
+            "{count} of its replicas are not in sync, such as {first}"
+        ));
+    }
+
+    let led_by_others = moves::led_by_others(&cluster, |preferred| preferred == id);
+    if let Some(first) = led_by_others.first() {
+        moves::elect_preferred(client, &led_by_others).await?;
+        return Err(format!("it does not lead {first} again"));
+    }
+    Ok(())
+}
