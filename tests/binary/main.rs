@@ -20,6 +20,7 @@ mod health;
 mod kcat;
 mod listeners;
 mod logs;
+mod maintenance;
 mod manual;
 mod open_files;
 mod registry;

@@ -206,19 +206,11 @@ fn a_topic_can_be_moved_while_it_is_written() {
     let described = cluster.succeed(1, &["topic", "describe", TOPIC]);
     assert!(described.contains("2,3"), "{described}");
     // a drained broker gets no new partitions either (KIP-1066)
-    let mut names = (1..).map(|number| format!("later-{number}"));
-    wait_for("a heartbeat has told the controller of the cordon", || {
-        let name = names.next()?;
-        cluster.succeed(1, &["topic", "create", &name, "-p", "6", "-r", "1"]);
-        let described = cluster.succeed(1, &["topic", "describe", &name, "--json"]);
-        let told: serde_json::Value = serde_json::from_str(&described).expect("it prints JSON");
-        let partitions = told[0]["partitions"].as_array().expect("it has partitions");
-        let is_elsewhere = |partition: &serde_json::Value| {
-            partition["replicas"]
-                .as_array()
-                .is_some_and(|on| !on.contains(&1.into()))
-        };
-        (partitions.len() == 6 && partitions.iter().all(is_elsewhere)).then_some(())
-    });
+    cluster.succeed(1, &["topic", "create", "later", "-p", "6", "-r", "1"]);
+    let described = cluster.succeed(1, &["topic", "describe", "later", "--json"]);
+    let told: serde_json::Value = serde_json::from_str(&described).expect("it prints JSON");
+    for partition in told[0]["partitions"].as_array().expect("it has partitions") {
+        assert_ne!(partition["replicas"][0], 1, "{described}");
+    }
     cluster.stop_all();
 }

@@ -320,6 +320,12 @@ const SECTIONS: &[Section] = &[
         ],
     },
     Section {
+        name: "roll-and-balance",
+        shows: "librdkafka's and Java's producers and groups fail, lose and reorder no record \
+                during a rolling restart of three nodes and a balance onto a fourth",
+        command: &["tests/with-milena", "tests/groups/roll_and_balance.py"],
+    },
+    Section {
         name: "groups",
         shows: "groups of Java's, librdkafka's, kafkajs's, franz-go's and Milena's consumers miss \
                 no record while members and coordinators are killed; Kafka's group tools answer as \

@@ -1,6 +1,6 @@
 //! `milena cluster drain`: cordons a broker, and moves its partitions to the others.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use milena_client::{Client, Cluster, ConfigChange, Configured, Move, Reassignment};
@@ -16,6 +16,8 @@ use crate::{Problem, output};
 
 /// How long the controller may take to learn of a cordon.
 const CORDON_MAX: Duration = Duration::from_secs(30);
+/// How often the metadata may show replicas on the broker although nothing moves any more.
+const IDLE_ROUNDS_MAX: u32 = 60;
 /// The name of the topic whose creation is only validated.
 const PROBE_TOPIC: &str = "milena-drain-probe";
 
@@ -47,15 +49,30 @@ pub async fn run(host: &Host, client: &Client, id: i32, pace: Pace) -> Result<()
 
     // Until now, new topics could get replicas on the broker. So the moves are planned again, and
     // with `--wait` until nothing is left.
+    let mut begun = BTreeSet::new();
+    let mut idle_rounds = 0;
     loop {
         let Plan {
             cluster,
             leaving,
-            moves,
+            mut moves,
         } = plan(client, &registered.all, broker).await?;
-        if leaving == 0 && !holds_any(&cluster, broker) {
+        if leaving.is_empty() && !holds_any(&cluster, broker) {
             output::line(format_args!("broker {id} holds nothing"));
             return Ok(());
+        }
+
+        // A broker with old metadata still shows the old and the new replicas of a move that has
+        // ended. A second move of that partition would add a replica.
+        begun.extend(leaving.iter().cloned());
+        moves.retain(|planned| begun.insert(planned.partition.clone()));
+        if moves.is_empty() && leaving.is_empty() {
+            idle_rounds += 1;
+        }
+        if idle_rounds > IDLE_ROUNDS_MAX {
+            return Err(format!(
+                "broker {id} still holds partitions whose moves were cancelled or changed"
+            ));
         }
 
         if !moves.is_empty() {
@@ -63,9 +80,10 @@ pub async fn run(host: &Host, client: &Client, id: i32, pace: Pace) -> Result<()
         }
 
         if !pace.wait {
-            if leaving > 0 {
+            if !leaving.is_empty() {
                 output::line(format_args!(
-                    "{leaving} partitions were on their way from it before"
+                    "{} partitions were on their way from it before",
+                    leaving.len()
                 ));
             }
             return Ok(());
@@ -79,8 +97,8 @@ pub async fn run(host: &Host, client: &Client, id: i32, pace: Pace) -> Result<()
 struct Plan {
     /// The cluster, with only those brokers that may get replicas.
     cluster: Cluster,
-    /// The number of partitions that are on their way already.
-    leaving: usize,
+    /// The partitions that are on their way already.
+    leaving: Vec<TopicPartition>,
     moves: Vec<Move>,
 }
 
@@ -162,12 +180,13 @@ pub async fn lift_cordon(client: &Client, id: i32) -> Result<(), Problem> {
         .map_err(|error| error.to_string())
 }
 
-/// The number of partitions that are being moved away from `broker`.
-fn leaving(under_way: &[Reassignment], broker: NodeId) -> usize {
+/// The partitions that are being moved away from `broker`.
+fn leaving(under_way: &[Reassignment], broker: NodeId) -> Vec<TopicPartition> {
     under_way
         .iter()
         .filter(|reassignment| reassignment.removing.contains(&broker))
-        .count()
+        .map(|reassignment| reassignment.partition.clone())
+        .collect()
 }
 
 /// Whether `broker` has any partition, including those that are being moved away.

@@ -1,0 +1,132 @@
+//! Tests of `milena cluster roll` and `milena cluster balance` with real processes.
+
+use std::io::{BufRead, BufReader};
+use std::process::Stdio;
+
+use serde_json::Value;
+
+use crate::support::cluster::{Cluster, random_id, wait_for};
+use crate::support::milena;
+
+/// A running cluster: the controller 1, and the brokers 2 to 4.
+fn three_brokers(name: &str) -> Cluster {
+    let roles = ["controller", "broker", "broker", "broker"];
+    let mut cluster = Cluster::new(name, &roles, |_, ports| {
+        format!("controller.quorum.voters=1@127.0.0.1:{}", ports[0])
+    });
+    cluster.format_all(&["--cluster-id", &random_id()]);
+    cluster.start(&[0, 1, 2, 3]);
+    cluster
+}
+
+/// Runs the words of `line` at the first broker, and returns the output.
+fn succeed(cluster: &Cluster, line: &str) -> String {
+    cluster.succeed(1, &Vec::from_iter(line.split(' ')))
+}
+
+/// Runs `milena cluster roll`, which must fail, and returns its error.
+fn refused_roll(cluster: &Cluster, options: &[&str]) -> String {
+    let output = cluster.command(1, &[&["cluster", "roll"], options].concat());
+    assert!(!output.status.success(), "{output:?}");
+    String::from_utf8_lossy(&output.stderr).into_owned()
+}
+
+fn parsed(line: &str) -> Value {
+    serde_json::from_str(line).expect("each line is JSON")
+}
+
+#[test]
+fn a_roll_restarts_each_node_and_stops_before_it_does_harm() {
+    let mut cluster = three_brokers("roll");
+    succeed(&cluster, "topic create orders -p 3 -r 3");
+    succeed(&cluster, "topic alter orders --set min.insync.replicas=2");
+
+    let said = refused_roll(&cluster, &[]);
+    assert!(said.contains("node 1 cannot be spared"), "{said}");
+
+    let script = "echo $MILENA_NODE_ID@$MILENA_NODE_HOST; exit 7";
+    let said = refused_roll(&cluster, &["--nodes=3,4", "--restart-command", script]);
+    assert!(said.starts_with("3@127.0.0.1\n"), "{said}");
+    assert!(
+        said.contains("status: 7") && said.ends_with("--nodes 3,4\n"),
+        "{said}"
+    );
+
+    let idle = ["--nodes=3", "--restart-command=true", "--timeout=300ms"];
+    let said = refused_roll(&cluster, &idle);
+    assert!(said.contains("it has not restarted"), "{said}");
+
+    cluster.stop(3);
+    let said = refused_roll(&cluster, &idle);
+    assert!(said.contains("below min.insync.replicas"), "{said}");
+
+    // The node that is down comes first, and the active controller last.
+    let mut roll = milena(&["cluster", "roll", "--json", "--allow-downtime"])
+        .args(["--nodes=1,3,4", "--timeout=60s", "-b", &cluster.address(1)])
+        .stdout(Stdio::piped())
+        .spawn()
+        .expect("the built binary starts");
+    let mut restarted = Vec::new();
+    for line in BufReader::new(roll.stdout.take().expect("it is piped")).lines() {
+        let event = parsed(&line.expect("it prints UTF-8"));
+        if event["event"] == "restart" {
+            let id = event["node"].as_u64().expect("it names a node") as usize;
+            if id != 4 {
+                cluster.stop(id - 1);
+            }
+            cluster.start(&[id - 1]);
+            restarted.push(id);
+        }
+    }
+    assert!(roll.wait().expect("it ends").success());
+    assert_eq!(restarted, [4, 3, 1]);
+
+    let described = parsed(&succeed(&cluster, "topic describe orders --json"));
+    for partition in described[0]["partitions"].as_array().expect("a list") {
+        assert_eq!(partition["leader"], partition["replicas"][0], "{partition}");
+    }
+    cluster.stop_all();
+}
+
+#[test]
+fn a_balance_fills_an_empty_broker_and_keeps_the_throttle_of_a_user() {
+    let mut cluster = three_brokers("balance");
+    let plan = |cluster: &Cluster| parsed(&succeed(cluster, "cluster balance --json"));
+    let users_list = "leader.replication.throttled.replicas=0:9";
+    succeed(&cluster, "topic create orders -p 6 -r 2");
+    succeed(&cluster, &format!("topic alter orders --set {users_list}"));
+
+    // A drained broker gets nothing: neither from a new topic, nor from a balance.
+    let said = succeed(&cluster, "cluster drain 4 --wait");
+    assert!(said.ends_with("broker 4 holds nothing"), "{said}");
+    let too_wide = cluster.command(1, &["topic", "create", "wide", "-r", "3"]);
+    assert!(!too_wide.status.success(), "{too_wide:?}");
+    assert_eq!(plan(&cluster)["brokers"][2]["after"]["replicas"], 0);
+
+    succeed(
+        &cluster,
+        "cluster alter --broker 4 --unset cordoned.log.dirs",
+    );
+    wait_for("the cordon is gone", || {
+        (plan(&cluster)["brokers"][2]["state"] == "running").then_some(())
+    });
+    let said = succeed(&cluster, "cluster balance --execute");
+    assert!(said.contains("4 partitions move"), "{said}");
+
+    let balanced = wait_for("each broker knows the result", || {
+        Some(plan(&cluster)).filter(|plan| plan["moves"] == Value::Array(Vec::new()))
+    });
+    for broker in balanced["brokers"].as_array().expect("a list") {
+        assert_eq!(broker["before"]["replicas"], 4, "{broker}");
+        assert_eq!(broker["before"]["leaders"], 2, "{broker}");
+    }
+
+    assert!(!succeed(&cluster, "cluster settings").contains("throttled"));
+    let settings = succeed(&cluster, "topic settings orders");
+    assert!(
+        settings.contains("0:9") && !settings.contains("0:9,"),
+        "{settings}"
+    );
+    assert!(!settings.contains("follower.replication"), "{settings}");
+    cluster.stop_all();
+}
