@@ -103,6 +103,7 @@ pub const FAMILIES: &[&Family] = &[
     &process::quorum_timing::FAMILY,
     &network::late_isr_change::FAMILY,
     &process::few_descriptors::FAMILY,
+    &process::maintenance::FAMILY,
 ];
 
 fn kind(name: &str) -> Option<&'static Kind> {

@@ -10,11 +10,13 @@ pub(crate) const NODE: &str = "node";
 pub(crate) const DISK: &str = "disk";
 /// Faults after which the node is gone or still reachable by the others, so that none of its
 /// heartbeats is lost.
-pub(crate) const NEVER_SILENT: [&str; 14] = [
+pub(crate) const NEVER_SILENT: [&str; 16] = [
     "absent",
     "kill",
     "power",
     "stop",
+    "roll",
+    "balance",
     "cut",
     "swizzle",
     "reset",
