@@ -20,8 +20,8 @@ use crate::placement::log_removal::LogRemoval;
 use crate::snapshot::Hosted;
 
 /// Why a log is not created again.
-const DISAPPEARED: &str = "its directory has disappeared since the start: put it back, or start the \
-                           node again without it";
+const DISAPPEARED: &str = "its directory has disappeared since the start: put it back if you have \
+                           it, and start the node again";
 
 /// A partition that needs a log on this node.
 pub(crate) struct WantedLog {
