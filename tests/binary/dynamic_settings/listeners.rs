@@ -151,6 +151,25 @@ fn a_node_that_cannot_demand_certificates_as_it_was_told_does_not_start() {
     fs::remove_file(trusted).unwrap();
     let (status, log) = start(node.scratch.path()).started().ended();
     assert!(!status.success() && log.contains("trusted.crt"), "{log}");
+
+    // The node is its own controller, so it must run for the settings to be deleted.
+    let mut fallback = milena(&[
+        "serve",
+        "--config",
+        "node.properties",
+        "--set",
+        "milena.allow.listener.fallback=true",
+    ]);
+    node.server = Starting::of(fallback.current_dir(node.scratch.path())).serves();
+    node.alter(&[
+        "--unset",
+        "listener.name.client.ssl.client.auth",
+        "--unset",
+        "listener.name.client.ssl.truststore.location",
+    ])
+    .unwrap();
+    node.restart();
+    assert!(node.admits(ANONYMOUS));
 }
 
 #[test]

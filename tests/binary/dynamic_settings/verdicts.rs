@@ -37,6 +37,15 @@ const INTENDED: &[(&str, &str)] = &[
         "try 1 min.insync.replicas=",
         "both refuse it for one broker; Kafka looks at the value first",
     ),
+    (
+        "try all cordoned.log.dirs=",
+        "it can be set for all brokers",
+    ),
+    ("try all sasl.kerberos.", "it can be set for all brokers"),
+    (
+        "try all listener.name.other.ssl.keystore.location=",
+        "a store can be set for all brokers",
+    ),
     ("try 1 metric.reporters=x", "no class is loaded"),
     (
         "listeners=PLAINTEXT://127.0.0.1:{free},",

@@ -2,7 +2,7 @@
 //! each key alone. The broker that gets the request checks the result, for which it needs its own
 //! properties.
 
-use crate::keys::{self, LISTENER_LIMITS, UpdateMode, update_mode};
+use crate::keys::{self, LISTENER_LIMITS, UpdateMode, is_store_key, update_mode};
 use crate::network::configured_listeners;
 use crate::node_limits::{check_local_retention, check_node};
 use crate::settings::long;
@@ -76,7 +76,7 @@ pub fn check_cluster_wide<'a>(
     names: impl IntoIterator<Item = &'a str>,
 ) -> Result<(), InvalidConfig> {
     let is_per_broker = |name: &&str| match keys::listener_key(name) {
-        Some(key) => !LISTENER_LIMITS.contains(&key.name()),
+        Some(key) => !LISTENER_LIMITS.contains(&key.name()) && !is_store_key(key.name()),
         None => update_mode(name) == UpdateMode::PerBroker,
     };
     refuse_keys(
@@ -289,6 +289,30 @@ fn without_origin(error: ConfigError) -> InvalidConfig {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::is_listener_rule;
+
+    #[test]
+    fn stores_and_cordons_can_be_set_for_all_brokers_but_rules_cannot() {
+        for name in [
+            "cordoned.log.dirs",
+            "listener.name.client.ssl.keystore.location",
+            "listener.name.client.ssl.truststore.password",
+            "sasl.kerberos.service.name",
+        ] {
+            assert_eq!(check_cluster_wide([name]), Ok(()));
+            assert!(!is_listener_rule(name), "{name}");
+        }
+
+        for name in [
+            "listeners",
+            "listener.name.client.plain.sasl.jaas.config",
+            "listener.name.client.ssl.client.auth",
+            "ssl.client.auth",
+        ] {
+            assert!(check_cluster_wide([name]).is_err(), "{name}");
+            assert!(is_listener_rule(name), "{name}");
+        }
+    }
 
     #[test]
     fn changes_that_a_running_broker_cannot_apply_are_refused() {

@@ -56,8 +56,8 @@ pub use error::{ConfigError, InvalidConfig};
 pub use group::{Assignor, ConsumerGroupConfig, GroupConfig, StreamsGroupConfig};
 pub use key::{Check, Default, Key, Kind};
 pub use keys::{
-    broker_key, broker_keys, dynamic_key, is_listener_setting, own_keys, security_keys, topic_key,
-    topic_keys,
+    broker_key, broker_keys, dynamic_key, is_listener_rule, is_listener_setting, own_keys,
+    security_keys, topic_key, topic_keys,
 };
 pub use milena_types::{AllowList, ForbiddenPath, PathRules, SecurityProtocol};
 pub use node::connections::ConnectionsConfig;

@@ -267,7 +267,7 @@ impl ControllerService {
         }
 
         // Nobody would find out whether the broker can apply the setting.
-        if is_direct && let Some(key) = decoded.listener_setting() {
+        if is_direct && let Some(key) = decoded.listener_rule() {
             let message =
                 format!("Only the broker itself can check {key}: send the request there.");
             let error = ApiError::new(ErrorCode::InvalidRequest, message);

@@ -166,8 +166,21 @@ pub fn is_listener_setting(name: &str) -> bool {
     let Some(key) = dynamic_key(name) else {
         return false;
     };
+
+    // No listener has Kerberos, so its keys decide nothing.
+    if name.starts_with("sasl.kerberos.") {
+        return false;
+    }
+
     let is_of_security = security_keys().any(|security| security.name() == key.name());
     name == "listeners" || (is_of_security && !LISTENER_LIMITS.contains(&key.name()))
+}
+
+/// Whether `name` is a setting of listeners other than a key store or a trust store. A broker that
+/// cannot use a store goes on with the earlier one, but one that cannot apply a rule does not start.
+pub fn is_listener_rule(name: &str) -> bool {
+    let is_store = listener_key(name).is_some_and(|key| is_store_key(key.name()));
+    is_listener_setting(name) && !is_store
 }
 
 /// Whether `name` is the broker key that a topic key inherits from first.

@@ -26,6 +26,16 @@ pub(super) static KEYS: &[Key] = &[
              sasl.jaas.config. The option of this name in KAFKA_OPTS sets it too.",
         ),
     key(
+        "milena.allow.listener.fallback",
+        Kind::Boolean,
+        Text("false"),
+        Any,
+    )
+    .supported(
+        "Whether a broker starts although it cannot apply the dynamic settings of a listener. \
+         That listener then follows the properties. Set it only to correct those settings.",
+    ),
+    key(
         "milena.allow.open.listeners",
         Kind::Boolean,
         Text("true"),

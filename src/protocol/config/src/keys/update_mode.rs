@@ -15,10 +15,11 @@ pub(crate) enum UpdateMode {
 }
 
 /// The keys that can be set for one broker or for all, beside the defaults of topics and the
-/// replication quotas.
+/// replication quotas. Kafka takes `cordoned.log.dirs` and `sasl.kerberos.*` only for one broker.
 pub(super) const CLUSTER_WIDE: &[&str] = &[
     "background.threads",
     "config.providers",
+    "cordoned.log.dirs",
     "errors.deadletterqueue.auto.create.topics.enable",
     "errors.deadletterqueue.topic.name.prefix",
     "follower.fetch.last.tiered.offset.enable",
@@ -54,24 +55,23 @@ pub(super) const CLUSTER_WIDE: &[&str] = &[
     "remote.log.manager.fetch.max.bytes.per.second",
     "remote.log.manager.follower.thread.pool.size",
     "remote.log.reader.threads",
-    "share.coordinator.cached.buffer.max.bytes",
-    "transaction.partition.verification.enable",
-];
-
-/// The keys that can be set for one broker only.
-pub(super) const PER_BROKER: &[&str] = &[
-    "cordoned.log.dirs",
-    "listener.security.protocol.map",
-    "listeners",
-    "principal.builder.class",
-    "sasl.enabled.mechanisms",
-    "sasl.jaas.config",
     "sasl.kerberos.kinit.cmd",
     "sasl.kerberos.min.time.before.relogin",
     "sasl.kerberos.principal.to.local.rules",
     "sasl.kerberos.service.name",
     "sasl.kerberos.ticket.renew.jitter",
     "sasl.kerberos.ticket.renew.window.factor",
+    "share.coordinator.cached.buffer.max.bytes",
+    "transaction.partition.verification.enable",
+];
+
+/// The keys that can be set for one broker only.
+pub(super) const PER_BROKER: &[&str] = &[
+    "listener.security.protocol.map",
+    "listeners",
+    "principal.builder.class",
+    "sasl.enabled.mechanisms",
+    "sasl.jaas.config",
     "sasl.login.refresh.buffer.seconds",
     "sasl.login.refresh.min.period.seconds",
     "sasl.login.refresh.window.factor",

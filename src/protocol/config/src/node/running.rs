@@ -2,14 +2,13 @@
 
 use std::sync::Arc;
 
-use crate::keys::{is_store_key, listener_key};
 use crate::network::Network;
 use crate::node::server::CleanerConfig;
 use crate::settings::{flag, long};
 use crate::sources::providers::refuse_variable;
 use crate::{
     ConfigError, ConnectionsConfig, Dynamic, GroupConfig, SecurityConfig, ServerConfig, Settings,
-    TlsSettings, is_listener_setting,
+    TlsSettings, is_listener_rule,
 };
 
 /// The part of a broker's configuration that can change while it runs, except for its listeners.
@@ -53,7 +52,7 @@ impl ServerConfig {
     /// controllers.
     pub fn with_listeners_of(&self, dynamic: Dynamic<'_>) -> Result<ServerConfig, ConfigError> {
         for (name, text) in dynamic.iter() {
-            if sets_more_than_a_store(name) {
+            if is_listener_rule(name) {
                 refuse_variable(name, text)?;
             }
         }
@@ -107,11 +106,6 @@ impl ServerConfig {
 impl Dynamic<'_> {
     /// Whether they decide who may use a listener in other ways than by its stores.
     pub fn has_listener_rules(&self) -> bool {
-        self.iter().any(|(name, _)| sets_more_than_a_store(name))
+        self.iter().any(|(name, _)| is_listener_rule(name))
     }
-}
-
-fn sets_more_than_a_store(name: &str) -> bool {
-    let is_store = listener_key(name).is_some_and(|key| is_store_key(key.name()));
-    is_listener_setting(name) && !is_store
 }

@@ -51,6 +51,8 @@ pub struct SecurityConfig {
     pub quota_window: QuotaWindow,
     /// `controller.quota.window.*`.
     pub controller_quota_window: QuotaWindow,
+    /// `milena.allow.listener.fallback`.
+    pub allows_listener_fallback: bool,
     /// `milena.allow.open.listeners`.
     pub allows_open_listeners: bool,
     /// `milena.audit.log`: the file for audit events. `None`: the node's log.
@@ -176,6 +178,7 @@ impl SecurityConfig {
             },
             quota_window: window(settings, "quota.window"),
             controller_quota_window: window(settings, "controller.quota.window"),
+            allows_listener_fallback: flag(settings, "milena.allow.listener.fallback"),
             allows_open_listeners: flag(settings, "milena.allow.open.listeners"),
             audit_log: source.text("milena.audit.log"),
         })

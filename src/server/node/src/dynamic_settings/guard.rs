@@ -6,7 +6,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use milena_broker::{Broker, ControllerPort, NoController};
-use milena_config::{Dynamic, is_listener_setting};
+use milena_config::{Dynamic, is_listener_rule, is_listener_setting};
 use milena_metadata::{
     BrokerChange, CommittedReply, ConfigResource, Image, Reply, Request, Requester, dynamic,
 };
@@ -110,7 +110,7 @@ impl Alteration {
         }
 
         let before = dynamic(&image, file.node_id);
-        let named = request.listener_setting().map(str::to_owned);
+        let named = request.broker_key(is_listener_setting).map(str::to_owned);
         let of_listeners = changes.iter().find_map(|change| {
             let after = self.after(before, change)?;
             let is_named = named.is_some() && !change.name.is_empty();
@@ -183,7 +183,7 @@ impl Alteration {
         }
 
         // Kafka refuses every change of another broker. Here a broker that is down can be cordoned,
-        // or freed of a bad setting. But only a broker itself can check its listeners.
+        // or freed of a bad setting. But only a broker itself can check the rules of its listeners.
         let stored = image.overrides(&ConfigResource {
             kind: ConfigResource::BROKER,
             name: change.name.clone(),
@@ -192,7 +192,7 @@ impl Alteration {
             .after
             .iter()
             .filter(|(key, value)| stored.get(*key) != Some(*value));
-        if new.any(|(key, _)| is_listener_setting(key)) {
+        if new.any(|(key, _)| is_listener_rule(key)) {
             return Err(format!(
                 "Unexpected broker id, expected {}, but received {}",
                 file.node_id, change.name

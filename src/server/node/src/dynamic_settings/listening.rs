@@ -109,12 +109,14 @@ impl Listening {
         if let Err(problem) = self.secure(&mut state, stored).await {
             // With the rules of the file, a listener could let in clients whom an administrator has
             // locked out. With its stores it works as it did before they were changed.
-            if stored.has_listener_rules() {
+            // The fallback is for a node that is its own controller: it must run to be corrected.
+            if stored.has_listener_rules() && !self.file.security.allows_listener_fallback {
                 return Err(StartError::Security(format!(
-                    "the dynamic settings of this broker cannot be applied: {problem}"
+                    "the dynamic settings of this broker cannot be applied: {problem}; to correct \
+                     them, start it once with milena.allow.listener.fallback=true"
                 )));
             }
-            tracing::error!("the TLS stores of the properties stay in use: {problem}");
+            tracing::error!("a listener keeps the settings of the properties: {problem}");
         }
         self.limit(&mut state, &snapshot.config.connections).await;
 

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use milena_config::is_listener_setting;
+use milena_config::is_listener_rule;
 use milena_wire::Str;
 
 use super::alter_configs::{DELETE, altered_under};
@@ -65,7 +65,12 @@ impl Request {
     }
 
     /// A key that it sets and that only the broker itself can check, if there is one.
-    pub fn listener_setting(&self) -> Option<&str> {
+    pub fn listener_rule(&self) -> Option<&str> {
+        self.broker_key(is_listener_rule)
+    }
+
+    /// The first key that it sets for a broker and that `is_wanted`.
+    pub fn broker_key(&self, is_wanted: fn(&str) -> bool) -> Option<&str> {
         let mut set: Vec<(i8, &Str)> = Vec::new();
         match self {
             Request::AlterConfigs(request) => {
@@ -87,9 +92,7 @@ impl Request {
         }
 
         set.into_iter()
-            .find(|(kind, name)| {
-                *kind == ConfigResource::BROKER && is_listener_setting(name.as_str())
-            })
+            .find(|(kind, name)| *kind == ConfigResource::BROKER && is_wanted(name.as_str()))
             .map(|(_, name)| name.as_str())
     }
 }
