@@ -21,6 +21,8 @@ const PLAIN_LOCKS: &[&str] = &[
     "src/sql/sql-core/src/eval/work.rs",
     // a flag that is written under the lock of the snapshot
     "src/server/broker/src/metadata_view.rs",
+    // counts that are only reported
+    "src/base/metrics/src/latency.rs",
     // used by one task only
     "src/net/rpc/src/service.rs",
     // they only write logs
