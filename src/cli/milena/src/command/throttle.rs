@@ -34,7 +34,7 @@ const ALL: &str = "*";
 pub struct Throttle {
     /// Our entries for both lists of each topic, as partition:broker.
     entries: BTreeMap<TopicName, [Vec<String>; 2]>,
-    /// Bytes per second; `None` if the cluster has a user's rates.
+    /// Bytes per second; `None` if the cluster has a user's rates, or if nothing is copied.
     rate: Option<u64>,
 }
 
@@ -52,10 +52,14 @@ impl Throttle {
             senders.extend(planned.from.iter().map(|id| format!("{index}:{id}")));
             receivers.extend(planned.added().map(|id| format!("{index}:{id}")));
         }
+
+        // Without entries, rates would throttle nothing of ours, and no mark would tell of them.
+        let rate = rate.filter(|_| !entries.is_empty());
         Throttle { entries, rate }
     }
 
-    /// Sets the lists before the rates, so that no rate of ours is ever without its mark.
+    /// Sets the lists before the rates, so that the mark is there first. A list of all replicas
+    /// cannot take it.
     pub async fn set(&self, client: &Client) -> Result<(), Problem> {
         let mark = if self.rate.is_some() {
             MARK_WITH_RATES
@@ -259,6 +263,9 @@ mod tests {
         let [senders, receivers] = &Throttle::new(&moves, None).entries["t"];
         assert_eq!(senders, &["0:1", "0:2"]);
         assert_eq!(receivers, &["0:3"]);
+
+        assert_eq!(Throttle::new(&moves, Some(9)).rate, Some(9));
+        assert_eq!(Throttle::new(&moves[1..], Some(9)).rate, None);
     }
 
     #[test]

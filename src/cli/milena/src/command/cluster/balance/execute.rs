@@ -38,8 +38,13 @@ pub async fn run(
         bytes: copied_bytes(all),
     };
 
-    for batch in earlier.chunks(BATCH).chain(planned.chunks(BATCH)) {
-        check_receivers(client, batch).await?;
+    let earlier_batches = earlier.chunks(BATCH).map(|batch| (batch, false));
+    let planned_batches = planned.chunks(BATCH).map(|batch| (batch, true));
+    for (batch, is_new) in earlier_batches.chain(planned_batches) {
+        if is_new {
+            check_unchanged(client, batch).await?;
+            check_receivers(client, batch).await?;
+        }
 
         let throttle = Throttle::new(batch, rate);
         throttle.set(client).await?;
@@ -63,8 +68,24 @@ fn copied_bytes<'a>(moves: impl IntoIterator<Item = &'a PlannedMove>) -> u64 {
     sizes.fold(0, u64::saturating_add)
 }
 
+/// Checks that nobody has moved the partitions of `batch` since the plan. Their planned moves would
+/// undo that, and could bring replicas back to a broker that was drained.
+async fn check_unchanged(client: &Client, batch: &[PlannedMove]) -> Result<(), Problem> {
+    until_metadata(client, async |cluster| {
+        for planned in batch {
+            let info = partition_in(cluster, &planned.partition);
+            if info.is_some_and(|info| info.replicas != planned.from) {
+                let partition = &planned.partition;
+                return Err(format!("{partition} was moved after the plan was made"));
+            }
+        }
+        Ok(())
+    })
+    .await
+}
+
 /// A balance can take hours, in which a broker may fail or be drained.
-async fn check_receivers(client: &Client, batch: &[PlannedMove]) -> Result<(), Problem> {
+pub async fn check_receivers(client: &Client, batch: &[PlannedMove]) -> Result<(), Problem> {
     let open = open_brokers(client).await?;
     let mut receivers = batch.iter().flat_map(PlannedMove::added);
     match receivers.find(|id| !open.contains(id)) {

@@ -96,14 +96,19 @@ pub async fn run(host: &Host, options: Balance) -> Result<(), Problem> {
         return Ok(());
     }
 
+    // This comes first, so that a refusal leaves the moves in progress under their throttle.
+    let earlier = Vec::from_iter(under_way.iter().map(|begun| as_move(begun, &sizes)));
+    execute::check_receivers(client, &earlier)
+        .await
+        .map_err(|problem| format!("{problem}; {HOW_TO_GO_ON}"))?;
+
     let mut signals = host
         .shutdown_signal()
         .map_err(|error| format!("cannot wait for signals: {error}"))?;
     let rate = take_over_throttle(client, &topics, options.throttle).await?;
-    let earlier = under_way.iter().map(|begun| as_move(begun, &sizes));
 
     let done = select! {
-        done = execute::run(client, earlier.collect(), plan.moves, rate, report) => done,
+        done = execute::run(client, earlier, plan.moves, rate, report) => done,
         _ = signals.next() => Err("interrupted".to_owned()),
     };
     done.map_err(|problem| format!("{problem}; {HOW_TO_GO_ON}"))

@@ -20,43 +20,71 @@ const ANSWER_MAX: Duration = Duration::from_secs(3);
 /// What a stop of each of `nodes` alone would do now.
 pub async fn verdicts(client: &Client, nodes: &[Node]) -> Result<Vec<StopVerdict>, Problem> {
     let (_, quorum) = quorum::describe(client).await?;
-    let mut voters = Voter::all_of(&quorum);
-    let mut cluster = client
+    let cluster = client
         .list_topics()
         .await
         .map_err(|error| error.to_string())?;
-    let minimums = minimums(client, &cluster).await?;
 
-    // A broker that has just died stays in the ISRs until the controller fences it.
-    let silent = silent_brokers(client, &cluster).await;
-    for topic in cluster.topics.values_mut() {
-        for partition in topic.partitions.values_mut() {
-            partition.isr.retain(|replica| !silent.contains(replica));
+    let survey = Survey {
+        voters: Voter::all_of(&quorum),
+        minimums: minimums(client, &cluster).await?,
+        silent: silent_brokers(client, &cluster).await,
+        cluster,
+    };
+    nodes.iter().map(|node| survey.verdict(node.id)).collect()
+}
+
+/// One look at the cluster.
+struct Survey {
+    voters: Vec<Voter>,
+    minimums: BTreeMap<TopicName, usize>,
+    /// The brokers that are not fenced, but did not answer.
+    silent: BTreeSet<NodeId>,
+    cluster: Cluster,
+}
+
+impl Survey {
+    fn verdict(&self, node: NodeId) -> Result<StopVerdict, Problem> {
+        // A broker that has just died stays in the ISRs until the controller fences it, so nothing
+        // may rely on a silent one. But it may only be slow, and then its own stop does harm.
+        let is_working = |id: &NodeId| *id == node || !self.silent.contains(id);
+
+        let mut voters = self.voters.clone();
+        for voter in &mut voters {
+            voter.is_caught_up &= is_working(&voter.id);
         }
-    }
-    for voter in &mut voters {
-        voter.is_caught_up &= !silent.contains(&voter.id);
-    }
 
-    let mut partitions = Vec::new();
-    for (topic, info) in &cluster.topics {
-        // The broker that was asked for the settings may not know a new topic yet.
-        let minimum = minimums
-            .get(topic)
-            .ok_or_else(|| format!("{MIN_INSYNC_REPLICAS} of topic {topic} is unknown"))?;
-        for (index, partition) in &info.partitions {
-            partitions.push(PartitionState {
-                topic,
-                index: *index,
-                replicas: &partition.replicas,
-                isr: &partition.isr,
-                min_insync_replicas: *minimum,
-            });
+        // A partition without a leader loses nothing, and may be waiting for this very node.
+        let mut cluster = self.cluster.clone();
+        for topic in cluster.topics.values_mut() {
+            topic
+                .partitions
+                .retain(|_, partition| partition.leader != NodeId::NONE);
+            for partition in topic.partitions.values_mut() {
+                partition.isr.retain(is_working);
+            }
         }
-    }
 
-    let verdict = |node: &Node| check_stop(node.id, partitions.iter().copied(), &voters);
-    Ok(nodes.iter().map(verdict).collect())
+        let mut partitions = Vec::new();
+        for (topic, info) in &cluster.topics {
+            // The broker that was asked for the settings may not know a new topic yet.
+            let minimum = self
+                .minimums
+                .get(topic)
+                .ok_or_else(|| format!("{MIN_INSYNC_REPLICAS} of topic {topic} is unknown"))?;
+            for (index, partition) in &info.partitions {
+                partitions.push(PartitionState {
+                    topic,
+                    index: *index,
+                    replicas: &partition.replicas,
+                    isr: &partition.isr,
+                    min_insync_replicas: *minimum,
+                });
+            }
+        }
+
+        Ok(check_stop(node, partitions, &voters))
+    }
 }
 
 async fn minimums(
@@ -165,4 +193,53 @@ pub async fn check_broker(client: &Client, id: NodeId) -> Result<(), Problem> {
         return Err(format!("it does not lead {first} again"));
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use milena_client::{PartitionInfo, TopicInfo};
+    use milena_types::{LeaderEpoch, PartitionIndex};
+
+    use super::*;
+
+    /// Whether node 1 may stop. One partition is on the nodes 1 to 3, and needs two of them.
+    fn may_stop(leader: NodeId, isr: &[i32], silent: &[i32]) -> bool {
+        let name = TopicName::new("t").unwrap();
+        let partition = PartitionInfo {
+            leader,
+            leader_epoch: LeaderEpoch(0),
+            replicas: (1..=3).map(NodeId).collect(),
+            isr: isr.iter().copied().map(NodeId).collect(),
+            offline: Vec::new(),
+        };
+        let topic = TopicInfo {
+            id: Default::default(),
+            is_internal: false,
+            partitions: [(PartitionIndex(0), partition)].into(),
+        };
+        let survey = Survey {
+            voters: Vec::new(),
+            minimums: [(name.clone(), 2)].into(),
+            silent: silent.iter().copied().map(NodeId).collect(),
+            cluster: Cluster {
+                topics: [(name, topic)].into(),
+                ..Cluster::default()
+            },
+        };
+        survey.verdict(NodeId(1)).unwrap().is_safe()
+    }
+
+    #[test]
+    fn a_silent_broker_is_neither_relied_on_nor_taken_for_stopped() {
+        assert!(may_stop(NodeId(1), &[1, 2, 3], &[]));
+        assert!(may_stop(NodeId(1), &[1, 2, 3], &[1]));
+        assert!(!may_stop(NodeId(1), &[1, 2, 3], &[2]));
+        assert!(!may_stop(NodeId(1), &[1, 2], &[1]));
+    }
+
+    #[test]
+    fn the_last_replica_of_an_offline_partition_may_restart() {
+        assert!(!may_stop(NodeId(1), &[1], &[]));
+        assert!(may_stop(NodeId::NONE, &[1], &[]));
+    }
 }

@@ -65,7 +65,9 @@ impl Watch {
 
     /// Checks that the process has ended. Call it often: that keeps the connection from being idle.
     pub async fn check_ended(&self, client: &Client) -> Result<(), Problem> {
-        if !self.node.is_running {
+        // A node that is fenced or lags can still have a process. That could recover before its
+        // restart has begun, and then the next node would stop together with it.
+        if !self.node.is_running && self.connection.is_none() {
             return Ok(());
         }
         let Some(connection) = &self.connection else {
