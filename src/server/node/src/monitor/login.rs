@@ -2,7 +2,7 @@
 //! and Describe on the cluster. Health needs neither.
 //!
 //! As for the other HTTP services, `milena_access` checks a user by logging in with its password or
-//! token. It does so at a listener on the loopback address that only this file knows.
+//! token. It does so at a listener on the loopback address that serves nothing else.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -18,6 +18,7 @@ use milena_runtime::{BoxFuture, Listener, Runtime};
 use milena_security::sasl::{Credentials, Mechanism};
 
 use super::lanes::Jobs;
+use super::login_service::OnlyLogins;
 use super::parts::Parts;
 use crate::error::StartError;
 use crate::security::{self, BrokerCredentials, NodeSecurity};
@@ -75,7 +76,7 @@ impl UserLogins {
         let (service, credentials): (Arc<dyn Service>, Arc<dyn Credentials>) =
             match (&parts.broker, &parts.controller) {
                 (Some(broker), _) => (
-                    Arc::new(BrokerService(broker.clone())),
+                    Arc::new(OnlyLogins(BrokerService(broker.clone()))),
                     Arc::new(BrokerCredentials(broker.clone())),
                 ),
                 (None, Some(controller)) => (controller.for_http_users(), controller.credentials()),

@@ -6,6 +6,7 @@
 mod health;
 mod lanes;
 mod login;
+mod login_service;
 mod parts;
 mod routes;
 mod safe_stop;
