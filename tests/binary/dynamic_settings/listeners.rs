@@ -5,6 +5,7 @@ use std::path::Path;
 
 use super::connect;
 use crate::security::{make_certificates, run};
+use crate::support::metrics::Scrape;
 use crate::support::{Scratch, Server, Starting, free_port, host, milena};
 
 const PLAIN: &str = "org.apache.kafka.common.security.plain.PlainLoginModule required";
@@ -175,7 +176,14 @@ fn a_node_that_cannot_demand_certificates_as_it_was_told_does_not_start() {
 #[test]
 fn a_listener_is_opened_and_closed() {
     let host = host();
-    let mut node = Node::new("PLAINTEXT", "");
+    let metrics_port = free_port();
+    let metrics = format!("http.listeners=metrics://127.0.0.1:{metrics_port}");
+    let mut node = Node::new("PLAINTEXT", &metrics);
+    let series = || {
+        let name = "kafka_server_socket_server_metrics_connection_count";
+        let scrape = Scrape::of(metrics_port);
+        scrape.values(name, &[("listener", "MORE")]).len()
+    };
     let port = free_port();
     let with = |node: &Node, address: &str| {
         node.alter(&[
@@ -190,10 +198,13 @@ fn a_listener_is_opened_and_closed() {
 
     with(&node, &format!("127.0.0.1:{port}")).unwrap();
     assert!(connect(&host, port).is_some());
+    assert_eq!(series(), 1);
     node.restart();
     assert!(connect(&host, port).is_some());
+    assert_eq!(series(), 1);
 
     node.alter(&["--unset", "listeners"]).unwrap();
     assert!(connect(&host, port).is_none());
+    assert_eq!(series(), 0);
     assert!(connect(&host, node.controller).is_some());
 }

@@ -277,7 +277,8 @@ impl Node {
 
         self.monitor.update(|parts| {
             parts.broker = Some(broker.clone());
-            parts.add_listeners("broker", &self.servers, shared);
+            parts.broker_listeners = Some(self.listening.metrics.clone());
+            parts.limits.push(("broker", shared));
         });
         self.broker = Some(broker);
         Ok(())
@@ -430,7 +431,12 @@ fn serve_controllers(
         security,
         &service.credentials(),
     );
-    monitor.update(|parts| parts.add_listeners("controller", &servers, limits));
+    if !servers.is_empty() {
+        monitor.update(|parts| {
+            parts.controller_listeners = servers.iter().map(Server::metrics).collect();
+            parts.limits.push(("controller", limits));
+        });
+    }
     servers
 }
 

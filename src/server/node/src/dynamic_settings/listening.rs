@@ -11,7 +11,7 @@ use milena_config::{
 };
 use milena_metadata::dynamic;
 use milena_probe::sometimes;
-use milena_rpc::{ConnectionQuotas, ListenerLimits, Server, ServerControl};
+use milena_rpc::{ConnectionQuotas, ListenerLimits, ListenerMetrics, Server, ServerControl};
 use milena_runtime::sync::Mutex;
 use milena_runtime::{Lane, Runtime, Shared, Task};
 use milena_security::sasl::Credentials;
@@ -19,6 +19,9 @@ use milena_security::sasl::Credentials;
 use crate::error::StartError;
 use crate::listeners::{self, BoundListener};
 use crate::security::{self, NodeSecurity};
+
+/// The counts of the broker's open listeners, by name. A scrape does not wait for a change.
+pub(crate) type MetricsByListener = Shared<BTreeMap<String, Arc<ListenerMetrics>>>;
 
 /// The listeners of a node.
 pub(crate) struct Listening {
@@ -29,6 +32,7 @@ pub(crate) struct Listening {
     broker: Shared<Option<Arc<Broker>>>,
     /// `None` unless clients are served. It is locked during a check and during a change.
     state: Mutex<Option<State>>,
+    pub(crate) metrics: MetricsByListener,
 }
 
 /// Starts the server of a listener for clients and brokers.
@@ -74,6 +78,7 @@ impl Listening {
             file: file.clone(),
             broker: runtime.shared(None),
             state: Mutex::new(None),
+            metrics: runtime.shared(BTreeMap::new()),
         })
     }
 
@@ -125,6 +130,7 @@ impl Listening {
             if let Some(open) = state.open.get_mut(&bound.config.name) {
                 let started = (state.serving.serve)(&state.config, &state.serving.security, bound);
                 open.control = started.first().map(Server::control);
+                self.add_metrics(started.first());
                 servers.extend(started);
             }
         }
@@ -133,6 +139,14 @@ impl Listening {
         state.following = Some(self.follow(broker, &snapshot.config));
         *locked = Some(state);
         Ok(servers)
+    }
+
+    fn add_metrics(&self, server: Option<&Server>) {
+        if let Some(server) = server {
+            let name = server.name().to_owned();
+            self.metrics
+                .with_now(|all| all.insert(name, server.metrics()));
+        }
     }
 
     /// Applies each configuration of `broker` after `first`.
@@ -187,6 +201,7 @@ impl Listening {
                 outcome = outcome.and(changed);
                 state.open.insert(name, open);
             } else {
+                self.metrics.with_now(|all| all.remove(&name));
                 open.close().await;
             }
         }
@@ -275,6 +290,7 @@ impl Listening {
             let mut open = Open::new(listener, &state.config);
             open.added = (state.serving.serve)(&state.config, &state.serving.security, bound).pop();
             open.control = open.added.as_ref().map(Server::control);
+            self.add_metrics(open.added.as_ref());
             state.open.insert(listener.name.clone(), open);
         }
     }

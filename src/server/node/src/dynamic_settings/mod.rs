@@ -6,4 +6,4 @@ mod guard;
 mod listening;
 
 pub(crate) use guard::guard;
-pub(crate) use listening::{Listening, Serving};
+pub(crate) use listening::{Listening, MetricsByListener, Serving};

@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use milena_broker::Broker;
 use milena_controller::{Channel, ControllerService};
-use milena_rpc::{Limits, ListenerMetrics, Server};
+use milena_rpc::{Limits, ListenerMetrics};
 
+use crate::dynamic_settings::MetricsByListener;
 use crate::quorum::Member;
 use crate::tls_stores::TlsStores;
 
@@ -34,22 +35,9 @@ pub(crate) struct Parts {
     pub(crate) channel: Option<Channel>,
     pub(crate) controller: Option<Arc<ControllerService>>,
     pub(crate) broker: Option<Arc<Broker>>,
-    pub(crate) listeners: Vec<Arc<ListenerMetrics>>,
+    pub(crate) controller_listeners: Vec<Arc<ListenerMetrics>>,
+    /// Dynamic settings open and close these while the node runs.
+    pub(crate) broker_listeners: Option<MetricsByListener>,
     /// The limits that the listeners of a role share, with the name of that role.
     pub(crate) limits: Vec<(&'static str, Limits)>,
-}
-
-impl Parts {
-    /// Adds the listeners of the role `scope`, which share `limits`.
-    pub(crate) fn add_listeners(
-        &mut self,
-        scope: &'static str,
-        servers: &[Server],
-        limits: Limits,
-    ) {
-        if !servers.is_empty() {
-            self.listeners.extend(servers.iter().map(Server::metrics));
-            self.limits.push((scope, limits));
-        }
-    }
 }

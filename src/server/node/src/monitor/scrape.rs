@@ -61,8 +61,13 @@ impl Scraper {
         for (scope, limits) in &parts.limits {
             limits.report_metrics(scope, &mut report);
         }
-        for listener in &parts.listeners {
+        for listener in &parts.controller_listeners {
             listener.report_metrics(&mut report);
+        }
+        if let Some(listeners) = &parts.broker_listeners {
+            for listener in listeners.with_now(|all| all.clone()).values() {
+                listener.report_metrics(&mut report);
+            }
         }
         if let Some(member) = &parts.member {
             member.metalog.report_metrics(&mut report);
