@@ -52,7 +52,10 @@ groups:
   - name: milena-partitions
     rules:
       - alert: MilenaNoSingleController
-        expr: sum by (job) (kafka_controller_kafkacontroller_activecontrollercount) != 1
+        # Each node adds a zero, so that there is a sum even if only brokers are left.
+        expr: |
+          sum by (job) (kafka_controller_kafkacontroller_activecontrollercount or 0 * milena_node_info)
+            != 1
         for: 10s
         labels:
           severity: critical
