@@ -118,4 +118,7 @@ guarantees! {
                wrong",
     "D8" runs "While a core of nodes is up and connected, records with acks=all, commits, \
                rebalances and transactions end within a bound that follows from the faults",
+    "M1" runs "No counter in the metrics of a node falls while its process lives",
+    "M2" runs "Once all faults are repaired, every node is ready, and the metrics show one active \
+               controller and no partition that is offline or under-replicated",
 }

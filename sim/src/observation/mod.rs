@@ -2,6 +2,7 @@
 
 mod group;
 mod payload;
+mod scrape;
 mod stall;
 mod transaction;
 mod voter;
@@ -24,6 +25,7 @@ pub use group::{
     DescribedMember, GroupState, MemberId, OfGroup, OfHeartbeats, OfMember, OfRegister,
 };
 pub use payload::{Payload, RecordId};
+pub use scrape::Scrape;
 pub use stall::{Awaited, Stall};
 pub use transaction::{CommittedRead, OfTransaction};
 pub use voter::{Ballot, OfVoter};
@@ -433,6 +435,8 @@ pub enum Observation {
         /// The event.
         what: OfVoter,
     },
+    /// A client has read the metrics of a node.
+    Scraped(Scrape),
     /// A client has waited for the cluster.
     Waited(Stall),
     /// The state of a partition at one moment, if the leader according to the metadata leads.
@@ -657,6 +661,7 @@ impl fmt::Display for Observation {
             Self::Log { tp, batches } => write!(f, "log {tp}: {} batches", batches.len()),
             Self::Rotted { tp, rot } => write!(f, "rot in {}: {rot:?}", log_of(*tp)),
             Self::Voter { node, what } => write!(f, "voter {node}: {what:?}"),
+            Self::Scraped(scrape) => write!(f, "{scrape}"),
             Self::Waited(stall) => write!(f, "stall {stall}"),
             Self::Misdirected => f.write_str("writes go astray"),
             Self::CleanStop {
@@ -781,6 +786,7 @@ impl Observation {
             Observation::Quorum { .. } => "Quorum",
             Observation::Metadata { .. } => "Metadata",
             Observation::Voter { .. } => "Voter",
+            Observation::Scraped(_) => "Scraped",
             Observation::Waited(_) => "Waited",
             Observation::Standing { .. } => "Standing",
             Observation::Replicas { .. } => "Replicas",

@@ -84,6 +84,7 @@ oracles! {
     cleanup::compacted_read,
     progress::liveness,
     progress::delay,
+    progress::counters,
     cleanup::log_start,
     cleanup::retained,
     topic::reborn,

@@ -13,6 +13,7 @@ pub(crate) const COMPACT_GROUPS: &str = "compact-groups";
 pub(crate) const DISTURB_MEMBER: &str = "disturb-member";
 pub(crate) const GROUP_MEMBER: &str = "group-member";
 pub(crate) const HEARTBEATS: &str = "heartbeats";
+pub(crate) const MONITOR: &str = "monitor";
 pub(crate) const MOVE_DIRECTORY: &str = "move-directory";
 pub(crate) const REASSIGN: &str = "reassign";
 pub(crate) const RECREATE_TOPIC: &str = "recreate-topic";
@@ -32,6 +33,11 @@ pub struct Act {
 }
 
 impl Plan {
+    /// Whether the nodes serve metrics and health, because a client asks for them.
+    pub(crate) fn is_monitored(&self) -> bool {
+        self.acts.iter().any(|act| act.kind == MONITOR)
+    }
+
     /// The directories of partitions that may leave a node or disk.
     pub(crate) fn moved(&self) -> BTreeSet<String> {
         let mut moved = BTreeSet::new();

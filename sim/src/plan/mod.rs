@@ -35,6 +35,8 @@ pub const PORT: u16 = 9092;
 pub(crate) const CONTROLLER_PORT: u16 = 9093;
 /// The port of the broker listener, if a plan has one.
 const BROKER_PORT: u16 = 9094;
+/// The port of the `metrics://` listener, if a plan has one.
+pub(crate) const METRICS_PORT: u16 = 9404;
 /// The largest replication factor (`default.replication.factor`).
 const REPLICAS_MAX: u16 = 3;
 /// How often new records are required in a run: before and after the last restart, and while a node
@@ -445,6 +447,10 @@ impl Plan {
                  listener.security.protocol.map=\
                  PLAINTEXT:PLAINTEXT,BROKERS:PLAINTEXT,CONTROLLER:PLAINTEXT\n",
             );
+        }
+
+        if self.is_monitored() {
+            text.push_str(&format!("http.listeners=metrics://{host}:{METRICS_PORT}\n"));
         }
 
         if self.nodes > 1 {

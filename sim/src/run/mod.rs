@@ -2,6 +2,7 @@
 //! run.
 
 mod groups;
+mod health;
 mod lag_limit;
 mod outages;
 mod phases;

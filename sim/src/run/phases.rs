@@ -10,6 +10,7 @@ use milena_types::{ErrorCode, Offset, TopicPartition};
 use milena_world::World;
 
 use super::groups::check_groups;
+use super::health::check_health;
 use super::lag_limit::LagLimit;
 use super::outages::watch_outages;
 use super::transactions::{check_transactions, transactions_end};
@@ -393,6 +394,7 @@ async fn check_all(context: &RunContext, plan: &Plan) -> Result<(), String> {
     report_epochs(context, plan).await;
     check_replicas_agree(context, plan).await?;
     check_directories(context).await?;
+    check_health(context, plan).await?;
     report_files(context, plan);
     Ok(())
 }

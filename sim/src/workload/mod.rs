@@ -5,6 +5,7 @@
 mod context;
 mod group_state;
 mod member;
+pub(crate) mod monitoring;
 mod operation;
 mod partitions;
 mod produce;

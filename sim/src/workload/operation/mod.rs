@@ -55,6 +55,7 @@ pub const OPERATIONS: &[&Operation] = &[
     &group::group_member::OPERATION,
     &group::heartbeats::OPERATION,
     &connection::malformed::OPERATION,
+    &connection::monitor::OPERATION,
     &placement::move_directory::OPERATION,
     &connection::noise::OPERATION,
     &connection::pipeline::OPERATION,

@@ -1,8 +1,9 @@
-//! Clients that misbehave on a connection, or check exact replies.
+//! Clients that misbehave on a connection, check exact replies, or ask for metrics.
 
 pub(super) mod crowd;
 pub(super) mod drip;
 pub(super) mod malformed;
+pub(super) mod monitor;
 pub(super) mod noise;
 pub(super) mod pipeline;
 mod raw;

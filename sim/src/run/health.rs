@@ -1,0 +1,79 @@
+//! The last check of a plan whose nodes are monitored: what they report must show a healthy cluster.
+
+use std::time::Duration;
+
+use milena_runtime::Runtime;
+
+use super::wait::{TIMEOUT, last_client};
+use crate::plan::Plan;
+use crate::workload::{RunContext, monitoring};
+
+/// A scrape is large, so it is repeated less often than other checks.
+const SCRAPE_INTERVAL: Duration = Duration::from_secs(2);
+
+/// The metrics of the stock alerts, each with its sum over the nodes of a healthy cluster.
+const HEALTHY: [(&str, f64); 4] = [
+    (
+        "kafka_controller_kafkacontroller_activecontrollercount",
+        1.0,
+    ),
+    ("kafka_controller_kafkacontroller_fencedbrokercount", 0.0),
+    (
+        "kafka_controller_kafkacontroller_offlinepartitionscount",
+        0.0,
+    ),
+    ("kafka_server_replicamanager_underreplicatedpartitions", 0.0),
+];
+
+/// Requires that the nodes report a healthy cluster in time.
+pub(super) async fn check_health(context: &RunContext, plan: &Plan) -> Result<(), String> {
+    if !plan.is_monitored() {
+        return Ok(());
+    }
+
+    let (runtime, _) = last_client(context);
+    let world = &context.cluster.world;
+    let deadline = world.now() + TIMEOUT;
+
+    while let Err(problem) = look(&runtime, plan).await {
+        if world.now() >= deadline {
+            return Err(format!(
+                "the cluster does not look healthy within {TIMEOUT:?} after all faults were \
+                 repaired: {problem}"
+            ));
+        }
+        world.sleep(SCRAPE_INTERVAL).await;
+    }
+    Ok(())
+}
+
+async fn look(runtime: &Runtime, plan: &Plan) -> Result<(), String> {
+    let mut scrapes = Vec::new();
+    for node in (0..plan.nodes).map(Plan::node_name) {
+        monitoring::get(runtime, &node, "/readyz").await?;
+        scrapes.push(monitoring::get(runtime, &node, "/metrics").await?);
+
+        // With all replicas in sync, only too few of them can make a stop unsafe.
+        match monitoring::get(runtime, &node, "/safe-to-stop").await {
+            Ok(_) if plan.nodes == 1 => return Err("the only node may stop".to_owned()),
+            Err(reason) if !reason.contains("with `not safe without more replicas") => {
+                return Err(reason);
+            }
+            Ok(_) | Err(_) => {}
+        }
+    }
+
+    let nodes: Vec<_> = scrapes
+        .iter()
+        .map(|text| monitoring::series(text))
+        .collect();
+    for (name, healthy) in HEALTHY {
+        let sum: Option<f64> = nodes.iter().map(|series| series.get(name)).sum();
+        match sum {
+            None => return Err(format!("a node does not report {name}")),
+            Some(sum) if sum != healthy => return Err(format!("the sum of {name} is {sum}")),
+            Some(_) => {}
+        }
+    }
+    Ok(())
+}

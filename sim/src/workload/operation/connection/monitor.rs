@@ -1,0 +1,91 @@
+//! A monitoring system: scrapes all nodes and asks for their health, several times. Only the nodes of
+//! a plan with this operation have a `metrics://` listener.
+
+use std::time::Duration;
+
+use milena_runtime::Runtime;
+use milena_world::Node;
+
+use crate::observation::{Observation, Scrape};
+use crate::plan::Args;
+use crate::plan::act::MONITOR;
+use crate::workload::operation::Operation;
+use crate::workload::{RunContext, monitoring};
+
+/// The operation.
+pub(crate) const OPERATION: Operation = Operation {
+    name: MONITOR,
+    what: "reads the metrics of all nodes, and asks whether they are ready and may stop",
+    guarantees: &["M1", "M2"],
+    numbers: &["rounds", "pause_us"],
+    words: &[],
+    draw: |work| {
+        let rounds = work.random.between(2, 4);
+        let pause_us = work.random.between(1_000, work.duration_us / 4);
+        let args = Args::new().with("rounds", rounds);
+        work.add(MONITOR, args.with("pause_us", pause_us));
+    },
+    act: |context, runtime, args| {
+        Box::pin(async move {
+            let pause = Duration::from_micros(args.get("pause_us").unwrap_or(1));
+            for _ in 0..args.get("rounds").unwrap_or(1) {
+                for member in context.cluster.members() {
+                    scrape(&context, &runtime, &member.node).await;
+                    ask_for_health(&context, &runtime, &member.node).await;
+                }
+                runtime.sleep(pause).await;
+            }
+        })
+    },
+};
+
+async fn scrape(context: &RunContext, runtime: &Runtime, node: &Node) {
+    let incarnation = node.incarnation();
+    let asked = context.judge.tick();
+    let Ok(text) = monitoring::get(runtime, &node.name(), "/metrics").await else {
+        return;
+    };
+
+    // After a restart it is unknown which process has answered.
+    if node.incarnation() != incarnation {
+        return;
+    }
+
+    let counters = monitoring::series(&text)
+        .into_iter()
+        .filter(|(series, _)| is_lasting_counter(series))
+        .map(|(series, value)| (series.to_owned(), value as u64));
+    context.observe(&Observation::Did { what: MONITOR });
+    context.observe(&Observation::Scraped(Scrape {
+        node: node.name(),
+        incarnation,
+        asked,
+        counters: counters.collect(),
+    }));
+}
+
+/// The counters of a topic end with it, and start at zero if it comes back.
+fn is_lasting_counter(series: &str) -> bool {
+    let (name, labels) = series.split_once('{').unwrap_or((series, ""));
+    let is_counter = name.ends_with("_total") || name.ends_with("_seconds_count");
+    is_counter && !labels.contains("topic=")
+}
+
+/// Under faults any answer may be right. The end of the run requires the good ones.
+async fn ask_for_health(context: &RunContext, runtime: &Runtime, node: &Node) {
+    let name = node.name();
+    let is_alive = monitoring::get(runtime, &name, "/livez").await.is_ok();
+    let is_ready = monitoring::get(runtime, &name, "/readyz").await.is_ok();
+    let may_stop = monitoring::get(runtime, &name, "/safe-to-stop")
+        .await
+        .is_ok();
+
+    if is_alive && !is_ready {
+        let what = "monitor: alive but not ready";
+        context.observe(&Observation::Did { what });
+    }
+    if may_stop {
+        let what = "monitor: safe to stop";
+        context.observe(&Observation::Did { what });
+    }
+}
