@@ -83,6 +83,7 @@ impl Node {
     ) -> Result<Node, StartError> {
         let descriptors = Descriptors::new(runtime, &config);
         let runtime = &descriptors.files.runtime();
+        monitor.update(|parts| parts.descriptors = Some(descriptors.clone()));
 
         let listeners = Listeners::bind(runtime, &config).await?;
         security::check_open_listeners(&config, &listeners)?;

@@ -6,6 +6,7 @@ use milena_broker::Broker;
 use milena_controller::{Channel, ControllerService};
 use milena_rpc::{Limits, ListenerMetrics};
 
+use crate::descriptors::Descriptors;
 use crate::dynamic_settings::MetricsByListener;
 use crate::quorum::Member;
 use crate::tls_stores::TlsStores;
@@ -29,6 +30,7 @@ pub(crate) enum Phase {
 pub(crate) struct Parts {
     pub(crate) phase: Phase,
     pub(crate) cluster_id: String,
+    pub(crate) descriptors: Option<Descriptors>,
     pub(crate) stores: Option<TlsStores>,
     pub(crate) member: Option<Member>,
     /// Leads to the active controller if that is another node.

@@ -61,6 +61,9 @@ impl Scraper {
         for (scope, limits) in &parts.limits {
             limits.report_metrics(scope, &mut report);
         }
+        if let Some(descriptors) = &parts.descriptors {
+            descriptors.report_metrics(&mut report);
+        }
         for listener in &parts.controller_listeners {
             listener.report_metrics(&mut report);
         }
