@@ -15,7 +15,7 @@ pub(crate) const FAMILY: Family = Family {
             let at = schedule.moment();
             let args = Args::new()
                 .with("us", schedule.span(100_000, 8_000_000))
-                .with("limit", schedule.pick(&[16, 32, 64, 128]));
+                .with("limit", schedule.pick(&[8, 8, 16, 32, 64]));
             schedule.add(at, "few-descriptors", args);
         }
     },
