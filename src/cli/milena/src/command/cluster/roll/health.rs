@@ -164,6 +164,14 @@ pub async fn check_voter(
 /// Checks that the broker `id` is in sync for all its partitions, and gives it those that it should
 /// lead. The broker itself is asked, because another one may not have heard of its stop yet.
 pub async fn check_broker(client: &Client, id: NodeId) -> Result<(), Problem> {
+    let running = client
+        .describe_cluster()
+        .await
+        .map_err(|error| error.to_string())?;
+    if !running.brokers.contains_key(&id) {
+        return Err("it does not serve yet".to_owned());
+    }
+
     let under_way = moves::reassignments(client).await?;
     let cluster = client
         .list_topics_at(id)
