@@ -2,7 +2,6 @@
 
 import base64
 import contextlib
-import itertools
 import json
 import subprocess
 import sys
@@ -200,15 +199,17 @@ class Deployment:
 
         kcat = ["kcat", "-q", "-b", self.address("client1")]
         self.background(*kcat, "-X", "auto.commit.interval.ms=500", "-G", GROUP, "orders")
-        producer = self.background(*kcat, "-P", "-K:", "-t", "orders")
-        psql = self.background(*self.postgres.psql())
-        threading.Thread(target=self.feed, args=(producer, psql), daemon=True).start()
+        orders = "".join(f'{number}:{{"amount": {number}}}\n' for number in range(1, 51))
+        self.feed(self.background(*kcat, "-P", "-K:", "-t", "orders"), orders)
+        self.feed(self.background(*self.postgres.psql()), "INSERT INTO notes (note) VALUES ('short');\n")
 
-    def feed(self, producer: subprocess.Popen[bytes], psql: subprocess.Popen[bytes]) -> None:
-        assert producer.stdin and psql.stdin
-        numbers = itertools.count(1)
-        with contextlib.suppress(BrokenPipeError):
-            while not self.stopped.wait(0.5):
-                orders = [f'{number}:{{"amount": {number}}}\n' for number in itertools.islice(numbers, 50)]
-                producer.stdin.write("".join(orders).encode())
-                psql.stdin.write(b"INSERT INTO notes (note) VALUES ('short');\n")
+    def feed(self, process: subprocess.Popen[bytes], text: str) -> None:
+        """Gives `text` to `process` twice a second, as long as it runs."""
+
+        def write() -> None:
+            assert process.stdin
+            with contextlib.suppress(BrokenPipeError):
+                while not self.stopped.wait(0.5):
+                    process.stdin.write(text.encode())
+
+        threading.Thread(target=write, daemon=True).start()
