@@ -275,7 +275,11 @@ class Proof:
     def lost_quorum(self) -> None:
         self.cluster.kill(2)
         self.fires("MilenaNoSingleController")
-        self.fires("MilenaServiceNotReady")
+
+        # Node 1 may lead all that its services read. They outlive it only if it is frozen.
+        self.cluster.nodes[1].send_signal(signal.SIGSTOP)
+        for service in SERVICES:
+            self.fires("MilenaServiceNotReady", instance=self.cluster.address(service))
 
         self.cluster.kill(1)
         self.fires("MilenaAllNodesDown")
