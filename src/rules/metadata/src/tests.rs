@@ -73,7 +73,11 @@ impl ConfigRules for Rules {
     }
 
     fn list_default(&self, name: &str) -> Option<String> {
-        (name == "cleanup.policy").then(|| "delete".to_owned())
+        match name {
+            "cleanup.policy" => Some("delete".to_owned()),
+            "metrics" => Some(String::new()),
+            _ => None,
+        }
     }
 
     fn effective_topic(
