@@ -4,15 +4,18 @@
 //! worker cannot do anything else.
 //!
 //! Writes run on the worker until one takes longer than `STALL`. Then all writes to that disk run
-//! as blocking jobs, until no write has taken that long for `AVOID_FOR`.
+//! as blocking jobs, for a time that grows with the stall. A short stall must not count for long:
+//! on busy cores it mostly means that the thread was preempted, and more switches make that worse.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 /// A write that takes longer than this counts as a stall.
 const STALL: Duration = Duration::from_millis(5);
-/// How long writes run off the workers after a stall.
-const AVOID_FOR: Duration = Duration::from_secs(2);
+/// After a stall, writes run off the workers for this many times its length.
+const AVOID_FACTOR: u32 = 10;
+/// The longest time for which they do.
+const AVOID_MAX: Duration = Duration::from_secs(2);
 
 /// The recent stalls of one disk.
 pub(crate) struct Stalls {
@@ -37,9 +40,11 @@ impl Stalls {
 
     /// Records the duration of a write.
     pub(crate) fn note(&self, began: Instant, ended: Instant) {
-        if ended.saturating_duration_since(began) > STALL {
+        let took = ended.saturating_duration_since(began);
+        if took > STALL {
+            let avoid_for = took.saturating_mul(AVOID_FACTOR).min(AVOID_MAX);
             self.off_workers_until
-                .fetch_max(self.since_origin(ended + AVOID_FOR), Ordering::Relaxed);
+                .fetch_max(self.since_origin(ended + avoid_for), Ordering::Relaxed);
         }
     }
 
@@ -65,21 +70,27 @@ mod tests {
         );
 
         let ended = start + STALL * 3;
+        let until = ended + STALL * 3 * AVOID_FACTOR;
         stalls.note(start, ended);
         assert!(stalls.expected(ended));
-        assert!(stalls.expected(ended + AVOID_FOR - Duration::from_nanos(1)));
-        assert!(!stalls.expected(ended + AVOID_FOR));
+        assert!(stalls.expected(until - Duration::from_nanos(1)));
+        assert!(!stalls.expected(until));
 
-        let again = ended + AVOID_FOR / 2;
-        stalls.note(again, again + STALL * 2);
-        assert!(
-            stalls.expected(ended + AVOID_FOR),
-            "a later stall extends the period"
-        );
+        stalls.note(until - STALL * 3, until - STALL);
+        assert!(stalls.expected(until), "a later stall extends the period");
         stalls.note(start, ended);
         assert!(
-            stalls.expected(ended + AVOID_FOR),
+            stalls.expected(until),
             "an earlier stall does not shorten it"
         );
+    }
+
+    #[test]
+    fn a_long_stall_is_forgotten_after_a_limited_time() {
+        let stalls = Stalls::new();
+        let ended = stalls.origin + Duration::from_secs(60);
+        stalls.note(stalls.origin, ended);
+        assert!(stalls.expected(ended + AVOID_MAX / 2));
+        assert!(!stalls.expected(ended + AVOID_MAX));
     }
 }
