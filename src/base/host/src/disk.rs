@@ -196,6 +196,12 @@ impl Disk for HostDisk {
     }
 
     fn sync_many<'a>(&'a self, files: &'a [Arc<dyn File>]) -> BoxFuture<'a, Vec<io::Result<()>>> {
+        if let [file] = files
+            && let Some(file) = file.as_any().downcast_ref::<HostFile>()
+        {
+            return Box::pin(async move { vec![file.sync_alone().await] });
+        }
+
         Box::pin(async move {
             let host_files: Vec<Option<&HostFile>> = files
                 .iter()

@@ -1,5 +1,5 @@
 //! Open files. Operations that the page cache can serve at once run on the calling worker. Those
-//! that may wait for the disk run as blocking jobs.
+//! that may wait for the disk run as blocking jobs, except for quick syncs.
 
 use std::any::Any;
 use std::fmt;
@@ -7,8 +7,8 @@ use std::fs;
 use std::io::{self, IoSlice, IoSliceMut};
 use std::os::fd::{AsFd, BorrowedFd};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Instant;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::{Duration, Instant};
 
 use bytes::{Buf, Bytes};
 use milena_probe::always;
@@ -16,7 +16,8 @@ use milena_runtime::{BoxFuture, File};
 use rustix::buffer::spare_capacity;
 use rustix::io::{Errno, ReadWriteFlags, pread, preadv2, pwritev, retry_on_intr};
 
-use crate::jobs::DiskJobs;
+use crate::jobs::{DISK_JOBS_MAX, DiskJobs, REPEATED_SYNCS_MAX};
+use crate::quick_sync::{self, QUICK};
 use crate::stalls::Stalls;
 
 /// The maximum size of a read as a blocking job, which needs an extra buffer.
@@ -28,10 +29,15 @@ const PIECES_A_WRITE_MAX: usize = 1024;
 const PROBE_STEP: usize = 64 << 10;
 /// The size of the reads that load a range into the page cache.
 const WARM_STEP: usize = 64 << 10;
+/// In place of the duration of a file's last sync: it has had none.
+const NEVER_SYNCED: u64 = u64::MAX;
 
 /// The shared state of all files of one disk.
 pub(crate) struct DiskTraits {
     pub(crate) jobs: DiskJobs,
+    /// Replies wait for the syncs of a file such as the journal, so these do not queue behind reads,
+    /// opens and large groups.
+    repeated_syncs: DiskJobs,
     pub(crate) stalls: Stalls,
     /// Whether the file system does not support RWF_NOWAIT (overlayfs and many network file
     /// systems). Then all reads run as blocking jobs, because it is unknown whether they would
@@ -42,7 +48,8 @@ pub(crate) struct DiskTraits {
 impl DiskTraits {
     pub(crate) fn new() -> DiskTraits {
         DiskTraits {
-            jobs: DiskJobs::new(),
+            jobs: DiskJobs::new(DISK_JOBS_MAX),
+            repeated_syncs: DiskJobs::new(REPEATED_SYNCS_MAX),
             stalls: Stalls::new(),
             reads_may_wait: AtomicBool::new(false),
         }
@@ -57,6 +64,8 @@ struct Opened {
     file: fs::File,
     path: String,
     disk: Arc<DiskTraits>,
+    /// How many microseconds the last [`HostFile::sync_alone`] took.
+    last_sync_micros: AtomicU64,
 }
 
 /// The result of a non-blocking read.
@@ -68,7 +77,12 @@ enum InPlace {
 
 impl HostFile {
     pub(crate) fn new(file: fs::File, path: String, disk: Arc<DiskTraits>) -> HostFile {
-        HostFile(Arc::new(Opened { file, path, disk }))
+        HostFile(Arc::new(Opened {
+            file,
+            path,
+            disk,
+            last_sync_micros: AtomicU64::new(NEVER_SYNCED),
+        }))
     }
 
     /// The underlying file.
@@ -86,6 +100,31 @@ impl HostFile {
     /// success.
     pub(crate) fn sync(&self) -> io::Result<()> {
         rustix::fs::fdatasync(&self.0.file).map_err(|error| self.failed_to_sync(error.into()))
+    }
+
+    /// Syncs this file when it is not part of a group, in the way that suits its last such sync.
+    pub(crate) async fn sync_alone(&self) -> io::Result<()> {
+        let last_micros = self.0.last_sync_micros.load(Ordering::Relaxed);
+        if Duration::from_micros(last_micros) <= QUICK
+            && let Some(synced) = quick_sync::try_run(|| self.timed_sync()).await
+        {
+            return synced;
+        }
+
+        let jobs = match last_micros {
+            NEVER_SYNCED => &self.0.disk.jobs,
+            _ => &self.0.disk.repeated_syncs,
+        };
+        let file = self.clone();
+        jobs.run(move || file.timed_sync()).await
+    }
+
+    fn timed_sync(&self) -> io::Result<()> {
+        let began = Instant::now();
+        let synced = self.sync();
+        let micros = u64::try_from(began.elapsed().as_micros()).unwrap_or(NEVER_SYNCED);
+        self.0.last_sync_micros.store(micros, Ordering::Relaxed);
+        synced
     }
 
     /// Whether the range seems to be cached, so that sending it does not wait for the disk.
@@ -168,9 +207,8 @@ impl Opened {
         Ok(bytes)
     }
 
-    /// Writes all pieces and records how long that took.
-    fn write_all(&self, offset: u64, pieces: &[Bytes]) -> io::Result<()> {
-        let began = Instant::now();
+    /// Writes all pieces and records how long that took since `began`.
+    fn write_all(&self, offset: u64, pieces: &[Bytes], began: Instant) -> io::Result<()> {
         let written = self.write_all_untimed(offset, pieces);
         self.disk.stalls.note(began, Instant::now());
         written
@@ -273,13 +311,14 @@ impl File for HostFile {
             addressable(offset, pieces.iter().map(Bytes::len).sum())?;
 
             let opened = &self.0;
-            let written = if opened.disk.stalls.expected(Instant::now()) {
+            let now = Instant::now();
+            let written = if opened.disk.stalls.expected(now) {
                 let file = opened.clone();
                 let pieces = pieces.to_vec();
-                let job = move || file.write_all(offset, &pieces);
+                let job = move || file.write_all(offset, &pieces, Instant::now());
                 opened.disk.jobs.run(job).await
             } else {
-                opened.write_all(offset, pieces)
+                opened.write_all(offset, pieces, now)
             };
             written.map_err(|error| opened.failed("write", error))
         })
@@ -338,7 +377,8 @@ mod tests {
 
         let file = HostFile::new(file, "warm".to_owned(), Arc::new(DiskTraits::new()));
         let len = 1 << 20;
-        file.0.write_all(0, &[Bytes::from(vec![1; len])]).unwrap();
+        let content = [Bytes::from(vec![1; len])];
+        file.0.write_all(0, &content, Instant::now()).unwrap();
         file.sync().unwrap();
         if file.0.disk.reads_may_wait.load(Ordering::Relaxed) || !file.is_warm(0, len) {
             // the file system does not support non-blocking reads, so everything counts as cold
@@ -380,10 +420,7 @@ mod tests {
 
         let file = HostFile::new(file, "stall".to_owned(), Arc::new(DiskTraits::new()));
         let now = Instant::now();
-        file.0
-            .disk
-            .stalls
-            .note(now, now + std::time::Duration::from_secs(60));
+        file.0.disk.stalls.note(now, now + Duration::from_secs(60));
         assert!(file.0.disk.stalls.expected(Instant::now()));
 
         let runtime = tokio::runtime::Builder::new_current_thread()
@@ -396,6 +433,33 @@ mod tests {
             let mut bytes = [9; 4];
             assert_eq!(file.read_at(0, &mut bytes).await.unwrap(), 4);
             assert_eq!(&bytes, b"\0abc");
+        });
+    }
+
+    #[test]
+    fn a_repeated_sync_does_not_queue_behind_other_jobs() {
+        let path = std::env::temp_dir().join(format!("milena-host-sync-{}", std::process::id()));
+        let file = fs::File::create_new(&path).unwrap();
+        fs::remove_file(&path).unwrap();
+        let file = HostFile::new(file, "sync".to_owned(), Arc::new(DiskTraits::new()));
+
+        let runtime = tokio::runtime::Builder::new_current_thread()
+            .enable_time()
+            .build()
+            .unwrap();
+        runtime.block_on(async {
+            file.sync_alone().await.unwrap();
+
+            // Each job ends when its sender is dropped.
+            let mut senders = Vec::new();
+            for _ in 0..DISK_JOBS_MAX {
+                let (sender, receiver) = std::sync::mpsc::channel::<()>();
+                drop(file.0.disk.jobs.start(move || receiver.recv()).await);
+                senders.push(sender);
+            }
+
+            let synced = tokio::time::timeout(Duration::from_secs(20), file.sync_alone()).await;
+            assert!(matches!(synced, Ok(Ok(()))), "{synced:?}");
         });
     }
 }

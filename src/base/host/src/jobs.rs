@@ -9,6 +9,8 @@ use tokio::task::{JoinError, JoinHandle};
 
 /// The maximum number of concurrent jobs per disk. Further jobs wait in order.
 pub(crate) const DISK_JOBS_MAX: usize = 16;
+/// The number of further jobs per disk that are kept for files that are synced again and again.
+pub(crate) const REPEATED_SYNCS_MAX: usize = 4;
 
 /// The blocking jobs of one disk.
 pub(crate) struct DiskJobs {
@@ -16,9 +18,9 @@ pub(crate) struct DiskJobs {
 }
 
 impl DiskJobs {
-    pub(crate) fn new() -> DiskJobs {
+    pub(crate) fn new(at_once: usize) -> DiskJobs {
         DiskJobs {
-            slots: Arc::new(Semaphore::new(DISK_JOBS_MAX)),
+            slots: Arc::new(Semaphore::new(at_once)),
         }
     }
 

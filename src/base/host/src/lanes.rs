@@ -17,6 +17,7 @@ use tokio::runtime::{Builder, Handle, Runtime as Tokio};
 use crate::clock::SystemClock;
 use crate::entropy::SystemEntropy;
 use crate::network::TcpNetwork;
+use crate::quick_sync::QuickSyncs;
 use crate::signals::ShutdownSignals;
 use crate::storage::FileStorage;
 use crate::usage::UsageReader;
@@ -75,6 +76,7 @@ impl Host {
         open_files::raise_limit();
 
         let cores = || std::thread::available_parallelism().map_or(1, usize::from);
+        let quick_syncs = QuickSyncs::allow_on(data);
         let data = data
             .worker_threads(options.data_threads.unwrap_or_else(cores).max(1))
             .max_blocking_threads(DATA_BLOCKING_THREADS_MAX)
@@ -84,6 +86,8 @@ impl Host {
             .build()?;
 
         let (control, control_handle) = start_control_lane()?;
+        drop(control_handle.spawn(quick_syncs.watch(data.handle().clone())));
+
         let runtime = Runtime {
             clock: Arc::new(SystemClock::new()),
             network: Arc::new(TcpNetwork),

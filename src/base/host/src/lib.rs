@@ -20,6 +20,7 @@ mod lock;
 mod network;
 mod open_files;
 mod panics;
+mod quick_sync;
 mod real_path;
 mod signals;
 mod stalls;

@@ -24,7 +24,8 @@ pub struct Usage {
     pub started: Duration,
     /// The time of all threads on a CPU, in user and in kernel mode.
     pub cpu_time: Option<Duration>,
-    /// How long a worker of the data lane has been busy, on average.
+    /// How long a worker of the data lane has been busy, on average. That includes the quick
+    /// syncs that it has run.
     pub worker_busy_time: Duration,
     /// The resident memory.
     pub resident_bytes: Option<u64>,

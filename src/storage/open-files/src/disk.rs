@@ -39,10 +39,6 @@ impl BoundedDisk {
     }
 
     async fn sync_group(&self, files: &[Arc<dyn File>]) -> Vec<io::Result<()>> {
-        if !files.iter().any(|file| handle_of(file).is_some()) {
-            return self.real().sync_many(files).await;
-        }
-
         let (mut results, deferred) = self.sync_open_files(files).await;
 
         // The others were synced to be closed, or will be when the running batch has ended.
@@ -173,7 +169,11 @@ impl Disk for BoundedDisk {
     }
 
     fn sync_many<'a>(&'a self, files: &'a [Arc<dyn File>]) -> BoxFuture<'a, Vec<io::Result<()>>> {
-        Box::pin(self.sync_group(files))
+        if files.iter().any(|file| handle_of(file).is_some()) {
+            Box::pin(self.sync_group(files))
+        } else {
+            self.real().sync_many(files)
+        }
     }
 
     fn space<'a>(&'a self) -> BoxFuture<'a, io::Result<Space>> {
