@@ -30,6 +30,9 @@ struct Waiting {
     requests: BTreeMap<u64, Request>,
     by_partition: BTreeMap<TopicIdPartition, BTreeSet<u64>>,
     by_deadline: BTreeSet<(Instant, u64)>,
+    /// When the task that watches the deadlines looks next. It stays set when its request leaves, as
+    /// almost all do in time. So the requests that follow need not wake the task.
+    timer_at: Option<Instant>,
     /// The node is about to stop, so new fetches expire at once.
     rejects_fetches: bool,
 }
@@ -45,11 +48,16 @@ struct Request {
 /// What a request waits for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Kind {
-    /// New records. It expires when the node stops.
-    Fetch,
+    /// Committed records. It expires when the node stops.
+    ConsumerFetch,
+    /// Appended records. It expires when the node stops.
+    FollowerFetch,
     /// Progress of replicas. It continues to wait while the node stops.
     Replication,
 }
+
+/// The kinds of fetches.
+pub(crate) const FETCHES: &[Kind] = &[Kind::ConsumerFetch, Kind::FollowerFetch];
 
 /// A request in the purgatory, which it leaves when this is dropped.
 pub(crate) struct WaitingRequest {
@@ -85,11 +93,11 @@ impl Purgatory {
         deadline: Instant,
     ) -> WaitingRequest {
         let changed = Arc::new(Notify::new());
-        let (number, is_next_deadline) = self
+        let (number, is_timer_earlier) = self
             .waiting
             .with(|waiting| waiting.add(kind, partitions, deadline, &changed))
             .await;
-        if is_next_deadline {
+        if is_timer_earlier {
             self.earlier_deadline.notify_one();
         }
 
@@ -103,23 +111,31 @@ impl Purgatory {
     /// Lets all requests that wait for `partition` check their conditions.
     pub(crate) fn check(&self, partition: TopicIdPartition) {
         self.waiting.with_now(|waiting| {
-            for number in waiting.by_partition.get(&partition).into_iter().flatten() {
-                let request = waiting
-                    .requests
-                    .get(number)
-                    .expect("a request listed for a partition waits");
+            for request in waiting.for_partition(partition) {
                 request.changed.notify_one();
             }
         });
     }
 
-    /// The number of waiting requests of one kind. A coordinator watches its partition without a
+    /// As [`Purgatory::check`], for the fetches of followers. An append that is neither durable nor
+    /// replicated can complete no other request.
+    pub(crate) fn check_followers(&self, partition: TopicIdPartition) {
+        self.waiting.with_now(|waiting| {
+            for request in waiting.for_partition(partition) {
+                if request.kind == Kind::FollowerFetch {
+                    request.changed.notify_one();
+                }
+            }
+        });
+    }
+
+    /// The number of waiting requests of these kinds. A coordinator watches its partition without a
     /// deadline, and does not count.
-    pub(crate) fn count(&self, kind: Kind) -> usize {
+    pub(crate) fn count(&self, kinds: &[Kind]) -> usize {
         self.waiting.with_now(|waiting| {
             let requests = waiting.requests.values();
             requests
-                .filter(|request| request.kind == kind && request.deadline != FOREVER)
+                .filter(|request| kinds.contains(&request.kind) && request.deadline != FOREVER)
                 .count()
         })
     }
@@ -131,7 +147,7 @@ impl Purgatory {
 
     async fn watch_deadlines(&self) {
         loop {
-            let Some(deadline) = self.waiting.with(|waiting| waiting.next_deadline()).await else {
+            let Some(deadline) = self.waiting.with(|waiting| waiting.timer_at).await else {
                 self.earlier_deadline.notified().await;
                 continue;
             };
@@ -149,7 +165,7 @@ impl Purgatory {
 }
 
 impl Waiting {
-    /// The request's number, and whether its deadline is now the next one.
+    /// The request's number, and whether the timer was moved to its deadline.
     fn add(
         &mut self,
         kind: Kind,
@@ -168,7 +184,7 @@ impl Waiting {
         }
 
         self.by_deadline.insert((deadline, number));
-        let is_expired = self.rejects_fetches && kind == Kind::Fetch;
+        let is_expired = self.rejects_fetches && FETCHES.contains(&kind);
 
         // a request checks its condition after every wake-up, so one without a reason does no harm
         if is_expired || buggify!("waiting room: a stir for nothing") {
@@ -186,8 +202,38 @@ impl Waiting {
         let replaced = self.requests.insert(number, request);
         always!(replaced.is_none(), "a request's number is used once");
 
-        let is_next_deadline = self.by_deadline.first() == Some(&(deadline, number));
-        (number, is_next_deadline)
+        (number, self.advance_timer(deadline))
+    }
+
+    /// Gives a request an earlier deadline. Returns whether the timer was moved to it.
+    fn advance_deadline(&mut self, number: u64, deadline: Instant) -> bool {
+        let request = self.requests.get_mut(&number).expect("the request waits");
+        if request.is_expired || request.deadline <= deadline {
+            return false;
+        }
+
+        self.by_deadline.remove(&(request.deadline, number));
+        self.by_deadline.insert((deadline, number));
+        request.deadline = deadline;
+        self.advance_timer(deadline)
+    }
+
+    /// Moves the timer to `deadline` if that is earlier, and returns whether it was.
+    fn advance_timer(&mut self, deadline: Instant) -> bool {
+        let is_earlier = deadline < self.timer_at.unwrap_or(FOREVER);
+        if is_earlier {
+            self.timer_at = Some(deadline);
+        }
+        is_earlier
+    }
+
+    fn for_partition(&self, partition: TopicIdPartition) -> impl Iterator<Item = &Request> {
+        let numbers = self.by_partition.get(&partition).into_iter().flatten();
+        numbers.map(|number| {
+            self.requests
+                .get(number)
+                .expect("a request listed for a partition waits")
+        })
     }
 
     fn remove(&mut self, number: u64) {
@@ -215,7 +261,7 @@ impl Waiting {
     fn expire_fetches(&mut self) {
         self.rejects_fetches = true;
         for request in self.requests.values_mut() {
-            if request.kind == Kind::Fetch {
+            if FETCHES.contains(&request.kind) {
                 request.is_expired = true;
                 request.changed.notify_one();
             }
@@ -240,10 +286,23 @@ impl Waiting {
             request.changed.notify_one();
             sometimes!("a request waited until its deadline");
         }
+
+        self.timer_at = self.next_deadline();
     }
 }
 
 impl WaitingRequest {
+    /// Lets the request expire at `deadline`, unless it does so earlier.
+    pub(crate) async fn expire_by(&self, deadline: Instant) {
+        let waiting = &self.purgatory.waiting;
+        let is_timer_earlier = waiting
+            .with(|waiting| waiting.advance_deadline(self.number, deadline))
+            .await;
+        if is_timer_earlier {
+            self.purgatory.earlier_deadline.notify_one();
+        }
+    }
+
     /// As [`WaitingRequest::changed`], for a request that never expires. Dropping the future misses
     /// no change.
     pub(crate) async fn next_change(&self) {
@@ -276,5 +335,43 @@ impl Drop for WaitingRequest {
         self.purgatory
             .waiting
             .with_now(|waiting| waiting.remove(self.number));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn add(waiting: &mut Waiting, deadline: Instant) -> (u64, bool) {
+        waiting.add(Kind::FollowerFetch, Vec::new(), deadline, &Arc::default())
+    }
+
+    #[test]
+    fn requests_that_leave_in_time_share_one_timer() {
+        let mut waiting = Waiting::default();
+        assert_eq!(add(&mut waiting, FOREVER), (0, false));
+        assert_eq!(add(&mut waiting, Instant(10)), (1, true));
+        waiting.remove(1);
+        assert_eq!(add(&mut waiting, Instant(20)), (2, false));
+
+        waiting.expire(Instant(10));
+        assert!(!waiting.requests[&2].is_expired);
+        assert_eq!(waiting.timer_at, Some(Instant(20)));
+
+        waiting.expire(Instant(20));
+        assert!(waiting.requests[&2].is_expired);
+        assert_eq!(waiting.timer_at, None);
+    }
+
+    #[test]
+    fn a_deadline_only_becomes_earlier() {
+        let mut waiting = Waiting::default();
+        let (number, _) = add(&mut waiting, Instant(500));
+        assert!(waiting.advance_deadline(number, Instant(5)));
+        assert!(!waiting.advance_deadline(number, Instant(6)));
+
+        waiting.expire(Instant(5));
+        assert!(waiting.requests[&number].is_expired);
+        assert_eq!(waiting.timer_at, None);
     }
 }

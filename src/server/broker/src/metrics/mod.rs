@@ -23,7 +23,7 @@ use milena_runtime::{BoxFuture, Runtime};
 
 use crate::broker_config::BrokerConfig;
 use crate::coordinators::Coordinators;
-use crate::fetch::purgatory::Kind;
+use crate::fetch::purgatory::{FETCHES, Kind};
 use crate::log_directories::LogDirectories;
 use crate::metadata_view::MetadataView;
 use crate::partition::PartitionServices;
@@ -116,8 +116,9 @@ impl BrokerMetrics {
     }
 
     fn report_purgatory(&self, report: &mut Report) {
-        for (operation, kind) in [("Produce", Kind::Replication), ("Fetch", Kind::Fetch)] {
-            let waiting = self.services.purgatory.count(kind);
+        let produces: &[Kind] = &[Kind::Replication];
+        for (operation, kinds) in [("Produce", produces), ("Fetch", FETCHES)] {
+            let waiting = self.services.purgatory.count(kinds);
             report.add(&PURGATORY_SIZE, &[("delayedOperation", operation)], waiting);
         }
     }

@@ -337,8 +337,10 @@ impl Partition {
             .replica
             .leadership()
             .is_some_and(|leads| leads.replicas.len() > 1);
-        if (is_append && has_followers) || actions.iter().any(may_complete_requests) {
+        if actions.iter().any(may_complete_requests) {
             self.services.purgatory.check(self.id);
+        } else if is_append && has_followers {
+            self.services.purgatory.check_followers(self.id);
         }
 
         actions

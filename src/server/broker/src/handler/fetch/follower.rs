@@ -67,12 +67,12 @@ impl Follower {
         let high_watermark = answer.high_watermark.offset().get();
         results.waits_for.push(partition.id);
 
-        // A follower that sends its high watermark gets a higher one immediately (KIP-1166), unless
-        // it is throttled: it would fetch again at once.
+        // A follower that sends its high watermark gets a higher one soon (KIP-1166), unless it is
+        // throttled: it would fetch again at once.
         let known = params.high_watermark;
         let is_outdated = known >= Offset::ZERO && known.get() < high_watermark;
-        results.has_more |=
-            answer.more || answer.diverging.is_some() || (is_outdated && !answer.is_throttled);
+        results.has_newer_watermark |= is_outdated && !answer.is_throttled;
+        results.has_more |= answer.more || answer.diverging.is_some();
         results.bytes += answer.records.len();
 
         let diverging_epoch = match answer.diverging {

@@ -34,6 +34,11 @@ use results::{FetchResults, ReadLimit};
 /// although its request is small.
 const ERRORS_MAX: usize = 1_000;
 
+/// How long a follower's fetch waits for records when a higher high watermark is its only news.
+/// Most fetches of a follower raise the high watermark, so an immediate answer would double their
+/// number. Under load, the next records come sooner and take the news along.
+const WATERMARK_WAIT: Duration = Duration::from_millis(5);
+
 /// The parameters of a fetch. They do not refer to the memory of the request, which is freed while
 /// the fetch waits.
 struct Fetch {
@@ -128,14 +133,24 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     fetch.has_waited = true;
     let broker = broker.clone();
     Call::barrier(Box::pin(async move {
+        let kind = match fetch.client {
+            Client::Consumer(_) => Kind::ConsumerFetch,
+            Client::Follower(_) => Kind::FollowerFetch,
+        };
         let waiting = broker
             .purgatory
-            .add(Kind::Fetch, results.waits_for, deadline)
+            .add(kind, results.waits_for, deadline)
             .await;
 
         loop {
             let results = read(&broker, &fetch).await;
-            if is_enough(&results, &fetch) || waiting.changed().await.is_err() {
+            let is_complete = is_enough(&results, &fetch);
+            if !is_complete && results.has_newer_watermark {
+                let soon = broker.runtime.clock.now().after(WATERMARK_WAIT);
+                waiting.expire_by(soon).await;
+            }
+
+            if is_complete || waiting.changed().await.is_err() {
                 return respond(&broker, &connection.listener, ticket, fetch, results).await;
             }
             sometimes!("a fetch waited and read again");
@@ -297,6 +312,8 @@ async fn read_all(broker: &Broker, fetch: &Fetch) -> FetchResults {
         }
     }
 
+    // Consumers that read from followers wait for the high watermark there.
+    results.has_more |= results.has_newer_watermark && broker.config.server.rack_aware_reads;
     results
 }
 

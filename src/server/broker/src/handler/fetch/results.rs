@@ -34,6 +34,8 @@ pub(super) struct FetchResults {
     pub errors: usize,
     /// Whether a wait is useless, because there are more records than fit, or other news.
     pub has_more: bool,
+    /// Whether a follower does not know a high watermark yet.
+    pub has_newer_watermark: bool,
     /// The partitions whose changes can complete the fetch.
     pub waits_for: Vec<TopicIdPartition>,
 }
