@@ -207,11 +207,10 @@ impl Opened {
         Ok(bytes)
     }
 
-    /// Writes all pieces and records how long that took since `began`.
+    /// Writes all pieces and notes whether that stalled. `began` is the current time.
     fn write_all(&self, offset: u64, pieces: &[Bytes], began: Instant) -> io::Result<()> {
-        let written = self.write_all_untimed(offset, pieces);
-        self.disk.stalls.note(began, Instant::now());
-        written
+        let write = || self.write_all_untimed(offset, pieces);
+        self.disk.stalls.observe(began, write)
     }
 
     fn write_all_untimed(&self, mut offset: u64, pieces: &[Bytes]) -> io::Result<()> {
@@ -420,7 +419,10 @@ mod tests {
 
         let file = HostFile::new(file, "stall".to_owned(), Arc::new(DiskTraits::new()));
         let now = Instant::now();
-        file.0.disk.stalls.note(now, now + Duration::from_secs(60));
+        file.0
+            .disk
+            .stalls
+            .note_stall(now, now + Duration::from_secs(60));
         assert!(file.0.disk.stalls.expected(Instant::now()));
 
         let runtime = tokio::runtime::Builder::new_current_thread()

@@ -3,25 +3,30 @@
 //! kernel blocks writers when there is too much dirty data or its journal is busy, and then the
 //! worker cannot do anything else.
 //!
-//! Writes run on the worker until one takes longer than `STALL`. Then all writes to that disk run
-//! as blocking jobs, for a time that grows with the stall. A short stall must not count for long:
-//! on busy cores it mostly means that the thread was preempted, and more switches make that worse.
+//! Writes run on the worker until one stalls. Then all writes to that disk run as blocking jobs, for
+//! a time that grows with the stall.
+//!
+//! A write also takes long if its thread is preempted, and on busy cores more switches would make
+//! that worse. So it has stalled only if its thread has slept. That takes a system call before the
+//! write, which is made only for a while after a slow one.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-/// A write that takes longer than this counts as a stall.
-const STALL: Duration = Duration::from_millis(5);
+/// A write that takes longer than this is slow.
+const SLOW: Duration = Duration::from_millis(5);
 /// After a stall, writes run off the workers for this many times its length.
 const AVOID_FACTOR: u32 = 10;
 /// The longest time for which they do.
 const AVOID_MAX: Duration = Duration::from_secs(2);
+/// For how long after a slow write the sleeps of writers are counted.
+const SUSPECT_FOR: Duration = Duration::from_secs(10);
 
-/// The recent stalls of one disk.
+/// The recent stalls of one disk. Times are nanoseconds since `origin`. The ordering is relaxed,
+/// because a late update only causes one more write on a worker.
 pub(crate) struct Stalls {
     origin: Instant,
-    /// Nanoseconds since `origin`. The ordering is relaxed, because a late update only causes one
-    /// more write on a worker.
+    suspect_until: AtomicU64,
     off_workers_until: AtomicU64,
 }
 
@@ -29,6 +34,7 @@ impl Stalls {
     pub(crate) fn new() -> Stalls {
         Stalls {
             origin: Instant::now(),
+            suspect_until: AtomicU64::new(0),
             off_workers_until: AtomicU64::new(0),
         }
     }
@@ -38,18 +44,47 @@ impl Stalls {
         self.since_origin(now) < self.off_workers_until.load(Ordering::Relaxed)
     }
 
-    /// Records the duration of a write.
-    pub(crate) fn note(&self, began: Instant, ended: Instant) {
-        let took = ended.saturating_duration_since(began);
-        if took > STALL {
-            let avoid_for = took.saturating_mul(AVOID_FACTOR).min(AVOID_MAX);
-            self.off_workers_until
-                .fetch_max(self.since_origin(ended + avoid_for), Ordering::Relaxed);
+    /// Runs `write`, which starts at `began`, and notes whether it has stalled.
+    pub(crate) fn observe<T>(&self, began: Instant, write: impl FnOnce() -> T) -> T {
+        let is_suspect = self.since_origin(began) < self.suspect_until.load(Ordering::Relaxed);
+        let sleeps_before = is_suspect.then(sleeps_of_thread);
+
+        let written = write();
+
+        let ended = Instant::now();
+        if ended.saturating_duration_since(began) > SLOW {
+            let until = self.since_origin(ended + SUSPECT_FOR);
+            self.suspect_until.fetch_max(until, Ordering::Relaxed);
+
+            if sleeps_before.is_some_and(|before| sleeps_of_thread() != before) {
+                self.note_stall(began, ended);
+            }
         }
+
+        written
+    }
+
+    /// Keeps writes off the workers after a stall.
+    pub(crate) fn note_stall(&self, began: Instant, ended: Instant) {
+        let took = ended.saturating_duration_since(began);
+        let avoid_for = took.saturating_mul(AVOID_FACTOR).min(AVOID_MAX);
+        let until = self.since_origin(ended + avoid_for);
+        self.off_workers_until.fetch_max(until, Ordering::Relaxed);
     }
 
     fn since_origin(&self, at: Instant) -> u64 {
         u64::try_from(at.saturating_duration_since(self.origin).as_nanos()).unwrap_or(u64::MAX)
+    }
+}
+
+/// How often this thread has given up its core to wait: its voluntary context switches.
+#[expect(unsafe_code, reason = "rustix does not support this system call")]
+fn sleeps_of_thread() -> libc::c_long {
+    // SAFETY: `rusage` consists of integers, so zeroes are valid, and the call writes only to it.
+    unsafe {
+        let mut usage: libc::rusage = std::mem::zeroed();
+        libc::getrusage(libc::RUSAGE_THREAD, &mut usage);
+        usage.ru_nvcsw
     }
 }
 
@@ -58,27 +93,37 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_slow_write_is_a_stall_only_if_its_thread_has_slept() {
+        let stalls = Stalls::new();
+        let sleep = || std::thread::sleep(SLOW * 2);
+        stalls.observe(Instant::now(), sleep);
+        assert!(!stalls.expected(stalls.origin), "no sleeps were counted");
+
+        // To the write, a start in the past looks like a preemption.
+        stalls.observe(stalls.origin, || ());
+        assert!(!stalls.expected(stalls.origin));
+
+        let began = Instant::now();
+        stalls.observe(began, sleep);
+        assert!(stalls.expected(began));
+    }
+
+    #[test]
     fn writes_run_off_the_workers_for_some_time_after_a_stall() {
         let stalls = Stalls::new();
         let start = stalls.origin;
         assert!(!stalls.expected(start));
 
-        stalls.note(start, start + STALL);
-        assert!(
-            !stalls.expected(start + STALL),
-            "exactly the limit is not a stall"
-        );
-
-        let ended = start + STALL * 3;
-        let until = ended + STALL * 3 * AVOID_FACTOR;
-        stalls.note(start, ended);
+        let ended = start + SLOW * 3;
+        let until = ended + SLOW * 3 * AVOID_FACTOR;
+        stalls.note_stall(start, ended);
         assert!(stalls.expected(ended));
         assert!(stalls.expected(until - Duration::from_nanos(1)));
         assert!(!stalls.expected(until));
 
-        stalls.note(until - STALL * 3, until - STALL);
+        stalls.note_stall(until - SLOW * 3, until - SLOW);
         assert!(stalls.expected(until), "a later stall extends the period");
-        stalls.note(start, ended);
+        stalls.note_stall(start, ended);
         assert!(
             stalls.expected(until),
             "an earlier stall does not shorten it"
@@ -89,7 +134,7 @@ mod tests {
     fn a_long_stall_is_forgotten_after_a_limited_time() {
         let stalls = Stalls::new();
         let ended = stalls.origin + Duration::from_secs(60);
-        stalls.note(stalls.origin, ended);
+        stalls.note_stall(stalls.origin, ended);
         assert!(stalls.expected(ended + AVOID_MAX / 2));
         assert!(!stalls.expected(ended + AVOID_MAX));
     }
