@@ -125,7 +125,9 @@ impl Member {
             metadata: true,
             partitions: true,
         };
-        let directory = LogDirectory::open(&runtime, self.directory, role, disk, points).await;
+        let journal = self.config.journal;
+        let directory =
+            LogDirectory::open(&runtime, self.directory, role, disk, points, journal).await;
         let directories = LogDirectories::new(
             &runtime,
             vec![directory.expect("its directory")],

@@ -67,7 +67,7 @@ pub use node::quorum::QuorumConfig;
 pub use node::registry::RegistryConfig;
 pub use node::replication::ReplicationConfig;
 pub use node::running::RunningConfig;
-pub use node::server::{CleanerConfig, ScrubberConfig, ServerConfig};
+pub use node::server::{CleanerConfig, JournalSettings, ScrubberConfig, ServerConfig};
 pub use node::telemetry::TelemetryConfig;
 pub use node::transactions::TransactionsConfig;
 pub use origin::Origin;

@@ -124,7 +124,7 @@ impl Node {
 
         let mut directories = checked.prepare(runtime, &config, voter_endpoint).await?;
         let properties = directories.metadata().properties.clone();
-        let loaded = load(runtime, &mut directories).await?;
+        let loaded = load(runtime, &config, &mut directories).await?;
 
         let metadata = loaded
             .iter()
@@ -478,12 +478,16 @@ fn serve(
     servers
 }
 
-/// Reads the checkpoints of the directories. A directory with an error is skipped, unless it has
-/// the metadata log.
-async fn load(runtime: &Runtime, all: &mut NodeDirectories) -> Result<Vec<LogDirectory>, LogError> {
+/// Reads the checkpoints of the directories, and replays their journals. A directory with an error
+/// is skipped, unless it has the metadata log.
+async fn load(
+    runtime: &Runtime,
+    config: &ServerConfig,
+    all: &mut NodeDirectories,
+) -> Result<Vec<LogDirectory>, LogError> {
     let mut loaded = Vec::new();
     for usable in &all.usable {
-        match load_one(runtime, usable).await {
+        match load_one(runtime, config, usable).await {
             Ok(directory) => loaded.push(directory),
             Err(error) if usable.role.metadata => return Err(error),
             Err(error) => {
@@ -501,7 +505,11 @@ async fn load(runtime: &Runtime, all: &mut NodeDirectories) -> Result<Vec<LogDir
     Ok(loaded)
 }
 
-async fn load_one(runtime: &Runtime, directory: &NodeDirectory) -> Result<LogDirectory, LogError> {
+async fn load_one(
+    runtime: &Runtime,
+    config: &ServerConfig,
+    directory: &NodeDirectory,
+) -> Result<LogDirectory, LogError> {
     let points = RecoveryPoints::load(runtime, &directory.disk).await?;
     if let Err(error) = points.reserve().fill().await {
         // if the disk has a problem, later operations report it
@@ -513,7 +521,8 @@ async fn load_one(runtime: &Runtime, directory: &NodeDirectory) -> Result<LogDir
     }
 
     let id = directory.properties.directory_id;
-    LogDirectory::open(runtime, id, directory.role, directory.disk.clone(), points).await
+    let disk = directory.disk.clone();
+    LogDirectory::open(runtime, id, directory.role, disk, points, config.journal).await
 }
 
 /// Starts the broker in a separate task. If the metadata log fails in the meantime, only the wait

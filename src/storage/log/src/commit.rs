@@ -4,23 +4,30 @@
 //! ([`Disk::sync_many`]). A group has no time limit and takes all pending tickets, up to
 //! `GROUP_MAX`, because larger groups cost less per ticket.
 //!
+//! With a [`Journal`], small tickets are written there, and one sync of it covers them all.
+//!
 //! After one failed sync the directory stays fenced: nothing is retried, and every later commit
 //! fails.
 
-use std::collections::BTreeSet;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use milena_metrics::{Latency, Metric, Report};
-use milena_probe::{always, buggify, reachable};
+use milena_probe::{buggify, reachable};
 use milena_runtime::sync::{mpsc, oneshot};
-use milena_runtime::{Clock, Disk, File, Lane, Runtime, Shared, io};
+use milena_runtime::{Clock, Disk, Lane, Runtime, Shared, io, select};
 use milena_types::{Instant, LogEndOffset};
 
-use crate::{SyncFailed, Unsynced};
+use crate::commit_round::{Committed, Round, Targets, Work};
+use crate::journal::format::GroupBuilder;
+use crate::{Journal, SyncFailed, Unsynced};
 
 /// The largest number of submissions in one group.
 pub const GROUP_MAX: usize = 4096;
+/// During a sync, entries are written to the journal once they have this many bytes. Fewer wait for
+/// the end of the sync, because each write fills at least one block.
+const EARLY_GROUP_BYTES: u64 = 64 << 10;
 
 const FSYNC: Metric = Metric::histogram(
     "milena_fsync_seconds",
@@ -30,9 +37,6 @@ const FSYNC_RUNNING: Metric = Metric::gauge(
     "milena_fsync_running_seconds",
     "How long the sync that is under way has taken so far.",
 );
-
-/// Called at the end of a commit with the end offset of the durable log.
-pub type Committed = Box<dyn FnOnce(Result<LogEndOffset, SyncFailed>) + Send>;
 
 /// Makes appended data durable and raises the recovery points of the logs. The caller flushes the
 /// recovery points. Clones share the task, which ends when the last clone is dropped and all work
@@ -74,14 +78,19 @@ impl SyncTimes {
     }
 }
 
-struct Work {
-    unsynced: Unsynced,
-    done: Committed,
-}
-
 impl Committer {
     /// Starts the committer of `disk`.
     pub fn start(rt: &Runtime, lane: Lane, disk: Arc<dyn Disk>) -> Committer {
+        Committer::spawn(rt, lane, disk, None)
+    }
+
+    /// Starts the committer of `disk` for logs that use its `journal`. A journal has only one.
+    pub fn with_journal(rt: &Runtime, disk: Arc<dyn Disk>, journal: &Journal) -> Committer {
+        let journal = journal.is_enabled().then(|| journal.clone());
+        Committer::spawn(rt, Lane::Data, disk, journal)
+    }
+
+    fn spawn(rt: &Runtime, lane: Lane, disk: Arc<dyn Disk>, journal: Option<Journal>) -> Committer {
         let (sender, receiver) = mpsc::unbounded_channel();
         let times = SyncTimes {
             clock: rt.clock.clone(),
@@ -89,8 +98,17 @@ impl Committer {
             running_since: rt.shared(None),
         };
 
-        let task = run(disk.clone(), receiver, times.clone());
-        drop(rt.spawn(lane, "log committer", task));
+        let task = Task {
+            disk: disk.clone(),
+            journal,
+            queue: receiver,
+            times: times.clone(),
+            next: Round::default(),
+            builder: GroupBuilder::default(),
+            was_large: false,
+            failed: None,
+        };
+        drop(rt.spawn(lane, "log committer", task.run()));
         Committer {
             sender,
             disk,
@@ -108,11 +126,7 @@ impl Committer {
     /// Syncs `work` with the next group, then calls `done` from the committer's task. The calls are
     /// in the order of submission, and must be short.
     pub fn submit(&self, work: Unsynced, done: Committed) {
-        let work = Work {
-            unsynced: work,
-            done,
-        };
-        if let Err(refused) = self.sender.send(work) {
+        if let Err(refused) = self.sender.send(Work::new(work, done)) {
             let cause = "the committer has stopped with its node".to_owned();
             (refused.0.done)(Err(SyncFailed {
                 directory: self.disk.path().to_owned(),
@@ -136,87 +150,122 @@ impl Committer {
     }
 }
 
-async fn run(disk: Arc<dyn Disk>, mut queue: mpsc::UnboundedReceiver<Work>, times: SyncTimes) {
-    let mut failed: Option<SyncFailed> = None;
-    let mut group = Vec::new();
-    loop {
-        // in tests, groups end anywhere, because the guarantees of two partitions must not depend
-        // on a common sync
-        let group_max = if buggify!("committer: a group of one") {
-            1
-        } else {
-            GROUP_MAX
-        };
-        if queue.recv_many(&mut group, group_max).await == 0 {
+/// The committer's task.
+struct Task {
+    disk: Arc<dyn Disk>,
+    journal: Option<Journal>,
+    queue: mpsc::UnboundedReceiver<Work>,
+    times: SyncTimes,
+    /// The submissions for the next sync.
+    next: Round,
+    builder: GroupBuilder,
+    /// Whether the last round had too many bytes for the journal.
+    was_large: bool,
+    failed: Option<SyncFailed>,
+}
+
+impl Task {
+    async fn run(mut self) {
+        loop {
+            // in tests, groups end anywhere, because the guarantees of two partitions must not
+            // depend on a common sync
+            let round_max = if buggify!("committer: a group of one") {
+                1
+            } else {
+                GROUP_MAX
+            };
+
+            if self.next.is_empty() {
+                let Some(work) = self.queue.recv().await else {
+                    return;
+                };
+                self.next.add(work);
+            }
+            while self.next.len() < round_max
+                && let Ok(work) = self.queue.try_recv()
+            {
+                self.next.add(work);
+            }
+
+            self.write_next().await;
+            let round = std::mem::take(&mut self.next);
+            self.was_large = self.is_too_large(&round);
+
+            if self.failed.is_none()
+                && let Err(error) = self.sync_and_collect(round.targets()).await
+            {
+                self.fail(&error);
+            }
+            self.end(round);
+        }
+    }
+
+    fn is_too_large(&self, round: &Round) -> bool {
+        self.journal
+            .as_ref()
+            .is_none_or(|journal| round.bytes() > journal.commit_bytes_max())
+    }
+
+    /// Writes the entries that wait in the next round to the journal. Those that are not written
+    /// get a sync of their segments instead.
+    async fn write_next(&mut self) {
+        let is_bypassed = self.is_too_large(&self.next) || self.failed.is_some();
+        let Some(journal) = self.journal.as_ref().filter(|_| !is_bypassed) else {
+            self.next.bypass_journal();
             return;
-        }
+        };
 
-        let (files, dirs) = targets(&group);
-        if failed.is_none()
-            && let Err(error) = times.measure(sync_all(&disk, files, dirs)).await
-        {
-            reachable!("log: a sync failed");
-            tracing::error!(
-                directory = disk.path(),
-                %error,
-                "a sync failed: the log directory is fenced"
-            );
-            failed = Some(SyncFailed {
-                directory: disk.path().to_owned(),
-                cause: error.to_string(),
-            });
+        if let Err(error) = self.next.write(journal, &mut self.builder).await {
+            self.fail(&error);
         }
+    }
 
-        for Work { unsynced, done } in group.drain(..) {
-            match &failed {
-                Some(failed) => {
-                    unsynced.submission.failed(&failed.cause);
-                    done(Err(failed.clone()));
-                }
-                None => {
-                    unsynced.submission.committed(unsynced.end.offset());
-                    done(Ok(unsynced.end));
-                }
+    /// Syncs `targets`. With a journal, the next round is collected and written in the meantime.
+    async fn sync_and_collect(&mut self, targets: Targets) -> io::Result<()> {
+        let disk = self.disk.clone();
+        let journal = self.journal.clone();
+        let times = self.times.clone();
+        let mut sync = pin!(times.measure(targets.sync(&disk, journal.as_ref())));
+
+        while journal.is_some() && self.next.len() < GROUP_MAX {
+            let arrived = select! {
+                synced = &mut sync => return synced,
+                arrived = self.queue.recv() => arrived,
+            };
+            let Some(work) = arrived else {
+                break;
+            };
+            self.next.add(work);
+
+            // After a large round, the next one is probably large too, and must not be written
+            // twice. Once that is certain, `write_next` frees its bytes.
+            let is_worth_a_group = self.next.waiting_bytes() >= EARLY_GROUP_BYTES
+                || buggify!("committer: a small group is written during a sync");
+            if (is_worth_a_group && !self.was_large) || self.is_too_large(&self.next) {
+                self.write_next().await;
             }
         }
+
+        sync.await
     }
-}
 
-/// Each file of the group once, and each directory once.
-fn targets(group: &[Work]) -> (Vec<Arc<dyn File>>, BTreeSet<String>) {
-    always!(!group.is_empty() && group.len() <= GROUP_MAX);
+    fn fail(&mut self, error: &io::Error) {
+        reachable!("log: a sync failed");
+        tracing::error!(
+            directory = self.disk.path(),
+            %error,
+            "a sync failed: the log directory is fenced"
+        );
+        self.failed.get_or_insert_with(|| SyncFailed {
+            directory: self.disk.path().to_owned(),
+            cause: error.to_string(),
+        });
+    }
 
-    // addresses identify files. The set is only used for membership, so their order affects nothing
-    let mut seen = BTreeSet::new();
-    let mut files = Vec::new();
-    let mut dirs = BTreeSet::new();
-    for Work { unsynced, .. } in group {
-        for file in &unsynced.files {
-            let address = Arc::as_ptr(file).cast::<()>() as usize;
-            if seen.insert(address) {
-                files.push(file.clone());
-            }
+    fn end(&self, round: Round) {
+        match &self.failed {
+            Some(failed) => round.fail(failed),
+            None => round.succeed(self.journal.as_ref()),
         }
-        dirs.extend(unsynced.dirs.iter().cloned());
     }
-
-    (files, dirs)
-}
-
-/// Syncs all files, then the directories that contain them.
-async fn sync_all(
-    disk: &Arc<dyn Disk>,
-    files: Vec<Arc<dyn File>>,
-    dirs: BTreeSet<String>,
-) -> io::Result<()> {
-    let results = disk.sync_many(&files).await;
-    always!(results.len() == files.len(), "one result per file");
-    for result in results {
-        result?;
-    }
-
-    for dir in &dirs {
-        disk.sync_dir(dir).await?;
-    }
-    Ok(())
 }

@@ -15,6 +15,8 @@
 //!    retried. The process must open the directory again, which runs recovery.
 //! 3. [`Log::open_with`] keeps a prefix of the appended records that contains everything that was
 //!    synced.
+//! 4. A log that uses a [`journal`] may have small appends synced there instead. They are written to
+//!    their segments again before the log is opened, so all that follows holds for them too.
 //!
 //! # Recovery
 //!
@@ -65,12 +67,14 @@
 
 pub mod clean;
 mod commit;
+mod commit_round;
 mod config;
 pub mod damage;
 mod directory;
 pub mod epochs;
 mod error;
 mod files;
+pub mod journal;
 mod lifecycle;
 mod log;
 pub mod names;
@@ -82,7 +86,8 @@ pub mod scrub;
 mod segment;
 mod write;
 
-pub use commit::{Committed, Committer};
+pub use commit::Committer;
+pub use commit_round::Committed;
 pub use config::LogConfig;
 pub use directory::deletion_queue::{Deletion, DeletionQueue};
 pub use directory::offset_checkpoint::{OffsetCheckpoint, UNREADABLE};
@@ -90,6 +95,7 @@ pub use directory::recovery_points::RecoveryPoints;
 pub use directory::reserve::{RESERVE, RESERVE_BYTES, Reserve};
 pub use error::{AppendError, LogError, ReadError, SyncFailed, is_no_space};
 pub use files::{checkpoint, copied, meta_properties, partition_metadata};
+pub use journal::{Journal, JournalConfig};
 pub use lifecycle::deletion;
 pub use log::{Log, Unsynced};
 pub use open::RecoveryReport;

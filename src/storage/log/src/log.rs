@@ -6,6 +6,7 @@ use std::fmt;
 use std::ops::Range;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use milena_probe::{always, reachable};
 use milena_runtime::{Disk, File, io};
 use milena_types::{LeaderEpoch, LogEndOffset, Offset, Timestamp, TopicId};
@@ -13,9 +14,10 @@ use milena_types::{LeaderEpoch, LogEndOffset, Offset, Timestamp, TopicId};
 use crate::damage::Damaged;
 use crate::directory::submission::{Submission, Writer};
 use crate::epochs::LeaderEpochs;
+use crate::journal::format::Place;
 use crate::producers::Producers;
 use crate::segment::Segment;
-use crate::{AppendError, LogConfig, LogError, LogView};
+use crate::{AppendError, Journal, LogConfig, LogError, LogView};
 
 /// The log of one partition, owned by its only writer.
 ///
@@ -53,6 +55,35 @@ pub struct Log {
     pub(crate) fenced: Option<String>,
     /// How often the log was truncated.
     pub(crate) cuts: u64,
+    /// `None` if every commit syncs the segments.
+    pub(crate) journaling: Option<Journaling>,
+}
+
+/// The state of a log that may use the journal.
+pub(crate) struct Journaling {
+    pub journal: Journal,
+    /// The number of its marker, if it has one.
+    pub marker: Option<u64>,
+    /// The number of tickets that could have used the journal, but had no marker.
+    pub small_commits: u32,
+    /// All that was appended since the last ticket; `None` if that was not kept.
+    pub tail: Option<Tail>,
+}
+
+/// The newest bytes of a log.
+pub(crate) struct Tail {
+    /// Their position in the segment.
+    pub position: u32,
+    pub pieces: Vec<Bytes>,
+    pub bytes: u64,
+}
+
+/// The bytes of a ticket, for the journal.
+#[derive(Debug)]
+pub(crate) struct PendingEntry {
+    pub place: Place,
+    pub pieces: Vec<Bytes>,
+    pub bytes: u64,
 }
 
 /// A ticket for the records that were appended since the previous ticket and are not durable yet.
@@ -70,6 +101,8 @@ pub struct Unsynced {
     /// The end of the durable log once everything is synced.
     pub end: LogEndOffset,
     pub(crate) submission: Submission,
+    /// If this is synced in the journal, the files need no sync.
+    pub(crate) entry: Option<PendingEntry>,
 }
 
 impl Log {
@@ -206,6 +239,7 @@ impl Log {
             return None;
         }
 
+        let entry = self.take_entry();
         let segments = std::mem::take(&mut self.unsynced);
         let other_files = std::mem::take(&mut self.unsynced_others);
         let dirs = std::mem::take(&mut self.unsynced_dirs);
@@ -215,6 +249,43 @@ impl Log {
             dirs: dirs.into_iter().collect(),
             end: self.log_end_offset(),
             submission: self.writer.submit(),
+            entry,
+        })
+    }
+
+    /// The entry for the next ticket, if the journal can stand in for its sync: only bytes of the
+    /// active segment are unsynced, and no other file or name.
+    fn take_entry(&mut self) -> Option<PendingEntry> {
+        let journaling = self.journaling.as_mut()?;
+        let tail = journaling.tail.take()?;
+        let has_more = self.unsynced.len() > 1
+            || !self.unsynced_others.is_empty()
+            || !self.unsynced_dirs.is_empty();
+        if has_more {
+            return None;
+        }
+
+        let Some(marker) = journaling.marker else {
+            journaling.small_commits = journaling.small_commits.saturating_add(1);
+            return None;
+        };
+
+        always!(
+            u64::from(tail.position) + tail.bytes == u64::from(self.active.size),
+            "an entry ends with its segment"
+        );
+        let place = Place {
+            marker,
+            topic_id: self.topic_id,
+            leader_epoch: self.epochs.latest().unwrap_or(LeaderEpoch(-1)),
+            segment: self.active.base,
+            position: tail.position,
+            end: self.active.end,
+        };
+        Some(PendingEntry {
+            place,
+            pieces: tail.pieces,
+            bytes: tail.bytes,
         })
     }
 

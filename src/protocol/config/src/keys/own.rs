@@ -184,6 +184,31 @@ pub(super) static KEYS: &[Key] = &[
         "The users of HTTP services as name:password, separated by commas. If set, every request \
          needs basic authentication.",
     ),
+    key(
+        "milena.log.journal.bytes",
+        Kind::Long,
+        Text("268435456"),
+        AtLeast(32768),
+    )
+    .supported(
+        "The size up to which the journal of each log directory grows under load. A start after a \
+         crash reads all of it.",
+    ),
+    key("milena.log.journal.enable", Kind::Boolean, Text("true"), Any).supported(
+        "Whether small commits are synced in one journal for each log directory, which is several \
+         times faster than syncing their segments. After a power loss, Milena must then start \
+         before another program reads the segments.",
+    ),
+    key(
+        "milena.log.journal.max.commit.bytes",
+        Kind::Int,
+        Text("1048576"),
+        AtLeast(0),
+    )
+    .supported(
+        "A commit with more bytes than this syncs its segments and not the journal, so that it is \
+         not written twice.",
+    ),
     key("milena.log.max.open.files", Kind::Int, Null, AtLeast(4)).supported(
         "The most files of partitions that are open at once, if that is less than their share of \
          the process's limit of open files. Connections may use the difference.",

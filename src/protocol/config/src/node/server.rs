@@ -105,6 +105,8 @@ pub struct ServerConfig {
     pub transactions: TransactionsConfig,
     /// `milena.log.max.open.files`. `None`: only the process's limit counts.
     pub max_open_log_files: Option<usize>,
+    /// `milena.log.journal.*`.
+    pub journal: JournalSettings,
     /// `milena.log.scrub.*`.
     pub scrubber: ScrubberConfig,
     /// The limits for the metrics that clients push.
@@ -158,6 +160,28 @@ impl CleanerConfig {
                 .unwrap_or(0),
             load_factor: real("log.cleaner.io.buffer.load.factor"),
             bytes_per_second: real("log.cleaner.io.max.bytes.per.second"),
+        }
+    }
+}
+
+/// The settings of the journals of the log directories.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct JournalSettings {
+    /// `milena.log.journal.enable`.
+    pub is_enabled: bool,
+    /// `milena.log.journal.bytes`.
+    pub bytes: u64,
+    /// `milena.log.journal.max.commit.bytes`.
+    pub commit_bytes_max: u64,
+}
+
+impl JournalSettings {
+    fn new(settings: &Settings) -> JournalSettings {
+        let size = |key| u64::try_from(long(settings, key)).expect("a key that is at least 0");
+        JournalSettings {
+            is_enabled: flag(settings, "milena.log.journal.enable"),
+            bytes: size("milena.log.journal.bytes"),
+            commit_bytes_max: size("milena.log.journal.max.commit.bytes"),
         }
     }
 }
@@ -266,6 +290,7 @@ impl ServerConfig {
                 .value("milena.log.max.open.files")
                 .number()
                 .and_then(|files| usize::try_from(files).ok()),
+            journal: JournalSettings::new(&settings),
             scrubber: ScrubberConfig::new(&settings),
             telemetry: TelemetryConfig::new(&settings),
             http: HttpConfig::new(&settings)?,

@@ -5,9 +5,10 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use milena_log::{Committer, LogError, OffsetCheckpoint, RecoveryPoints};
+use milena_config::JournalSettings;
+use milena_log::{Committer, Journal, JournalConfig, LogError, OffsetCheckpoint, RecoveryPoints};
 use milena_runtime::sync::Notify;
-use milena_runtime::{Disk, Lane, Runtime, Shared, Signal};
+use milena_runtime::{Disk, Runtime, Shared, Signal};
 use milena_types::{DirectoryId, Offset};
 
 /// The checkpoint of high watermarks.
@@ -30,6 +31,7 @@ pub struct LogDirectory {
     disk: Arc<dyn Disk>,
     points: RecoveryPoints,
     high_watermarks: OffsetCheckpoint,
+    journal: Journal,
     committer: Committer,
     /// The logs that a checkpoint names and that were missing at the start.
     missing: Shared<BTreeSet<String>>,
@@ -41,23 +43,32 @@ pub struct LogDirectory {
 }
 
 impl LogDirectory {
-    /// Opens the directory with the `directory.id` `id`: reads its high watermarks and starts its
-    /// group commit.
+    /// Opens the directory with the `directory.id` `id`: reads its high watermarks, replays its
+    /// journal and starts its group commit.
     pub async fn open(
         runtime: &Runtime,
         id: DirectoryId,
         role: Role,
         disk: Arc<dyn Disk>,
         points: RecoveryPoints,
+        journal: JournalSettings,
     ) -> Result<LogDirectory, LogError> {
         let otherwise = "partitions start with their log's beginning as high watermark";
         let high_watermarks =
             OffsetCheckpoint::load(runtime, &disk, HIGH_WATERMARKS, otherwise).await?;
 
+        let config = JournalConfig {
+            is_enabled: journal.is_enabled && role.partitions,
+            bytes: journal.bytes,
+            commit_bytes_max: journal.commit_bytes_max,
+        };
+        let journal = Journal::recover(runtime, &disk, &points, config).await?;
+
         Ok(LogDirectory {
             id,
             role,
-            committer: Committer::start(runtime, Lane::Data, disk.clone()),
+            committer: Committer::with_journal(runtime, disk.clone(), &journal),
+            journal,
             disk,
             points,
             high_watermarks,
@@ -154,6 +165,11 @@ impl LogDirectory {
     /// The recovery points of its logs.
     pub fn points(&self) -> &RecoveryPoints {
         &self.points
+    }
+
+    /// Its journal.
+    pub fn journal(&self) -> &Journal {
+        &self.journal
     }
 
     /// Its group commit.

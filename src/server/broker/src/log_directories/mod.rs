@@ -96,9 +96,15 @@ impl LogDirectories {
             .collect()
     }
 
-    /// Creates the checkpoint of high watermarks in new directories, once the controller knows
-    /// which logs are gone.
+    /// Call this once the controller knows which logs are gone. Forgets what lost journals have
+    /// taken, and creates the checkpoint of high watermarks in new directories.
     pub(crate) async fn mark_used(&self) {
+        for directory in self.online() {
+            if let Err(error) = directory.journal().losses_are_reported().await {
+                directory.fail(&format!("removing the list of lost logs: {error}"));
+            }
+        }
+
         for directory in self.online().filter(|directory| directory.is_new()) {
             // without it, the next start reports the missing logs once more
             if let Err(error) = directory.high_watermarks().begin().await {

@@ -18,7 +18,7 @@ const SOON: Duration = Duration::from_millis(1);
 /// The longest time until a new or deleted log is in the checkpoint.
 const AFTER_CHANGE: Duration = Duration::from_secs(1);
 
-/// Writes the checkpoints every `interval`, until the directories fail.
+/// Writes the checkpoints every `interval` and keeps up the journals, until the directories fail.
 pub(crate) fn start(
     runtime: &Runtime,
     directories: &LogDirectories,
@@ -26,6 +26,8 @@ pub(crate) fn start(
     interval: Duration,
 ) {
     for directory in directories.all() {
+        runtime.spawn(Lane::Data, "journal", keep_up_journal(directory.clone()));
+
         let timer = runtime.clone();
         let metadata = metadata.clone();
         let directory = directory.clone();
@@ -44,6 +46,12 @@ pub(crate) fn start(
                 write(&directory).await;
             }
         });
+    }
+}
+
+async fn keep_up_journal(directory: LogDirectory) {
+    if let Err(error) = directory.journal().keep_up().await {
+        directory.fail(&format!("keeping up the journal: {error}"));
     }
 }
 

@@ -68,6 +68,7 @@ pub(super) async fn report(report: &mut Report, directories: &LogDirectories, sp
         if directory.role().partitions {
             report.add(&OFFLINE, &[("logDirectory", path)], directory.has_failed());
             directory.committer().report_metrics(report, "partitions");
+            directory.journal().report_metrics(report);
         }
     }
 

@@ -148,16 +148,21 @@ impl Partition {
         let log_end = log.log_end_offset();
         let rolled = log.has_unsynced_roll();
         let now = self.runtime.clock.now();
-        let (begins, timer_at, high_watermark) = self
+        let (begins, is_due, timer_at, high_watermark) = self
             .state
             .with(|state| {
                 let begins = state.flush.begin(log_end, rolled, now);
+                let is_due = begins || state.flush.is_due_later;
                 let timer_at = state.flush.plan_timer();
-                (begins, timer_at, state.replica.high_watermark().offset())
+                let high_watermark = state.replica.high_watermark().offset();
+                (begins, is_due, timer_at, high_watermark)
             })
             .await;
         log.replicated_up_to(high_watermark);
 
+        if !is_due {
+            log.bypass_journal();
+        }
         if begins {
             match log.take_unsynced() {
                 Some(unsynced) => self.submit(unsynced),

@@ -164,10 +164,12 @@ impl Partition {
         runtime: &Runtime,
         services: &PartitionServices,
         name: TopicPartition,
-        log: Log,
+        mut log: Log,
         settings: PartitionSettings,
         directory: &LogDirectory,
     ) -> Partition {
+        log.use_journal(directory.journal());
+
         let id = TopicIdPartition {
             topic_id: log.topic_id(),
             partition: name.partition,

@@ -73,6 +73,9 @@ async fn write_in(directory: &LogDirectory, epoch: BrokerEpoch) -> Result<(), St
     let failed =
         |what: &str, error: io::Error| format!("{}: {what}: {error}", directory.disk().path());
 
+    if let Err(error) = directory.journal().close().await {
+        return Err(failed("closing the journal", error));
+    }
     if let Err(error) = directory.points().flush().await {
         return Err(failed("writing the recovery points", error));
     }

@@ -90,6 +90,10 @@ fn deferrable(
         return None;
     }
 
+    if directory.journal().has_lost(&entry.name) {
+        return None;
+    }
+
     // The current log may be the other one, or may be missing from the other directory.
     let is_known_elsewhere = listings
         .iter()

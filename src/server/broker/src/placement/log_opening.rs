@@ -51,8 +51,8 @@ struct Opened {
     log: Log,
     /// As [`Partition::is_recreated`].
     is_recreated: bool,
-    /// Whether there was a log that is gone. A log whose creation was interrupted by a crash held
-    /// nothing.
+    /// Whether there was a log that is gone, or whose end went with the journal. A log whose
+    /// creation was interrupted by a crash held nothing.
     is_gone: bool,
 }
 
@@ -160,12 +160,13 @@ impl LogOpening {
 
         let (log, is_created) = opened?;
         let should_exist = is_created && !wanted.replica.is_new;
-        let is_gone = should_exist && (was_missing || directory.is_new());
+        let was_cut_short = !is_created && directory.journal().has_lost(log.dir());
+        let is_gone = was_cut_short || (should_exist && (was_missing || directory.is_new()));
 
         // a replica that can lead and has no trace of a log never had one: its disk failed
         // before the log was created
         let can_lead = wanted.replica.is_eligible || wanted.replica.is_last_resort;
-        let is_recreated = should_exist && (is_gone || !can_lead);
+        let is_recreated = is_gone || (should_exist && !can_lead);
         Ok(Opened {
             directory,
             log,

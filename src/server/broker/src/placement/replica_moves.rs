@@ -406,6 +406,7 @@ impl ReplicaMover {
         match opened {
             Ok((mut new, _)) if new.log_end_offset() == end => {
                 new.become_successor_of(log);
+                new.use_journal(copy.destination.journal());
                 let high_watermark = partition
                     .state
                     .with(|state| {

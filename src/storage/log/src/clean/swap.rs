@@ -142,6 +142,12 @@ impl Log {
             new.discard().await;
             return Err(CleanError::of_write(error));
         }
+
+        // The new segment has the name of an old one, and a replay would write old bytes into it.
+        if let Err(error) = self.leave_journal().await {
+            return Err(CleanError::Write(io::Error::other(error)));
+        }
+
         if let Err(error) = self.swap_files(&new).await {
             self.fence(format!("swapping in a cleaned segment failed: {error}"));
             return Err(CleanError::Write(error));

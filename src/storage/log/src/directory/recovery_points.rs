@@ -1,5 +1,5 @@
 //! The recovery points: the offset up to which each log of a directory was synced. The values in
-//! memory follow every commit; the file is written by `flush`. The file may have a lower value than
+//! memory follow every sync; the file is written by `flush`. The file may have a lower value than
 //! the truth, never a higher one.
 //!
 //! There are two locks. The lock on the map is never held across an await, so a commit never waits
@@ -60,20 +60,12 @@ pub(crate) struct State {
 #[derive(Debug)]
 pub(crate) struct PendingSyncs {
     pub(crate) writer: u64,
-    /// The submissions that have not ended, oldest first.
-    pub(crate) taken: VecDeque<PendingSync>,
+    /// The numbers of the submissions that have not ended, oldest first.
+    pub(crate) taken: VecDeque<u64>,
     /// The number of submissions so far, which is the number of the newest one.
     pub(crate) taken_ever: u64,
     /// The reason why a submission is not known to be synced.
     pub(crate) lost: Option<String>,
-}
-
-/// A submission that has not ended.
-#[derive(Debug)]
-pub(crate) struct PendingSync {
-    pub(crate) number: u64,
-    /// Its end offset, once it is synced.
-    pub(crate) synced_end: Option<Offset>,
 }
 
 impl fmt::Debug for RecoveryPoints {

@@ -10,7 +10,7 @@ use milena_probe::always;
 use milena_runtime::io;
 use milena_types::Offset;
 
-use super::recovery_points::{PendingSync, PendingSyncs, State};
+use super::recovery_points::{PendingSyncs, State};
 use crate::{LogError, RecoveryPoints};
 
 /// A log's writer, registered with the recovery points until it is dropped.
@@ -58,14 +58,16 @@ impl Writer {
         &self.points
     }
 
+    /// Tells it from all other writers of the log directory, even earlier ones of the same log.
+    pub(crate) fn id(&self) -> u64 {
+        self.id
+    }
+
     /// Registers a new submission.
     pub(crate) fn submit(&self) -> Submission {
         let number = self.enter(|syncs| {
             syncs.taken_ever += 1;
-            syncs.taken.push_back(PendingSync {
-                number: syncs.taken_ever,
-                synced_end: None,
-            });
+            syncs.taken.push_back(syncs.taken_ever);
             syncs.taken_ever
         });
 
@@ -140,42 +142,31 @@ impl Drop for Writer {
 }
 
 impl Submission {
-    /// Reports that the files and directories were synced. The log is durable up to `end`, unless
-    /// an earlier submission is still pending.
-    pub(crate) fn committed(mut self, end: Offset) {
+    /// The [`Writer::id`] of its log.
+    pub(crate) fn writer(&self) -> u64 {
+        self.writer
+    }
+
+    /// Reports that the commit has succeeded. `synced_end`: the offset up to which the segments are
+    /// synced now; `None` if only the journal was.
+    pub(crate) fn committed(mut self, synced_end: Option<Offset>) {
         self.is_settled = true;
         self.points.enter(|state| {
             let Some(syncs) = of_writer(state, &self.dir, self.writer) else {
                 return;
             };
 
-            let is_oldest = syncs
-                .taken
-                .front()
-                .is_some_and(|oldest| oldest.number == self.number);
+            let oldest = syncs.taken.pop_front();
             always!(
-                is_oldest,
+                oldest == Some(self.number),
                 "submissions are committed in the order of creation"
             );
 
-            if let Some(sync) = syncs
-                .taken
-                .iter_mut()
-                .find(|sync| sync.number == self.number)
-            {
-                sync.synced_end = Some(end);
-            }
-
-            let mut durable = None;
-            while let Some(sync) = syncs.taken.pop_front_if(|sync| sync.synced_end.is_some()) {
-                durable = sync.synced_end.max(durable);
-            }
-
             // A lost submission left unsynced data below the end of every later one.
-            if let Some(durable) = durable
+            if let Some(end) = synced_end
                 && syncs.lost.is_none()
             {
-                state.raise(&self.dir, durable);
+                state.raise(&self.dir, end);
             }
         });
     }
@@ -195,7 +186,7 @@ impl Submission {
             let Some(syncs) = of_writer(state, &self.dir, self.writer) else {
                 return;
             };
-            syncs.taken.retain(|sync| sync.number != self.number);
+            syncs.taken.retain(|number| *number != self.number);
             syncs.lost.get_or_insert_with(|| cause.to_owned());
         });
     }
@@ -210,6 +201,18 @@ impl Drop for Submission {
 impl fmt::Debug for Submission {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Submission({} {})", self.dir, self.number)
+    }
+}
+
+impl RecoveryPoints {
+    /// Raises the recovery point of the log in `dir` to `end`, up to which the journal has synced
+    /// the segments of `writer`. The name may belong to another log by now.
+    pub(crate) fn raise_for_writer(&self, dir: &str, writer: u64, end: Offset) {
+        self.enter(|state| {
+            if of_writer(state, dir, writer).is_some_and(|syncs| syncs.lost.is_none()) {
+                state.raise(dir, end);
+            }
+        });
     }
 }
 

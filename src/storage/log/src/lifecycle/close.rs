@@ -16,6 +16,7 @@ impl Log {
     /// sync must not replace a failed one: it may succeed although the data was lost.
     pub async fn close(mut self) -> Result<LogEndOffset, LogError> {
         self.check_no_pending_syncs()?;
+        self.leave_journal().await?;
         if let Err(error) = self.sync_all().await {
             self.fence(format!("closing failed: {error}"));
             return Err(LogError::Io {

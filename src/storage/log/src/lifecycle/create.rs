@@ -85,6 +85,7 @@ impl Log {
             gone: Vec::new(),
             fenced: None,
             cuts: 0,
+            journaling: None,
         })
     }
 }

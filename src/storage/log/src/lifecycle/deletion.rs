@@ -16,6 +16,7 @@ use super::create::{holds_bytes, is_of_creation};
 use crate::directory::deletion_queue::Deletion;
 use crate::error::failed;
 use crate::files::partition_metadata;
+use crate::journal::{JOURNAL, LOST_LOGS};
 use crate::names::{
     CLEANER_OFFSETS, DELETED_DIR_SUFFIX, HIGH_WATERMARKS, LOG_STARTS, META_PROPERTIES,
     RECOVERY_POINTS, STRAY_DIR_SUFFIX, is_deleted_dir, is_future_dir, is_stray_dir, last_name_of,
@@ -25,13 +26,15 @@ use crate::open::unexpected_files::is_known;
 use crate::{Log, LogError, RESERVE, RecoveryPoints, UNREADABLE};
 
 /// The files at the root of a log directory, Kafka's included.
-const ROOT_FILES: [&str; 9] = [
+const ROOT_FILES: [&str; 11] = [
     META_PROPERTIES,
     RECOVERY_POINTS,
     LOG_STARTS,
     HIGH_WATERMARKS,
     CLEANER_OFFSETS,
     RESERVE,
+    JOURNAL,
+    LOST_LOGS,
     ".lock",
     ".kafka_cleanshutdown",
     "bootstrap.checkpoint",

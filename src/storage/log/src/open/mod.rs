@@ -5,7 +5,7 @@
 //! 2. Let `recovery::plan` decide what stays.
 //! 3. Remove deleted segments, and those below the log start offset.
 //! 4. Remove the segments after the truncation point, last one first, then truncate.
-//! 5. Write the data above the recovery point again and sync it.
+//! 5. Write the data above the recovery point again and sync it. Then remove the journal's marker.
 //! 6. Update the derived files (indexes, snapshots, leader epochs) durably.
 //! 7. Return the log.
 
@@ -27,6 +27,7 @@ use crate::epochs::LeaderEpochs;
 use crate::error::failed;
 use crate::files::checkpoint::{read_text, replace};
 use crate::files::partition_metadata;
+use crate::journal::marker;
 use crate::names::{
     DELETED_SUFFIX, LEADER_EPOCH_CHECKPOINT, LOG_STARTS, SegmentFile, base_of, join, segment_file,
     segment_of,
@@ -173,6 +174,11 @@ impl Log {
         else {
             return Ok(None);
         };
+
+        // only now are the segments synced
+        marker::remove_all(disk, dir, &entries)
+            .await
+            .map_err(io("removing its marker for the journal failed"))?;
 
         let mut log = opener.build_log(topic_id, &mut found, points);
         opener
@@ -451,6 +457,7 @@ impl Opener<'_> {
             gone: Vec::new(),
             fenced: None,
             cuts: 0,
+            journaling: None,
         }
     }
 

@@ -8,6 +8,7 @@ use milena_runtime::{Disk, Entry, EntryKind, Open, io};
 use milena_types::Offset;
 
 use crate::clean::{CLEANED, SWAP};
+use crate::journal::is_marker;
 use crate::names::{
     ASIDE_SUFFIX, DELETED_SUFFIX, LEADER_EPOCH_CHECKPOINT, PARTITION_METADATA, SegmentFile,
     is_aside, join, segment_file, segment_of,
@@ -87,6 +88,9 @@ pub(crate) fn warn_about_unknown_files(dir: &str, entries: &[Entry]) {
 pub(crate) fn is_known(name: &str) -> bool {
     let whole = name.strip_suffix(".tmp").unwrap_or(name);
     if [LEADER_EPOCH_CHECKPOINT, PARTITION_METADATA].contains(&whole) || is_aside(name) {
+        return true;
+    }
+    if is_marker(name) {
         return true;
     }
 

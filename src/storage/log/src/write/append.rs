@@ -321,8 +321,11 @@ impl Log {
             }
         };
 
-        let position = u64::from(self.active.size);
-        match self.active.file.write_at(position, &placed.pieces).await {
+        self.enter_journal().await;
+
+        let position = self.active.size;
+        let file = &self.active.file;
+        match file.write_at(u64::from(position), &placed.pieces).await {
             Ok(()) => {}
             Err(error) if is_no_space(&error) => return Err(self.undo_write().await),
             Err(error) => return Err(self.fence_io("an append failed", &error)),
@@ -335,6 +338,7 @@ impl Log {
         self.active.touched = now;
         self.active.aborted = txn_index;
         self.producers.apply(pending);
+        self.keep_for_journal(position, placed.pieces, placed.bytes);
         self.unsynced
             .insert(self.active.base, self.active.file.clone());
         self.check_invariants();
@@ -395,7 +399,7 @@ impl Log {
         );
         let cut = match self.active.file.set_len(u64::from(self.active.size)).await {
             // without this sync, a crash could undo the truncation but keep the next append's bytes
-            Ok(()) => self.disk.sync(&self.active.file).await,
+            Ok(()) => self.sync_active().await,
             Err(error) => Err(error),
         };
 
@@ -452,6 +456,12 @@ impl Log {
         let path = join(&self.dir, &segment_file(base, SegmentFile::Log));
         let file = self.disk.open(&path, Open::New).await?;
         self.unsynced_others.extend(other_files);
+
+        // The next ticket raises the recovery point past this segment, so it must sync the records
+        // that are durable only in the journal.
+        if self.is_in_journal() {
+            self.unsynced.insert(full.base, full.file.clone());
+        }
 
         if self.config.preallocate {
             // the unused part of the preallocated file is released with the next sync

@@ -111,7 +111,7 @@ impl Log {
         now: Timestamp,
     ) -> Result<Before, AppendError> {
         always!(self.start == self.active.end && base < self.start);
-        self.check_can_restart()?;
+        self.prepare_restart().await?;
         self.delete_all(now).await?;
         always!(base < self.active.base && self.rolled.is_empty());
 
@@ -172,9 +172,10 @@ impl Log {
         remove_segments(&self.disk, &self.dir, &[before.active.base]).await
     }
 
-    fn check_can_restart(&mut self) -> Result<(), AppendError> {
+    /// Fails if syncs are pending. Leaves the journal, because names of segments may be used again.
+    async fn prepare_restart(&mut self) -> Result<(), AppendError> {
         match self.check_no_pending_syncs() {
-            Ok(()) => Ok(()),
+            Ok(()) => self.leave_journal().await.map_err(|_| self.storage_error()),
             Err(LogError::SyncPending { dir }) => Err(AppendError::SyncPending { dir }),
             Err(_) => Err(self.storage_error()),
         }
@@ -207,7 +208,7 @@ impl Log {
     /// Continues the log at `to`, beyond its end offset.
     async fn jump_to(&mut self, to: Offset, now: Timestamp) -> Result<(), AppendError> {
         always!(to > self.active.end);
-        self.check_can_restart()?;
+        self.prepare_restart().await?;
         reachable!("log: more offsets were missing than a segment can span");
 
         if self.start == self.active.end {

@@ -90,6 +90,7 @@ impl Log {
             "a log restarts only above its end offset, not at {at}"
         );
 
+        self.leave_journal().await?;
         self.cuts += 1;
         let points = self.writer.points().clone();
 

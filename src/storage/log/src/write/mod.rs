@@ -4,6 +4,7 @@
 pub(crate) mod append;
 pub(crate) mod compacted_transactions;
 mod follower_append;
+mod journaling;
 pub(crate) mod log_start;
 mod replace;
 mod replay;

@@ -18,6 +18,7 @@ impl Log {
         let topic_id = self.topic_id;
         let config = self.config;
         let cuts = self.cuts;
+        let journal = self.journaling.as_ref().map(|used| used.journal.clone());
 
         self.delete(unique).await?;
         let mut created = Log::create_with(&disk, &points, &dir, topic_id, config).await;
@@ -33,6 +34,9 @@ impl Log {
 
         // facts about the old log must not be applied to the new one
         log.cuts = cuts + 1;
+        if let Some(journal) = journal {
+            log.use_journal(&journal);
+        }
         Ok(log)
     }
 }

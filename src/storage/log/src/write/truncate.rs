@@ -72,6 +72,9 @@ impl Log {
             }
         };
 
+        // otherwise a replay would bring the removed records back, or write them over later ones
+        self.leave_journal().await?;
+
         self.cuts += 1;
         let end = replayed.last.end;
         let mut lowered = self.lower_checkpoints(end).await;

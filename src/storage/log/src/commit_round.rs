@@ -1,0 +1,208 @@
+//! One round of the group commit: the tickets that end together. Each of them becomes durable
+//! either by an entry in the journal, or by a sync of its own files.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use milena_probe::{always, sometimes};
+use milena_runtime::{Disk, File, io};
+use milena_types::LogEndOffset;
+
+use crate::journal::Journaled;
+use crate::journal::format::{Cursor, GroupBuilder};
+use crate::{Journal, SyncFailed, Unsynced};
+
+/// Called at the end of a commit with the end offset of the durable log.
+pub type Committed = Box<dyn FnOnce(Result<LogEndOffset, SyncFailed>) + Send>;
+
+/// A submitted ticket.
+pub(crate) struct Work {
+    unsynced: Unsynced,
+    pub done: Committed,
+    /// The bytes that it has in the journal; `None` if its files must be synced.
+    journaled: Option<u64>,
+}
+
+impl Work {
+    pub fn new(unsynced: Unsynced, done: Committed) -> Work {
+        Work {
+            unsynced,
+            done,
+            journaled: None,
+        }
+    }
+}
+
+/// Tickets in the order of submission.
+#[derive(Default)]
+pub(crate) struct Round {
+    work: Vec<Work>,
+    /// The tickets from this index on wait for the decision between journal and segments.
+    waiting_from: usize,
+    waiting_bytes: u64,
+    bytes: u64,
+    /// The end of its last group in the journal.
+    written: Option<Cursor>,
+}
+
+impl Round {
+    pub fn add(&mut self, work: Work) {
+        if let Some(entry) = &work.unsynced.entry {
+            self.waiting_bytes += entry.bytes;
+            self.bytes += entry.bytes;
+        }
+        self.work.push(work);
+    }
+
+    pub fn len(&self) -> usize {
+        self.work.len()
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.work.is_empty()
+    }
+
+    /// The bytes of all entries that its tickets came with.
+    pub fn bytes(&self) -> u64 {
+        self.bytes
+    }
+
+    /// The part of [`Round::bytes`] that waits for [`Round::write`] or [`Round::bypass_journal`].
+    pub fn waiting_bytes(&self) -> u64 {
+        self.waiting_bytes
+    }
+
+    /// Writes the waiting entries to `journal` as one group, if it has room.
+    pub async fn write(&mut self, journal: &Journal, builder: &mut GroupBuilder) -> io::Result<()> {
+        if self.waiting_bytes == 0 {
+            return Ok(());
+        }
+
+        let waiting = &mut self.work[self.waiting_from..];
+        for Work { unsynced, .. } in waiting.iter() {
+            if let Some(entry) = &unsynced.entry {
+                builder.add(&unsynced.dir, &entry.place, &entry.pieces);
+            }
+        }
+
+        if let Some(end) = journal.write(builder).await? {
+            sometimes!("journal: a sync had several groups", self.written.is_some());
+            self.written = Some(end);
+            for work in waiting {
+                work.journaled = work.unsynced.entry.as_ref().map(|entry| entry.bytes);
+            }
+        }
+
+        self.bypass_journal();
+        Ok(())
+    }
+
+    /// Drops the waiting entries. Tickets whose entry was not written get a sync of their files.
+    pub fn bypass_journal(&mut self) {
+        for work in &mut self.work[self.waiting_from..] {
+            work.unsynced.entry = None;
+        }
+        self.waiting_from = self.work.len();
+        self.waiting_bytes = 0;
+    }
+
+    /// What must be synced for its tickets.
+    pub fn targets(&self) -> Targets {
+        // addresses identify files. The set is only used for membership, so their order affects
+        // nothing
+        let mut seen = BTreeSet::new();
+        let mut files = Vec::new();
+        let mut dirs = BTreeSet::new();
+        for work in self.work.iter().filter(|work| work.journaled.is_none()) {
+            for file in &work.unsynced.files {
+                let address = Arc::as_ptr(file).cast::<()>() as usize;
+                if seen.insert(address) {
+                    files.push(file.clone());
+                }
+            }
+            dirs.extend(work.unsynced.dirs.iter().cloned());
+        }
+
+        Targets {
+            has_groups: self.written.is_some(),
+            files,
+            dirs,
+        }
+    }
+
+    /// Ends the tickets after their sync has succeeded.
+    pub fn succeed(mut self, journal: Option<&Journal>) {
+        // first, because a log may leave the journal as soon as its tickets have ended
+        if let Some(journal) = journal {
+            journal.committed(self.written, self.work.iter_mut().map(take_journaled));
+        }
+
+        for work in self.work {
+            let Unsynced {
+                submission, end, ..
+            } = work.unsynced;
+            let synced_end = work.journaled.is_none().then_some(end.offset());
+            submission.committed(synced_end);
+            (work.done)(Ok(end));
+        }
+    }
+
+    /// Ends the tickets with an error.
+    pub fn fail(self, failed: &SyncFailed) {
+        for work in self.work {
+            work.unsynced.submission.failed(&failed.cause);
+            (work.done)(Err(failed.clone()));
+        }
+    }
+}
+
+/// What a round syncs.
+pub(crate) struct Targets {
+    /// Whether it has written to the journal.
+    has_groups: bool,
+    /// The files of the other tickets, each one once.
+    files: Vec<Arc<dyn File>>,
+    dirs: BTreeSet<String>,
+}
+
+impl Targets {
+    /// Syncs the journal, then the files, then the directories that contain them.
+    pub async fn sync(self, disk: &Arc<dyn Disk>, journal: Option<&Journal>) -> io::Result<()> {
+        sometimes!(
+            "journal: a commit synced both it and segments",
+            self.has_groups && !self.files.is_empty()
+        );
+
+        if let Some(journal) = journal {
+            if self.has_groups {
+                journal.sync().await?;
+            }
+            if !self.files.is_empty() {
+                journal.sync_segments(&self.files).await?;
+            }
+        } else {
+            let results = disk.sync_many(&self.files).await;
+            always!(results.len() == self.files.len(), "one result per file");
+            for result in results {
+                result?;
+            }
+        }
+
+        for dir in &self.dirs {
+            disk.sync_dir(dir).await?;
+        }
+        Ok(())
+    }
+}
+
+/// The writer of a ticket, and what the journal must sync for it later.
+fn take_journaled(work: &mut Work) -> (u64, Option<Journaled>) {
+    let ticket = &mut work.unsynced;
+    let journaled = work.journaled.map(|bytes| Journaled {
+        dir: std::mem::take(&mut ticket.dir),
+        segment: ticket.files.pop().expect("an entry is for one segment"),
+        end: ticket.end.offset(),
+        bytes,
+    });
+    (ticket.submission.writer(), journaled)
+}

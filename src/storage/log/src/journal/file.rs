@@ -1,0 +1,130 @@
+//! The journal's file, and the two copies of its header.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use milena_runtime::sync::Mutex;
+use milena_runtime::{Disk, File, io};
+
+use super::format::{BLOCK, BadHeader, FIRST_GROUP, Header};
+use crate::RecoveryPoints;
+
+/// The name of the file. Kafka ignores unknown files at the root of a log directory.
+pub const JOURNAL: &str = ".milena-journal";
+
+/// Lets one sync run at a time (rule 5). A failure fences the directory before the next one starts.
+pub(super) struct SyncTurn {
+    pub disk: Arc<dyn Disk>,
+    pub points: RecoveryPoints,
+}
+
+impl SyncTurn {
+    pub fn new(disk: &Arc<dyn Disk>, points: &RecoveryPoints) -> Mutex<SyncTurn> {
+        Mutex::new(SyncTurn {
+            disk: disk.clone(),
+            points: points.clone(),
+        })
+    }
+
+    /// Syncs `files`. Fails if any sync in the directory has failed before.
+    pub async fn sync(&self, files: &[Arc<dyn File>]) -> io::Result<()> {
+        if let Some(cause) = self.points.fenced() {
+            return Err(io::Error::other(cause));
+        }
+        if files.is_empty() {
+            return Ok(());
+        }
+
+        for result in self.disk.sync_many(files).await {
+            result.inspect_err(|error| self.points.fence(&error.to_string()))?;
+        }
+        Ok(())
+    }
+}
+
+/// The open file.
+pub(super) struct JournalFile {
+    pub file: Arc<dyn File>,
+    turn: Mutex<SyncTurn>,
+}
+
+/// The header that counts.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct StoredHeader {
+    pub header: Header,
+    /// The position of a copy that is known to be intact.
+    intact_copy: u64,
+}
+
+impl JournalFile {
+    pub fn new(file: Arc<dyn File>, disk: &Arc<dyn Disk>, points: &RecoveryPoints) -> JournalFile {
+        JournalFile {
+            file,
+            turn: SyncTurn::new(disk, points),
+        }
+    }
+
+    pub async fn sync(&self) -> io::Result<()> {
+        let turn = self.turn.lock().await;
+        turn.sync(std::slice::from_ref(&self.file)).await
+    }
+
+    /// The newer one of the intact copies; `None` if there is none.
+    pub async fn read_header(&self) -> io::Result<Option<StoredHeader>> {
+        let mut newest: Option<StoredHeader> = None;
+        for position in [0, BLOCK] {
+            let mut block = vec![0; BLOCK as usize];
+            let len = self.file.read_up_to_at(position, &mut block).await?;
+
+            let header = match Header::decode(&block[..len]) {
+                Ok(header) => header,
+                Err(BadHeader::Damaged) => continue,
+                Err(BadHeader::Version(version)) => {
+                    return Err(io::Error::other(format!(
+                        "`{JOURNAL}` has version {version}, which only a later release can read"
+                    )));
+                }
+            };
+            if newest.is_none_or(|known| header.generation > known.header.generation) {
+                newest = Some(StoredHeader {
+                    header,
+                    intact_copy: position,
+                });
+            }
+        }
+
+        Ok(newest)
+    }
+
+    /// Makes the file an empty journal. That needs no sync: while no log has a marker, a journal
+    /// that cannot be read is as good as an empty one.
+    pub async fn reset(&self) -> io::Result<StoredHeader> {
+        let block = Header::EMPTY.encode();
+        self.file.write_at(0, &[block.clone(), block]).await?;
+        self.file.set_len(FIRST_GROUP).await?;
+
+        Ok(StoredHeader {
+            header: Header::EMPTY,
+            intact_copy: 0,
+        })
+    }
+
+    /// Replaces the `stored` header by `new`, durably. The copies are written one after the other,
+    /// so that a crash leaves one intact. Afterwards both are the same, so that damage to one of
+    /// them cannot bring back an older state.
+    pub async fn write_header(&self, stored: &mut StoredHeader, new: Header) -> io::Result<()> {
+        stored.header = Header {
+            generation: stored.header.generation + 1,
+            ..new
+        };
+        let block: [Bytes; 1] = [stored.header.encode()];
+
+        for _ in 0..2 {
+            let other_copy = BLOCK - stored.intact_copy;
+            self.file.write_at(other_copy, &block).await?;
+            self.sync().await?;
+            stored.intact_copy = other_copy;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,337 @@
+//! The journal of a running node, as its logs and its committer use it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::sync::Arc;
+
+use milena_metrics::{Metric, Report};
+use milena_probe::{reachable, sometimes};
+use milena_runtime::sync::Mutex;
+use milena_runtime::{Disk, File, Runtime, Shared, Signal, io};
+use milena_types::Offset;
+
+use super::file::{JournalFile, StoredHeader, SyncTurn};
+use super::format::{BLOCK, Cursor, FIRST_GROUP, GroupBuilder};
+use super::lost;
+use super::recover::{Recovered, recover};
+use super::ring::Ring;
+use crate::error::failed;
+use crate::{LogError, RecoveryPoints, is_no_space};
+
+/// The most logs that get a marker between two commits. Each costs its commit a sync of a directory.
+const ADMISSIONS_MAX: u32 = 4;
+
+const SIZE: Metric = Metric::gauge(
+    "milena_journal_size_bytes",
+    "The part of a directory's journal that is ready for commits.",
+);
+const USED: Metric = Metric::gauge(
+    "milena_journal_used_bytes",
+    "The part of a directory's journal whose segments are not synced yet.",
+);
+const GROUPS: Metric = Metric::counter(
+    "milena_journal_groups_total",
+    "Groups of appends that were synced in a directory's journal.",
+);
+
+/// The settings of a journal.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct JournalConfig {
+    /// Whether commits use it. What an earlier process left in it is replayed in any case.
+    pub is_enabled: bool,
+    /// The length up to which the file grows.
+    pub bytes: u64,
+    /// A commit with more bytes syncs its segments.
+    pub commit_bytes_max: u64,
+}
+
+impl JournalConfig {
+    pub(super) fn length_max(&self) -> u64 {
+        let whole_blocks = self.bytes - self.bytes % BLOCK;
+        if self.is_enabled {
+            whole_blocks.max(FIRST_GROUP)
+        } else {
+            FIRST_GROUP
+        }
+    }
+}
+
+/// The journal of one log directory. Clones share it. It takes no entries unless
+/// [`Journal::keep_up`] runs.
+#[derive(Clone)]
+pub struct Journal(pub(super) Arc<Parts>);
+
+pub(super) struct Parts {
+    pub runtime: Runtime,
+    pub disk: Arc<dyn Disk>,
+    pub points: RecoveryPoints,
+    pub config: JournalConfig,
+    /// As [`super::format::Header::run`].
+    pub run: u64,
+    /// `None` if the journal is not used in this process.
+    pub storage: Option<Storage>,
+    pub state: Shared<State>,
+    /// Raised when [`State::need`] changes.
+    pub need_changed: Signal,
+    pub segment_turn: Mutex<SyncTurn>,
+    lost: BTreeSet<String>,
+}
+
+pub(super) struct Storage {
+    pub file: JournalFile,
+    /// Held during each piece of upkeep.
+    pub header: Mutex<StoredHeader>,
+}
+
+pub(super) struct State {
+    pub phase: Phase,
+    pub ring: Ring,
+    /// The logs with records that are durable only in the journal, by the id of their writer.
+    pub unsynced: BTreeMap<u64, Journaled>,
+    /// The same for the groups that are being freed.
+    pub due: BTreeMap<u64, Journaled>,
+    markers_ever: u64,
+    /// The number of markers since the last commit.
+    admissions: u32,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Phase {
+    /// No log was busy yet. The header says that there is nothing to replay.
+    Unused,
+    /// A log has asked for a marker.
+    Wanted,
+    /// The header names this run.
+    InUse,
+    /// The node stops.
+    Closed,
+}
+
+/// What the upkeep has to do.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Need {
+    Nothing,
+    Begin,
+    FreeLater,
+    FreeNow,
+    End,
+}
+
+/// Records of a log that are durable in the journal, but not in their segment.
+pub(crate) struct Journaled {
+    pub dir: String,
+    pub segment: Arc<dyn File>,
+    /// The offset after them.
+    pub end: Offset,
+    pub bytes: u64,
+}
+
+impl State {
+    pub fn need(&self) -> Need {
+        match self.phase {
+            Phase::Unused => Need::Nothing,
+            Phase::Wanted => Need::Begin,
+            Phase::Closed => Need::End,
+            Phase::InUse => match self.ring.synced_bytes() {
+                0 => Need::Nothing,
+                // the other three quarters take the commits while the segments are synced
+                bytes if bytes >= self.ring.length / 4 => Need::FreeNow,
+                _ => Need::FreeLater,
+            },
+        }
+    }
+
+    fn forget(&mut self, writer: u64) {
+        self.unsynced.remove(&writer);
+        self.due.remove(&writer);
+    }
+}
+
+impl Journal {
+    /// Replays the journal on `disk`, durably. Call this before any partition's log there is opened,
+    /// and then ask [`Journal::has_lost`] for each.
+    pub async fn recover(
+        runtime: &Runtime,
+        disk: &Arc<dyn Disk>,
+        points: &RecoveryPoints,
+        config: JournalConfig,
+    ) -> Result<Journal, LogError> {
+        let mut recovered = recover(disk, points, config.length_max()).await;
+
+        // a sync that failed for lack of space has fenced the directory, and is never repeated
+        if points.fenced().is_none() && points.reserve().release_if_full(&recovered).await {
+            recovered = recover(disk, points, config.length_max()).await;
+        }
+        let Recovered { empty, lost } =
+            recovered.map_err(failed(disk.path(), "replaying its journal failed"))?;
+
+        let storage = empty
+            .filter(|_| config.is_enabled)
+            .map(|(file, stored)| Storage {
+                file,
+                header: Mutex::new(stored),
+            });
+        let state = State {
+            phase: Phase::Unused,
+            ring: Ring::new(FIRST_GROUP),
+            unsynced: BTreeMap::new(),
+            due: BTreeMap::new(),
+            markers_ever: 0,
+            admissions: 0,
+        };
+
+        Ok(Journal(Arc::new(Parts {
+            runtime: runtime.clone(),
+            disk: disk.clone(),
+            points: points.clone(),
+            config,
+            run: runtime.random_below(u64::MAX) + 1,
+            storage,
+            state: runtime.shared(state),
+            need_changed: Signal::new(),
+            segment_turn: SyncTurn::new(disk, points),
+            lost,
+        })))
+    }
+
+    /// Whether the log in `dir` may lack acknowledged records, because the journal was missing or
+    /// damaged at the start.
+    pub fn has_lost(&self, dir: &str) -> bool {
+        self.0.lost.contains(dir)
+    }
+
+    /// Notes that the controller knows of the losses, so that later starts do not report them.
+    pub async fn losses_are_reported(&self) -> io::Result<()> {
+        if self.0.lost.is_empty() {
+            return Ok(());
+        }
+        lost::remove(&self.0.disk).await
+    }
+
+    /// Whether commits may use it.
+    pub fn is_enabled(&self) -> bool {
+        self.0.storage.is_some()
+    }
+
+    /// Reports its size and its use.
+    pub fn report_metrics(&self, report: &mut Report) {
+        let ring = self.0.state.with_now(|state| state.ring);
+        let labels = [("directory", self.0.disk.path())];
+        report.add(&SIZE, &labels, ring.length);
+        report.add(&USED, &labels, ring.synced_bytes());
+        report.add(&GROUPS, &labels, ring.synced.sequence);
+    }
+
+    /// As [`JournalConfig::commit_bytes_max`].
+    pub(crate) fn commit_bytes_max(&self) -> u64 {
+        self.0.config.commit_bytes_max
+    }
+
+    /// The number for a new marker; `None` if the log must ask again later.
+    pub(crate) fn admit(&self) -> Option<u64> {
+        self.change(|state| {
+            if state.phase == Phase::Unused {
+                state.phase = Phase::Wanted;
+            }
+            if state.phase != Phase::InUse || state.admissions >= ADMISSIONS_MAX {
+                return None;
+            }
+
+            state.admissions += 1;
+            state.markers_ever += 1;
+            Some(self.0.run.wrapping_add(state.markers_ever))
+        })
+    }
+
+    /// Writes the entries of `builder` as the next group, and returns its end. `None` if there is no
+    /// room. Only the committer calls this.
+    pub(crate) async fn write(&self, builder: &mut GroupBuilder) -> io::Result<Option<Cursor>> {
+        let len = builder.padded_len();
+        let (phase, ring) = self.0.state.with_now(|state| (state.phase, state.ring));
+        let position = ring.position_for(len).filter(|_| phase == Phase::InUse);
+        let (Some(storage), Some(position)) = (&self.0.storage, position) else {
+            reachable!("journal: it was full");
+            builder.clear();
+            return Ok(None);
+        };
+
+        let group = builder.finish(self.0.run, ring.next.sequence, ring.synced.sequence);
+        match storage.file.file.write_at(position, &[group]).await {
+            Ok(()) => {}
+            // File systems that copy on write need space to overwrite. The next group takes the
+            // place and the number of this one.
+            Err(error) if is_no_space(&error) => return Ok(None),
+            Err(error) => return Err(error),
+        }
+
+        sometimes!("journal: it wrapped around", position < ring.next.position);
+        Ok(Some(self.0.state.with_now(|state| {
+            state.ring.written(position, len);
+            state.ring.next
+        })))
+    }
+
+    /// Syncs the groups that were written.
+    pub(crate) async fn sync(&self) -> io::Result<()> {
+        let storage = self.0.storage.as_ref();
+        storage.expect("a group was written").file.sync().await
+    }
+
+    /// Syncs files of logs that may use the journal.
+    pub(crate) async fn sync_segments(&self, files: &[Arc<dyn File>]) -> io::Result<()> {
+        self.0.segment_turn.lock().await.sync(files).await
+    }
+
+    /// Syncs `segments`, which hold all that the journal has from `writer`. After that, the upkeep
+    /// neither syncs them nor raises their recovery point.
+    pub(crate) async fn release(&self, writer: u64, segments: &[Arc<dyn File>]) -> io::Result<()> {
+        let turn = self.0.segment_turn.lock().await;
+        turn.sync(segments).await?;
+        self.0.state.with_now(|state| state.forget(writer));
+        Ok(())
+    }
+
+    /// Notes a commit that has succeeded: the end of its last group, and the writer of each of its
+    /// tickets in order, with `None` if the segments were synced.
+    pub(crate) fn committed(
+        &self,
+        synced: Option<Cursor>,
+        tickets: impl Iterator<Item = (u64, Option<Journaled>)>,
+    ) {
+        self.change(|state| {
+            state.admissions = 0;
+            state.ring.synced = synced.unwrap_or(state.ring.synced);
+
+            for (writer, journaled) in tickets {
+                let Some(mut journaled) = journaled else {
+                    state.forget(writer);
+                    continue;
+                };
+
+                // Earlier records are in the same segment, because a roll syncs the segments.
+                journaled.bytes += state.unsynced.get(&writer).map_or(0, |known| known.bytes);
+                state.unsynced.insert(writer, journaled);
+            }
+        });
+    }
+
+    /// Changes the state, and wakes the upkeep if that gives it something new to do.
+    pub(super) fn change<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
+        let (result, has_new_need) = self.0.state.with_now(|state| {
+            let before = state.need();
+            let result = change(state);
+            (result, state.need() != before)
+        });
+
+        if has_new_need {
+            self.0.need_changed.raise();
+        }
+        result
+    }
+}
+
+impl fmt::Debug for Journal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Journal({})", self.0.disk.path())
+    }
+}

@@ -1,0 +1,74 @@
+//! The logs that may have lost records together with the journal. Their names stay in a file until
+//! the controller knows them, so that another crash cannot turn the loss into a clean state.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use milena_probe::reachable;
+use milena_runtime::{Disk, EntryKind, io};
+
+use super::file::JOURNAL;
+use super::marker::is_marker;
+use crate::files::checkpoint::{read_bytes_up_to, replace};
+use crate::names::{is_deleted_dir, is_stray_dir};
+
+/// The name of the file, at the root of the log directory. It has one log's name on each line.
+pub const LOST_LOGS: &str = ".milena-journal-lost";
+/// Enough for a million logs with the longest names.
+const FILE_MAX: u64 = 256 << 20;
+
+/// The logs that an earlier start has noted.
+pub(super) async fn read(disk: &Arc<dyn Disk>) -> io::Result<BTreeSet<String>> {
+    let bytes = read_bytes_up_to(disk, LOST_LOGS, FILE_MAX).await?;
+    let bytes = bytes.unwrap_or_default();
+    let text = String::from_utf8_lossy(&bytes);
+    Ok(text.lines().map(str::to_owned).collect())
+}
+
+/// Adds every log with a marker to `lost`, durably, because the journal is `what`.
+pub(super) async fn note_marked_logs(
+    disk: &Arc<dyn Disk>,
+    lost: &mut BTreeSet<String>,
+    what: &str,
+) -> io::Result<()> {
+    let mut marked = Vec::new();
+    for entry in disk.list("").await? {
+        let name = entry.name;
+        if entry.kind != EntryKind::Directory || is_deleted_dir(&name) || is_stray_dir(&name) {
+            continue;
+        }
+
+        match disk.list(&name).await {
+            Ok(files) if files.iter().any(|file| is_marker(&file.name)) => marked.push(name),
+            Ok(_) => {}
+            // such as `lost+found`; this process has written no log there
+            Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {}
+            Err(error) => return Err(error),
+        }
+    }
+
+    let Some(first) = marked.first() else {
+        return Ok(());
+    };
+    reachable!("journal: it was lost while logs used it");
+    tracing::error!(
+        directory = disk.path(),
+        logs = marked.len(),
+        first,
+        "`{JOURNAL}` is {what}, so the logs that used it may have lost their last records; they \
+         lead again only after they have caught up, unless there is no other replica"
+    );
+
+    lost.extend(marked);
+    let text: String = lost.iter().flat_map(|name| [name, "\n"]).collect();
+    replace(disk, LOST_LOGS, text.into_bytes()).await
+}
+
+/// Removes the file, durably.
+pub(super) async fn remove(disk: &Arc<dyn Disk>) -> io::Result<()> {
+    match disk.remove(LOST_LOGS).await {
+        Ok(()) => disk.sync_dir("").await,
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        Err(error) => Err(error),
+    }
+}

@@ -1,0 +1,39 @@
+//! The journal of a log directory: one file that makes small appends to many logs durable with one
+//! cheap sync. It is cheap because the file's blocks were written before, so that the sync changes
+//! nothing in the file system's own records.
+//!
+//! Segments are written as without a journal, and all reads go to them. A commit copies the new
+//! bytes into the journal, with their place in the segment, and syncs only the journal. The segments
+//! are synced in the background (`upkeep`), and then that part of the journal is used again. After
+//! a crash, `recover` writes the bytes to their places once more, before any log is opened.
+//!
+//! # Rules
+//!
+//! 1. **A recovery point rises only with a sync of segments.** A failed sync of either kind fences
+//!    the directory, and frees nothing.
+//! 2. **An entry counts only while its log's marker exists** (`marker`). Whatever changes bytes that
+//!    the journal may hold first syncs the segments and removes the marker, durably: a truncation, a
+//!    cleaning, closing the log. A deleted log takes its marker along. Apache Kafka deletes the
+//!    marker when it loads the log, so a later replay never overwrites what Kafka wrote.
+//! 3. **A journal that is missing or damaged means lost records** for every log with a marker
+//!    (`lost`).
+//! 4. **Nothing waits for room.** If the journal is full, a commit syncs the segments.
+//! 5. **Two syncs of one file never overlap.** Linux reports a failed write-back only once for each
+//!    descriptor. One sync could take the error, and the other acknowledge the lost data.
+//!
+//! One case stays ambiguous, as in the log itself: if the newest groups are corrupted before they
+//! are replayed, they look like the torn end that a crash leaves.
+
+mod file;
+pub mod format;
+mod handle;
+mod lost;
+pub(crate) mod marker;
+mod recover;
+mod replay;
+mod ring;
+mod upkeep;
+
+pub(crate) use handle::Journaled;
+pub use handle::{Journal, JournalConfig};
+pub use {file::JOURNAL, lost::LOST_LOGS, marker::is_marker};

@@ -1,0 +1,116 @@
+//! What a start does with the journal that it finds: replays it, notes if it is lost, and leaves it
+//! empty. A crash at any step leads to the same steps again.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use milena_probe::reachable;
+use milena_runtime::{Disk, Open, io};
+
+use super::file::{JOURNAL, JournalFile, StoredHeader};
+use super::format::{Cursor, FIRST_GROUP, Header};
+use super::lost;
+use super::replay::{Groups, replay};
+use crate::{RecoveryPoints, is_no_space};
+
+/// A log directory whose segments have everything that its journal could give.
+pub(super) struct Recovered {
+    /// The empty journal. `None` if the disk has no space for a new one.
+    pub empty: Option<(JournalFile, StoredHeader)>,
+    /// The logs that may have lost records.
+    pub lost: BTreeSet<String>,
+}
+
+/// Recovers the directory on `disk`, in which no partition's log is open. A file that is longer
+/// than `length_max` is cut.
+pub(super) async fn recover(
+    disk: &Arc<dyn Disk>,
+    points: &RecoveryPoints,
+    length_max: u64,
+) -> io::Result<Recovered> {
+    let mut lost = lost::read(disk).await?;
+
+    let file = match disk.reopen(JOURNAL, Open::Write).await {
+        Ok(file) => JournalFile::new(file, disk, points),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => {
+            return start_anew(disk, points, lost, "missing").await;
+        }
+        Err(error) => return Err(error),
+    };
+    let Some(mut stored) = file.read_header().await? else {
+        return start_anew(disk, points, lost, "damaged").await;
+    };
+
+    let found_length = file.file.len().await?;
+    let length = stored.header.length.min(found_length).min(length_max);
+    let empty = Header {
+        run: None,
+        length: length.max(FIRST_GROUP),
+        oldest: Cursor::START,
+        ..stored.header
+    };
+
+    if let Some(run) = stored.header.run {
+        // The process may have been killed while it changed the header. The copy that counts must
+        // be on the disk before the other one is overwritten.
+        file.sync().await?;
+
+        let mut groups = Groups {
+            file: &file.file,
+            length: found_length,
+            run,
+            next: stored.header.oldest,
+        };
+        replay(disk, points, &mut groups).await?;
+
+        if found_length < stored.header.length || groups.is_next_damaged().await? {
+            reachable!("journal: a synced group was damaged");
+            lost::note_marked_logs(disk, &mut lost, "damaged").await?;
+        }
+        file.write_header(&mut stored, empty).await?;
+    }
+
+    if found_length > empty.length {
+        file.file.set_len(empty.length).await?;
+    }
+    stored.header.length = empty.length;
+
+    Ok(Recovered {
+        empty: Some((file, stored)),
+        lost,
+    })
+}
+
+/// Replaces a journal that is `what`. If no log has a marker, nothing was lost: the directory is
+/// new, or comes from Apache Kafka or an earlier release. Looking for markers lists every log, so
+/// the file is created even if the journal is switched off.
+async fn start_anew(
+    disk: &Arc<dyn Disk>,
+    points: &RecoveryPoints,
+    mut lost: BTreeSet<String>,
+    what: &str,
+) -> io::Result<Recovered> {
+    lost::note_marked_logs(disk, &mut lost, what).await?;
+
+    let empty = match create(disk, points).await {
+        Ok(empty) => Some(empty),
+        Err(error) if is_no_space(&error) => {
+            tracing::warn!(
+                directory = disk.path(),
+                "no space for a journal: until the next start, each commit syncs its segments"
+            );
+            None
+        }
+        Err(error) => return Err(error),
+    };
+    Ok(Recovered { empty, lost })
+}
+
+async fn create(
+    disk: &Arc<dyn Disk>,
+    points: &RecoveryPoints,
+) -> io::Result<(JournalFile, StoredHeader)> {
+    let file = JournalFile::new(disk.open(JOURNAL, Open::Write).await?, disk, points);
+    let stored = file.reset().await?;
+    Ok((file, stored))
+}

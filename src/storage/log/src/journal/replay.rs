@@ -1,0 +1,216 @@
+//! Writes the journal's entries to their segments again, and syncs them. That can be repeated any
+//! number of times: while a log has its marker, each byte of an entry is what its segment has there,
+//! or had before the crash.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use milena_probe::{reachable, sometimes};
+use milena_runtime::{Disk, File, Open, io};
+use milena_types::{Offset, TopicId};
+
+use super::format::{BLOCK, Cursor, Entry, FIRST_GROUP, GROUP_HEAD_LEN, GroupHead, decode_group};
+use super::marker;
+use crate::files::partition_metadata;
+use crate::names::{SegmentFile, join, segment_file};
+use crate::{LogError, RecoveryPoints};
+
+/// The size of the reads that search the whole file.
+const SEARCH_STEP: u64 = 1 << 20;
+
+/// Reads the groups of one run.
+pub(super) struct Groups<'a> {
+    pub file: &'a Arc<dyn File>,
+    pub length: u64,
+    pub run: u64,
+    pub next: Cursor,
+}
+
+impl Groups<'_> {
+    /// The entries of the next group; `None` if it cannot be read.
+    async fn next(&mut self) -> io::Result<Option<Vec<Entry>>> {
+        for position in [self.next.position, FIRST_GROUP] {
+            let mut start = [0; GROUP_HEAD_LEN];
+            let len = self.file.read_up_to_at(position, &mut start).await?;
+            let Some(head) = GroupHead::peek(&start[..len]) else {
+                continue;
+            };
+            if head.run != self.run || head.sequence != self.next.sequence {
+                sometimes!(
+                    "journal: a replay met a group of an earlier lap",
+                    head.run == self.run && head.sequence < self.next.sequence
+                );
+                continue;
+            }
+
+            let Some(entries) = self.entries_at(position, head).await? else {
+                reachable!("journal: a replay met a torn group");
+                continue;
+            };
+            sometimes!(
+                "journal: a replay wrapped around",
+                position < self.next.position
+            );
+            self.next = Cursor {
+                position: position + head.padded_len(),
+                sequence: head.sequence + 1,
+            };
+            return Ok(Some(entries));
+        }
+
+        Ok(None)
+    }
+
+    async fn entries_at(&self, position: u64, head: GroupHead) -> io::Result<Option<Vec<Entry>>> {
+        if position.saturating_add(u64::from(head.len)) > self.length {
+            return Ok(None);
+        }
+
+        let mut group = vec![0; head.len as usize];
+        self.file.read_exact_at(position, &mut group).await?;
+        Ok(decode_group(group.into()))
+    }
+
+    /// Whether the next group, which cannot be read, was synced once: any later group says so.
+    /// Without such a group, it is the end that a crash leaves.
+    pub async fn is_next_damaged(&self) -> io::Result<bool> {
+        let mut blocks = vec![0; SEARCH_STEP.min(self.length) as usize];
+        for start in (FIRST_GROUP..self.length).step_by(SEARCH_STEP as usize) {
+            let len = self.file.read_up_to_at(start, &mut blocks).await?;
+
+            for (index, block) in blocks[..len].chunks(BLOCK as usize).enumerate() {
+                let position = start + index as u64 * BLOCK;
+                if let Some(head) = GroupHead::peek(block)
+                    && head.run == self.run
+                    && head.synced_below > self.next.sequence
+                    && self.entries_at(position, head).await?.is_some()
+                {
+                    return Ok(true);
+                }
+            }
+        }
+
+        Ok(false)
+    }
+}
+
+/// A log that the journal names.
+#[derive(Default)]
+struct NamedLog {
+    /// The names of its files. Empty if it is gone.
+    files: BTreeSet<String>,
+    /// `None` if it is unknown. Then the log will not open, and the marker alone decides.
+    topic_id: Option<TopicId>,
+    /// The segments that were written to, by base offset.
+    segments: BTreeMap<Offset, Arc<dyn File>>,
+}
+
+/// Replays `groups` up to the first one that cannot be read. Durable when it returns.
+pub(super) async fn replay(
+    disk: &Arc<dyn Disk>,
+    points: &RecoveryPoints,
+    groups: &mut Groups<'_>,
+) -> io::Result<()> {
+    let mut logs: BTreeMap<String, NamedLog> = BTreeMap::new();
+    let mut bytes = 0;
+    while let Some(entries) = groups.next().await? {
+        for entry in entries {
+            if entry.place.end <= points.get(&entry.dir) {
+                continue;
+            }
+
+            if !logs.contains_key(&entry.dir) {
+                logs.insert(entry.dir.clone(), NamedLog::read(disk, &entry.dir).await?);
+            }
+            let log = logs.get_mut(&entry.dir).expect("it was just inserted");
+            bytes += log.apply(disk, entry).await?;
+        }
+    }
+
+    let segments: Vec<Arc<dyn File>> = logs
+        .into_values()
+        .flat_map(|log| log.segments.into_values())
+        .collect();
+    if segments.is_empty() {
+        return Ok(());
+    }
+
+    reachable!("journal: entries were replayed");
+    for result in disk.sync_many(&segments).await {
+        result?;
+    }
+
+    tracing::info!(
+        directory = disk.path(),
+        segments = segments.len(),
+        bytes,
+        "replayed the journal"
+    );
+    Ok(())
+}
+
+impl NamedLog {
+    async fn read(disk: &Arc<dyn Disk>, dir: &str) -> io::Result<NamedLog> {
+        let entries = match disk.list(dir).await {
+            Ok(entries) => entries,
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                reachable!("journal: it named a log that was deleted");
+                return Ok(NamedLog::default());
+            }
+            Err(error) => return Err(error),
+        };
+
+        let topic_id = match partition_metadata::read(disk, dir).await {
+            Ok(topic_id) => topic_id,
+            Err(LogError::Io { error, .. }) => return Err(error),
+            Err(_) => None,
+        };
+
+        Ok(NamedLog {
+            files: entries.into_iter().map(|entry| entry.name).collect(),
+            topic_id,
+            segments: BTreeMap::new(),
+        })
+    }
+
+    /// Writes the bytes of `entry` to their place, if they still belong there. Returns how many.
+    async fn apply(&mut self, disk: &Arc<dyn Disk>, entry: Entry) -> io::Result<usize> {
+        let Entry { dir, place, bytes } = entry;
+
+        let is_same_topic = self.topic_id.is_none_or(|id| id == place.topic_id);
+        if !is_same_topic || !self.files.contains(&marker::name(place.marker)) {
+            sometimes!(
+                "journal: it named a log that has changed since",
+                !self.files.is_empty()
+            );
+            return Ok(0);
+        }
+
+        // Retention has deleted the segment, or its name was never synced. In the second case no
+        // record in it was acknowledged.
+        let name = segment_file(place.segment, SegmentFile::Log);
+        if !self.files.contains(&name) {
+            return Ok(0);
+        }
+
+        if !self.segments.contains_key(&place.segment) {
+            tracing::debug!(
+                log = dir,
+                segment = %place.segment,
+                position = place.position,
+                leader_epoch = %place.leader_epoch,
+                "replaying the journal"
+            );
+            let file = disk.open(&join(&dir, &name), Open::Write).await?;
+            self.segments.insert(place.segment, file);
+        }
+
+        // Bytes that can be read there are written too: after a failed sync they are only cached.
+        let len = bytes.len();
+        let position = u64::from(place.position);
+        self.segments[&place.segment]
+            .write_at(position, &[bytes])
+            .await?;
+        Ok(len)
+    }
+}

@@ -1,0 +1,159 @@
+//! A log's side of the journal: it keeps the bytes of its appends for the next ticket, gets a marker
+//! once it is busy, and leaves the journal before anything changes bytes that the journal may hold.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use milena_probe::{reachable, sometimes};
+use milena_runtime::{File, io};
+
+use crate::journal::marker;
+use crate::log::{Journaling, Tail};
+use crate::{Journal, Log, LogError};
+
+/// A log gets a marker after this many small commits. One that is rarely written pays nothing.
+const COMMITS_UNTIL_BUSY: u32 = 3;
+
+impl Log {
+    /// Lets small commits of this log go through `journal`, which is that of its directory. Its
+    /// tickets must go to a committer with the same journal.
+    pub fn use_journal(&mut self, journal: &Journal) {
+        if journal.is_enabled() && self.journaling.is_none() {
+            self.journaling = Some(Journaling {
+                journal: journal.clone(),
+                marker: None,
+                small_commits: 0,
+                tail: None,
+            });
+        }
+    }
+
+    /// Frees the bytes that were kept for the journal. Call this after an append if no ticket will
+    /// be taken soon. The next ticket syncs the segments.
+    pub fn bypass_journal(&mut self) {
+        if let Some(journaling) = &mut self.journaling {
+            journaling.tail = None;
+        }
+    }
+
+    /// Creates a marker if the log is busy and has none.
+    pub(crate) async fn enter_journal(&mut self) {
+        let Some(journaling) = &mut self.journaling else {
+            return;
+        };
+        if journaling.marker.is_some() || journaling.small_commits < COMMITS_UNTIL_BUSY {
+            return;
+        }
+        let Some(number) = journaling.journal.admit() else {
+            return;
+        };
+
+        journaling.small_commits = 0;
+        if let Err(error) = marker::create(&self.disk, &self.dir, number).await {
+            // commits go on without the journal, and report a disk that is broken
+            tracing::warn!(log = %self.dir, %error, "the log cannot use the journal");
+            return;
+        }
+
+        // The next ticket syncs the marker's name. Those with entries end after it.
+        reachable!("journal: a log got a marker");
+        journaling.marker = Some(number);
+        self.unsynced_dirs.insert(self.dir.clone());
+    }
+
+    /// Keeps `pieces`, which were just written at `position` of the active segment, for the next
+    /// ticket. Call this before the segment is noted as unsynced.
+    pub(crate) fn keep_for_journal(&mut self, position: u32, pieces: Vec<Bytes>, bytes: u64) {
+        let Some(journaling) = &mut self.journaling else {
+            return;
+        };
+
+        if self.unsynced.is_empty() {
+            journaling.tail = Some(Tail {
+                position,
+                pieces,
+                bytes,
+            });
+        } else if let Some(tail) = &mut journaling.tail {
+            tail.pieces.extend(pieces);
+            tail.bytes += bytes;
+        }
+
+        let limit = journaling.journal.commit_bytes_max();
+        journaling.tail.take_if(|tail| tail.bytes > limit);
+    }
+
+    /// Whether the segments may have records that are durable only in the journal.
+    pub(crate) fn is_in_journal(&self) -> bool {
+        self.journaling
+            .as_ref()
+            .is_some_and(|journaling| journaling.marker.is_some())
+    }
+
+    /// Syncs the active segment, but not at the same time as the journal's upkeep.
+    pub(crate) async fn sync_active(&self) -> io::Result<()> {
+        match &self.journaling {
+            Some(Journaling { journal, .. }) => {
+                let file = std::slice::from_ref(&self.active.file);
+                journal.sync_segments(file).await
+            }
+            None => self.disk.sync(&self.active.file).await,
+        }
+    }
+
+    /// Makes sure that no replay ever writes to the log's segments as they are now, and that the
+    /// journal's upkeep leaves them alone. Durable when it returns. A failure fences the log.
+    pub(crate) async fn leave_journal(&mut self) -> Result<(), LogError> {
+        let Err(error) = self.sync_and_unmark().await else {
+            return Ok(());
+        };
+
+        self.fence(format!("leaving the journal failed: {error}"));
+        Err(LogError::Io {
+            dir: self.dir.clone(),
+            what: "leaving the journal failed",
+            error,
+        })
+    }
+
+    async fn sync_and_unmark(&mut self) -> io::Result<()> {
+        let segments = self.journaled_segments();
+        let has_pending_syncs = self.pending_syncs() > 0;
+        let Some(journaling) = &mut self.journaling else {
+            return Ok(());
+        };
+
+        // Pending tickets will get entries that no replay applies. This sync covers their bytes.
+        journaling
+            .journal
+            .release(self.writer.id(), &segments)
+            .await?;
+        journaling.tail = None;
+        journaling.small_commits = 0;
+
+        let Some(number) = journaling.marker.take() else {
+            return Ok(());
+        };
+        sometimes!(
+            "journal: a log left it with a commit pending",
+            has_pending_syncs
+        );
+        marker::remove(&self.disk, &self.dir, number).await
+    }
+
+    /// The segments that may have records that are durable only in the journal.
+    fn journaled_segments(&self) -> Vec<Arc<dyn File>> {
+        if !self.is_in_journal() {
+            return Vec::new();
+        }
+
+        let recovery_point = self.writer.points().get(&self.dir);
+        self.rolled
+            .iter()
+            .map(|segment| &**segment)
+            .chain([&self.active])
+            .filter(|segment| segment.end > recovery_point)
+            .map(|segment| segment.file.clone())
+            .collect()
+    }
+}
