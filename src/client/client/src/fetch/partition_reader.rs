@@ -177,6 +177,19 @@ impl Client {
         offset: Offset,
         options: &FetchOptions,
     ) -> Result<Fetched, ClientError> {
+        self.fetch_with(topic, partition, offset, options, read)
+            .await
+    }
+
+    /// Like [`Client::fetch`], where `read` turns the response into the result.
+    pub(crate) async fn fetch_with<T>(
+        &self,
+        topic: &TopicName,
+        partition: PartitionIndex,
+        offset: Offset,
+        options: &FetchOptions,
+        read: fn(PartitionData, Offset, Isolation) -> Result<T, ClientError>,
+    ) -> Result<T, ClientError> {
         let topic_partition = TopicPartition {
             topic: topic.clone(),
             partition,
@@ -184,10 +197,15 @@ impl Client {
 
         let mut retry = self.retry(format!("fetching {topic_partition} from offset {offset}"));
         loop {
-            match self.fetch_once(&topic_partition, offset, options).await {
-                Ok(Some(fetched)) => return Ok(fetched),
+            let result = match self.fetch_once(&topic_partition, offset, options).await {
+                Ok(Some(data)) => read(data, offset, options.isolation),
                 // The fetch was throttled, or redirected to a follower in the same rack.
-                Ok(None) => {}
+                Ok(None) => continue,
+                Err(error) => Err(error),
+            };
+
+            match result {
+                Ok(fetched) => return Ok(fetched),
                 // A follower has failed, so the leader is asked at once.
                 Err(_) if self.read_from_leader(&topic_partition).await => {}
                 Err(error) => retry.after(error, Some(topic)).await?,
@@ -200,7 +218,7 @@ impl Client {
         topic_partition: &TopicPartition,
         offset: Offset,
         options: &FetchOptions,
-    ) -> Result<Option<Fetched>, ClientError> {
+    ) -> Result<Option<PartitionData>, ClientError> {
         self.ensure_topic(&topic_partition.topic).await?;
         let leader = self.known_leader(topic_partition).await?;
         let (source, may_redirect) = self.source(topic_partition, leader.node).await;
@@ -271,7 +289,7 @@ impl Client {
             return Ok(None);
         }
 
-        read(found, offset, options.isolation).map(Some)
+        Ok(Some(found))
     }
 
     /// A reader of `partition` that starts at `offset`.

@@ -6,7 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use milena_batch::Batch;
 use milena_rpc::SessionRequest;
-use milena_types::{ErrorCode, Isolation, NodeId, Offset, TopicPartition};
+use milena_types::{
+    ErrorCode, Isolation, NodeId, Offset, PartitionIndex, TopicName, TopicPartition,
+};
 use milena_wire::TOPIC_IDS_SINCE;
 use milena_wire::messages::fetch_request::FetchRequest;
 use milena_wire::messages::fetch_response::PartitionData;
@@ -53,6 +55,19 @@ impl Client {
         self.ask_metadata(Some(&Vec::from_iter(topics)), false)
             .await?;
         Ok(())
+    }
+
+    /// Like [`Client::fetch`], but leaves it to the caller to decompress and decode the batches.
+    pub async fn fetch_undecoded(
+        &self,
+        topic: &TopicName,
+        partition: PartitionIndex,
+        offset: Offset,
+        options: &FetchOptions,
+    ) -> Result<FetchedBatches, ClientError> {
+        let read_in_place = |data, from, isolation| read(data, from, isolation, false);
+        self.fetch_with(topic, partition, offset, options, read_in_place)
+            .await
     }
 
     /// Sends one fetch to broker `node`, for each partition from its offset on. `options.max_bytes`
