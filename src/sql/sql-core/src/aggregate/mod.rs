@@ -96,7 +96,43 @@ impl Aggregate {
     /// [`MAX_VALUE_BYTES`](crate::MAX_VALUE_BYTES).
     #[inline]
     pub fn add(&self, state: &mut Value, row: &[Value], env: &Env) -> Result<(), EvalError> {
-        self.change(state, &*self.input.borrow(row, env)?, 1, env.offset)
+        self.add_input(state, &*self.input.borrow(row, env)?, env.offset)
+    }
+
+    /// The first half of [`Aggregate::add`], which needs no state: what `row` contributes.
+    ///
+    /// # Errors
+    /// If an argument fails.
+    #[inline]
+    pub fn input(&self, row: &[Value], env: &Env) -> Result<Value, EvalError> {
+        self.input.eval(row, env)
+    }
+
+    /// The second half of [`Aggregate::add`]. `offset` is [`Env::offset`] of the row.
+    ///
+    /// # Errors
+    /// If a sum or the state gets too large.
+    #[inline]
+    pub fn add_input(
+        &self,
+        state: &mut Value,
+        input: &Value,
+        offset: i64,
+    ) -> Result<(), EvalError> {
+        // The two most frequent cases change their number in place, which only saves time.
+        if let Value::BigInt(total) = state {
+            let amount = match (self.fold, input) {
+                (Fold::Count, _) => Some(i64::from(!input.is_null())),
+                (Fold::Sum, Value::BigInt(amount)) => Some(*amount),
+                _ => None,
+            };
+            if let Some(sum) = amount.and_then(|amount| total.checked_add(amount)) {
+                *total = sum;
+                return Ok(());
+            }
+        }
+
+        self.change(state, input, 1, offset)
     }
 
     /// Whether [`Aggregate::undo`] works. Only such functions can aggregate a table.

@@ -52,6 +52,13 @@ impl Env {
         Self { stop, ..self }
     }
 
+    /// An environment for another thread of the same query. It has the same time, ends with this
+    /// one, and has other random numbers.
+    #[must_use]
+    pub fn fork(&self) -> Self {
+        Self::new(self.now_ms, self.random()).stopped_by(self.stop.clone())
+    }
+
     #[inline]
     pub(crate) fn check_stop(&self) -> Result<(), EvalError> {
         match &self.stop {

@@ -131,6 +131,12 @@ impl Problems {
     /// Reports a problem with `row`.
     #[cold]
     pub fn report_row(&self, row: &[Value], problem: impl Display) {
+        self.report(self.about_row(row, problem));
+    }
+
+    /// The message for a problem with `row`, to be reported later.
+    #[cold]
+    pub fn about_row(&self, row: &[Value], problem: impl Display) -> String {
         let mut name = String::new();
         match &self.subject {
             Subject::Inputs(inputs) => {
@@ -150,9 +156,9 @@ impl Problems {
         }
 
         if name.is_empty() {
-            self.report(problem);
+            problem.to_string()
         } else {
-            self.report(format_args!("{name}: {problem}"));
+            format!("{name}: {problem}")
         }
     }
 

@@ -1,6 +1,7 @@
 //! Between the records of a source's topic and its rows.
 
 use std::collections::BTreeSet;
+use std::fmt;
 
 use bytes::Bytes;
 use milena_client::{Header, Record};
@@ -121,6 +122,11 @@ impl RowReader {
         }
     }
 
+    /// The slots that [`RowReader::read`] fills. The others stay NULL.
+    pub fn slots(&self) -> impl Iterator<Item = usize> {
+        (0..slot::OF_EVERY_ROW).chain(self.wanted.iter().copied())
+    }
+
     /// Fills `row`, which is empty or from an earlier call. Returns whether the record has a value.
     #[inline]
     pub fn read(
@@ -128,6 +134,22 @@ impl RowReader {
         record: Raw<'_>,
         known: &KnownSchemas,
         row: &mut Row,
+    ) -> Result<bool, Unread> {
+        self.read_noting(record, known, row, &mut |problem| {
+            if let Some(problems) = &self.problems {
+                problems.report(problem);
+            }
+        })
+    }
+
+    /// The same, but `note` hears of a record that gives a row although it does not parse.
+    #[inline]
+    pub fn read_noting(
+        &self,
+        record: Raw<'_>,
+        known: &KnownSchemas,
+        row: &mut Row,
+        note: &mut dyn FnMut(fmt::Arguments<'_>),
     ) -> Result<bool, Unread> {
         if row.len() != self.width {
             row.resize(self.width, Value::Null);
@@ -145,10 +167,8 @@ impl RowReader {
                 return Ok(false);
             };
 
-            if let Some(why) = topic.read(record.key, value, record.headers, known, row)?
-                && let Some(problems) = &self.problems
-            {
-                problems.report(format_args!(
+            if let Some(why) = topic.read(record.key, value, record.headers, known, row)? {
+                note(format_args!(
                     "{}-{} offset {} does not parse, so its fields are NULL (ROWVAL shows it): \
                      {why}",
                     topic.name, record.partition, record.offset

@@ -3,6 +3,7 @@
 use std::ops::RangeInclusive;
 
 use bytes::Bytes;
+use milena_client::Record;
 use milena_sql_core::ast::{ColumnRole, Comparison, Expr, ExprKind, SourceKind};
 use milena_sql_core::{Env, Scope, Value, constant, time_literal};
 
@@ -50,6 +51,19 @@ fn comparisons(filter: &Expr) -> Vec<(&Expr, Comparison, &Expr)> {
 }
 
 impl Bounds {
+    /// Whether the key and the timestamp of `record` are within the bounds.
+    #[inline]
+    pub fn admits(&self, record: &Record) -> bool {
+        let has_key = match &self.key {
+            Some(prefix) => record
+                .key
+                .as_ref()
+                .is_some_and(|key| key.starts_with(prefix)),
+            None => true,
+        };
+        has_key && self.time.contains(&record.timestamp.get())
+    }
+
     /// `scope` has the columns of `source`.
     pub fn new(filter: Option<&Expr>, source: &Source, scope: &Scope, env: &Env) -> Bounds {
         // The bounds of each pseudo column, and the values that equalities give to any column.

@@ -2,8 +2,12 @@
 //! They only read, so dropping their future cancels them.
 
 mod bounds;
+mod chunk;
+mod evaluator;
+mod feeder;
 mod fields;
 mod follow;
+mod part;
 mod read;
 mod scan;
 mod scanner;
@@ -11,6 +15,8 @@ mod supervise;
 mod tables;
 mod tail;
 mod tasks;
+#[cfg(test)]
+mod tests;
 pub mod topic;
 
 use std::sync::Arc;

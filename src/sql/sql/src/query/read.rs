@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use milena_client::{
-    Client, FetchOptions, Fetched, Isolation, Offset, OffsetSpec, PartitionIndex, Record,
-    TopicName, TopicPartition,
+    Client, ClientError, FetchOptions, Fetched, FetchedBatches, Isolation, Offset, OffsetSpec,
+    PartitionIndex, Record, TopicName, TopicPartition,
 };
 use milena_types::ErrorCode;
 
@@ -71,28 +71,61 @@ pub async fn fetch_kept(
 ) -> Result<Fetched> {
     let partition = PartitionIndex(partition);
     loop {
-        let error = match client
+        match client
             .fetch(topic, partition, Offset(offset), &options())
             .await
         {
-            Err(error) if error.code() == Some(ErrorCode::OffsetOutOfRange) => error,
-            fetched => return Ok(fetched?),
-        };
-
-        let earliest = client
-            .list_offsets(
-                topic,
-                partition,
-                OffsetSpec::Earliest,
-                Isolation::ReadCommitted,
-            )
-            .await?;
-        let log_start = earliest.offset.get();
-        if log_start <= offset {
-            return Err(error.into());
+            Ok(fetched) => return Ok(fetched),
+            Err(error) => offset = next_kept(client, topic, partition, offset, error).await?,
         }
-
-        milena_probe::reachable!("retention deletes records that a query is about to read");
-        offset = log_start;
     }
+}
+
+/// The same without decoding the batches.
+pub async fn fetch_kept_batches(
+    client: &Client,
+    topic: &TopicName,
+    partition: i32,
+    mut offset: i64,
+) -> Result<FetchedBatches> {
+    let partition = PartitionIndex(partition);
+    loop {
+        match client
+            .fetch_undecoded(topic, partition, Offset(offset), &options())
+            .await
+        {
+            Ok(fetched) => return Ok(fetched),
+            Err(error) => offset = next_kept(client, topic, partition, offset, error).await?,
+        }
+    }
+}
+
+/// The start of the log, if a fetch from `offset` has failed because that is deleted. Otherwise it
+/// returns the `error` of the fetch.
+async fn next_kept(
+    client: &Client,
+    topic: &TopicName,
+    partition: PartitionIndex,
+    offset: i64,
+    error: ClientError,
+) -> Result<i64> {
+    if error.code() != Some(ErrorCode::OffsetOutOfRange) {
+        return Err(error.into());
+    }
+
+    let earliest = client
+        .list_offsets(
+            topic,
+            partition,
+            OffsetSpec::Earliest,
+            Isolation::ReadCommitted,
+        )
+        .await?;
+    let log_start = earliest.offset.get();
+    if log_start <= offset {
+        return Err(error.into());
+    }
+
+    milena_probe::reachable!("retention deletes records that a query is about to read");
+    Ok(log_start)
 }

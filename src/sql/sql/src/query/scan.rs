@@ -1,25 +1,30 @@
-//! Reads what a topic has now into a [`Scanner`]. Another task fetches ahead, by at most two
-//! responses.
+//! Reads what a topic has now into a [`Scanner`]. Another task fetches ahead, and a [`Feeder`] has
+//! idle cores evaluate what it brings.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
-use milena_client::{Client, OffsetSpec, Record, Timestamp, TopicName, partition_of_key};
+use milena_client::{Client, OffsetSpec, Timestamp, TopicName, partition_of_key};
 use milena_runtime::Lane;
 use milena_runtime::sync::mpsc;
 use milena_sql_core::Scope;
 use milena_sql_core::ast::{Query, SelectItem, SourceKind};
 
-use super::read::{fetch_kept, offsets};
+use super::chunk::Chunk;
+use super::feeder::{Fed, Feeder};
+use super::read::{fetch_kept_batches, offsets};
 use super::scanner::Scanner;
 use super::tables::Tables;
-use super::{Bounds, Event, RECORDS_PER_TURN, Run, fields, next_turn};
+use super::{Bounds, Event, Run, fields, next_turn};
 use crate::error::Result;
-use crate::format::schema_id;
 use crate::plan::Plan;
 use crate::services::{Services, learn_schema};
+
+/// After this long, a scan lets another query have its slot. Each turn costs a change of threads.
+const TURN: Duration = Duration::from_millis(5);
 
 /// The offsets to read in each partition.
 async fn ranges(
@@ -56,15 +61,7 @@ async fn ranges(
     Ok(ranges)
 }
 
-struct Chunk {
-    partition: i32,
-    records: Vec<Record>,
-    /// How many offsets it covers.
-    offsets: u64,
-    is_last: bool,
-}
-
-/// Sends the records in `ranges` to `chunks`. With `copies`, it takes those whose keys start with
+/// Sends the records in `ranges` to `sender`. With `copies`, it takes those whose keys start with
 /// the prefix from the server's copy of the table, if that fits in memory.
 ///
 /// It ends at the first error, or when nothing receives any more.
@@ -73,51 +70,38 @@ async fn fetch(
     topic: TopicName,
     ranges: Vec<(i32, Range<i64>)>,
     copies: Option<(Arc<Tables>, Bytes)>,
-    chunks: mpsc::Sender<Result<Chunk>>,
-) {
-    for (partition, Range { mut start, end }) in ranges {
-        if let Some((tables, prefix)) = &copies
-            && let Some(records) = tables
-                .latest(&client, &topic, partition, &(start..end), prefix.clone())
-                .await
-                .transpose()
-        {
-            let chunk = records.map(|records| Chunk {
-                partition,
-                records,
-                offsets: end.abs_diff(start),
-                is_last: true,
-            });
-            if chunks.send(chunk).await.is_err() {
-                return;
-            }
-            continue;
+    sender: &mpsc::Sender<Result<Chunk>>,
+) -> Result<()> {
+    for (partition, mut range) in ranges {
+        let mut copied = None;
+        if let Some((tables, prefix)) = &copies {
+            copied = tables
+                .latest(&client, &topic, partition, &range, prefix.clone())
+                .await?;
         }
 
-        while start < end {
-            let fetched = match fetch_kept(&client, &topic, partition, start).await {
-                Ok(fetched) => fetched,
-                Err(error) => {
-                    _ = chunks.send(Err(error)).await;
-                    return;
-                }
+        while !range.is_empty() {
+            let chunks = if let Some(records) = copied.take() {
+                let chunks = Chunk::of_records(partition, &range, records);
+                range.start = range.end;
+                chunks
+            } else {
+                let fetched = fetch_kept_batches(&client, &topic, partition, range.start).await?;
+                let next = fetched.next_offset.get();
+                let chunks = Chunk::of_batches(partition, &range, fetched.batches, next);
+                range.start = next;
+                chunks
             };
 
-            let next = fetched.next_offset.get().min(end);
-            let mut records = fetched.records;
-            records.truncate(records.partition_point(|record| record.offset.get() < end));
-            let chunk = Chunk {
-                partition,
-                records,
-                offsets: next.abs_diff(start),
-                is_last: next == end,
-            };
-            if chunks.send(Ok(chunk)).await.is_err() {
-                return;
+            for chunk in chunks {
+                if sender.send(Ok(chunk)).await.is_err() {
+                    return Ok(());
+                }
             }
-            start = next;
         }
     }
+
+    Ok(())
 }
 
 impl Run<'_> {
@@ -174,23 +158,32 @@ impl Run<'_> {
             _ => None,
         };
 
-        let (sender, mut chunks) = mpsc::channel(1);
-        client.runtime().spawn(
-            Lane::Data,
-            "sql fetch",
-            fetch(client.clone(), source.topic.clone(), ranges, copies, sender),
-        );
-
-        let can_match = |record: &&Record| match &bounds.key {
-            Some(prefix) => record
-                .key
-                .as_ref()
-                .is_some_and(|key| key.starts_with(prefix)),
-            // In a table, a record outside the time range still replaces the row of its key.
-            None => {
-                source.kind == SourceKind::Table || bounds.time.contains(&record.timestamp.get())
+        let runtime = client.runtime();
+        let (sender, chunks) = mpsc::channel(1);
+        let fetching = {
+            let client = client.clone();
+            let topic = source.topic.clone();
+            async move {
+                if let Err(error) = fetch(client, topic, ranges, copies, &sender).await {
+                    _ = sender.send(Err(error)).await;
+                }
             }
         };
+        runtime.spawn(Lane::Data, "sql fetch", fetching);
+
+        // In a table, a record outside the time range still replaces the row of its key.
+        if source.kind == SourceKind::Table {
+            bounds.time = i64::MIN..=i64::MAX;
+        }
+        let mut feeder = Feeder::new(
+            runtime,
+            &self.cluster.client_queries,
+            runtime.tasks.parallelism(),
+            self.limits.memory,
+            bounds,
+            chunks,
+        );
+
         let selects_all_fields = source.is_topic
             && source.value.format.in_registry().is_some()
             && query
@@ -199,45 +192,37 @@ impl Run<'_> {
                 .any(|item| matches!(item, SelectItem::All { .. }));
 
         let mut left_out = BTreeSet::new();
-        while !scanner.is_complete()
-            && let Some(chunk) = chunks.recv().await.transpose()?
-        {
-            for (count, record) in (1..).zip(chunk.records.iter().filter(can_match)) {
-                if count % RECORDS_PER_TURN == 0 {
-                    next_turn().await;
+        let mut turn_ends = runtime.clock.now().after(TURN);
+        while !scanner.is_complete() {
+            match feeder.feed(&mut scanner).await? {
+                Fed::Records if scanner.is_full() => {
+                    self.send_rows(&plan, scanner.take(), false).await;
                 }
-
-                while let Some(id) = scanner.feed(chunk.partition, record)? {
-                    learn_schema(&**self.cluster, id, &mut scanner.known).await?;
+                Fed::Records => {}
+                Fed::NeedsSchema(missing) => {
+                    let known = Arc::make_mut(&mut scanner.known);
+                    learn_schema(&**self.cluster, missing.id, known).await?;
 
                     // A schema that the sample did not have may have further fields.
-                    let value_schema = record
-                        .value
-                        .as_deref()
-                        .and_then(|value| schema_id(value, &record.headers));
-                    let is_value_schema = value_schema.is_some_and(|(value_id, _)| value_id == id);
                     if selects_all_fields
-                        && is_value_schema
-                        && let Some(Ok(schema)) = scanner.known.get(&id)
+                        && missing.is_of_value
+                        && let Some(Ok(schema)) = known.get(&missing.id)
                     {
                         left_out.extend(fields::missing_from(&source, schema));
                     }
                 }
-
-                if scanner.is_complete() {
-                    break;
-                } else if scanner.is_full() {
+                Fed::Chunk { offsets } => {
+                    done += offsets;
                     self.send_rows(&plan, scanner.take(), false).await;
+                    self.send(Event::Progress { done, total }).await;
                 }
+                Fed::All => break,
             }
 
-            if chunk.is_last {
-                scanner.end_partition()?;
+            if runtime.clock.now() >= turn_ends {
+                next_turn().await;
+                turn_ends = runtime.clock.now().after(TURN);
             }
-
-            done += chunk.offsets;
-            self.send_rows(&plan, scanner.take(), false).await;
-            self.send(Event::Progress { done, total }).await;
         }
 
         scanner.finish()?;

@@ -1,7 +1,8 @@
 //! Computes the result of a query from the records of one topic, partition after partition. Pure.
 //!
-//! It holds one row for each group, the rows that wait to be sorted, and for a table the matching
-//! rows of one partition.
+//! It takes the [`Part`]s that evaluators make of the records, in the order of the records. It holds
+//! one row for each group, the rows that wait to be sorted, and for a table the matching rows of one
+//! partition.
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
@@ -13,14 +14,15 @@ use milena_sql_core::ast::{ColumnRole, SourceKind, WindowKind};
 use milena_sql_core::{Env, SqlType, Value};
 use milena_streams::WINDOWS_PER_RECORD_MAX;
 
+use super::RECORDS_PER_TURN;
+use super::evaluator::Evaluator;
+use super::part::{Action, ENTRY_BYTES, GroupInput, Part};
 use crate::error::{Result, refuse};
-use crate::format::{KnownSchemas, Unread};
-use crate::plan::{Grouping, Plan, Problems, Raw, Row, RowReader, Sort};
+use crate::format::KnownSchemas;
+use crate::plan::{Grouping, Plan, Problems, Row, RowReader, Sort};
 use crate::settings::Limits;
 use crate::source::slot;
 
-/// What an entry of a map or list needs besides its values.
-const ENTRY_BYTES: usize = 128;
 /// Aggregates grow, so the groups are measured again after this much input, or after a quarter of
 /// their size.
 const MEASURE_AFTER_BYTES: usize = 1 << 20;
@@ -29,6 +31,30 @@ const MEASURE_AFTER_BYTES: usize = 1 << 20;
 const SORT_ROWS_MIN: u64 = 256;
 /// Results are handed to the caller when they have this size, or a quarter of the memory.
 const READY_BYTES_MAX: usize = 1 << 20;
+
+/// The encoded key of a group. Keys sort as their bytes do.
+#[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
+struct GroupKey {
+    /// The first 16 bytes, padded with zeros. With them, a search seldom leaves the nodes of a map.
+    head: u128,
+    bytes: Vec<u8>,
+}
+
+impl GroupKey {
+    #[inline]
+    fn set(&mut self, keys: &[u8], window: Option<[i64; 2]>) {
+        self.bytes.clear();
+        self.bytes.extend_from_slice(keys);
+        if let Some([start, _]) = window {
+            self.bytes.extend(start.to_be_bytes());
+        }
+
+        let mut head = [0; 16];
+        let length = self.bytes.len().min(head.len());
+        head[..length].copy_from_slice(&self.bytes[..length]);
+        self.head = u128::from_be_bytes(head);
+    }
+}
 
 struct Group {
     state: Row,
@@ -50,25 +76,29 @@ struct Held {
 
 pub struct Scanner {
     plan: Arc<Plan>,
-    reader: RowReader,
+    reader: Arc<RowReader>,
     limits: Limits,
     env: Env,
-    pub known: KnownSchemas,
+    pub known: Arc<KnownSchemas>,
     pub problems: Problems,
     /// Slots that have been NULL in every record.
     pub unseen: Vec<usize>,
     /// A buffer for the row of the current record.
     row: Row,
-    /// A buffer for the current key of a table or a group.
+    /// A buffer for the current key of a table.
     key: Vec<u8>,
+    /// A buffer for the key of the current group.
+    group_key: GroupKey,
+    /// A buffer for a row that is grouped here, and not by an evaluator.
+    grouped: Part,
     /// For a table: the slots that identify a row.
     table_key: Option<Vec<usize>>,
     /// For a table: the last row of each key of the current partition, if it passes the filter.
     latest: BTreeMap<Vec<u8>, Row>,
-    groups: BTreeMap<Vec<u8>, Group>,
+    groups: BTreeMap<GroupKey, Group>,
     /// If the order of rows matters: the groups of earlier partitions, with which `groups` merge by
     /// time.
-    earlier: BTreeMap<Vec<u8>, Group>,
+    earlier: BTreeMap<GroupKey, Group>,
     /// The values to sort by, then the selected ones.
     unsorted: Vec<Row>,
     held: Held,
@@ -107,14 +137,16 @@ impl Scanner {
         }
 
         Ok(Scanner {
-            reader: RowReader::new(source, wanted.as_ref())?.reporting_to(&problems),
+            reader: Arc::new(RowReader::new(source, wanted.as_ref())?),
             limits,
             env,
-            known: KnownSchemas::new(),
+            known: Arc::default(),
             problems: problems.of_inputs(&plan),
             unseen: Vec::new(),
-            row: Row::new(),
+            row: vec![Value::Null; source.width()],
             key: Vec::new(),
+            group_key: GroupKey::default(),
+            grouped: Part::default(),
             table_key,
             latest: BTreeMap::new(),
             groups: BTreeMap::new(),
@@ -135,56 +167,112 @@ impl Scanner {
         self.plan.limit.is_some_and(|limit| self.results >= limit)
     }
 
-    /// Returns a schema that has to be known before this record is fed again.
-    #[inline]
-    pub fn feed(&mut self, partition: i32, record: &Record) -> Result<Option<SchemaId>> {
-        let raw = Raw::of(partition, record);
-        let has_value = match self.reader.read(raw, &self.known, &mut self.row) {
-            Ok(has_value) => has_value,
-            Err(Unread::NeedsSchema(id)) => return Ok(Some(id)),
-            Err(Unread::Invalid(why)) => {
-                self.problems.report(format_args!(
-                    "partition {partition} offset {} is skipped: {why}",
-                    record.offset
-                ));
-                return Ok(None);
-            }
+    /// An evaluator for later records. It fills a part up to `part_bytes_max`.
+    pub(super) fn evaluator(&self, part_bytes_max: usize) -> Evaluator {
+        // Where each row becomes a result at once, the rows beyond `LIMIT` are not needed.
+        let emits_at_once = self.table_key.is_none()
+            && self.plan.grouping.is_none()
+            && self.plan.order_by.is_empty();
+        let part_rows_max = match self.plan.limit {
+            Some(limit) if emits_at_once => limit.saturating_sub(self.results),
+            _ => u64::MAX,
         };
 
-        if !self.unseen.is_empty() {
-            self.unseen.retain(|slot| self.row[*slot].is_null());
+        Evaluator {
+            plan: self.plan.clone(),
+            reader: self.reader.clone(),
+            known: self.known.clone(),
+            problems: self.problems.clone(),
+            env: self.env.fork(),
+            is_table: self.table_key.is_some(),
+            unseen: self.unseen.clone(),
+            row: Row::new(),
+            part_bytes_max,
+            part_rows_max,
+        }
+    }
+
+    /// Evaluates and takes one record. Returns a schema that has to be known before the record is
+    /// fed again.
+    pub fn feed(&mut self, partition: i32, record: &Record) -> Result<Option<SchemaId>> {
+        let mut part = Part::default();
+        let missing = self
+            .evaluator(usize::MAX)
+            .evaluate(partition, record, &mut part);
+        while !part.is_taken() {
+            self.take_step(&mut part)?;
         }
 
-        self.unmeasured += ENTRY_BYTES + record.value.as_ref().map_or(0, |value| value.len());
-        // Offsets of different partitions do not compare, so the time orders the rows.
-        self.env.offset = record.timestamp.get();
-        let passes = has_value
-            && self
-                .problems
-                .test(self.plan.filter.as_ref(), &self.row, &self.env);
+        self.unmeasured += part.input_bytes;
+        Ok(missing)
+    }
 
-        if let Some(slots) = &self.table_key {
-            self.key.clear();
-            for &slot in slots {
-                self.row[slot].encode_key(&mut self.key);
+    /// Takes the next steps of `part`. It stops early when the caller should take the results, or
+    /// has all.
+    pub(super) fn take_steps(&mut self, part: &mut Part) -> Result<()> {
+        for _ in 0..RECORDS_PER_TURN {
+            if part.is_taken() || self.is_complete() || self.is_full() {
+                break;
             }
-
-            // The record replaces the row of its key, also if it does not pass the filter itself.
-            if let Some(old) = self.latest.remove(&self.key) {
-                self.held.latest -= self.key.len() + size(&old);
-            }
-            if passes && record.key.is_some() {
-                self.held.latest += self.key.len() + size(&self.row);
-                self.latest.insert(self.key.clone(), self.row.clone());
-                self.check_memory()?;
-            }
-        } else if passes {
-            let row = std::mem::take(&mut self.row);
-            self.accept(&row)?;
-            self.row = row;
+            self.take_step(part)?;
         }
 
-        Ok(None)
+        if part.is_taken() {
+            self.unmeasured += std::mem::take(&mut part.input_bytes);
+        }
+        Ok(())
+    }
+
+    #[inline]
+    fn take_step(&mut self, part: &mut Part) -> Result<()> {
+        let step = &part.steps[part.taken];
+        part.taken += 1;
+        self.unmeasured += step.input_bytes;
+
+        match &step.action {
+            Action::Report(problem) => self.problems.report(problem),
+            Action::Seen(slot) => self.unseen.retain(|unseen| unseen != slot),
+            Action::Group(input) => self.add_to_groups(input, part)?,
+            Action::Row {
+                first,
+                time,
+                is_kept,
+            } => {
+                let mut row = std::mem::take(&mut self.row);
+                for (slot, value) in self.reader.slots().zip(&mut part.values[*first..]) {
+                    row[slot] = std::mem::take(value);
+                }
+
+                self.env.offset = *time;
+                self.take_row(&row, *is_kept)?;
+                self.row = row;
+            }
+        }
+
+        Ok(())
+    }
+
+    /// The row of a table replaces that of its key, also if it is not kept itself.
+    fn take_row(&mut self, row: &[Value], is_kept: bool) -> Result<()> {
+        let Some(slots) = &self.table_key else {
+            return self.accept(row);
+        };
+
+        self.key.clear();
+        for &slot in slots {
+            row[slot].encode_key(&mut self.key);
+        }
+
+        if let Some(old) = self.latest.remove(&self.key) {
+            self.held.latest -= self.key.len() + size(&old);
+        }
+        if is_kept {
+            self.held.latest += self.key.len() + size(row);
+            self.latest.insert(self.key.clone(), row.to_vec());
+            self.check_memory()?;
+        }
+
+        Ok(())
     }
 
     /// The rows of a table are final only now.
@@ -215,13 +303,13 @@ impl Scanner {
             for (key, group) in std::mem::take(&mut self.groups) {
                 let merged = match self.earlier.remove(&key) {
                     Some(mut old) => {
-                        self.held.earlier -= key.len() + size(&old.state);
+                        self.held.earlier -= key.bytes.len() + size(&old.state);
                         grouping.merge(&mut old.state, &group.state, &self.problems);
                         old
                     }
                     None => group,
                 };
-                self.held.earlier += key.len() + size(&merged.state);
+                self.held.earlier += key.bytes.len() + size(&merged.state);
                 self.earlier.insert(key, merged);
             }
         }
@@ -250,38 +338,36 @@ impl Scanner {
             return self.select(row);
         };
 
-        self.key.clear();
-        for key in &grouping.keys {
-            match key.as_column() {
-                Some(slot) => row[slot].encode_key(&mut self.key),
-                None => self
-                    .problems
-                    .eval(key, row, &self.env)
-                    .encode_key(&mut self.key),
-            }
+        let mut part = std::mem::take(&mut self.grouped);
+        part.clear();
+        part.push_group(grouping, row, &self.env, &self.problems);
+        while !part.is_taken() {
+            self.take_step(&mut part)?;
         }
 
-        let length_without_window = self.key.len();
-        for window in windows(grouping, row[slot::ROWTIME].as_i64().unwrap_or(0)) {
-            if let Some([start, _]) = window {
-                self.key.truncate(length_without_window);
-                self.key.extend(start.to_be_bytes());
-            }
+        self.grouped = part;
+        Ok(())
+    }
 
-            if let Some(group) = self.groups.get_mut(&self.key) {
-                grouping.add(&mut group.state, row, &self.env, &self.problems);
+    /// Adds a row to its group in each of its windows.
+    #[inline]
+    fn add_to_groups(&mut self, input: &GroupInput, part: &Part) -> Result<()> {
+        let Some(grouping) = &self.plan.grouping else {
+            return Ok(());
+        };
+
+        for window in windows(grouping, input.row_time) {
+            self.group_key.set(input.key(part), window);
+            if let Some(group) = self.groups.get_mut(&self.group_key) {
+                input.add_to(&mut group.state, grouping, part, &self.problems);
                 continue;
             }
 
-            let keys = grouping
-                .keys
-                .iter()
-                .map(|key| key.eval(row, &self.env).unwrap_or_default());
-            let mut state = grouping.start(keys.collect());
-            grouping.add(&mut state, row, &self.env, &self.problems);
-            self.held.groups += self.key.len() + size(&state);
+            let mut state = grouping.start(input.key_values(grouping, part));
+            input.add_to(&mut state, grouping, part, &self.problems);
+            self.held.groups += self.group_key.bytes.len() + size(&state);
             self.groups
-                .insert(self.key.clone(), Group { state, window });
+                .insert(self.group_key.clone(), Group { state, window });
             self.check_memory()?;
         }
 
@@ -290,7 +376,7 @@ impl Scanner {
             self.held.groups = self
                 .groups
                 .iter()
-                .map(|(key, group)| key.len() + size(&group.state))
+                .map(|(key, group)| key.bytes.len() + size(&group.state))
                 .sum();
             self.check_memory()?;
         }

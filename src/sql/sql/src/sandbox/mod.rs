@@ -249,7 +249,11 @@ impl Sandbox {
             for &place in places {
                 let (_, record) = &self.records[place];
                 while let Some(id) = scanner.feed(partition.partition.get(), record)? {
-                    run_now(learn_schema(services, id, &mut scanner.known))?;
+                    run_now(learn_schema(
+                        services,
+                        id,
+                        Arc::make_mut(&mut scanner.known),
+                    ))?;
                 }
             }
             scanner.end_partition()?;
