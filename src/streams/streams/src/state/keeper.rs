@@ -1,11 +1,12 @@
-//! The two tasks that write the state directory. One saves tables as runs and writes manifests, the
-//! other merges.
+//! The tasks that write the state directory. One starts saves, which write a table as a run and then
+//! the manifest of its store. Another merges runs.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join_all;
-use milena_runtime::Lane;
+use milena_runtime::sync::mpsc;
+use milena_runtime::{Lane, select};
 
 use super::directory::Directory;
 use super::layers::Layers;
@@ -15,6 +16,7 @@ use super::run_writer::RunWriter;
 use super::store::LocalStore;
 use super::table::is_expired;
 use super::{State, StateOptions};
+use crate::Role;
 
 /// How often the ages of changes and of unused stores are looked at.
 const TICK: Duration = Duration::from_secs(1);
@@ -33,6 +35,13 @@ enum SaveScope {
     ManifestOnly,
     /// The table as a new run, and then the manifest.
     TableAndManifest,
+}
+
+/// The end of a save.
+struct Saved {
+    store: String,
+    /// The runs that the store's manifest no longer lists.
+    garbage: Result<Vec<u64>, DiskError>,
 }
 
 /// A merge that is due in a store.
@@ -73,65 +82,115 @@ impl Keeper {
         }
     }
 
-    async fn save_all(&self) -> Result<(), DiskError> {
+    /// Each save is a task of its own, so saves use several cores, and one that waits for the disk
+    /// holds up no other. It returns only when all have ended.
+    async fn save_all(self: &Arc<Self>) -> Result<(), DiskError> {
         let common = &self.state.common;
-        while !common.is_closed() {
+        let (sender, mut ended) = mpsc::channel::<Saved>(SAVES_MAX);
+        // The stores that are being saved. Two saves of one store would race for its manifest.
+        let mut saving = BTreeSet::new();
+        let mut outcome = Ok(());
+
+        while outcome.is_ok() && !common.is_closed() {
             let mut due = Vec::new();
             let work = common.changed.until(|| {
-                due = self.due_saves();
+                due = self.due_saves(&saving);
                 !due.is_empty() || common.is_closed()
             });
 
             // Time alone can make a store due, so after a timeout the loop looks again.
             let tick = TICK.min(self.options.save_interval);
-            _ = common.runtime.timeout(tick, work).await;
+            let saved = select! {
+                saved = ended.recv() => saved,
+                _ = common.runtime.timeout(tick, work) => None,
+            };
+            if let Some(saved) = saved {
+                saving.remove(&saved.store);
+                outcome = self.remove_garbage(saved).await;
+                continue;
+            }
 
-            for stores in due.chunks(SAVES_MAX) {
-                let saves = stores.iter().map(|(store, scope)| self.save(store, *scope));
-                for garbage in join_all(saves).await {
-                    self.remove(garbage?).await?;
-                }
+            for (store, scope) in due {
+                saving.insert(store.name.clone());
+                let keeper = self.clone();
+                let sender = sender.clone();
+                let save = async move {
+                    let garbage = keeper.save(&store, scope).await;
+                    let store = store.name.clone();
+                    // The directory is released when the last keeper is dropped.
+                    drop(keeper);
+                    _ = sender.send(Saved { store, garbage }).await;
+                };
+                common.runtime.spawn(Lane::Data, "streams-save-store", save);
             }
         }
 
-        Ok(())
+        drop(sender);
+        while let Some(saved) = ended.recv().await {
+            if outcome.is_ok() {
+                outcome = self.remove_garbage(saved).await;
+            }
+        }
+        outcome
     }
 
-    /// The stores that need a new manifest.
-    fn due_saves(&self) -> Vec<(Arc<LocalStore>, SaveScope)> {
-        let common = &self.state.common;
-        let stores = self.state.all();
-        let now = common.runtime.clock.now();
+    /// The saves to start beside those of the stores in `saving`.
+    fn due_saves(&self, saving: &BTreeSet<String>) -> Vec<(Arc<LocalStore>, SaveScope)> {
+        if saving.len() >= SAVES_MAX {
+            return Vec::new();
+        }
 
-        // When memory gets short, the large tables are saved: early enough that writers seldom
-        // wait.
-        let is_full = common.used.with_now(|used| *used) > common.limit / 3 * 2;
-        let savable_bytes = |store: &Arc<LocalStore>| {
-            store
-                .layers
-                .with_now(|layers| layers.can_save().then(|| layers.table.bytes()))
-        };
-        let largest = if is_full {
-            stores.iter().filter_map(savable_bytes).max()
-        } else {
-            None
-        };
+        let now = self.state.common.runtime.clock.now();
+        let mut stores = self.state.all();
+        stores.retain(|store| !saving.contains(&store.name));
 
         let mut due = Vec::new();
+        if let Some(store) = self.save_for_room(&stores, saving.is_empty()) {
+            stores.retain(|other| other.name != store.name);
+            due.push((store, SaveScope::TableAndManifest));
+        }
+
         for store in &stores {
-            let is_large = match largest {
-                Some(largest) => savable_bytes(store).is_some_and(|bytes| bytes > largest / 2),
-                None => false,
-            };
             store.layers.with_now(|layers| {
-                if is_large || layers.is_save_due(now, self.options.save_interval) {
+                if layers.is_save_due(now, self.options.save_interval) {
                     due.push((store.clone(), SaveScope::TableAndManifest));
                 } else if layers.is_manifest_stale || self.is_abandoned(layers) {
                     due.push((store.clone(), SaveScope::ManifestOnly));
                 }
             });
         }
+
+        due.truncate(SAVES_MAX - saving.len());
         due
+    }
+
+    /// The one of `stores` with the largest table, if memory gets short. `is_idle`: no save runs.
+    fn save_for_room(&self, stores: &[Arc<LocalStore>], is_idle: bool) -> Option<Arc<LocalStore>> {
+        let common = &self.state.common;
+        let mut savable = Vec::new();
+        for store in stores {
+            store.layers.with_now(|layers| {
+                if layers.can_save() {
+                    savable.push((layers.table.bytes(), store));
+                }
+            });
+        }
+
+        // Tables that are being saved do not count: their memory will be free without another save.
+        let savable_bytes: usize = savable.iter().map(|(bytes, _)| bytes).sum();
+        let (_, largest) = savable.into_iter().max_by_key(|(bytes, _)| *bytes)?;
+
+        // Saves start early enough that writers seldom wait. A restore fills tables as fast as they
+        // are saved, so it gets one half of the memory to fill while the other is written.
+        let threshold = if largest.role() == Some(Role::Restoring) {
+            common.limit / 2
+        } else {
+            common.limit / 3 * 2
+        };
+
+        // Tables that wait for a merge take memory too, and must not leave writers without room.
+        let is_full = common.used.with_now(|used| *used) > common.limit / 3 * 2;
+        (savable_bytes > threshold || (is_idle && is_full)).then(|| largest.clone())
     }
 
     /// Whether no task has used the store for `state.cleanup.delay.ms`.
@@ -192,6 +251,10 @@ impl Keeper {
             .write_manifest(&store.name, &manifest)
             .await?;
         Ok(garbage)
+    }
+
+    async fn remove_garbage(&self, saved: Saved) -> Result<(), DiskError> {
+        self.remove(saved.garbage?).await
     }
 
     async fn remove(&self, runs: Vec<u64>) -> Result<(), DiskError> {
