@@ -7,6 +7,7 @@
     reason = "tests use real processes and files"
 )]
 
+mod bench;
 mod broker_metrics;
 mod cluster;
 mod command_line;

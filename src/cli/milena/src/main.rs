@@ -51,10 +51,15 @@ fn run(cli: Cli) -> Result<(), Problem> {
         _ => false,
     };
 
+    let options = match &cli.command {
+        Command::Bench(bench) => bench.host_options(),
+        _ => HostOptions::default(),
+    };
+
     let host = if reads_schemas {
-        Host::with_stack(HostOptions::default(), SCHEMA_STACK_BYTES)
+        Host::with_stack(options, SCHEMA_STACK_BYTES)
     } else {
-        Host::new(HostOptions::default())
+        Host::new(options)
     };
 
     let host = host.map_err(|error| format!("cannot start: {error}"))?;
@@ -88,6 +93,7 @@ fn run(cli: Cli) -> Result<(), Problem> {
             Command::Streams(streams) => command::streams::run(&runtime, streams).await,
             Command::Produce(produce) => command::produce::run(&runtime, produce).await,
             Command::Consume(consume) => command::consume::run(&host, consume).await,
+            Command::Bench(bench) => command::bench::run(&host, bench).await,
             #[cfg(feature = "registry")]
             Command::Schema(schema) => command::schema::run(&runtime, schema).await,
         }

@@ -34,6 +34,11 @@ pub fn problem(text: impl Display) {
     eprintln!("milena: {}", printable(&text.to_string()));
 }
 
+/// Tells on standard error how far a long command is. A closed standard error does not end it.
+pub fn progress(text: impl Display) {
+    let _ = writeln!(io::stderr(), "{}", printable(&text.to_string()));
+}
+
 /// Prints a table with a heading. Each column is as wide as its widest cell.
 pub fn table(heading: &[&str], rows: &[Vec<String>]) -> bool {
     let heading: Vec<String> = heading.iter().map(|cell| (*cell).to_owned()).collect();

@@ -1,6 +1,7 @@
 //! The command line: all options and their examples. There is one file per command.
 
 pub mod acl;
+pub mod bench;
 pub mod cluster;
 #[cfg(feature = "connect")]
 pub mod connector;
@@ -88,6 +89,8 @@ pub enum Command {
     Produce(produce::Produce),
     /// Print the records of a topic
     Consume(consume::Consume),
+    /// Measure the rate and latency of any Kafka cluster
+    Bench(bench::Bench),
     /// Register, list, show, check, compare and delete schemas
     #[cfg(feature = "registry")]
     Schema(schema::Schema),
@@ -121,6 +124,15 @@ const API_TIMEOUT: Duration = Duration::from_secs(10);
 impl Bootstrap {
     /// A client for this cluster.
     async fn client(&self, runtime: &Runtime) -> Result<Client, Problem> {
+        let (client, _) = self.client_and_config(runtime).await?;
+        Ok(client)
+    }
+
+    /// Like [`Bootstrap::client`], with the settings that the client has got.
+    async fn client_and_config(
+        &self,
+        runtime: &Runtime,
+    ) -> Result<(Client, ClientConfig), Problem> {
         let file = self.file.read()?;
         let config = file.client_config(ClientConfig {
             api_timeout: API_TIMEOUT,
@@ -133,7 +145,8 @@ impl Bootstrap {
             .map_err(|error| file.problem(error))?;
         let brokers = or_local(file.bootstrap(&self.bootstrap)?);
 
-        Ok(Client::with_security(runtime, brokers, config, security))
+        let client = Client::with_security(runtime, brokers, config.clone(), security);
+        Ok((client, config))
     }
 }
 

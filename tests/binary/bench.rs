@@ -1,0 +1,129 @@
+//! Tests of `milena bench`: what it reports, what it does to topics, and that its check can fail.
+
+use std::fs;
+use std::io::{BufRead, BufReader};
+use std::process::{Child, Command, Stdio};
+
+use serde_json::Value;
+
+use crate::support::cluster::wait_for;
+use crate::support::milena;
+use crate::support::session::Session;
+
+const SHORT: [&str; 5] = ["bench", "--warm-up", "0", "--duration", "500ms"];
+
+fn json(text: &[u8]) -> Value {
+    serde_json::from_slice(text).expect("the output is JSON")
+}
+
+fn topics(session: &Session) -> String {
+    session.succeed(&["topic", "list"], b"")
+}
+
+#[test]
+fn a_run_reports_what_it_wrote_and_removes_its_topic() {
+    let session = Session::new("bench");
+    let plot = session.data.path().join("plot.svg");
+    let flags = [
+        "--json",
+        "--request-batches=3",
+        "--batch-records=10",
+        "--set=compression.type=lz4",
+        "--plot",
+        plot.to_str().expect("UTF-8"),
+    ];
+
+    let report = json(
+        session
+            .succeed(&[&SHORT[..], &flags].concat(), b"")
+            .as_bytes(),
+    );
+
+    let check = &report["check"];
+    assert!(check["checked_records"].as_u64() > Some(0), "{report}");
+    assert_eq!(check["checked_records"], check["acknowledged_records"]);
+    assert_eq!(report["workload"]["request_batches"], 3);
+    for kind in ["acknowledgement", "delivery"] {
+        assert!(report["latency_ms"][kind]["p99.9"].is_number(), "{report}");
+    }
+
+    let svg = fs::read_to_string(plot).expect("the plot is there");
+    assert!(svg.contains(">delivery<") && !svg.contains("NaN"), "{svg}");
+    assert!(!topics(&session).contains("milena-bench"));
+}
+
+#[test]
+fn an_existing_topic_is_written_only_on_request_and_never_deleted() {
+    let session = Session::new("bench-existing");
+    session.succeed(&["topic", "create", "orders"], b"");
+    session.succeed(&["produce", "orders"], b"an order\n");
+
+    let refused = session.fail(&["bench", "--topic", "orders"]);
+    assert!(refused.contains("add --existing"), "{refused}");
+
+    let flags = [
+        "--topic=orders",
+        "--existing",
+        "--rate=1000",
+        "--read-back=after",
+    ];
+    let printed = session.succeed(&[&SHORT[..], &flags].concat(), b"");
+    assert!(printed.contains("Read back all"), "{printed}");
+    assert!(!printed.contains("delivery"), "{printed}");
+    assert!(topics(&session).contains("orders"));
+}
+
+#[test]
+fn bad_flags_and_refused_records_leave_no_topic() {
+    let session = Session::new("bench-refused");
+
+    for (flag, expected) in [
+        ("--record-size=3", "--record-size must be between 24"),
+        ("--check-last=1000", "needs --read-back after"),
+        ("--set=max.message.bytes=1000", "MESSAGE_TOO_LARGE"),
+    ] {
+        let output = session.run(&["bench", flag], b"");
+        let said = String::from_utf8_lossy(&output.stderr);
+        assert!(
+            !output.status.success() && said.contains(expected),
+            "{said}"
+        );
+    }
+    assert!(!topics(&session).contains("milena-bench"));
+}
+
+#[test]
+fn an_interrupted_run_finds_a_record_that_it_did_not_write() {
+    let session = Session::new("bench-interrupted");
+    let mut bench = milena(&["bench", "--topic=measured", "--duration=1h", "--rate=1000"])
+        .args(["--json", "--partitions=1", "-b", &session.server.address])
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
+        .expect("it runs");
+
+    // The first line tells that the run has begun.
+    let mut progress = BufReader::new(bench.stderr.take().expect("it is piped")).lines();
+    let first = progress.next().expect("a line").expect("text");
+    assert!(first.starts_with("topic measured:"), "{first}");
+
+    session.succeed(&["produce", "measured"], b"a stray record\n");
+    interrupt(&mut bench);
+
+    let output = bench.wait_with_output().expect("it ends");
+    let report = json(&output.stdout);
+    assert_eq!(output.status.code(), Some(1));
+    assert_eq!(report["interrupted"], true);
+    assert_eq!(report["check"]["faults"], 1, "{report}");
+    assert!(!topics(&session).contains("measured"));
+}
+
+/// Sends what Ctrl-C sends, and waits for the end.
+fn interrupt(child: &mut Child) {
+    let sent = Command::new("kill")
+        .args(["-INT", &child.id().to_string()])
+        .status();
+    assert!(sent.expect("`kill` runs").success());
+
+    wait_for("the run ends", || child.try_wait().expect("it is a child"));
+}
