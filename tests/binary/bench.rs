@@ -10,7 +10,12 @@ use crate::support::cluster::wait_for;
 use crate::support::milena;
 use crate::support::session::Session;
 
-const SHORT: [&str; 5] = ["bench", "--warm-up", "0", "--duration", "500ms"];
+const SHORT: [&str; 5] = ["bench", "--warm-up", "0", "--duration", "1s"];
+
+/// A node without fsync, so that a busy disk cannot take the whole of a short run.
+fn start(name: &str) -> Session {
+    Session::with(name, &["--set", "log.flush.interval.messages=1000000000"])
+}
 
 fn json(text: &[u8]) -> Value {
     serde_json::from_slice(text).expect("the output is JSON")
@@ -22,7 +27,7 @@ fn topics(session: &Session) -> String {
 
 #[test]
 fn a_run_reports_what_it_wrote_and_removes_its_topic() {
-    let session = Session::new("bench");
+    let session = start("bench");
     let plot = session.data.path().join("plot.svg");
     let flags = [
         "--json",
@@ -54,7 +59,7 @@ fn a_run_reports_what_it_wrote_and_removes_its_topic() {
 
 #[test]
 fn an_existing_topic_is_written_only_on_request_and_never_deleted() {
-    let session = Session::new("bench-existing");
+    let session = start("bench-existing");
     session.succeed(&["topic", "create", "orders"], b"");
     session.succeed(&["produce", "orders"], b"an order\n");
 
@@ -75,7 +80,7 @@ fn an_existing_topic_is_written_only_on_request_and_never_deleted() {
 
 #[test]
 fn bad_flags_and_refused_records_leave_no_topic() {
-    let session = Session::new("bench-refused");
+    let session = start("bench-refused");
 
     for (flag, expected) in [
         ("--record-size=3", "--record-size must be between 24"),
@@ -94,7 +99,7 @@ fn bad_flags_and_refused_records_leave_no_topic() {
 
 #[test]
 fn an_interrupted_run_finds_a_record_that_it_did_not_write() {
-    let session = Session::new("bench-interrupted");
+    let session = start("bench-interrupted");
     let mut bench = milena(&["bench", "--topic=measured", "--duration=1h", "--rate=1000"])
         .args(["--json", "--partitions=1", "-b", &session.server.address])
         .stdout(Stdio::piped())
