@@ -302,6 +302,12 @@ const SECTIONS: &[Section] = &[
         command: &["tests/bench/hundred-brokers"],
     },
     Section {
+        name: "speed",
+        shows: "records a second, processor time and p99 of nine workloads on one node and on \
+                three, compared with a warmed-up Apache Kafka, both with their defaults",
+        command: &["tests/with-milena", "tests/bench/speed.py", "--no-fsync"],
+    },
+    Section {
         name: "durable-rate",
         shows: "durable records a second with 1, 100 and 1,000 partitions, compared with Apache \
                 Kafka with a sync for every append",
