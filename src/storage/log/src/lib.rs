@@ -61,6 +61,9 @@
 //!   they are not on the disk, and a plain fsync by the next process would not write them. Such
 //!   pages can disappear at any time, so only data that was read completely a second time is
 //!   written, and a log that lost some in between is read again.
+//! - [`Log::open_lazily`] syncs nothing for a log that ends at its recovery point and needs no
+//!   repair. Its names and the length of its active segment are synced before its first change. A
+//!   truncation leaves a marker file until it is durable, so that an interrupted one is repaired.
 //!
 //! One case stays ambiguous: a synced batch above the recovery point that is corrupted before
 //! recovery reads it. Frequent flushes of the recovery points make this window small.
@@ -98,8 +101,8 @@ pub use files::{checkpoint, copied, meta_properties, partition_metadata};
 pub use journal::{Journal, JournalConfig};
 pub use lifecycle::deletion;
 pub use log::{Log, Unsynced};
-pub use open::RecoveryReport;
 pub use open::recovery;
+pub use open::{LogFiles, RecoveryReport};
 pub use read::view::{FileSlice, LogView};
 pub use retention::Retention;
 pub use segment::{index, txn_index};

@@ -52,6 +52,7 @@ pub struct Log {
     pub(crate) snapshots: BTreeSet<Offset>,
     /// The base offsets of deleted segments whose files may not all be renamed yet.
     pub(crate) gone: Vec<Offset>,
+    pub(crate) file_state: FileState,
     pub(crate) fenced: Option<String>,
     /// How often the log was truncated.
     pub(crate) cuts: u64,
@@ -84,6 +85,21 @@ pub(crate) struct PendingEntry {
     pub place: Place,
     pub pieces: Vec<Bytes>,
     pub bytes: u64,
+}
+
+/// The state of the files of an open log.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum FileState {
+    /// They are durable, and closing the log would add nothing to them.
+    Complete,
+    /// All records are durable, but the previous process may not have synced the names of the files
+    /// or the length of the active segment.
+    Unconfirmed {
+        /// Whether there is a snapshot at the log end offset. It may not be on the disk.
+        has_snapshot: bool,
+    },
+    /// Closing the log must write the derived files, and sync everything.
+    InUse,
 }
 
 /// A ticket for the records that were appended since the previous ticket and are not durable yet.
@@ -188,8 +204,14 @@ impl Log {
     /// from when this node appended their newest batch, or opened the log. Call this from time to
     /// time.
     pub fn expire_producers(&mut self, now: Timestamp) {
+        let before = self.producers.entries().count();
         self.producers
             .expire(now, self.config.producer_id_expiration_ms);
+
+        // the snapshot of a clean stop must not bring them back
+        if self.producers.entries().count() < before {
+            self.note_change();
+        }
     }
 
     /// Removes transactions that ended below `high_watermark`, because their end is replicated.

@@ -6,6 +6,9 @@ use milena_types::{Offset, PartitionIndex, TopicName, Uuid};
 pub const LEADER_EPOCH_CHECKPOINT: &str = "leader-epoch-checkpoint";
 /// The file with the topic id.
 pub const PARTITION_METADATA: &str = "partition.metadata";
+/// An empty file that exists from before a truncation until that is durable. It is never synced:
+/// it matters after a kill, which it survives. Kafka removes a file with this suffix at its start.
+pub const TRUNCATING: &str = "truncation.deleted";
 /// The file with the recovery points of all logs, at the root of the log directory.
 pub const RECOVERY_POINTS: &str = "recovery-point-offset-checkpoint";
 /// The file with the log start offsets, at the root of the log directory.

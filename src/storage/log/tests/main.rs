@@ -9,6 +9,7 @@ mod deletion;
 mod durability_claims;
 mod follow;
 mod holes;
+mod idle;
 mod index;
 mod log;
 mod model;

@@ -342,7 +342,10 @@ impl Test {
                 if is_clean && attempt == 0 {
                     self.points.trust_clean_shutdown();
                 }
-                Log::open_with(&self.mounted, &self.points, DIR, SMALL, Timestamp(2000)).await
+
+                let files = milena_log::LogFiles::read(&self.mounted, DIR).await?;
+                let now = Timestamp(2000);
+                Log::open_lazily(&self.mounted, &self.points, DIR, files, SMALL, now).await
             });
 
             match opened {

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use milena_probe::reachable;
-use milena_runtime::{Disk, EntryKind};
+use milena_runtime::{Disk, Entry, EntryKind};
 use milena_types::Offset;
 
 use super::check_swap::SwapDirectory;
@@ -55,21 +55,17 @@ fn parse_name(name: &str, suffix: &str) -> Option<(SegmentFile, Offset)> {
 }
 
 /// Removes the files of an unfinished cleaning, or finishes its swap. Returns whether there was
-/// anything to do. `compacted`: whether the topic is compacted, or was before.
+/// anything to do. `entries`: those of `dir`. `compacted`: whether the topic is compacted, or was
+/// before.
 pub(crate) async fn resume(
     disk: &Arc<dyn Disk>,
     dir: &str,
+    entries: &[Entry],
     compacted: bool,
 ) -> Result<bool, LogError> {
     let io = |what| failed(dir, what);
-    let listed = disk
-        .list(dir)
-        .await
-        .map_err(io("listing its directory failed"))?;
-    let files = listed
-        .into_iter()
-        .filter(|entry| entry.kind == EntryKind::File);
-    let names: Vec<String> = files.map(|entry| entry.name).collect();
+    let files = entries.iter().filter(|entry| entry.kind == EntryKind::File);
+    let names: Vec<String> = files.map(|entry| entry.name.clone()).collect();
 
     let plan = plan(&names);
     if plan == Plan::default() {

@@ -159,6 +159,7 @@ impl Log {
         let count = new.old.len();
         let others: Vec<Offset> = new.old[1..].iter().map(|segment| segment.base).collect();
         self.snapshots.retain(|offset| !others.contains(offset));
+        self.note_change();
         Arc::make_mut(&mut self.rolled).splice(first..first + count, [Arc::new(new.segment)]);
 
         self.check_invariants();

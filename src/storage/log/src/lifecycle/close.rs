@@ -1,10 +1,11 @@
 //! Closes a log cleanly: syncs everything, including the index files, and raises the recovery point
-//! to the log end offset.
+//! to the log end offset. A log whose files are complete is closed without a write or a sync.
 
 use milena_runtime::{File, io};
 use milena_types::LogEndOffset;
 use std::sync::Arc;
 
+use crate::log::FileState;
 use crate::{Log, LogError};
 
 impl Log {
@@ -33,13 +34,18 @@ impl Log {
     }
 
     async fn sync_all(&mut self) -> io::Result<()> {
+        if self.file_state == FileState::Complete {
+            return Ok(());
+        }
+        let is_unconfirmed = matches!(self.file_state, FileState::Unconfirmed { .. });
+
         let mut ended = self.active.clone();
         let other_files = self.finish(&mut ended).await?;
         self.take_snapshot().await?;
 
         let mut files: Vec<Arc<dyn File>> =
             std::mem::take(&mut self.unsynced).into_values().collect();
-        if self.config.preallocate {
+        if self.config.preallocate || is_unconfirmed {
             self.active
                 .file
                 .set_len(u64::from(self.active.size))
@@ -53,8 +59,15 @@ impl Log {
             result?;
         }
 
+        // The next opening would drop an epoch without records, and write the file again for that.
+        Arc::make_mut(&mut self.epochs).truncate_from_end(self.active.end);
         self.write_epochs(&self.epochs).await?;
         self.unsynced_dirs.clear();
-        self.disk.sync_dir(&self.dir).await
+        self.disk.sync_dir(&self.dir).await?;
+
+        if is_unconfirmed {
+            self.confirm_creation().await?;
+        }
+        Ok(())
     }
 }

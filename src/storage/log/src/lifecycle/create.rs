@@ -9,6 +9,7 @@ use milena_types::{Offset, Timestamp, TopicId};
 use crate::directory::submission::Writer;
 use crate::error::failed;
 use crate::files::partition_metadata;
+use crate::log::FileState;
 use crate::names::{PARTITION_METADATA, SegmentFile, base_of, join, parent, segment_file};
 use crate::segment::Segment;
 use crate::write::append::preallocate;
@@ -57,11 +58,14 @@ impl Log {
             .await
             .map_err(io("syncing its parent directory failed"))?;
 
-        if config.preallocate {
+        let file_state = if config.preallocate {
             preallocate(&file, config.segment_bytes)
                 .await
                 .map_err(io("preallocating a segment failed"))?;
-        }
+            FileState::InUse
+        } else {
+            FileState::Complete
+        };
 
         Ok(Log {
             disk: disk.clone(),
@@ -83,6 +87,7 @@ impl Log {
             unsynced_others: Vec::new(),
             snapshots: Default::default(),
             gone: Vec::new(),
+            file_state,
             fenced: None,
             cuts: 0,
             journaling: None,

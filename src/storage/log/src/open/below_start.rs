@@ -2,7 +2,7 @@
 //! opened.
 
 use milena_probe::{always, reachable};
-use milena_runtime::io;
+use milena_runtime::{Entry, io};
 use milena_types::Offset;
 
 use super::rebuild::Findings;
@@ -15,25 +15,24 @@ impl Opener<'_> {
     /// Examines the segments at `bases` of a log whose durable start offset is `start`. Segments
     /// completely below it may remain after a crash or a disk error. They are read only if no
     /// snapshot has their producers, and damage in them is ignored. Also returns the segments that
-    /// are not needed.
+    /// are not needed. `entries` are those of the log's directory.
     pub async fn find_served(
         &self,
+        entries: &[Entry],
         bases: &[Offset],
         start: Offset,
         is_clean: bool,
     ) -> io::Result<(Findings, Vec<Offset>)> {
         let (below, served) = bases.split_at(below_start(bases, start));
-        let needs_producers = match served.first() {
-            Some(first) if !below.is_empty() => {
-                snapshots::at(self.disk, self.dir, *first, self.now)
-                    .await?
-                    .is_none()
-            }
-            _ => false,
-        };
+        if below.is_empty() {
+            return Ok((self.find(entries, served, is_clean).await?, Vec::new()));
+        }
 
-        if needs_producers {
-            let found = self.find(bases, is_clean).await?;
+        // Reading a broken snapshot removes it, so the directory is listed again for each search.
+        let producers = snapshots::at(self.disk, self.dir, served[0], self.now).await?;
+        if producers.is_none() {
+            let entries = self.disk.list(self.dir).await?;
+            let found = self.find(&entries, bases, is_clean).await?;
             let reached_served = found
                 .unscanned
                 .first()
@@ -52,7 +51,8 @@ impl Opener<'_> {
             );
         }
 
-        let found = self.find(served, is_clean).await?;
+        let entries = self.disk.list(self.dir).await?;
+        let found = self.find(&entries, served, is_clean).await?;
         Ok((found, below.to_vec()))
     }
 

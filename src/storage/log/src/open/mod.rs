@@ -8,19 +8,22 @@
 //! 5. Write the data above the recovery point again and sync it. Then remove the journal's marker.
 //! 6. Update the derived files (indexes, snapshots, leader epochs) durably.
 //! 7. Return the log.
+//!
+//! A log that needs no repair skips the steps 4 to 6 (`unchanged`).
 
 mod adopt;
 mod below_start;
 mod rebuild;
 pub mod recovery;
 mod reindex;
+mod unchanged;
 pub(crate) mod unexpected_files;
 
 use std::sync::Arc;
 
 use milena_probe::{always, reachable, sometimes};
 use milena_runtime::{Disk, Entry, EntryKind, Open, io};
-use milena_types::{LogEndOffset, LogStartOffset, Offset, Timestamp, Uuid};
+use milena_types::{LogEndOffset, LogStartOffset, Offset, Timestamp, TopicId, Uuid};
 
 use crate::directory::submission::Writer;
 use crate::epochs::LeaderEpochs;
@@ -28,9 +31,10 @@ use crate::error::failed;
 use crate::files::checkpoint::{read_text, replace};
 use crate::files::partition_metadata;
 use crate::journal::marker;
+use crate::log::FileState;
 use crate::names::{
-    DELETED_SUFFIX, LEADER_EPOCH_CHECKPOINT, LOG_STARTS, SegmentFile, base_of, join, segment_file,
-    segment_of,
+    DELETED_SUFFIX, LEADER_EPOCH_CHECKPOINT, LOG_STARTS, SegmentFile, TRUNCATING, base_of, join,
+    segment_file, segment_of,
 };
 use crate::open::rebuild::Findings;
 use crate::open::recovery::{Damage, Plan, plan};
@@ -39,6 +43,24 @@ use crate::{Log, LogConfig, LogError, LogView, OFFSET_MAX, RecoveryPoints, clean
 
 /// How often a log is read if the disk loses data between two reads.
 const READS_MAX: usize = 3;
+
+/// What the directory of a log contains before the log is opened.
+#[derive(Clone, Debug)]
+pub struct LogFiles {
+    /// The entries of the directory.
+    pub entries: Vec<Entry>,
+    /// The topic id in `partition.metadata`; `None` if there is no such file.
+    pub topic_id: Option<TopicId>,
+}
+
+impl LogFiles {
+    /// Looks at the log in `dir`, and changes nothing.
+    pub async fn read(disk: &Arc<dyn Disk>, dir: &str) -> Result<LogFiles, LogError> {
+        let entries = list_entries(disk, dir).await?;
+        let topic_id = partition_metadata::read(disk, dir).await?;
+        Ok(LogFiles { entries, topic_id })
+    }
+}
 
 /// The result of opening a log.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -94,10 +116,35 @@ impl Log {
         config: LogConfig,
         now: Timestamp,
     ) -> Result<(Log, RecoveryReport), LogError> {
+        let files = LogFiles::read(disk, dir).await?;
+        let (mut log, report) = Log::open_lazily(disk, points, dir, files, config, now).await?;
+        log.confirm_files()
+            .await
+            .map_err(failed(dir, "syncing what was kept failed"))?;
+        Ok((log, report))
+    }
+
+    /// Like [`Log::open_with`], for a caller that has just read the log's `files`. A log that needs
+    /// no repair is synced only before its first change. Its records are durable all the same, but
+    /// other files that the caller keeps in `dir` may not be.
+    pub async fn open_lazily(
+        disk: &Arc<dyn Disk>,
+        points: &RecoveryPoints,
+        dir: &str,
+        mut files: LogFiles,
+        config: LogConfig,
+        now: Timestamp,
+    ) -> Result<(Log, RecoveryReport), LogError> {
+        let config = with_holes(config, points, dir);
+        if clean::resume::resume(disk, dir, &files.entries, config.compacted).await? {
+            files.entries = list_entries(disk, dir).await?;
+        }
+
         for _ in 0..READS_MAX {
-            if let Some(opened) = Log::open_once(disk, points, dir, config, now).await? {
+            if let Some(opened) = Log::open_once(disk, points, dir, &files, config, now).await? {
                 return Ok(opened);
             }
+            files.entries = list_entries(disk, dir).await?;
         }
 
         let error = io::Error::other(format!(
@@ -106,30 +153,24 @@ impl Log {
         Err(failed(dir, "making its tail durable failed")(error))
     }
 
-    /// Like `open_with`. `None` if the disk lost data between two reads, because it was only in the
-    /// cache after a failed sync.
+    /// One attempt of `open_lazily`. `None` if the disk lost data between two reads, because it was
+    /// only in the cache after a failed sync.
     async fn open_once(
         disk: &Arc<dyn Disk>,
         points: &RecoveryPoints,
         dir: &str,
+        files: &LogFiles,
         config: LogConfig,
         now: Timestamp,
     ) -> Result<Option<(Log, RecoveryReport)>, LogError> {
         let io = |what| failed(dir, what);
-        let config = with_holes(config, points, dir);
-        clean::resume::resume(disk, dir, config.compacted).await?;
-
         let recovery_point = points.get(dir);
         let start = points.log_starts().get(dir).unwrap_or(Offset::ZERO);
-        let entries = disk
-            .list(dir)
-            .await
-            .map_err(io("listing its directory failed"))?;
-        warn_about_unknown_files(dir, &entries);
+        let entries = &files.entries[..];
+        warn_about_unknown_files(dir, entries);
 
-        let bases = of_kind(&entries, SegmentFile::Log);
-        let topic_id = partition_metadata::read(disk, dir).await?;
-        let is_clean = topic_id.is_some() && points.was_closed_cleanly(dir);
+        let bases = of_kind(entries, SegmentFile::Log);
+        let is_clean = files.topic_id.is_some() && points.was_closed_cleanly(dir);
 
         // no recovery point is known for a log that was copied here by hand, or whose checkpoint
         // was deleted
@@ -153,7 +194,7 @@ impl Log {
             cleaned_to,
         };
 
-        let Some(topic_id) = topic_id else {
+        let Some(topic_id) = files.topic_id else {
             let found = opener
                 .scan_all(&bases, Findings::default())
                 .await
@@ -162,30 +203,42 @@ impl Log {
         };
 
         let (mut found, below) = opener
-            .find_served(&bases, start, is_clean)
+            .find_served(entries, &bases, start, is_clean)
             .await
             .map_err(io("reading its segments failed"))?;
         let plan = opener.plan_recovery(&found, start, is_clean)?;
 
-        remove_deleted(disk, dir, &entries)
+        remove_deleted(disk, dir, entries)
             .await
             .map_err(io("removing deleted segments failed"))?;
-        let Some(bytes_rewritten) = opener.apply_plan(&mut found, &plan, start, &below).await?
-        else {
-            return Ok(None);
+
+        let keeps_segments = below.is_empty() && start <= plan.end;
+        let mut bytes_rewritten = 0;
+        let file_state = if keeps_segments && opener.is_unchanged(&found, &plan, entries) {
+            let kept = opener.keep_files(&mut found, entries, is_clean).await;
+            kept.map_err(io("removing old snapshots failed"))?
+        } else {
+            match opener.apply_plan(&mut found, &plan, start, &below).await? {
+                Some(bytes) => bytes_rewritten = bytes,
+                None => return Ok(None),
+            }
+            opener
+                .end_repair(&found, entries, keeps_segments)
+                .await
+                .map_err(io("removing the marker of a truncation failed"))?
         };
 
         // only now are the segments synced
-        marker::remove_all(disk, dir, &entries)
+        marker::remove_all(disk, dir, entries)
             .await
             .map_err(io("removing its marker for the journal failed"))?;
 
-        let mut log = opener.build_log(topic_id, &mut found, points);
+        let mut log = opener.build_log(topic_id, &mut found, points, file_state);
         opener
             .begin_at(&mut log, start, below)
             .await
             .map_err(io("starting over at its log start failed"))?;
-        log.write_epochs(&log.epochs)
+        log.correct_epochs(found.stored_epochs.as_ref())
             .await
             .map_err(io("writing its leader epochs failed"))?;
         log.bound_cleaned(points)
@@ -285,6 +338,23 @@ impl Log {
             );
         cleaned.set(&self.dir, self.start);
         cleaned.flush().await
+    }
+
+    /// Writes the leader epochs after an opening, unless the checkpoint can stay as it is `stored`.
+    async fn correct_epochs(&self, stored: Option<&LeaderEpochs>) -> io::Result<()> {
+        let can_stay = match (stored, self.file_state) {
+            (None, _) => false,
+            // As in a log that runs, it may lack the newest epochs of the active segment.
+            (Some(stored), FileState::Unconfirmed { .. }) => {
+                self.epochs.entries().starts_with(stored.entries())
+            }
+            (Some(stored), _) => *stored == *self.epochs,
+        };
+        if can_stay {
+            return Ok(());
+        }
+
+        self.write_epochs(&self.epochs).await
     }
 
     /// Writes `epochs` to the checkpoint if its content differs.
@@ -432,8 +502,37 @@ impl Opener<'_> {
         Ok(rewritten)
     }
 
+    /// The last step after `apply_plan`. `entries` are those of the directory before the opening.
+    async fn end_repair(
+        &self,
+        found: &Findings,
+        entries: &[Entry],
+        keeps_segments: bool,
+    ) -> io::Result<FileState> {
+        // the truncation is durable now
+        if entries.iter().any(|entry| entry.name == TRUNCATING) {
+            self.disk.remove(&join(self.dir, TRUNCATING)).await?;
+        }
+
+        // A clean stop must sync the removal of a snapshot, because the next opening removes its
+        // `.batches`.
+        let keeps_snapshots =
+            found.snapshots.len() == of_kind(entries, SegmentFile::Snapshot).len();
+        if found.is_adopted_whole() && keeps_segments && keeps_snapshots {
+            Ok(FileState::Complete)
+        } else {
+            Ok(FileState::InUse)
+        }
+    }
+
     /// Builds the log from the results. It starts with its first segment.
-    fn build_log(&self, topic_id: Uuid, found: &mut Findings, points: &RecoveryPoints) -> Log {
+    fn build_log(
+        &self,
+        topic_id: Uuid,
+        found: &mut Findings,
+        points: &RecoveryPoints,
+        file_state: FileState,
+    ) -> Log {
         let active = found.segments.pop().expect("at least one segment");
         let rolled = std::mem::take(&mut found.segments);
 
@@ -455,6 +554,7 @@ impl Opener<'_> {
             unsynced_others: Vec::new(),
             snapshots: std::mem::take(&mut found.snapshots),
             gone: Vec::new(),
+            file_state,
             fenced: None,
             cuts: 0,
             journaling: None,
@@ -493,6 +593,11 @@ async fn remove_deleted(disk: &Arc<dyn Disk>, dir: &str, entries: &[Entry]) -> i
         }
     }
     Ok(())
+}
+
+async fn list_entries(disk: &Arc<dyn Disk>, dir: &str) -> Result<Vec<Entry>, LogError> {
+    let listed = disk.list(dir).await;
+    listed.map_err(failed(dir, "listing its directory failed"))
 }
 
 /// The offsets in the names of the files of `kind` in `dir`, ascending. Other files are ignored.

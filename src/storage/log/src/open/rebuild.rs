@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use milena_probe::{always, reachable};
-use milena_runtime::{File, Open, io};
+use milena_runtime::{Entry, File, Open, io};
 use milena_types::Offset;
 
 use super::recovery::{Cut, Fault, ScannedSegment, UnscannedSegment, trusted_segments};
@@ -39,17 +39,19 @@ pub(crate) struct Findings {
     /// Segments that are copies of others under a wrong name.
     pub copies: Vec<Offset>,
     pub epochs: LeaderEpochs,
+    /// The epochs in the checkpoint: none if there is no such file, `None` if it is invalid.
+    pub stored_epochs: Option<LeaderEpochs>,
     pub producers: Producers,
     /// The offsets of usable producer snapshots.
     pub snapshots: BTreeSet<Offset>,
     /// The offsets of producer snapshots that may not be on the disk yet.
-    snapshots_in_doubt: BTreeSet<Offset>,
+    pub snapshots_in_doubt: BTreeSet<Offset>,
     /// The offsets of `.batches` files without a snapshot.
-    batches_alone: Vec<Offset>,
+    pub batches_alone: Vec<Offset>,
     /// The producer state at the start of each segment that was read, except the first.
-    states: Vec<(Offset, Producers)>,
+    pub states: Vec<(Offset, Producers)>,
     /// The aborted transactions of each segment that was read.
-    aborted: Vec<Vec<AbortedTxn>>,
+    pub aborted: Vec<Vec<AbortedTxn>>,
     /// The position and offset of the first batch above the recovery point, in each segment that
     /// was read.
     first_unsynced: Vec<BatchStart>,
@@ -91,12 +93,17 @@ impl Findings {
 }
 
 impl Opener<'_> {
-    /// Adopts as many of the segments at `bases` as possible, and reads the rest.
-    pub async fn find(&self, bases: &[Offset], is_clean: bool) -> io::Result<Findings> {
+    /// Adopts as many of the segments at `bases` as possible, and reads the rest. `entries` are
+    /// those of the log's directory.
+    pub async fn find(
+        &self,
+        entries: &[Entry],
+        bases: &[Offset],
+        is_clean: bool,
+    ) -> io::Result<Findings> {
         let mut found = Findings::default();
-        let entries = self.disk.list(self.dir).await?;
-        let known = of_kind(&entries, SegmentFile::Snapshot);
-        found.batches_alone = of_kind(&entries, SegmentFile::Batches);
+        let known = of_kind(entries, SegmentFile::Snapshot);
+        found.batches_alone = of_kind(entries, SegmentFile::Batches);
         found
             .batches_alone
             .retain(|offset| known.binary_search(offset).is_err());
@@ -106,7 +113,16 @@ impl Opener<'_> {
             *offset < self.recovery_point || (is_clean && *offset == self.recovery_point)
         });
 
-        let Some(epochs) = self.read_epochs().await? else {
+        let has_checkpoint = entries
+            .iter()
+            .any(|entry| entry.name == LEADER_EPOCH_CHECKPOINT);
+        found.stored_epochs = if has_checkpoint {
+            self.read_epochs().await?
+        } else {
+            Some(LeaderEpochs::default())
+        };
+
+        let Some(epochs) = found.stored_epochs.clone().filter(|_| has_checkpoint) else {
             self.restore_deleted_producers(bases, &mut found).await?;
             return self.scan_all(bases, found).await;
         };
@@ -122,7 +138,8 @@ impl Opener<'_> {
             }
         }
 
-        if let Some(next) = bases.get(found.segments.len())
+        if !found.segments.is_empty()
+            && let Some(next) = bases.get(found.segments.len())
             && *next >= self.recovery_point
             && self.is_misnamed(*next).await?
         {

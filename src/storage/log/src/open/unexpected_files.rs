@@ -11,7 +11,7 @@ use crate::clean::{CLEANED, SWAP};
 use crate::journal::is_marker;
 use crate::names::{
     ASIDE_SUFFIX, DELETED_SUFFIX, LEADER_EPOCH_CHECKPOINT, PARTITION_METADATA, SegmentFile,
-    is_aside, join, segment_file, segment_of,
+    TRUNCATING, is_aside, join, segment_file, segment_of,
 };
 use crate::segment::remove::remove_segment;
 
@@ -87,7 +87,8 @@ pub(crate) fn warn_about_unknown_files(dir: &str, entries: &[Entry]) {
 /// Whether a log may have a file of this name, including temporary and deleted files.
 pub(crate) fn is_known(name: &str) -> bool {
     let whole = name.strip_suffix(".tmp").unwrap_or(name);
-    if [LEADER_EPOCH_CHECKPOINT, PARTITION_METADATA].contains(&whole) || is_aside(name) {
+    if [LEADER_EPOCH_CHECKPOINT, PARTITION_METADATA, TRUNCATING].contains(&whole) || is_aside(name)
+    {
         return true;
     }
     if is_marker(name) {

@@ -298,6 +298,10 @@ impl Log {
             });
         }
 
+        if let Err(error) = self.prepare_change().await {
+            return Err(self.append_failed("syncing its files failed", &error));
+        }
+
         // rolling is allowed before any batch, so segment boundaries may be anywhere
         let should_roll =
             is_due || (self.active.size > 0 && buggify!("log: a roll before it is due"));
@@ -445,6 +449,7 @@ impl Log {
     pub(crate) async fn roll(&mut self, now: Timestamp) -> io::Result<()> {
         always!(self.active.size > 0, "an empty segment is not rolled");
         reachable!("log: a segment was rolled");
+        self.prepare_change().await?;
 
         // the current segment stays active until the file of the new one exists
         let mut full = self.active.clone();

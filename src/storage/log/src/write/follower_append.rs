@@ -35,6 +35,13 @@ impl Log {
         bytes: Bytes,
         now: Timestamp,
     ) -> Result<Appended, AppendError> {
+        if self.fenced.is_some() {
+            return Err(self.storage_error());
+        }
+        if let Err(error) = self.prepare_change().await {
+            return Err(self.append_failed("syncing its files failed", &error));
+        }
+
         // While the metadata log is replayed at start, this node may appear as the leader for a
         // moment and assign an epoch at the log end offset. If a power loss took the records of
         // that epoch, the real leader sends records of earlier epochs

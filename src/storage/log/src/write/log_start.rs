@@ -55,6 +55,7 @@ impl Log {
             return Ok(self.log_start_offset());
         }
 
+        self.note_change();
         let points = self.writer.points();
         points.log_starts().set(&self.dir, to);
 
@@ -137,6 +138,7 @@ impl Log {
     }
 
     async fn start_durably_at(&mut self, at: Offset) -> io::Result<Vec<Offset>> {
+        self.prepare_change().await?;
         self.writer.points().log_starts().flush().await?;
         self.restart_empty(at).await
     }

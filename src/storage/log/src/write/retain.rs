@@ -139,6 +139,7 @@ impl Log {
             .map(|segment| segment.base)
             .collect();
         self.snapshots.retain(|offset| !gone.contains(offset));
+        self.note_change();
 
         always!(
             self.segments()

@@ -3,11 +3,12 @@
 
 use std::sync::Arc;
 
-use milena_runtime::io;
+use milena_runtime::{Open, io};
 use milena_types::{LogEndOffset, Offset};
 
 use super::replay::{InDamage, Replayed};
 use super::snapshots;
+use crate::names::{TRUNCATING, join};
 use crate::segment::remove::{remove_segment, remove_segments};
 use crate::{Log, LogError};
 
@@ -77,7 +78,7 @@ impl Log {
 
         self.cuts += 1;
         let end = replayed.last.end;
-        let mut lowered = self.lower_checkpoints(end).await;
+        let mut lowered = self.prepare_cut(end).await;
         if self
             .writer
             .points()
@@ -85,7 +86,7 @@ impl Log {
             .release_if_full(&lowered)
             .await
         {
-            lowered = self.lower_checkpoints(end).await;
+            lowered = self.prepare_cut(end).await;
         }
 
         let cut = match lowered {
@@ -109,6 +110,18 @@ impl Log {
 
         self.check_invariants();
         Ok(self.log_end_offset())
+    }
+
+    /// The steps of a truncation to `end` that need disk space. They leave the records unchanged.
+    async fn prepare_cut(&mut self, end: Offset) -> io::Result<()> {
+        self.prepare_change().await?;
+
+        // If the process is killed before the cut is durable, the log looks as if it had always
+        // ended at its recovery point. The marker tells the next opening to sync it.
+        let marker = join(&self.dir, TRUNCATING);
+        self.disk.open(&marker, Open::Write).await?;
+
+        self.lower_checkpoints(end).await
     }
 
     /// Limits everything outside the log's segments to `end`: the recovery point, the cleaner
@@ -191,6 +204,6 @@ impl Log {
             remove_segments(&self.disk, &self.dir, &gone).await?;
         }
 
-        Ok(())
+        self.disk.remove(&join(&self.dir, TRUNCATING)).await
     }
 }
