@@ -20,7 +20,8 @@ use milena_client::{
     Acks, Client, ClientConfig, FetchOptions, HostPort, NewTopic, Producer, ProducerConfig,
     ProducerRecord,
 };
-use milena_types::{Offset, PartitionIndex, TopicName};
+use milena_log::partition_metadata;
+use milena_types::{Offset, PartitionIndex, TopicName, Uuid};
 
 use controller::TestController;
 use member::{CLUSTER, DATA, Member, PORT, config};
@@ -503,6 +504,50 @@ fn a_broker_that_lost_its_log_does_not_lead() {
     }
 
     assert!(gone > 0, "no log was gone");
+}
+
+/// All members lose power, and one comes back first with logs that name another topic.
+fn with_logs_of_another_topic(seed: u64) -> RunResult {
+    run(seed, LIMIT, move |world| async move {
+        let cluster = Cluster::start(&world, "").await;
+        let left = cluster.produce(300);
+        let random = world.random(Salt::Faults);
+        world
+            .sleep(Duration::from_millis(500 + random.below(1_500)))
+            .await;
+        for member in &cluster.members {
+            member.node.power_loss();
+        }
+
+        let damaged = random.pick(&cluster.members);
+        let other_topic = partition_metadata::encode(Uuid([7; 16]));
+        for partition in 0..PARTITIONS {
+            let path = format!("{TOPIC}-{partition}/partition.metadata");
+            let disk = damaged.node.disk(DATA);
+            disk.write_durable(&path, other_topic.as_bytes());
+        }
+        damaged.boot();
+
+        // longer than the others' sessions, so that it could become leader
+        world
+            .sleep(Duration::from_millis(3_000 + random.below(3_000)))
+            .await;
+        settle_and_check(&cluster, &left).await;
+    })
+}
+
+#[test]
+fn a_broker_whose_log_is_of_another_topic_does_not_lead() {
+    let mut has_lost_one = false;
+    for seed in 0..SEEDS {
+        let result = with_logs_of_another_topic(seed);
+        has_lost_one |= result
+            .marks
+            .contains_key("a log that the metadata lists was missing");
+        result.expect();
+    }
+
+    assert!(has_lost_one, "no log was reported as lost");
 }
 
 /// All members lose power, and in every other run the controller as well, and one member stays

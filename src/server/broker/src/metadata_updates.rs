@@ -387,6 +387,7 @@ impl MetadataUpdates {
             settings: settings.clone(),
             replica: ReplicaMetadata::of(registered, self.registration.node_id, is_new, resolve),
             must_exist: false,
+            listed: None,
         }
     }
 

@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use milena_log::{LogFiles, copied};
 use milena_metadata::Image;
 use milena_probe::{always, buggify, sometimes};
 use milena_runtime::Lane;
@@ -20,6 +21,7 @@ use crate::metadata_updates::MetadataUpdates;
 use crate::partition::condition::Completeness;
 use crate::partition::metadata_changes::until_applied;
 use crate::placement::deferred_logs::{self, DeferredLogs};
+use crate::placement::log_opening::ListedLog;
 use crate::placement::stray_logs::StrayLogs;
 use crate::snapshot::{Hosted, Snapshot};
 
@@ -51,7 +53,7 @@ impl MetadataUpdates {
     pub(super) async fn begin_opening(self: &Arc<Self>, image: &Image, deleted: BTreeSet<TopicId>) {
         let node_id = self.registration.node_id;
         let mut listings = deferred_logs::list(&self.directories).await;
-        let logs = deferred_logs::defer(&mut listings, image, node_id);
+        let logs = deferred_logs::defer(&self.runtime, &mut listings, image, node_id).await;
 
         let stray_logs = StrayLogs {
             removal: self.removal.logs.clone(),
@@ -121,10 +123,27 @@ impl MetadataUpdates {
         let mut directories = self.directories.all().iter();
         let directory = directories.find(|directory| directory.id() == remaining.logs[&id]);
         let directory = directory.expect("the log was listed in it");
-        wanted.must_exist = remaining
-            .stray_logs
-            .check_deferred(&snapshot.image, directory, wanted.name.to_string())
-            .await;
+
+        // Nearly every log is what its name says, and its files are read only this once.
+        let dir = wanted.name.to_string();
+        match LogFiles::read(directory.disk(), &dir).await {
+            Ok(files)
+                if files.topic_id == Some(id.topic_id) && !copied::is_marked(&files.entries) =>
+            {
+                wanted.must_exist = true;
+                wanted.listed = Some(ListedLog {
+                    directory: directory.id(),
+                    files,
+                });
+            }
+            // The check meets the same error, and reports it.
+            Ok(_) | Err(_) => {
+                let stray_logs = &remaining.stray_logs;
+                wanted.must_exist = stray_logs
+                    .check_deferred(&snapshot.image, directory, dir)
+                    .await;
+            }
+        }
         drop(snapshot);
 
         let hosted = self.opening.open(wanted).await;

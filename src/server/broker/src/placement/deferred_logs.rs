@@ -1,20 +1,22 @@
 //! Which logs a start opens while the broker already serves. The choice costs one listing of each
-//! log directory, however many logs there are.
+//! log directory, and one small read for each log that other replicas depend on.
 //!
 //! The controller must know of every lost log before it unfences the broker (decision 0018). So a
 //! log is deferred only if its opening cannot end with the verdict "lost". All others are opened
 //! before the first metadata is published.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use milena_log::names;
+use milena_log::{names, partition_metadata};
 use milena_metadata::{Image, Topic};
-use milena_runtime::{Entry, EntryKind};
+use milena_runtime::{Entry, EntryKind, Runtime};
 use milena_types::internal_topics::is_internal;
 use milena_types::{DirectoryId, NodeId, PartitionIndex, TopicIdPartition};
 
 use crate::log_directories::LogDirectories;
 use crate::log_directories::log_directory::LogDirectory;
+use crate::log_jobs::{LOGS_AT_ONCE, LogJobs};
+use crate::placement::log_placement::ReplicaMetadata;
 
 /// The deferred logs, each with the log directory in which it was listed.
 pub(crate) type DeferredLogs = BTreeMap<TopicIdPartition, DirectoryId>;
@@ -45,7 +47,12 @@ pub(crate) async fn list(directories: &LogDirectories) -> Vec<Listing> {
 }
 
 /// Chooses the logs of `node` that are deferred, and moves them out of the entries of `listings`.
-pub(crate) fn defer(listings: &mut [Listing], image: &Image, node: NodeId) -> DeferredLogs {
+pub(crate) async fn defer(
+    runtime: &Runtime,
+    listings: &mut [Listing],
+    image: &Image,
+    node: NodeId,
+) -> DeferredLogs {
     let mut deferred = DeferredLogs::new();
 
     // Every log that a start has to create in a new directory counts as lost. That can be any log,
@@ -61,18 +68,54 @@ pub(crate) fn defer(listings: &mut [Listing], image: &Image, node: NodeId) -> De
             continue;
         }
 
+        let in_doubt = of_doubtful_topic(runtime, &listings[number], image, node).await;
         for entry in std::mem::take(&mut listings[number].entries) {
             match deferrable(&entry, &directory, listings, image, node) {
-                Some(id) => {
+                Some(id) if !in_doubt.contains(&id) => {
                     deferred.insert(id, directory.id());
                     listings[number].deferred.push(entry.name);
                 }
-                None => listings[number].entries.push(entry),
+                _ => listings[number].entries.push(entry),
             }
         }
     }
 
     deferred
+}
+
+/// The partitions whose log in `listing` may belong to another topic, so that their own is lost.
+/// Only replicas that could lead others are examined: after a restart of one node of a healthy
+/// cluster there are none.
+async fn of_doubtful_topic(
+    runtime: &Runtime,
+    listing: &Listing,
+    image: &Image,
+    node: NodeId,
+) -> BTreeSet<TopicIdPartition> {
+    let jobs = LogJobs::new(runtime, "read-topic-id", LOGS_AT_ONCE);
+    for entry in &listing.entries {
+        let Some((topic, id)) = replica_named(image, node, &entry.name) else {
+            continue;
+        };
+
+        let registered = topic.partition(id.partition).expect("it was found there");
+        let is_new = false;
+        let replica = ReplicaMetadata::of(registered, node, is_new, |directory| directory);
+        if !replica.could_lead_others() {
+            continue;
+        }
+
+        let disk = listing.directory.disk().clone();
+        let dir = entry.name.clone();
+        jobs.start(async move {
+            let owner = partition_metadata::read(&disk, &dir).await;
+            let is_own = owner.is_ok_and(|owner| owner == Some(id.topic_id));
+            (!is_own).then_some(id)
+        })
+        .await;
+    }
+
+    jobs.finish().await.into_iter().flatten().collect()
 }
 
 /// The partition whose log is `entry` of `directory`, if that log can be deferred.

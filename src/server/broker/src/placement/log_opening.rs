@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use milena_config::TopicConfig;
-use milena_log::{Log, LogConfig, LogError, copied};
+use milena_log::{Log, LogConfig, LogError, LogFiles, copied};
 use milena_probe::sometimes;
 use milena_runtime::{Runtime, io};
 use milena_types::{DirectoryId, Offset, TopicId, TopicIdPartition, TopicPartition};
@@ -35,6 +35,22 @@ pub(crate) struct WantedLog {
     pub replica: ReplicaMetadata,
     /// Whether the start has seen the log, and so has not reported it as lost.
     pub must_exist: bool,
+    /// Its files, if the caller has just read them.
+    pub listed: Option<ListedLog>,
+}
+
+/// The files of a log in one log directory.
+pub(crate) struct ListedLog {
+    pub directory: DirectoryId,
+    pub files: LogFiles,
+}
+
+impl WantedLog {
+    /// Its files in `directory`, if they are known already.
+    fn files_in(&self, directory: &LogDirectory) -> Option<&LogFiles> {
+        let listed = self.listed.as_ref()?;
+        (listed.directory == directory.id()).then_some(&listed.files)
+    }
 }
 
 /// Opens logs.
@@ -112,8 +128,7 @@ impl LogOpening {
         );
         partition.is_recreated = opened.is_recreated;
 
-        let is_lost =
-            opened.is_gone && wanted.replica.has_other_replicas && wanted.replica.is_eligible;
+        let is_lost = opened.is_gone && wanted.replica.could_lead_others();
         sometimes!("a log that the metadata lists was missing", is_lost);
         partition
             .state
@@ -141,8 +156,9 @@ impl LogOpening {
             None => (self.place_new(wanted)?, false),
         };
         let was_missing = directory.is_missing(&wanted.name.to_string());
+        let files = wanted.files_in(&directory).cloned();
         let mut opened = self
-            .open_or_create(&directory, wanted, exists, config)
+            .open_or_create(&directory, wanted, exists, files, config)
             .await;
 
         // recovery writes little, and a start must serve existing logs on a full disk; a new log
@@ -150,7 +166,7 @@ impl LogOpening {
         if exists && opened.as_ref().is_err_and(|error| error.no_space) {
             directory.points().reserve().release().await;
             opened = self
-                .open_or_create(&directory, wanted, exists, config)
+                .open_or_create(&directory, wanted, exists, None, config)
                 .await;
             sometimes!(
                 "the reserve let a log be opened on a full disk",
@@ -182,7 +198,12 @@ impl LogOpening {
         // The directories in which the log has the marker of a move.
         let mut copies = Vec::new();
         for directory in self.directories.online() {
-            match directory.disk().list(&dir).await {
+            let listed = match wanted.files_in(directory) {
+                Some(files) => Ok(files.entries.clone()),
+                None => directory.disk().list(&dir).await,
+            };
+
+            match listed {
                 Ok(entries) => {
                     found.push(directory.id());
                     if copied::is_marked(&entries) {
@@ -255,12 +276,13 @@ impl LogOpening {
         placed.ok_or_else(|| OutOfService::permanent("no log directory is online".to_owned()))
     }
 
-    /// The log, and whether it was created now.
+    /// The log, and whether it was created now. With `files`, an idle log is opened without a sync.
     async fn open_or_create(
         &self,
         directory: &LogDirectory,
         wanted: &WantedLog,
         exists: bool,
+        files: Option<LogFiles>,
         config: LogConfig,
     ) -> Result<(Log, bool), OutOfService> {
         let disk = directory.disk();
@@ -271,7 +293,11 @@ impl LogOpening {
             return Ok((create(directory, &dir, topic_id, config).await?, true));
         }
 
-        let opened = Log::open_with(disk, points, &dir, config, self.runtime.clock.wall()).await;
+        let now = self.runtime.clock.wall();
+        let opened = match files {
+            Some(files) => Log::open_lazily(disk, points, &dir, files, config, now).await,
+            None => Log::open_with(disk, points, &dir, config, now).await,
+        };
         let (log, report) = match opened {
             Ok(opened) => opened,
             // A crash interrupted its creation.

@@ -72,6 +72,11 @@ impl ReplicaMetadata {
                 && registration.isr.len() >= OTHER_COPIES_MIN,
         }
     }
+
+    /// Whether other replicas would truncate their logs if this one had lost its own unnoticed.
+    pub(crate) fn could_lead_others(&self) -> bool {
+        self.has_other_replicas && self.is_eligible
+    }
 }
 
 /// Why an operator must decide which log is the current one.

@@ -105,9 +105,17 @@ impl StrayLogs {
             existing.insert(dir.clone());
             removed.extend(removed_log(&dir, found));
             let outcome = self
-                .clean_up_entry(image, log_directory, dir, found)
+                .clean_up_entry(image, log_directory, dir.clone(), found)
                 .await?;
             partitions += usize::from(outcome == Outcome::Owned);
+
+            // Usually the topic was deleted and created again. But a damaged topic id or a restored
+            // backup looks the same, and then this replica has lost its records.
+            let is_of_other_topic =
+                matches!(found, RootEntry::Log(_)) && outcome == Outcome::Removed;
+            if is_of_other_topic && replica_named(image, self.node_id, &dir).is_some() {
+                log_directory.note_missing([dir]);
+            }
         }
 
         self.removal
