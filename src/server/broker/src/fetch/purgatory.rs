@@ -117,12 +117,11 @@ impl Purgatory {
         });
     }
 
-    /// As [`Purgatory::check`], for the fetches of followers. An append that is neither durable nor
-    /// replicated can complete no other request.
-    pub(crate) fn check_followers(&self, partition: TopicIdPartition) {
+    /// As [`Purgatory::check`], for a change that can complete only requests of one kind.
+    pub(crate) fn check_kind(&self, partition: TopicIdPartition, kind: Kind) {
         self.waiting.with_now(|waiting| {
             for request in waiting.for_partition(partition) {
-                if request.kind == Kind::FollowerFetch {
+                if request.kind == kind {
                     request.changed.notify_one();
                 }
             }

@@ -30,7 +30,7 @@ use milena_types::{
     TopicIdPartition, TopicPartition,
 };
 
-use crate::fetch::purgatory::Purgatory;
+use crate::fetch::purgatory::{Kind, Purgatory};
 use crate::log_directories::log_directory::LogDirectory;
 use crate::replication_throttles::{Throttled, Throttles};
 use condition::{Completeness, Repair};
@@ -311,6 +311,7 @@ impl Partition {
         tracing::trace!(partition = %self.name, ?event, "replica");
         let mut actions = Vec::new();
         let is_append = matches!(event, Event::Appended { .. });
+        let is_sync = matches!(event, Event::Durable { .. });
         let isr_before = state.isr_size();
         state
             .replica
@@ -334,15 +335,26 @@ impl Partition {
             }
         }
 
-        // followers get records before they are durable
         let has_followers = state
             .replica
             .leadership()
             .is_some_and(|leads| leads.replicas.len() > 1);
-        if actions.iter().any(may_complete_requests) {
-            self.services.purgatory.check(self.id);
+        let has_advanced = actions
+            .iter()
+            .any(|action| matches!(action, Action::AdvanceHighWatermark { .. }));
+        let must_review = actions
+            .iter()
+            .any(|action| matches!(action, Action::ReviewWaiters));
+
+        let purgatory = &self.services.purgatory;
+        if has_advanced || (must_review && !is_sync) {
+            purgatory.check(self.id);
+        } else if must_review {
+            // A sync alone completes a produce with acks=1, and changes nothing for a fetch.
+            purgatory.check_kind(self.id, Kind::Replication);
         } else if is_append && has_followers {
-            self.services.purgatory.check_followers(self.id);
+            // Followers get records before they are durable.
+            purgatory.check_kind(self.id, Kind::FollowerFetch);
         }
 
         actions
@@ -418,12 +430,4 @@ impl Partition {
             }
         }
     }
-}
-
-/// Whether a waiting request may be complete after this action.
-fn may_complete_requests(action: &Action) -> bool {
-    matches!(
-        action,
-        Action::AdvanceHighWatermark { .. } | Action::ReviewWaiters
-    )
 }
