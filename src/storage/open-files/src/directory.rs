@@ -68,20 +68,9 @@ impl Directory {
         self.set.forget(entry);
     }
 
-    /// The open file of `entry`, which is opened again if it was closed.
-    pub(crate) async fn access(
-        self: &Arc<Directory>,
-        entry: &Entry,
-        purpose: Purpose,
-    ) -> io::Result<Access> {
-        match entry.access(purpose) {
-            Ok(access) => Ok(access),
-            Err(_) => self.reopen_in_task(entry, purpose).await,
-        }
-    }
-
-    /// A task does the work, because it holds locks that others wait for, and the caller's future
-    /// may be left unpolled behind a reply that a client does not read.
+    /// Opens the file of `entry` again. A task does the work, because it holds locks that others
+    /// wait for, and the caller's future may be left unpolled behind a reply that a client does not
+    /// read.
     pub(crate) fn reopen_in_task(
         self: &Arc<Directory>,
         entry: &Entry,

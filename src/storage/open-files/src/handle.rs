@@ -19,8 +19,12 @@ pub(crate) struct Handle {
 }
 
 impl Handle {
+    /// The open file, which is opened again if it was closed.
     pub(crate) async fn access(&self, purpose: Purpose) -> io::Result<Access> {
-        self.directory.access(&self.entry, purpose).await
+        match self.entry.access(purpose) {
+            Ok(access) => Ok(access),
+            Err(_) => self.directory.reopen_in_task(&self.entry, purpose).await,
+        }
     }
 }
 
