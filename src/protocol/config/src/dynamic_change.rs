@@ -55,7 +55,9 @@ impl Settings {
                 continue;
             };
 
-            if key.has_effect() {
+            // The password of a store may look like a variable. It is taken as it is: the broker
+            // opens the store before the change is stored, so a real variable fails there.
+            if key.has_effect() && !is_store_key(key.name()) {
                 refuse_variable(name, value).map_err(without_origin)?;
             }
             let parsed = Value::parse(key, value)?;
@@ -312,6 +314,26 @@ mod tests {
             assert!(check_cluster_wide([name]).is_err(), "{name}");
             assert!(is_listener_rule(name), "{name}");
         }
+    }
+
+    #[test]
+    fn only_the_values_of_stores_may_look_like_variables() {
+        let check = |key: &str| {
+            let name = format!("listener.name.client.{key}");
+            Settings::default().check_dynamic([(name.as_str(), "x${a:b}y")])
+        };
+
+        for key in [
+            "ssl.key.password",
+            "ssl.keystore.location",
+            "ssl.keystore.password",
+            "ssl.truststore.password",
+        ] {
+            assert_eq!(check(key), Ok(()), "{key}");
+        }
+
+        let refused = check("plain.sasl.jaas.config").unwrap_err().to_string();
+        assert!(refused.contains("configuration provider"), "{refused}");
     }
 
     #[test]
