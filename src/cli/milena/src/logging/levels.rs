@@ -7,7 +7,7 @@ use milena_metadata::{LogLevel, ROOT_LOGGER};
 use milena_rpc::REQUEST_LOG_TARGET;
 use milena_security::acl::AUDIT_TARGET;
 use tracing::level_filters::LevelFilter;
-use tracing_subscriber::filter::{ParseError, Targets};
+use tracing_subscriber::filter::{Directive, EnvFilter, ParseError, Targets};
 
 /// The targets that inherit no level. So a quieter log keeps the audit lines, and a more detailed
 /// one does not get a line for each request.
@@ -24,13 +24,18 @@ const KAFKA_LOGGERS: &[(&str, &[&str])] = &[
     ("kafka.cluster.Partition", &["milena_broker::partition"]),
     ("kafka.controller", &["milena_controller"]),
     ("kafka.coordinator", COORDINATORS),
+    ("kafka.coordinator.group", GROUPS),
+    ("kafka.coordinator.transaction", TRANSACTIONS),
     ("kafka.log", &["milena_log"]),
     ("kafka.log.LogCleaner", CLEANER),
     ("kafka.network", &["milena_rpc"]),
+    ("kafka.network.Processor", &["milena_rpc::server"]),
     ("kafka.network.RequestChannel$", &[REQUEST_LOG_TARGET]),
     ("kafka.request.logger", &[REQUEST_LOG_TARGET]),
     ("kafka.server", &["milena_broker"]),
     ("kafka.server.ControllerServer", &["milena_controller"]),
+    ("kafka.server.KafkaApis", &["milena_broker::handler"]),
+    ("kafka.server.ReplicaFetcherThread", FETCHERS),
     (
         "kafka.server.ReplicaManager",
         &["milena_broker::replication"],
@@ -38,6 +43,7 @@ const KAFKA_LOGGERS: &[(&str, &[&str])] = &[
     ("org.apache.kafka", &["milena"]),
     ("org.apache.kafka.controller", &["milena_controller"]),
     ("org.apache.kafka.coordinator", COORDINATORS),
+    ("org.apache.kafka.coordinator.group", GROUPS),
     ("org.apache.kafka.raft", &["milena_metalog"]),
     ("org.apache.kafka.storage.internals.log.LogCleaner", CLEANER),
     ("state.change.logger", STATE_CHANGES),
@@ -45,6 +51,17 @@ const KAFKA_LOGGERS: &[(&str, &[&str])] = &[
 
 const CLEANER: &[&str] = &["milena_broker::maintenance::cleaner", "milena_log::clean"];
 const COORDINATORS: &[&str] = &["milena_coordinator", "milena_broker::coordinators"];
+const FETCHERS: &[&str] = &[
+    "milena_broker::replication::fetcher",
+    "milena_broker::replication::follower",
+];
+const GROUPS: &[&str] = &["milena_broker::coordinators::group_rules"];
+const TRANSACTIONS: &[&str] = &[
+    "milena_broker::coordinators::transaction_rules",
+    "milena_broker::coordinators::transaction_requests",
+    "milena_broker::coordinators::marker_sender",
+    "milena_broker::coordinators::marker_writer",
+];
 const STATE_CHANGES: &[&str] = &[
     "milena_broker::metadata_updates",
     "milena_broker::replication::isr_changes",
@@ -66,6 +83,8 @@ const OTHER_TARGETS: [&str; 6] = [
 pub struct Levels {
     root: LogLevel,
     targets: BTreeMap<String, LogLevel>,
+    /// The entries of `RUST_LOG` that name a span or a field. They belong to no logger.
+    conditions: Vec<Directive>,
 }
 
 impl Default for Levels {
@@ -73,12 +92,13 @@ impl Default for Levels {
         Levels {
             root: LogLevel::Warn,
             targets: BTreeMap::from(OWN_DEFAULTS.map(|(target, level)| (target.to_owned(), level))),
+            conditions: Vec::new(),
         }
     }
 }
 
 impl Levels {
-    /// Reads a list such as `info,milena_log=debug,kafka.request.logger=debug`.
+    /// Reads a list such as `info,kafka.request.logger=debug,milena_log[{directory}]=debug`.
     pub fn parse(text: &str) -> Result<Levels, ParseError> {
         let mut levels = Levels::default();
         for entry in text.split(',').map(str::trim) {
@@ -86,7 +106,14 @@ impl Levels {
                 continue;
             }
 
-            let selected: Targets = entry.parse()?;
+            let directive: Directive = entry.parse()?;
+            if entry.contains('[') {
+                levels.conditions.push(directive);
+                continue;
+            }
+
+            // A directive does not show its parts.
+            let selected: Targets = directive.to_string().parse()?;
             if let Some(filter) = selected.default_level() {
                 levels.root = from_filter(filter);
             }
@@ -143,10 +170,15 @@ impl Levels {
     }
 
     /// The same levels as a filter for `tracing`.
-    pub fn filter(&self) -> Targets {
-        let mut filter = Targets::new().with_default(to_filter(self.root));
+    pub fn filter(&self) -> EnvFilter {
+        let mut entries = vec![to_filter(self.root).to_string()];
         for (target, level) in &self.targets {
-            filter = filter.with_target(target, to_filter(*level));
+            entries.push(format!("{target}={}", to_filter(*level)));
+        }
+
+        let mut filter = EnvFilter::new(entries.join(","));
+        for condition in &self.conditions {
+            filter = filter.add_directive(condition.clone());
         }
         filter
     }
@@ -177,9 +209,16 @@ pub fn from_filter(filter: LevelFilter) -> LogLevel {
 
 #[cfg(test)]
 mod tests {
-    use tracing::Level;
+    use tracing::{Level, event_enabled};
+    use tracing_subscriber::layer::SubscriberExt;
 
     use super::*;
+
+    /// Runs `check` under the filter of `levels`.
+    fn under(levels: &Levels, check: impl FnOnce()) {
+        let subscriber = tracing_subscriber::registry().with(levels.filter());
+        tracing::subscriber::with_default(subscriber, check);
+    }
 
     #[test]
     fn a_logger_inherits_its_level_until_it_has_its_own() {
@@ -188,27 +227,51 @@ mod tests {
         assert_eq!(levels.of_target("milena_log::clean::swap"), LogLevel::Error);
 
         levels.set("kafka.log.LogCleaner", Some(LogLevel::Trace));
-        let filter = levels.filter();
         assert_eq!(levels.all()["milena_log::clean"], LogLevel::Trace);
-        assert!(filter.would_enable("milena_log::clean::swap", &Level::TRACE));
-        assert!(!filter.would_enable("milena_log::commit", &Level::WARN));
+        under(&levels, || {
+            assert!(event_enabled!(target: "milena_log::clean::swap", Level::TRACE));
+            assert!(!event_enabled!(target: "milena_log::commit", Level::WARN));
+        });
 
         levels.set("kafka.log.LogCleaner", None);
         levels.set("root", Some(LogLevel::Fatal));
         assert_eq!(levels.all()["kafka.log.LogCleaner"], LogLevel::Fatal);
-        assert!(!levels.filter().would_enable("milena_node", &Level::ERROR));
+        under(&levels, || {
+            assert!(!event_enabled!(target: "milena_node", Level::ERROR));
+        });
     }
 
     #[test]
     fn the_audit_log_and_the_request_log_change_only_by_name() {
+        let is_audited = || event_enabled!(target: AUDIT_TARGET, Level::INFO);
+
         let mut levels = Levels::parse("off,milena=off,milena_rpc=trace").unwrap();
-        assert!(levels.filter().would_enable(AUDIT_TARGET, &Level::INFO));
+        under(&levels, || assert!(is_audited()));
         assert_eq!(levels.all()["kafka.request.logger"], LogLevel::Warn);
 
         levels.set("kafka.authorizer.logger", Some(LogLevel::Warn));
-        assert!(!levels.filter().would_enable(AUDIT_TARGET, &Level::INFO));
+        under(&levels, || assert!(!is_audited()));
         levels.set("kafka.authorizer.logger", None);
-        assert!(levels.filter().would_enable(AUDIT_TARGET, &Level::INFO));
+        under(&levels, || assert!(is_audited()));
+    }
+
+    #[test]
+    fn fields_and_spans_select_events_also_after_a_change() {
+        let text = "info,milena_log[{directory}]=debug,[request{id=7}]=trace";
+        let mut levels = Levels::parse(text).unwrap();
+        assert_eq!(levels.all()["root"], LogLevel::Info);
+        assert!(levels.all().keys().all(|logger| !logger.contains('[')));
+
+        levels.set("root", Some(LogLevel::Error));
+        under(&levels, || {
+            assert!(event_enabled!(target: "milena_log", Level::DEBUG, directory));
+            assert!(!event_enabled!(target: "milena_log", Level::DEBUG, offset));
+
+            for id in [7, 8] {
+                let _entered = tracing::info_span!("request", id).entered();
+                assert_eq!(event_enabled!(target: "library", Level::TRACE), id == 7);
+            }
+        });
     }
 
     /// A module that moves must not leave a logger that controls nothing.

@@ -23,12 +23,11 @@ use std::time::Duration;
 use milena_metadata::{LogLevel, Loggers};
 use milena_security::acl::AUDIT_TARGET;
 use tracing::{Event, Level, Subscriber};
-use tracing_subscriber::filter::Targets;
 use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::fmt::time::{FormatTime, SystemTime};
 use tracing_subscriber::layer::{Context, SubscriberExt};
 use tracing_subscriber::util::SubscriberInitExt;
-use tracing_subscriber::{Layer, Registry, reload};
+use tracing_subscriber::{EnvFilter, Layer, Registry, reload};
 
 use crate::{Problem, output};
 use levels::Levels;
@@ -46,7 +45,7 @@ struct Log {
     levels: Mutex<Levels>,
     /// `tracing` asks the filter once for each place in the code, and again after each change. So
     /// an event that is switched off costs one atomic load.
-    filter: reload::Handle<Targets, Registry>,
+    filter: reload::Handle<EnvFilter, Registry>,
     repeats: Mutex<Repeats>,
     audit_file: OnceLock<File>,
 }
