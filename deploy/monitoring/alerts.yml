@@ -127,8 +127,7 @@ groups:
           summary: "{{ $labels.directory }} on {{ $labels.instance }} has {{ $value | humanizePercentage }} free."
 
       - alert: MilenaDiskFull
-        # Appends already fail before the node gives up its reserve, which sets milena_disk_full.
-        expr: milena_disk_free_bytes < 1024 * 1024 or milena_disk_full == 1
+        expr: milena_disk_full == 1
         for: 10s
         labels:
           severity: critical

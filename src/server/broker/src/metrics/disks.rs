@@ -1,5 +1,6 @@
 //! The metrics of log directories: whether they work, their space, and their syncs.
 
+use milena_log::RESERVE_BYTES;
 use milena_metrics::{Metric, Report};
 use milena_runtime::{Runtime, Space};
 
@@ -24,7 +25,7 @@ const FREE: Metric = Metric::gauge(
 );
 const FULL: Metric = Metric::gauge(
     "milena_disk_full",
-    "Whether the reserve of a directory is released, so that its topics are read-only.",
+    "Whether a directory has less than 1 MiB free, or its topics are read-only for lack of space.",
 );
 
 /// The path of a directory, and the space of its volume.
@@ -60,22 +61,28 @@ pub(super) async fn report(report: &mut Report, directories: &LogDirectories, sp
         report.add(&OFFLINE, &[("logDirectory", path)], true);
     }
 
+    let mut spaces = spaces.answers().await;
+    spaces.sort_by(|(left, _), (right, _)| left.cmp(right));
+    for (path, space) in &spaces {
+        report.add(&SIZE, &[("directory", path)], space.total);
+        report.add(&FREE, &[("directory", path)], space.free);
+    }
+
     for directory in directories.all() {
         let path = directory.disk().path();
-        let is_full = directory.points().reserve().is_released();
-        report.add(&FULL, &[("directory", path)], is_full);
+
+        // A failed append leaves the reserve in place, and a released reserve is free space. So
+        // neither sign is enough alone.
+        let has_no_room = spaces
+            .iter()
+            .any(|(asked, space)| asked == path && space.free < RESERVE_BYTES);
+        let is_read_only = directory.points().reserve().is_released();
+        report.add(&FULL, &[("directory", path)], has_no_room || is_read_only);
 
         if directory.role().partitions {
             report.add(&OFFLINE, &[("logDirectory", path)], directory.has_failed());
             directory.committer().report_metrics(report, "partitions");
             directory.journal().report_metrics(report);
         }
-    }
-
-    let mut spaces = spaces.answers().await;
-    spaces.sort_by(|(left, _), (right, _)| left.cmp(right));
-    for (path, space) in &spaces {
-        report.add(&SIZE, &[("directory", path)], space.total);
-        report.add(&FREE, &[("directory", path)], space.free);
     }
 }
