@@ -202,7 +202,8 @@ fn start_three() -> (Cluster, Vec<u16>) {
     let ports = free_ports(3);
     let mut cluster = Cluster::new("metrics", &["broker,controller"; 3], |id, controllers| {
         let index = id as usize - 1;
-        let (controller, metrics) = (controllers[index], ports[index]);
+        let controller = controllers[index];
+        let metrics = ports[index];
         let bootstrap = Cluster::bootstrap(controllers);
         format!(
             "{bootstrap}

@@ -37,7 +37,8 @@ pub fn run(input: &[u8]) {
     let mut seen = BTreeSet::new();
     for line in text.lines().filter(|line| !line.starts_with('#')) {
         let (series, _value) = line.rsplit_once(' ').expect("a line ends with its value");
-        assert!(series.starts_with("client_") || series.starts_with("milena_"), "{line}");
+        let is_pushed = series.contains("client_instance_id=") && !series.starts_with("milena_telemetry_client_info{");
+        assert!(series.starts_with(if is_pushed { "client_" } else { "milena_" }), "{line}");
         assert!(seen.insert(series), "{line} is there twice");
     }
 }
