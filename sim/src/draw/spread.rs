@@ -4,8 +4,9 @@
 use milena_world::{Ratio, Salt, Stream};
 
 use crate::fault::disk::rot_vouched;
+use crate::fault::process::maintenance::BALANCE;
 use crate::plan::act::{REASSIGN, VOTERS};
-use crate::plan::{Args, DataLoss, Fault, Made, Plan};
+use crate::plan::{Act, Args, DataLoss, Fault, Made, Plan};
 
 /// Faults that sometimes affect all nodes at once.
 const TOGETHER: [&str; 3] = ["kill", "power", "stop"];
@@ -21,6 +22,9 @@ const LONE_ACKS: Ratio = Ratio::new(1, 4);
 
 /// How many seeds have a listener that only brokers use.
 const BROKER_LISTENER: Ratio = Ratio::new(1, 4);
+
+/// How many partitions are moved to the same brokers before a balance.
+const UNBALANCED_PARTITIONS: usize = 4;
 
 /// How often corrupted data is searched on disks.
 const SCRUB: &str = "milena.log.scrub.interval.ms";
@@ -40,6 +44,7 @@ pub(super) fn spread(mut plan: Plan) -> Plan {
             .extend(assign(fault, plan.nodes, only, &mut random));
     }
 
+    unbalance(&mut plan);
     corrupt_one_node(&mut plan);
     lone_acks(&mut plan);
     plan.broker_listener =
@@ -74,6 +79,25 @@ pub(super) fn spread(mut plan: Plan) -> Plan {
     }
 
     plan
+}
+
+/// Gives a balance something to do. The controller spreads new partitions evenly, so an operator
+/// first moves some to the same brokers, with the same preferred leader.
+fn unbalance(plan: &mut Plan) {
+    let Some(balance) = plan.faults.iter().find(|fault| fault.kind == BALANCE) else {
+        return;
+    };
+
+    let at_us = balance.at_us / 2;
+    for which in 0..plan.partitions().count().min(UNBALANCED_PARTITIONS) {
+        plan.acts.push(Act {
+            at_us,
+            client: 0,
+            kind: REASSIGN.to_owned(),
+            args: Args::new().with("which", which).with("order", 0),
+        });
+    }
+    plan.acts.sort_by_key(|act| act.at_us);
 }
 
 /// Usually limits corruption to one node, so that the others have all data, and lets nodes search

@@ -10,6 +10,7 @@ mod operation;
 mod partitions;
 mod produce;
 mod read;
+mod telemetry;
 mod topics;
 pub(crate) mod transaction;
 

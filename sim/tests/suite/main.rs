@@ -5,6 +5,7 @@ mod companions;
 mod control_plane;
 mod double_run;
 mod found;
+mod health;
 mod help;
 mod mini_cluster;
 mod page;

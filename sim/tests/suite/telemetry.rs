@@ -8,6 +8,7 @@ use milena_http::{HttpClient, Method};
 use milena_metadata::ConfigResource;
 use milena_rpc::RpcClient;
 use milena_runtime::Runtime;
+use milena_sim::run::{How, execute};
 use milena_types::ErrorCode;
 use milena_wire::Str;
 use milena_wire::messages::get_telemetry_subscriptions_request::GetTelemetrySubscriptionsRequest;
@@ -30,6 +31,27 @@ fn a_client_pushes_across_a_crash_and_a_new_subscription() {
         let result = double_run(seed, LIMIT, scenario);
         result.unwrap_or_else(|red| panic!("{red}")).expect();
     }
+}
+
+#[test]
+fn a_monitor_pushes_only_if_its_plan_says_so() {
+    let times_seen = |argument: &str| {
+        let plan = format!(
+            "milena-plan form=2\n\
+             world seed=1 safety_ms=3000\n\
+             topic partitions=1\n\
+             producer records=1\n\
+             act at_us=1000000 client=0 kind=monitor rounds=2 {argument}\n"
+        );
+        let outcome = execute(plan.parse().unwrap(), &How::default());
+        assert_eq!(outcome.result.failure, None);
+
+        let did = outcome.counts.did;
+        did.get("monitor: saw a pushed metric").copied()
+    };
+
+    assert_eq!(times_seen("pushes=1"), Some(2));
+    assert_eq!(times_seen(""), None);
 }
 
 async fn scenario(world: World) {

@@ -12,6 +12,9 @@ use crate::cluster::Cluster;
 use crate::fault::{Chance, Family, Kind};
 use crate::plan::{Args, DataLoss, PORT, Plan};
 
+/// The name of the fault that balances the brokers.
+pub(crate) const BALANCE: &str = "balance";
+
 /// The time between two looks at the cluster.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// How long the operator tries to start the moves.
@@ -31,7 +34,7 @@ pub(crate) const FAMILY: Family = Family {
             schedule.add(at, "roll", Args::new().with("down_us", down));
 
             let at = schedule.moment();
-            schedule.add(at, "balance", Args::new());
+            schedule.add(at, BALANCE, Args::new());
         }
     },
     kinds: &[
@@ -45,7 +48,7 @@ pub(crate) const FAMILY: Family = Family {
             act: |cluster, args| Box::pin(roll(cluster, args.span("down_us"))),
         },
         Kind {
-            name: "balance",
+            name: BALANCE,
             numbers: &[],
             words: &[],
             data_loss: DataLoss::Nothing,
@@ -140,7 +143,7 @@ async fn balance(cluster: Cluster) {
     let client = Client::new(&cluster.spare_runtime(), addresses.collect(), config);
 
     if client.reassign(&moves).await.is_ok() {
-        cluster.did("balance");
+        cluster.did(BALANCE);
     }
 }
 

@@ -4,7 +4,7 @@ pub(super) mod few_descriptors;
 pub(super) mod hang_power;
 pub(super) mod kill;
 pub(super) mod long_outage;
-pub(super) mod maintenance;
+pub(crate) mod maintenance;
 pub(super) mod pause;
 pub(super) mod power;
 pub(crate) mod quorum_timing;

@@ -1,5 +1,6 @@
 //! A monitoring system: scrapes all nodes and asks for their health, several times. Only the nodes of
-//! a plan with this operation have a `metrics://` listener.
+//! a plan with this operation have a `metrics://` listener. With `pushes=1`, a client pushes a metric
+//! to each node before it is scraped.
 
 use std::time::Duration;
 
@@ -10,26 +11,34 @@ use crate::observation::{Observation, Scrape};
 use crate::plan::Args;
 use crate::plan::act::MONITOR;
 use crate::workload::operation::Operation;
-use crate::workload::{RunContext, monitoring};
+use crate::workload::{RunContext, monitoring, telemetry};
 
 /// The operation.
 pub(crate) const OPERATION: Operation = Operation {
     name: MONITOR,
-    what: "reads the metrics of all nodes, and asks whether they are ready and may stop",
+    what: "pushes a metric to all nodes, reads their metrics, and asks whether they are ready and may stop",
     guarantees: &["M1", "M2"],
-    numbers: &["rounds", "pause_us"],
+    numbers: &["rounds", "pause_us", "pushes"],
     words: &[],
     draw: |work| {
         let rounds = work.random.between(2, 4);
         let pause_us = work.random.between(1_000, work.duration_us / 4);
-        let args = Args::new().with("rounds", rounds);
-        work.add(MONITOR, args.with("pause_us", pause_us));
+        let args = Args::new()
+            .with("rounds", rounds)
+            .with("pause_us", pause_us)
+            .with("pushes", 1);
+        work.add(MONITOR, args);
     },
     act: |context, runtime, args| {
         Box::pin(async move {
             let pause = Duration::from_micros(args.get("pause_us").unwrap_or(1));
+            let pushes = args.get::<u64>("pushes").unwrap_or(0) > 0;
+
             for _ in 0..args.get("rounds").unwrap_or(1) {
                 for member in context.cluster.members() {
+                    if pushes {
+                        telemetry::push(&runtime, &member.node.name()).await;
+                    }
                     scrape(&context, &runtime, &member.node).await;
                     ask_for_health(&context, &runtime, &member.node).await;
                 }
@@ -49,6 +58,11 @@ async fn scrape(context: &RunContext, runtime: &Runtime, node: &Node) {
     // After a restart it is unknown which process has answered.
     if node.incarnation() != incarnation {
         return;
+    }
+
+    if text.contains(telemetry::PUSHED_METRIC) {
+        let what = "monitor: saw a pushed metric";
+        context.observe(&Observation::Did { what });
     }
 
     let counters = monitoring::series(&text)
