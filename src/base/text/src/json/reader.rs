@@ -77,6 +77,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Fails unless only white space is left.
+    #[inline]
     pub fn end(&mut self) -> Result<(), Error> {
         self.peek();
         if self.at == self.bytes.len() {
@@ -105,8 +106,14 @@ impl<'a> Reader<'a> {
     }
 
     /// The key of the next member, whose value the caller must then read or skip.
-    #[inline]
+    #[inline(always)]
     pub fn next_key(&mut self) -> Result<Option<Cow<'a, [u8]>>, Error> {
+        if let Some(key) = self.plain_key() {
+            return Ok(Some(Cow::Borrowed(key)));
+        }
+        if self.plain_object_end() {
+            return Ok(None);
+        }
         Ok(self.next_key_content()?.map(|key| self.bytes_of(key)))
     }
 
@@ -140,8 +147,16 @@ impl<'a> Reader<'a> {
     }
 
     /// Passes the next value.
-    #[inline]
+    #[inline(always)]
     pub fn skip(&mut self) -> Result<(), Error> {
+        if self.plain_string().is_some() || self.plain_integer().is_some() {
+            return Ok(());
+        }
+        self.skip_any()
+    }
+
+    #[inline(never)]
+    fn skip_any(&mut self) -> Result<(), Error> {
         match self.peek() {
             b'"' if self.syntax == Syntax::Unchecked => self.skip_unchecked_string().map(drop),
             b'"' => self.string_content().map(drop),
@@ -198,6 +213,93 @@ impl<'a> Reader<'a> {
     }
 }
 
+// Shortcuts for what most records consist of. Each takes only what every syntax reads in the same
+// way, and otherwise leaves the position as it is. They are inlined into the loop over an object,
+// since a call would cost as much as a short token.
+impl<'a> Reader<'a> {
+    /// Reads a string that starts right here and has no escapes or control characters.
+    #[inline(always)]
+    pub fn plain_string(&mut self) -> Option<&'a [u8]> {
+        let (content, end) = plain_string_at(self.bytes, self.at)?;
+        self.at = end;
+        Some(content)
+    }
+
+    /// Reads up to 18 digits that start right here, and are all of an item or a member's value.
+    #[inline(always)]
+    pub fn plain_integer(&mut self) -> Option<i64> {
+        let rest = self.bytes.get(self.at..)?;
+        let mut number = 0_i64;
+        for (length, &byte) in rest.iter().enumerate() {
+            if byte.is_ascii_digit() {
+                // It can wrap only if it is too long anyway.
+                number = number.wrapping_mul(10).wrapping_add(i64::from(byte & 0x0f));
+                continue;
+            }
+
+            let has_leading_zero = length > 1 && rest[0] == b'0';
+            if !matches!(byte, b',' | b'}' | b']')
+                || !(1..=18).contains(&length)
+                || has_leading_zero
+            {
+                return None;
+            }
+            self.at += length;
+            return Some(number);
+        }
+        None
+    }
+
+    /// Reads the comma, a plain key and the colon.
+    #[inline(always)]
+    fn plain_key(&mut self) -> Option<&'a [u8]> {
+        let bytes = self.bytes;
+        let mut at = self.at;
+        if !self.is_first {
+            at = after_separator(bytes, at, b',')?;
+        }
+        let (key, end) = plain_string_at(bytes, at)?;
+
+        self.at = after_separator(bytes, end, b':')?;
+        self.is_first = false;
+        Some(key)
+    }
+
+    /// Takes the end of an object, if it is right here.
+    #[inline(always)]
+    fn plain_object_end(&mut self) -> bool {
+        if !self.take(b'}') {
+            return false;
+        }
+        self.is_first = false;
+        self.levels_left += 1;
+        true
+    }
+}
+
+/// The content of a plain string at `at`, and the position after it.
+#[inline(always)]
+fn plain_string_at(bytes: &[u8], at: usize) -> Option<(&[u8], usize)> {
+    if *bytes.get(at)? != b'"' {
+        return None;
+    }
+    let end = plain_end(bytes, at + 1);
+    if *bytes.get(end)? != b'"' {
+        return None;
+    }
+    Some((bytes.get(at + 1..end)?, end + 1))
+}
+
+/// The position after `separator` and one space, if that follows. Python writes it, and Java not.
+#[inline(always)]
+fn after_separator(bytes: &[u8], at: usize, separator: u8) -> Option<usize> {
+    match bytes.get(at..)? {
+        [first, b' ', ..] if *first == separator => Some(at + 2),
+        [first, ..] if *first == separator => Some(at + 1),
+        _ => None,
+    }
+}
+
 // Arrays and objects.
 impl Reader<'_> {
     #[inline]
@@ -234,7 +336,6 @@ impl Reader<'_> {
         }
     }
 
-    #[inline]
     pub(super) fn next_key_content(&mut self) -> Result<Option<Content>, Error> {
         if !self.continues(b'}', Problem::UnclosedObject)? {
             return Ok(None);
@@ -260,7 +361,7 @@ impl Reader<'_> {
     #[inline(never)]
     fn skip_object(&mut self) -> Result<(), Error> {
         self.open_object()?;
-        while self.next_key_content()?.is_some() {
+        while self.next_key()?.is_some() {
             self.skip()?;
         }
         Ok(())
@@ -478,7 +579,7 @@ impl<'a> Reader<'a> {
 }
 
 /// The position of the first quote, backslash or control character from `at` on, or else the end.
-#[inline]
+#[inline(always)]
 fn plain_end(bytes: &[u8], mut at: usize) -> usize {
     const ONES: u64 = u64::MAX / 255;
     // Sets the high bit of the first byte that is less than `limit`, and of none before it.

@@ -64,6 +64,44 @@ fn only_a_whole_word_ends_the_first_value() {
 }
 
 #[test]
+fn a_shortcut_takes_a_plain_value_or_nothing() {
+    let reader = |text: &'static str| Reader::new(text.as_bytes(), Syntax::Unchecked, DEPTH_MAX);
+
+    for (text, expected) in [
+        ("0,", (Some(0), 1)),
+        ("905}", (Some(905), 3)),
+        ("999999999999999999]", (Some(999_999_999_999_999_999), 18)),
+        ("9999999999999999999]", (None, 0)),
+        ("01,", (None, 0)),
+        ("1.5,", (None, 0)),
+        ("-1,", (None, 0)),
+        ("12", (None, 0)),
+        (",", (None, 0)),
+    ] {
+        let mut reader = reader(text);
+        assert_eq!(
+            (reader.plain_integer(), reader.position()),
+            expected,
+            "{text}"
+        );
+    }
+
+    for (text, expected) in [
+        (r#""paid","#, (Some(&b"paid"[..]), 6)),
+        (r#""a\"b""#, (None, 0)),
+        ("\"a\tb\"", (None, 0)),
+        (r#""open"#, (None, 0)),
+    ] {
+        let mut reader = reader(text);
+        assert_eq!(
+            (reader.plain_string(), reader.position()),
+            expected,
+            "{text}"
+        );
+    }
+}
+
+#[test]
 fn a_repeated_key_keeps_its_first_place_and_gets_its_last_value() {
     for count in [2, 100] {
         let members =
