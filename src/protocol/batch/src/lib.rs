@@ -51,5 +51,5 @@ pub use frame::{Frame, next_frame};
 pub use header::{Attributes, BatchHeader, HEADER_LEN, MAGIC, PREFIX, TimestampType};
 pub use legacy::{LegacyBatch, LegacyRecords, STORED_LEN_MIN, StoredBatch, parse_stored_header};
 pub use recompress::{StoredAs, compress_as};
-pub use record::{Header, Record, Records};
+pub use record::{BorrowedRecord, Header, Record, Records};
 pub use validate::{ProduceRules, Validator, check_form, validate_produce};

@@ -1,6 +1,8 @@
 //! Decodes the records of a batch. Keys, values and headers are slices of the batch or of one
 //! decompressed buffer.
 
+use std::ops::Range;
+
 use bytes::Bytes;
 use milena_types::{Offset, Timestamp};
 
@@ -37,6 +39,43 @@ pub struct Record {
     pub headers: Vec<Header>,
 }
 
+/// A record whose key and value are borrowed. That saves counting references to the batch.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct BorrowedRecord<'a> {
+    /// See [`Record::offset`].
+    pub offset: Offset,
+    /// See [`Record::timestamp`].
+    pub timestamp: Timestamp,
+    /// The key.
+    pub key: Option<&'a [u8]>,
+    /// The value.
+    pub value: Option<&'a [u8]>,
+    /// The headers, in order.
+    pub headers: Vec<Header>,
+}
+
+impl BorrowedRecord<'_> {
+    /// Copies the key and the value.
+    pub fn into_owned(self) -> Record {
+        Record {
+            offset: self.offset,
+            timestamp: self.timestamp,
+            key: self.key.map(Bytes::copy_from_slice),
+            value: self.value.map(Bytes::copy_from_slice),
+            headers: self.headers,
+        }
+    }
+}
+
+/// A record with the places of its key and value in the payload.
+struct Located {
+    offset: Offset,
+    timestamp: Timestamp,
+    key: Option<Range<usize>>,
+    value: Option<Range<usize>>,
+    headers: Vec<Header>,
+}
+
 /// The records of a batch, in order. The iterator ends after the first error.
 #[derive(Debug)]
 pub struct Records {
@@ -64,7 +103,42 @@ impl Records {
         Codecs::new().records(batch, limits)
     }
 
-    fn read(&mut self) -> Result<Record, Fault> {
+    /// Like [`Iterator::next`], for a caller that keeps neither the key nor the value.
+    #[inline]
+    pub fn next_borrowed(&mut self) -> Option<Result<BorrowedRecord<'_>, BatchError>> {
+        let located = self.next_located()?;
+        let payload = &self.payload[..];
+        Some(located.map(|record| BorrowedRecord {
+            offset: record.offset,
+            timestamp: record.timestamp,
+            key: record.key.map(|key| &payload[key]),
+            value: record.value.map(|value| &payload[value]),
+            headers: record.headers,
+        }))
+    }
+
+    #[inline]
+    fn next_located(&mut self) -> Option<Result<Located, BatchError>> {
+        if self.done {
+            return None;
+        }
+        if self.index >= self.batch.records_count {
+            self.done = true;
+            let trailing = self.position < self.payload.len();
+            return trailing.then_some(Err(BatchError::TrailingBytes(self.batch.records_count)));
+        }
+
+        let index = self.index;
+        self.index += 1;
+        let record = self
+            .read()
+            .map_err(|reason| BatchError::Record { index, reason });
+        self.done = record.is_err();
+        Some(record)
+    }
+
+    #[inline]
+    fn read(&mut self) -> Result<Located, Fault> {
         let mut source = InPlace::new(&self.payload[self.position..]);
         let size = number(&mut source)?;
         let size = usize::try_from(size).map_err(|_| "its size is negative")?;
@@ -73,9 +147,13 @@ impl Records {
             return Err(ENDS);
         }
 
-        let body = self.payload.slice(start..start + size);
         self.position = start + size;
-        decode(&body, &self.batch, self.headers_max)
+        decode(
+            &self.payload,
+            start..self.position,
+            &self.batch,
+            self.headers_max,
+        )
     }
 }
 
@@ -106,30 +184,28 @@ impl Iterator for Records {
     type Item = Result<Record, BatchError>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        if self.done {
-            return None;
-        }
-        if self.index >= self.batch.records_count {
-            self.done = true;
-            let trailing = self.position < self.payload.len();
-            return trailing.then_some(Err(BatchError::TrailingBytes(self.batch.records_count)));
-        }
-
-        let index = self.index;
-        self.index += 1;
-        let record = self
-            .read()
-            .map_err(|reason| BatchError::Record { index, reason });
-        self.done = record.is_err();
-        Some(record)
+        let located = self.next_located()?;
+        Some(located.map(|record| Record {
+            offset: record.offset,
+            timestamp: record.timestamp,
+            key: record.key.map(|key| self.payload.slice(key)),
+            value: record.value.map(|value| self.payload.slice(value)),
+            headers: record.headers,
+        }))
     }
 }
 
-/// Decodes a record. `body` is everything after its size.
-fn decode(body: &Bytes, batch: &crate::BatchHeader, headers_max: usize) -> Result<Record, Fault> {
+/// Decodes a record. `body` is the place in `payload` of everything after its size.
+#[inline]
+fn decode(
+    payload: &Bytes,
+    body: Range<usize>,
+    batch: &crate::BatchHeader,
+    headers_max: usize,
+) -> Result<Located, Fault> {
     let mut fields = Fields {
-        body,
-        source: InPlace::new(body),
+        start: body.start,
+        source: InPlace::new(&payload[body]),
     };
 
     let _attributes = fields.source.byte().ok_or(ENDS)?;
@@ -149,8 +225,8 @@ fn decode(body: &Bytes, batch: &crate::BatchHeader, headers_max: usize) -> Resul
     for _ in 0..count {
         let key = fields.bytes()?.ok_or("a header has no key")?;
         headers.push(Header {
-            key,
-            value: fields.bytes()?,
+            key: payload.slice(key),
+            value: fields.bytes()?.map(|value| payload.slice(value)),
         });
     }
 
@@ -171,7 +247,7 @@ fn decode(body: &Bytes, batch: &crate::BatchHeader, headers_max: usize) -> Resul
     }
 
     let offset = batch.base_offset.plus(i64::from(offset_delta));
-    Ok(Record {
+    Ok(Located {
         offset,
         timestamp,
         key,
@@ -180,20 +256,22 @@ fn decode(body: &Bytes, batch: &crate::BatchHeader, headers_max: usize) -> Resul
     })
 }
 
-/// Reads the fields of a record body as slices of it.
+/// Reads the fields of a record body as places in the payload.
 struct Fields<'a> {
-    body: &'a Bytes,
+    /// Where the body starts in the payload.
+    start: usize,
     source: InPlace<'a>,
 }
 
 impl Fields<'_> {
     /// Reads a length and as many bytes; any negative length is null.
-    fn bytes(&mut self) -> Result<Option<Bytes>, Fault> {
+    #[inline]
+    fn bytes(&mut self) -> Result<Option<Range<usize>>, Fault> {
         let Ok(length) = usize::try_from(number(&mut self.source)?) else {
             return Ok(None);
         };
-        let start = self.source.position() as usize;
+        let start = self.start + self.source.position() as usize;
         self.source.skip(length as u64).ok_or(ENDS)?;
-        Ok(Some(self.body.slice(start..start + length)))
+        Ok(Some(start..start + length))
     }
 }
