@@ -222,6 +222,45 @@ proptest! {
 }
 
 #[test]
+fn stores_that_are_restored_together_keep_the_memory_limit_and_all_their_keys() {
+    const KEYS: u64 = 40;
+    let names = ["a", "b", "c", "d", "e", "f"];
+
+    let place = Place::new();
+    place.host.block_on(async {
+        let state = place.open().await.unwrap();
+        let mut claims = Vec::new();
+        for name in names {
+            claims.push(state.claim(name, Role::Restoring).await);
+        }
+
+        for key in 0..KEYS {
+            for (claim, name) in claims.iter().zip(names) {
+                let value = SmallBytes::new(name.as_bytes());
+                let entry = (SmallBytes::new(&key.to_be_bytes()), Some(value));
+                claim.apply([entry].into_iter(), 0, Some((0, key.cast_signed() + 1)));
+                state.until_room().await;
+                assert!(state.memory() <= 7000);
+            }
+        }
+
+        // Saves may be running now, and the next instance needs the directory at once.
+        drop(claims);
+        state.close().await;
+        state.common.control.outcome().unwrap();
+
+        let state = place.open().await.unwrap();
+        for name in names {
+            let entries = (0..KEYS).map(|key| (key.to_be_bytes().to_vec(), name.into()));
+            let view = View::committed(state.store(name));
+            let all = (Bound::Unbounded, Bound::Unbounded);
+            compare(&view, &entries.collect(), all, false, usize::MAX).await;
+        }
+        state.close().await;
+    });
+}
+
+#[test]
 fn a_damaged_block_fails_the_instance_and_the_next_start_has_no_state() {
     let place = Place::new();
     place.host.block_on(async {
