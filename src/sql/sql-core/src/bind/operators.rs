@@ -39,6 +39,10 @@ impl Binder<'_> {
         }
 
         let at = value.at;
+        if let Node::Column(index) = value.node {
+            return Typed::new(Node::NumberColumn(index), SqlType::Any, at).or_null();
+        }
+
         let read = kernel(|args| to_number(args.get(0)));
         self.apply(read, vec![value], Nulls::Propagate, SqlType::Any, at)
             .or_null()

@@ -28,6 +28,7 @@ impl BoundExpr {
     }
 
     /// The place in the row, if it only copies a value.
+    #[inline]
     pub fn as_column(&self) -> Option<usize> {
         if let Node::Column(index) = *self.node {
             Some(index)
@@ -61,7 +62,11 @@ impl BoundExpr {
     /// If an operator or function fails, or a limit on size is exceeded.
     #[inline]
     pub fn eval(&self, row: &[Value], env: &Env) -> Result<Value, EvalError> {
-        self.borrow(row, env).map(Cow::into_owned)
+        env.check_stop()?;
+        match self.node.in_place(row) {
+            Some(value) => Ok(value.clone()),
+            None => self.borrow(row, env).map(Cow::into_owned),
+        }
     }
 
     /// Whether it is true for a row; NULL is not.

@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::cast::to_number;
 use super::compare::holds;
 use super::{Args, Env, Kernel, Outcome, Work};
 use crate::ast::Comparison;
@@ -18,6 +19,8 @@ const FAILURE_WORK: usize = 1024;
 pub(crate) enum Node {
     Constant(Value),
     Column(usize),
+    /// A column without a schema, where a number is expected. It may be a string that holds one.
+    NumberColumn(usize),
     /// A parameter of a lambda, or a value of [`Node::Let`], counted from the outermost.
     Local(usize),
     /// Evaluates the first node once, as the next local of the second.
@@ -95,15 +98,26 @@ impl<'a> Frame<'a> {
 impl Node {
     /// Columns and constants, the most frequent operands, cost neither a call nor a copy.
     #[inline]
+    pub fn in_place<'a>(&'a self, row: &'a [Value]) -> Option<&'a Value> {
+        match self {
+            Self::Constant(value) => Some(value),
+            Self::Column(index) => Some(row.get(*index).unwrap_or(&Value::Null)),
+            Self::NumberColumn(index) => row
+                .get(*index)
+                .filter(|value| matches!(value, Value::BigInt(_) | Value::Decimal(_))),
+            _ => None,
+        }
+    }
+
+    #[inline]
     pub fn eval<'a>(
         &'a self,
         row: &'a [Value],
         frame: &mut Frame<'_>,
     ) -> Result<Cow<'a, Value>, EvalError> {
-        let value = match self {
-            Self::Constant(value) => Cow::Borrowed(value),
-            Self::Column(index) => Cow::Borrowed(row.get(*index).unwrap_or(&Value::Null)),
-            _ => Cow::Owned(self.compute(row, frame)?),
+        let value = match self.in_place(row) {
+            Some(value) => Cow::Borrowed(value),
+            None => Cow::Owned(self.compute(row, frame)?),
         };
 
         // Only a lambda repeats nodes.
@@ -125,6 +139,10 @@ impl Node {
     fn compute(&self, row: &[Value], frame: &mut Frame<'_>) -> Outcome {
         Ok(match self {
             Self::Constant(_) | Self::Column(_) => self.eval(row, frame)?.into_owned(),
+            Self::NumberColumn(index) => match row.get(*index) {
+                None | Some(Value::Null) => Value::Null,
+                Some(value) => to_number(value)?,
+            },
             Self::Local(index) => frame.locals.get(*index).cloned().unwrap_or_default(),
             Self::Let(parts) => {
                 let value = parts[0].eval(row, frame)?;

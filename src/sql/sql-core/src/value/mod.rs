@@ -27,6 +27,9 @@ const MAX_VALUE_DEPTH: usize = 200;
 /// comes last. It prints as `CAST(… AS STRING)` does, but without the field names of structs, which
 /// only the type knows.
 #[derive(Clone, Debug, Default)]
+// With a tag of one byte, a move copies the other bytes in pieces that the processor cannot forward
+// from the stores that wrote them. The size is the same.
+#[repr(u64)]
 pub enum Value {
     /// NULL, of any type.
     #[default]
@@ -126,8 +129,15 @@ impl Value {
     }
 
     /// About how many bytes of memory it would take if it shared nothing.
+    #[inline]
     pub fn size(&self) -> usize {
-        self.size_up_to(usize::MAX / 4, 0)
+        match self {
+            // This arm only saves time.
+            Self::Null | Self::Boolean(_) | Self::Int(_) | Self::BigInt(_) | Self::Double(_) => {
+                size_of::<Self>()
+            }
+            _ => self.size_up_to(usize::MAX / 4, 0),
+        }
     }
 
     /// Stops counting above `limit`, because parts that are shared many times can make the count

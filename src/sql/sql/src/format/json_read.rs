@@ -51,6 +51,7 @@ impl<'a> Parser<'a> {
         Parser::with_bytes_as(bytes, BytesAs::Base64)
     }
 
+    #[inline]
     pub fn with_bytes_as(bytes: &'a [u8], bytes_as: BytesAs) -> Parser<'a> {
         Parser {
             reader: Reader::new(bytes, Syntax::Unchecked, DEPTH_MAX),
@@ -64,6 +65,7 @@ impl<'a> Parser<'a> {
         self.reader.peek()
     }
 
+    #[inline]
     pub fn end(&mut self) -> Parsed<()> {
         self.reader.end().map_err(explain)
     }
@@ -87,7 +89,7 @@ impl<'a> Parser<'a> {
         Ok(())
     }
 
-    #[inline]
+    #[inline(always)]
     pub fn skip(&mut self) -> Parsed<()> {
         self.reader.skip().map_err(explain)
     }
@@ -100,28 +102,39 @@ impl<'a> Parser<'a> {
     /// Reads an object into the slots of `row`, which are NULL. A name in another case counts if
     /// the exact one is missing.
     pub fn fields(&mut self, wanted: &[Wanted], row: &mut [Value]) -> Parsed<()> {
-        self.object(|parser, name| {
-            let mut found = None;
-            for field in wanted.iter().filter(|field| field.name.len() == name.len()) {
-                if field.name.as_bytes() == name {
-                    found = Some(field);
-                    break;
-                } else if field.name.as_bytes().eq_ignore_ascii_case(name)
-                    && row[field.slot].is_null()
-                {
-                    found = Some(field);
-                }
+        self.reader.open_object().map_err(explain)?;
+        while let Some(name) = self.reader.next_key().map_err(explain)? {
+            match find(wanted, &name, row) {
+                Some(field) => self
+                    .value_into(&field.ty, &mut row[field.slot])
+                    .map_err(|why| format!("{}: {why}", field.name))?,
+                None => self.skip()?,
             }
+        }
+        Ok(())
+    }
 
-            let Some(field) = found else {
-                return parser.skip();
-            };
+    /// Like [`Parser::value`], with shortcuts for the most frequent values.
+    #[inline]
+    fn value_into(&mut self, ty: &SqlType, slot: &mut Value) -> Parsed<()> {
+        if matches!(ty, SqlType::Any | SqlType::String)
+            && let Some(bytes) = self.reader.plain_string()
+        {
+            *slot = Value::string(self.text(bytes)?);
+        } else if matches!(ty, SqlType::Any | SqlType::BigInt)
+            && let Some(number) = self.reader.plain_integer()
+        {
+            *slot = Value::BigInt(number);
+        } else {
+            *slot = self.value(ty)?;
+        }
+        Ok(())
+    }
 
-            row[field.slot] = parser
-                .value(&field.ty)
-                .map_err(|why| format!("{}: {why}", field.name))?;
-            Ok(())
-        })
+    /// The content of the string that was just read.
+    #[inline]
+    fn text<'b>(&self, bytes: &'b [u8]) -> Parsed<&'b str> {
+        str::from_utf8(bytes).map_err(|_| expected("UTF-8", self.reader.position()))
     }
 
     pub fn value(&mut self, ty: &SqlType) -> Parsed<Value> {
@@ -129,9 +142,7 @@ impl<'a> Parser<'a> {
             (b'"', SqlType::Boolean) => Err(mismatch("a string", ty)),
             (b'"', _) => {
                 let bytes = self.reader.string().map_err(explain)?;
-                let text = str::from_utf8(&bytes)
-                    .map_err(|_| expected("UTF-8", self.reader.position()))?;
-                from_text(text, ty, self.bytes_as)
+                from_text(self.text(&bytes)?, ty, self.bytes_as)
             }
             (b'{' | b'[', SqlType::String) => Ok(Value::string(compact(self.raw()?))),
             (b'{', _) => self.object_value(ty),
@@ -259,6 +270,25 @@ impl<'a> Parser<'a> {
             _ => None,
         })
     }
+}
+
+/// The field with exactly this name, or else one in another case that has no value in `row` yet.
+#[inline]
+fn find<'w>(wanted: &'w [Wanted], name: &[u8], row: &[Value]) -> Option<&'w Wanted> {
+    let mut found = None;
+    for field in wanted {
+        let field_name = field.name.as_bytes();
+        if field_name.len() != name.len() {
+            continue;
+        }
+
+        if field_name == name {
+            return Some(field);
+        } else if field_name.eq_ignore_ascii_case(name) && row[field.slot].is_null() {
+            found = Some(field);
+        }
+    }
+    found
 }
 
 #[cold]

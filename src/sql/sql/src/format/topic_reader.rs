@@ -16,7 +16,13 @@ use super::reader::untyped;
 use super::{Format, KnownSchemas, Unread};
 
 /// The schema id of a value, and its bytes without that. No registry gives out the id 0.
+#[inline]
 pub fn schema_id<'a>(value: &'a [u8], headers: &[Header]) -> Option<(SchemaId, Cow<'a, [u8]>)> {
+    // This only saves time.
+    if headers.is_empty() && value.starts_with(b"{") {
+        return None;
+    }
+
     RecordPart::Value
         .split(value, headers)
         .filter(|(id, _)| *id != SchemaId::Id(0))

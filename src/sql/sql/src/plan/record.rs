@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use bytes::Bytes;
+use milena_batch::BorrowedRecord;
 use milena_client::{Header, Record};
 use milena_sql_core::ast::ColumnRole;
 use milena_sql_core::{TimePattern, Value};
@@ -33,6 +34,18 @@ impl Raw<'_> {
             timestamp: record.timestamp.get(),
             key: record.key.as_deref(),
             value: record.value.as_deref(),
+            headers: &record.headers,
+        }
+    }
+
+    #[inline]
+    pub fn of_borrowed<'a>(partition: i32, record: &'a BorrowedRecord<'_>) -> Raw<'a> {
+        Raw {
+            partition,
+            offset: record.offset.get(),
+            timestamp: record.timestamp.get(),
+            key: record.key,
+            value: record.value,
             headers: &record.headers,
         }
     }

@@ -3,11 +3,11 @@
 use std::ops::RangeInclusive;
 
 use bytes::Bytes;
-use milena_client::Record;
 use milena_sql_core::ast::{ColumnRole, Comparison, Expr, ExprKind, SourceKind};
 use milena_sql_core::{Env, Scope, Value, constant, time_literal};
 
 use crate::format::Writer;
+use crate::plan::Raw;
 use crate::source::{Source, slot};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -53,15 +53,12 @@ fn comparisons(filter: &Expr) -> Vec<(&Expr, Comparison, &Expr)> {
 impl Bounds {
     /// Whether the key and the timestamp of `record` are within the bounds.
     #[inline]
-    pub fn admits(&self, record: &Record) -> bool {
+    pub fn admits(&self, record: &Raw<'_>) -> bool {
         let has_key = match &self.key {
-            Some(prefix) => record
-                .key
-                .as_ref()
-                .is_some_and(|key| key.starts_with(prefix)),
+            Some(prefix) => record.key.is_some_and(|key| key.starts_with(prefix)),
             None => true,
         };
-        has_key && self.time.contains(&record.timestamp.get())
+        has_key && self.time.contains(&record.timestamp)
     }
 
     /// `scope` has the columns of `source`.

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::ops::Range;
 
-use milena_batch::{Batch, BatchError, Codecs, Limits, Record, Records};
+use milena_batch::{Batch, Codecs, Limits, Record, Records};
 use milena_client::ClientError;
 use milena_schema::SchemaId;
 
@@ -12,6 +12,7 @@ use super::evaluator::Evaluator;
 use super::part::Part;
 use crate::error::Result;
 use crate::format::schema_id;
+use crate::plan::Raw;
 
 /// A chunk ends with the batch that gives it this many records. That is a few milliseconds of work,
 /// beside which it costs little to hand it to another thread.
@@ -126,52 +127,57 @@ impl Chunk {
         part: &mut Part,
         records_max: usize,
     ) -> Result<Stopped> {
-        for _ in 0..records_max {
-            let Some(record) = self.next_record().map_err(ClientError::from)? else {
-                return Ok(Stopped::AtEnd);
-            };
-            if !bounds.admits(&record) {
-                continue;
-            }
+        let mut count = 0;
+        while count < records_max && !evaluator.has_filled(part) {
+            count += 1;
 
-            if let Some(id) = evaluator.evaluate(self.partition, &record, part) {
-                let is_of_value = value_schema(&record) == Some(id);
-                self.records.push_front(record);
-                return Ok(Stopped::NeedsSchema(MissingSchema { id, is_of_value }));
-            }
-            if evaluator.has_filled(part) {
-                break;
+            if let Some(record) = self.records.front() {
+                let raw = Raw::of(self.partition, record);
+                if let Some(missing) = evaluate_one(raw, bounds, &mut evaluator, part) {
+                    return Ok(Stopped::NeedsSchema(missing));
+                }
+                self.records.pop_front();
+            } else if let Some(record) = self.decoding.as_mut().and_then(Records::next_borrowed) {
+                let record = record.map_err(ClientError::from)?;
+                let raw = Raw::of_borrowed(self.partition, &record);
+                if self.range.contains(&raw.offset)
+                    && let Some(missing) = evaluate_one(raw, bounds, &mut evaluator, part)
+                {
+                    self.records.push_back(record.into_owned());
+                    return Ok(Stopped::NeedsSchema(missing));
+                }
+            } else if let Some(batch) = self.batches.pop_front() {
+                let records = self.codecs.records(&batch, &Limits::default());
+                self.decoding = Some(records.map_err(ClientError::from)?);
+            } else {
+                // A chunk may wait for the scanner, and should not keep its buffers meanwhile.
+                self.decoding = None;
+                self.codecs = Codecs::default();
+                return Ok(Stopped::AtEnd);
             }
         }
 
         Ok(Stopped::Paused)
     }
-
-    #[inline]
-    fn next_record(&mut self) -> Result<Option<Record>, BatchError> {
-        if let Some(record) = self.records.pop_front() {
-            return Ok(Some(record));
-        }
-
-        loop {
-            if let Some(record) = self.decoding.as_mut().and_then(Iterator::next) {
-                let record = record?;
-                if self.range.contains(&record.offset.get()) {
-                    return Ok(Some(record));
-                }
-            } else if let Some(batch) = self.batches.pop_front() {
-                self.decoding = Some(self.codecs.records(&batch, &Limits::default())?);
-            } else {
-                // A chunk may wait for the scanner, and should not keep a decompressor meanwhile.
-                self.decoding = None;
-                self.codecs = Codecs::default();
-                return Ok(None);
-            }
-        }
-    }
 }
 
-fn value_schema(record: &Record) -> Option<SchemaId> {
-    let (id, _) = schema_id(record.value.as_deref()?, &record.headers)?;
-    Some(id)
+#[inline]
+fn evaluate_one(
+    record: Raw<'_>,
+    bounds: &Bounds,
+    evaluator: &mut Evaluator,
+    part: &mut Part,
+) -> Option<MissingSchema> {
+    if !bounds.admits(&record) {
+        return None;
+    }
+
+    let id = evaluator.evaluate(record, part)?;
+    let value_schema = record
+        .value
+        .and_then(|value| schema_id(value, record.headers));
+    Some(MissingSchema {
+        id,
+        is_of_value: value_schema.is_some_and(|(value_id, _)| value_id == id),
+    })
 }

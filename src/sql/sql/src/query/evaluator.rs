@@ -7,7 +7,6 @@
 use std::fmt;
 use std::sync::Arc;
 
-use milena_client::Record;
 use milena_schema::SchemaId;
 use milena_sql_core::Env;
 
@@ -40,13 +39,7 @@ impl Evaluator {
 
     /// Adds a record to `part`. If it returns a schema, it has added nothing, and needs that schema.
     #[inline]
-    pub fn evaluate(
-        &mut self,
-        partition: i32,
-        record: &Record,
-        part: &mut Part,
-    ) -> Option<SchemaId> {
-        let raw = Raw::of(partition, record);
+    pub fn evaluate(&mut self, raw: Raw<'_>, part: &mut Part) -> Option<SchemaId> {
         let mut note = |problem: fmt::Arguments<'_>| part.push_problem(problem.to_string());
         let has_value = match self
             .reader
@@ -55,7 +48,9 @@ impl Evaluator {
             Ok(has_value) => has_value,
             Err(Unread::NeedsSchema(id)) => return Some(id),
             Err(Unread::Invalid(why)) => {
-                let offset = record.offset;
+                let Raw {
+                    partition, offset, ..
+                } = raw;
                 part.push_problem(format!(
                     "partition {partition} offset {offset} is skipped: {why}"
                 ));

@@ -85,7 +85,7 @@ impl Feeder {
             runtime: runtime.clone(),
             slots: slots.clone(),
             helpers_max,
-            part_bytes_max: PART_BYTES_MAX.min(memory / 4 / (queue_max + 1)),
+            part_bytes_max: (memory / 4 / (queue_max + 1)).clamp(1, PART_BYTES_MAX),
             bounds: Arc::new(bounds),
             fetched,
             current: None,

@@ -7,6 +7,7 @@ mod evaluator;
 mod feeder;
 mod fields;
 mod follow;
+mod group_key;
 mod part;
 mod read;
 mod scan;

@@ -6,7 +6,7 @@
 
 use std::ops::Range;
 
-use milena_sql_core::{Env, EvalError, Value};
+use milena_sql_core::{BoundExpr, Env, EvalError, Value};
 
 use crate::plan::{Grouping, Problems, Row};
 use crate::source::slot;
@@ -143,32 +143,7 @@ impl Part {
         problems: &Problems,
     ) {
         let key_start = self.keys.len();
-        let values_start = self.values.len();
-        for key in &grouping.keys {
-            let value = match key.as_column() {
-                Some(slot) => row[slot].clone(),
-                None => key.eval(row, env).unwrap_or_else(|error| {
-                    self.push_problem(problems.about_row(row, error));
-                    Value::Null
-                }),
-            };
-            value.encode_key(&mut self.keys);
-            self.values.push(value);
-        }
-
-        // A new group shows the values of its first row, and 1 and 1.0 have the same key. But most
-        // values can be decoded from their key. Those are dropped here, since it is costly to free a
-        // string on another thread.
-        let key_values = &self.values[values_start..];
-        let is_in_key =
-            |value: &Value| matches!(value, Value::String(_) | Value::BigInt(_) | Value::Null);
-        let first_key_value = if key_values.iter().all(is_in_key) {
-            self.values.truncate(values_start);
-            None
-        } else {
-            self.value_bytes += key_values.iter().map(Value::size).sum::<usize>();
-            Some(values_start)
-        };
+        let first_key_value = self.push_key(grouping, row, env, problems);
 
         let first_input = self.inputs.len();
         for aggregate in &grouping.aggregates {
@@ -190,6 +165,42 @@ impl Part {
             partition: number(slot::ROWPARTITION) as i32,
             offset: number(slot::ROWOFFSET),
         }));
+    }
+
+    /// Appends the key of `row`. A new group shows the values of its first row, and 1 and 1.0 have
+    /// the same key. So it may append the values too, and then returns their place.
+    #[inline]
+    fn push_key(
+        &mut self,
+        grouping: &Grouping,
+        row: &[Value],
+        env: &Env,
+        problems: &Problems,
+    ) -> Option<usize> {
+        // These can be decoded from the key, which costs less than to free them on another thread.
+        let is_plain = |key: &BoundExpr| {
+            key.as_column().is_some_and(|slot| {
+                matches!(row[slot], Value::String(_) | Value::BigInt(_) | Value::Null)
+            })
+        };
+        if grouping.keys.iter().all(is_plain) {
+            for slot in grouping.keys.iter().filter_map(BoundExpr::as_column) {
+                row[slot].encode_key(&mut self.keys);
+            }
+            return None;
+        }
+
+        let first = self.values.len();
+        for key in &grouping.keys {
+            let value = key.eval(row, env).unwrap_or_else(|error| {
+                self.push_problem(problems.about_row(row, error));
+                Value::Null
+            });
+            value.encode_key(&mut self.keys);
+            self.value_bytes += value.size();
+            self.values.push(value);
+        }
+        Some(first)
     }
 }
 

@@ -16,10 +16,11 @@ use milena_streams::WINDOWS_PER_RECORD_MAX;
 
 use super::RECORDS_PER_TURN;
 use super::evaluator::Evaluator;
+use super::group_key::GroupKey;
 use super::part::{Action, ENTRY_BYTES, GroupInput, Part};
 use crate::error::{Result, refuse};
 use crate::format::KnownSchemas;
-use crate::plan::{Grouping, Plan, Problems, Row, RowReader, Sort};
+use crate::plan::{Grouping, Plan, Problems, Raw, Row, RowReader, Sort};
 use crate::settings::Limits;
 use crate::source::slot;
 
@@ -31,30 +32,6 @@ const MEASURE_AFTER_BYTES: usize = 1 << 20;
 const SORT_ROWS_MIN: u64 = 256;
 /// Results are handed to the caller when they have this size, or a quarter of the memory.
 const READY_BYTES_MAX: usize = 1 << 20;
-
-/// The encoded key of a group. Keys sort as their bytes do.
-#[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
-struct GroupKey {
-    /// The first 16 bytes, padded with zeros. With them, a search seldom leaves the nodes of a map.
-    head: u128,
-    bytes: Vec<u8>,
-}
-
-impl GroupKey {
-    #[inline]
-    fn set(&mut self, keys: &[u8], window: Option<[i64; 2]>) {
-        self.bytes.clear();
-        self.bytes.extend_from_slice(keys);
-        if let Some([start, _]) = window {
-            self.bytes.extend(start.to_be_bytes());
-        }
-
-        let mut head = [0; 16];
-        let length = self.bytes.len().min(head.len());
-        head[..length].copy_from_slice(&self.bytes[..length]);
-        self.head = u128::from_be_bytes(head);
-    }
-}
 
 struct Group {
     state: Row,
@@ -198,7 +175,7 @@ impl Scanner {
         let mut part = Part::default();
         let missing = self
             .evaluator(usize::MAX)
-            .evaluate(partition, record, &mut part);
+            .evaluate(Raw::of(partition, record), &mut part);
         while !part.is_taken() {
             self.take_step(&mut part)?;
         }
@@ -303,13 +280,13 @@ impl Scanner {
             for (key, group) in std::mem::take(&mut self.groups) {
                 let merged = match self.earlier.remove(&key) {
                     Some(mut old) => {
-                        self.held.earlier -= key.bytes.len() + size(&old.state);
+                        self.held.earlier -= key.size() + size(&old.state);
                         grouping.merge(&mut old.state, &group.state, &self.problems);
                         old
                     }
                     None => group,
                 };
-                self.held.earlier += key.bytes.len() + size(&merged.state);
+                self.held.earlier += key.size() + size(&merged.state);
                 self.earlier.insert(key, merged);
             }
         }
@@ -365,7 +342,7 @@ impl Scanner {
 
             let mut state = grouping.start(input.key_values(grouping, part));
             input.add_to(&mut state, grouping, part, &self.problems);
-            self.held.groups += self.group_key.bytes.len() + size(&state);
+            self.held.groups += self.group_key.size() + size(&state);
             self.groups
                 .insert(self.group_key.clone(), Group { state, window });
             self.check_memory()?;
@@ -376,7 +353,7 @@ impl Scanner {
             self.held.groups = self
                 .groups
                 .iter()
-                .map(|(key, group)| key.bytes.len() + size(&group.state))
+                .map(|(key, group)| key.size() + size(&group.state))
                 .sum();
             self.check_memory()?;
         }
