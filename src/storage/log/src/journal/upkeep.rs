@@ -24,6 +24,9 @@ const FIRST_LENGTH_DIVISOR: u64 = 16;
 const ROOM_MIN: u64 = 4 * BLOCK;
 /// The bytes of zeroes that are written with one sync. A commit may have to wait for that sync.
 const GROWTH_STEP: u64 = 512 << 10;
+/// The bytes of zeroes in one write. Linux caches a file in units as large as its first writes, and
+/// each later write and sync of a block goes through all blocks of its unit.
+const ZEROES_A_WRITE: u64 = 64 << 10;
 /// Segments are synced in steps of about this many bytes, or of [`STEP_LOGS_MAX`] logs. A commit
 /// that syncs its segments may have to wait for one step.
 const STEP_BYTES: u64 = 8 << 20;
@@ -218,11 +221,14 @@ impl Journal {
             return Err(io::ErrorKind::StorageFull.into());
         }
 
-        let zeroes = Bytes::from(vec![0; GROWTH_STEP.min(to - from) as usize]);
-        for position in (from..to).step_by(GROWTH_STEP as usize) {
-            let len = GROWTH_STEP.min(to - position) as usize;
-            let file = &storage.file;
-            file.file.write_at(position, &[zeroes.slice(..len)]).await?;
+        let zeroes = Bytes::from(vec![0; ZEROES_A_WRITE.min(to - from) as usize]);
+        let file = &storage.file;
+        for step in (from..to).step_by(GROWTH_STEP as usize) {
+            let step_end = to.min(step + GROWTH_STEP);
+            for position in (step..step_end).step_by(ZEROES_A_WRITE as usize) {
+                let len = ZEROES_A_WRITE.min(step_end - position) as usize;
+                file.file.write_at(position, &[zeroes.slice(..len)]).await?;
+            }
             file.sync().await?;
         }
         Ok(())
