@@ -15,7 +15,7 @@
 
 use std::sync::Arc;
 
-use milena_probe::{always, reachable};
+use milena_probe::{always, reachable, sometimes};
 use milena_runtime::{Disk, File, io};
 use milena_types::Offset;
 
@@ -142,6 +142,11 @@ impl Log {
             new.discard().await;
             return Err(CleanError::of_write(error));
         }
+
+        sometimes!(
+            "journal: a log that used it was cleaned",
+            self.is_in_journal()
+        );
 
         // The new segment has the name of an old one, and a replay would write old bytes into it.
         if let Err(error) = self.leave_journal().await {

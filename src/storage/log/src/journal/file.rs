@@ -54,6 +54,8 @@ pub(super) struct StoredHeader {
     pub header: Header,
     /// The position of a copy that is known to be intact.
     intact_copy: u64,
+    /// Whether the other copy was the same at the start.
+    pub had_equal_copies: bool,
 }
 
 impl JournalFile {
@@ -85,11 +87,17 @@ impl JournalFile {
                     )));
                 }
             };
-            if newest.is_none_or(|known| header.generation > known.header.generation) {
-                newest = Some(StoredHeader {
-                    header,
-                    intact_copy: position,
-                });
+            match &mut newest {
+                Some(known) if known.header.generation >= header.generation => {
+                    known.had_equal_copies = known.header == header;
+                }
+                _ => {
+                    newest = Some(StoredHeader {
+                        header,
+                        intact_copy: position,
+                        had_equal_copies: false,
+                    });
+                }
             }
         }
 
@@ -106,6 +114,7 @@ impl JournalFile {
         Ok(StoredHeader {
             header: Header::EMPTY,
             intact_copy: 0,
+            had_equal_copies: true,
         })
     }
 

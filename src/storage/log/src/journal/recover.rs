@@ -68,6 +68,11 @@ pub(super) async fn recover(
             lost::note_marked_logs(disk, &mut lost, "damaged").await?;
         }
         file.write_header(&mut stored, empty).await?;
+    } else if !stored.had_equal_copies {
+        // An earlier start ended while it emptied the journal, so the disk may still name the run.
+        // If the file were cut now, that run would look damaged after a power loss.
+        file.sync().await?;
+        file.write_header(&mut stored, empty).await?;
     }
 
     if found_length > empty.length {

@@ -82,10 +82,13 @@ impl Groups<'_> {
                 let position = start + index as u64 * BLOCK;
                 if let Some(head) = GroupHead::peek(block)
                     && head.run == self.run
-                    && head.synced_below > self.next.sequence
+                    && head.sequence > self.next.sequence
                     && self.entries_at(position, head).await?.is_some()
                 {
-                    return Ok(true);
+                    if head.synced_below > self.next.sequence {
+                        return Ok(true);
+                    }
+                    reachable!("journal: a crash kept a group and lost an earlier one");
                 }
             }
         }

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use milena_probe::sometimes;
 use milena_runtime::{Open, io};
 use milena_types::{LogEndOffset, Offset};
 
@@ -72,6 +73,11 @@ impl Log {
                 });
             }
         };
+
+        sometimes!(
+            "journal: a log that used it was truncated",
+            self.is_in_journal()
+        );
 
         // otherwise a replay would bring the removed records back, or write them over later ones
         self.leave_journal().await?;
