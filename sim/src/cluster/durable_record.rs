@@ -1,5 +1,5 @@
 //! Checks that a record would survive a power loss at this moment: all bytes of its batch are
-//! durable, in a file whose name is durable.
+//! durable, in its segment or in the journal, and so is the name of the segment.
 
 use bytes::Bytes;
 use milena_batch::{Batch, BatchHeader, Limits};
@@ -7,6 +7,7 @@ use milena_log::names::{SegmentFile, base_of, segment_file};
 use milena_types::Offset;
 use milena_world::DiskControl;
 
+use super::journal::{entries_of_segment, with_entries};
 use crate::observation::Payload;
 
 /// Checks that the record of `payload` is durable at `offset`. The error says what is missing.
@@ -27,10 +28,13 @@ pub(crate) fn check_durable(
     };
 
     let path = format!("{dir}/{}", segment_file(base, SegmentFile::Log));
-    let found = disk.with_durable(&path, |bytes| find(bytes, offset));
+    let journaled = entries_of_segment(disk, &path);
+    let found = disk.with_durable(&path, |bytes| {
+        find(&with_entries(bytes, &journaled), offset)
+    });
     let batch = found
         .flatten()
-        .ok_or_else(|| format!("offset {offset} is not durable in {path}"))?;
+        .ok_or_else(|| format!("offset {offset} is not durable in {path} or the journal"))?;
     check_contains(batch, payload, offset)
         .map_err(|problem| format!("the durable content of {path} has {problem}"))
 }

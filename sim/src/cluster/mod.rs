@@ -4,6 +4,8 @@
 
 mod durable_record;
 mod inspect;
+pub(crate) mod journal;
+mod journal_checks;
 pub(crate) mod log_files;
 mod metadata_reader;
 mod partition_changes;
@@ -109,6 +111,8 @@ struct NodeState {
     served_from: BTreeMap<PlanPartition, DirectoryId>,
     /// The recovery points on each disk when they were last checked.
     claims: BTreeMap<u16, BTreeMap<String, Offset>>,
+    /// The runs that its journals named when it last started.
+    inherited_runs: Vec<u64>,
 }
 
 /// Handles into a running node.
@@ -184,6 +188,9 @@ impl Cluster {
         self.lock().judge = Some(judge.clone());
         for member in self.members() {
             member.watch_recovery_points();
+            if self.plan.has_journal() {
+                member.watch_journals();
+            }
         }
 
         if self.plan.nodes > 1 {
@@ -236,7 +243,7 @@ impl Cluster {
     }
 
     /// Compares the recovery points on a disk with its batches: all of them, or only those that
-    /// changed.
+    /// changed. The journal does not count, since only a sync of segments may raise them.
     fn check_recovery_points(&self, index: u16, all: bool) {
         let disk = self.disk_at(index);
 
@@ -273,6 +280,7 @@ impl Cluster {
         for tp in self.plan.partitions() {
             claims.entry(tp.to_string()).or_default();
         }
+        self.report_stopped_journal(disk, claims.keys());
 
         for (dir, claims) in claims {
             let durable = durable_end(disk, &dir, self.plan.may_have_holes(&dir));
@@ -443,6 +451,7 @@ impl Cluster {
             member.down_until = self.world.now() + RESTART;
             member.starts - 1
         });
+        self.note_inherited_runs();
 
         let properties = self.plan.properties(self.index, earlier_starts);
         let settings = parse_properties(&properties, "plan").expect("plans hold properties");

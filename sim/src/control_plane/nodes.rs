@@ -14,7 +14,7 @@ use milena_world::{Node, Salt, World, start};
 
 use super::oracles::Oracles;
 use crate::cluster::{MetadataReader, Traffic};
-use crate::plan::CONTROLLER_PORT;
+use crate::plan::{CONTROLLER_PORT, small_journal};
 
 /// The cluster's id.
 const CLUSTER: &str = "milena-several-nodes-1";
@@ -133,10 +133,11 @@ impl Shape {
         };
 
         format!(
-            "process.roles={}\nnode.id={}\nlog.dirs=data\nlisteners={}\n{quorum}\n{}",
+            "process.roles={}\nnode.id={}\nlog.dirs=data\nlisteners={}\n{quorum}\n{}{}",
             roles.join(","),
             index + 1,
             listeners.join(","),
+            small_journal(true),
             self.knobs
         )
     }

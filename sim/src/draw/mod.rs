@@ -11,8 +11,9 @@ mod transactions;
 
 use milena_world::{Ratio, Salt, Stream, WINDOW};
 
-use crate::fault::disk::{replaced_disk, rot_vouched};
+use crate::fault::disk::{lost_journal, replaced_disk, rot_vouched};
 use crate::fault::{Chance, FAMILIES, Family, FaultSchedule};
+use crate::plan::journal::{BYTES, ENABLE};
 use crate::plan::{
     Act, Args, Codec, Fault, Last, Made, Mode, Plan, Producer, Reader, ReaderKind, Topic,
 };
@@ -36,6 +37,8 @@ const RETAINED: Ratio = Ratio::new(1, 4);
 const SEVERAL_DISKS: Ratio = Ratio::new(1, 4);
 /// How many seeds have nodes that keep only a few files open.
 const FEW_OPEN_FILES: Ratio = Ratio::new(1, 4);
+/// How many seeds have nodes with a journal.
+const JOURNALED: Ratio = Ratio::new(5, 6);
 /// The most log directories.
 const DISKS_MAX: u64 = 3;
 /// The share of fault families that a seed has. A few seeds have few, since other faults could hide
@@ -125,6 +128,7 @@ fn draw_of(seed: u64, nodes: u16, families: Option<&[String]>) -> Plan {
     compaction(seed, &mut knobs);
     snapshots(seed, &mut knobs);
     open_files(seed, &mut knobs);
+    journal(seed, &mut knobs);
 
     let faults = faults(seed, &mut chance, safety_ms, clients, nodes, families);
     let (disks, mut faults) = disks(seed, faults);
@@ -308,6 +312,29 @@ fn open_files(seed: u64, knobs: &mut [Args]) {
     }
 }
 
+/// Most seeds have journals that are so small that they soon grow, wrap around and fill up. It has
+/// its own random stream.
+fn journal(seed: u64, knobs: &mut [Args]) {
+    let mut random = Stream::new(seed, Salt::Config, "journal");
+    if !random.chance(JOURNALED) {
+        return;
+    }
+
+    for (index, knobs) in knobs.iter_mut().enumerate() {
+        // a start without the journal must still replay what the one before has left
+        if index > 0 && random.below(4) == 0 {
+            continue;
+        }
+
+        let bytes = pick(&mut random, &[32_768, 50_000, 131_072, 262_144]);
+        let commit_bytes = pick(&mut random, &[300, 3_000, 1_048_576, 1_048_576]);
+        *knobs = std::mem::take(knobs)
+            .with(ENABLE, true)
+            .with(BYTES, bytes)
+            .with("milena.log.journal.max.commit.bytes", commit_bytes);
+    }
+}
+
 /// How long records may stay unsynced in topics that acknowledge them before. It has its own random
 /// stream.
 fn flush_times(seed: u64, topics: &mut [Topic]) {
@@ -459,8 +486,8 @@ fn acts(seed: u64, safety_ms: u64, clients: u16) -> Vec<Act> {
 fn beyond(random: &mut Stream, nodes: u16) -> &'static str {
     // several nodes only survive corruption below the recovery point. At the end of a log it looks
     // like a torn tail, and a node that begins with such a log may be elected
-    let is_possible =
-        |name: &str| nodes == 1 || [replaced_disk::NAME, rot_vouched::NAME].contains(&name);
+    let survivable = [replaced_disk::NAME, rot_vouched::NAME, lost_journal::NAME];
+    let is_possible = |name: &str| nodes == 1 || survivable.contains(&name);
     let weight = |family: &Family| match family.chance {
         Chance::Beyond(weight) if is_possible(family.name) => weight,
         _ => 0,

@@ -104,6 +104,8 @@ pub const FAMILIES: &[&Family] = &[
     &network::late_isr_change::FAMILY,
     &process::few_descriptors::FAMILY,
     &process::maintenance::FAMILY,
+    &disk::journal::FAMILY,
+    &disk::lost_journal::FAMILY,
 ];
 
 fn kind(name: &str) -> Option<&'static Kind> {

@@ -482,6 +482,16 @@ pub enum Observation {
         /// The end of its durable batches.
         durable: Offset,
     },
+    /// The journal of a log directory with such a mark.
+    JournalStopped {
+        /// The markers of its logs, and the journal itself unless it is empty.
+        left: Vec<String>,
+    },
+    /// The entries that a replay would write were compared with the segments of a running node.
+    JournalCompared {
+        /// The first place at which they differ.
+        stale: Option<String>,
+    },
     /// The durable recovery point of a log and the end of its durable batches.
     Witness {
         /// The log's directory.
@@ -674,6 +684,11 @@ impl fmt::Display for Observation {
                     "stopped clean: {dir} ends at {claims}, its batches at {durable}"
                 )
             }
+            Self::JournalStopped { left } => write!(f, "the journal has left {left:?}"),
+            Self::JournalCompared { stale } => match stale {
+                Some(place) => write!(f, "the journal differs from {place}"),
+                None => f.write_str("the journal agrees with the segments"),
+            },
             Self::Witness {
                 dir,
                 claims,
@@ -794,6 +809,8 @@ impl Observation {
             Observation::Rotted { .. } => "Rotted",
             Observation::Misdirected => "Misdirected",
             Observation::CleanStop { .. } => "CleanStop",
+            Observation::JournalStopped { .. } => "JournalStopped",
+            Observation::JournalCompared { .. } => "JournalCompared",
             Observation::Witness { .. } => "Witness",
             Observation::Epochs { .. } => "Epochs",
             Observation::EpochTold { .. } => "EpochTold",

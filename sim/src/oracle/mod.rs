@@ -63,6 +63,7 @@ oracles! {
     storage::cut_in_silence,
     storage::witness_overclaims,
     storage::clean_stop,
+    storage::stale_journal,
     storage::leader_epochs,
     read::repeatable_read,
     read::invented,

@@ -8,6 +8,7 @@ mod damage;
 mod error;
 pub(crate) mod fault;
 pub(crate) mod groups;
+pub(crate) mod journal;
 pub(crate) mod topics;
 pub(crate) mod transactions;
 
@@ -22,6 +23,7 @@ pub(crate) use args::read_line;
 pub use damage::{Damage, DamagedNodes, Exceeded, Redundancy};
 pub use error::{PlanError, nearest};
 pub use fault::{DataLoss, Fault};
+pub use journal::small_journal;
 pub use topics::PlanPartition;
 use topics::{ALTERED, COMPACTED, GROUPS, GROUPS_TOPIC, cleaned_partitions};
 
@@ -469,6 +471,8 @@ impl Plan {
                 Plan::rack(node),
             ));
         }
+
+        text.push_str(&small_journal(false));
 
         // Each start takes the next set of knobs, if the plan has any.
         let set = (start + u64::from(node)).checked_rem(self.knobs.len() as u64);

@@ -11,6 +11,7 @@ use milena_world::DiskControl;
 use super::cluster::{Failed, Output, ScenarioCluster, partition, short};
 use super::trail;
 use super::words::Command;
+use crate::cluster::journal::{entries_of_segment, with_entries};
 
 pub(super) async fn show(cluster: &mut ScenarioCluster, command: &Command) -> Output {
     let tp = || partition(command.word(1)).expect("checked when it was read");
@@ -62,7 +63,8 @@ fn batches(cluster: &ScenarioCluster, tp: &TopicPartition) -> Result<Vec<StoredB
             continue;
         }
 
-        let durable = disk.durable(&path).unwrap_or_default();
+        let synced = disk.durable(&path).unwrap_or_default();
+        let durable = with_entries(&synced, &entries_of_segment(&disk, &path));
         let bytes = Bytes::from(disk.contents(&path).unwrap_or_default());
         let mut position = 0;
         while let Ok(header) = BatchHeader::parse(&bytes[position..]) {

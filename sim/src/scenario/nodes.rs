@@ -4,7 +4,7 @@ use milena_world::{DiskStats, Loss};
 
 use super::cluster::{Failed, Output, ScenarioCluster, TIMEOUT};
 use super::words::{Command, span};
-use crate::plan::{CONTROLLER_PORT, DATA, PORT};
+use crate::plan::{CONTROLLER_PORT, DATA, PORT, small_journal};
 
 pub(super) async fn start(cluster: &mut ScenarioCluster, command: &Command) -> Output {
     let name = command.word(0);
@@ -24,7 +24,8 @@ pub(super) async fn start(cluster: &mut ScenarioCluster, command: &Command) -> O
     let properties = format!(
         "process.roles=broker,controller\nnode.id=1\nlog.dirs={DATA}\n\
          listeners=PLAINTEXT://{name}:{PORT},CONTROLLER://{name}:{CONTROLLER_PORT}\n\
-         advertised.listeners=PLAINTEXT://{name}:{PORT}\n"
+         advertised.listeners=PLAINTEXT://{name}:{PORT}\n{}",
+        small_journal(false)
     );
     boot(cluster, command, properties).await
 }

@@ -5,11 +5,13 @@
 use std::collections::BTreeMap;
 
 use milena_batch::BatchHeader;
+use milena_log::journal::JOURNAL;
 use milena_world::{Data, Event};
 
 use super::frames::Frames;
 use super::layer::{Layer, layer_of};
 use super::{Moment, replica};
+use crate::cluster::journal::{entries_at, segment_path};
 
 /// Pending writes and syncs by node and path.
 type Files = BTreeMap<(String, String), Vec<usize>>;
@@ -26,7 +28,7 @@ pub(super) fn read(events: &[Event]) -> Vec<Moment> {
         match event.kind {
             "op" => operation(&mut moment, index, &mut sends),
             "send" | "recv" => frames.report(index, &mut moment),
-            "disk" => disk_begun(&mut moment, event, &mut written),
+            "disk" => disk_begun(&mut moment, event, &moments, &mut written),
             "disk-done" => disk_done(&mut moment, event, index, &moments, &mut written),
             "trace" => replica::describe(&mut moment, event, &moments),
             "recv-error" | "recv-end" | "fin" | "reset" => connection(&mut moment),
@@ -153,7 +155,7 @@ fn of_path(moment: &mut Moment, path: &str) -> String {
 }
 
 /// The start of a disk operation. A sync takes the writes of its files as its causes.
-fn disk_begun(moment: &mut Moment, event: &Event, written: &mut Files) {
+fn disk_begun(moment: &mut Moment, event: &Event, before: &[Moment], written: &mut Files) {
     let mut words = event.detail.split(' ');
     let op = words.next().unwrap_or_default();
     let path = words.next().unwrap_or_default();
@@ -167,6 +169,10 @@ fn disk_begun(moment: &mut Moment, event: &Event, written: &mut Files) {
             let (records, offsets) = batches(path, bytes);
             moment.offsets = offsets;
             moment.detail = format!("{file} at {number}, {} bytes{records}", bytes.len());
+
+            if path == JOURNAL {
+                move_to_journal(&event.node, bytes, before, written);
+            }
         }
         ("Sync", Data::Files(files)) => {
             moment.kind = "sync".to_owned();
@@ -187,6 +193,23 @@ fn disk_begun(moment: &mut Moment, event: &Event, written: &mut Files) {
             }
         }
     }
+}
+
+/// Lets the next sync of the journal take the writes of segments that `group` repeats.
+fn move_to_journal(node: &str, group: &[u8], before: &[Moment], written: &mut Files) {
+    let mut moved = Vec::new();
+    for entry in entries_at(group).unwrap_or_default() {
+        let is_in_entry = |write: &mut usize| {
+            let offsets = before[*write].offsets;
+            offsets.is_some_and(|(_, last)| last < entry.place.end.get())
+        };
+        if let Some(writes) = written.get_mut(&(node.to_owned(), segment_path(&entry))) {
+            moved.extend(writes.extract_if(.., is_in_entry));
+        }
+    }
+
+    let journal = (node.to_owned(), JOURNAL.to_owned());
+    written.entry(journal).or_default().extend(moved);
 }
 
 fn word(op: &str) -> &'static str {

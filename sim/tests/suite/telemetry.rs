@@ -116,7 +116,8 @@ async fn after_the_crash(runtime: Runtime, told: GetTelemetrySubscriptionsRespon
 fn boot(node: &Node) {
     let properties = "process.roles=broker,controller\nnode.id=1\nlog.dirs=data\n\
          listeners=PLAINTEXT://n1:9092,CONTROLLER://n1:9093\n\
-         advertised.listeners=PLAINTEXT://n1:9092\nhttp.listeners=metrics://n1:9404\n";
+         advertised.listeners=PLAINTEXT://n1:9092\nhttp.listeners=metrics://n1:9404\n\
+         milena.log.journal.bytes=65536\n";
     let settings = parse_properties(properties, "the test").unwrap();
     let (config, _) = ServerConfig::new(settings).unwrap();
 

@@ -5,6 +5,8 @@ pub(super) mod disk_error;
 pub(super) mod failed_sync;
 pub(super) mod file_kind;
 pub(super) mod full_disk;
+pub(super) mod journal;
+pub(crate) mod lost_journal;
 pub(super) mod lying_sync;
 pub(super) mod misdirect;
 pub(super) mod one_file;
@@ -15,11 +17,16 @@ pub(super) mod short_reads;
 pub(super) mod slow_disk;
 pub(super) mod unmounted_disk;
 
+use std::time::Duration;
+
 use milena_world::{DiskEffect, DiskFault, DiskOp, Ratio, When};
 
 use super::Kind;
 use crate::cluster::Cluster;
 use crate::plan::{Args, DataLoss};
+
+/// How often [`until_struck`] checks the disk.
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// The operations by their names in plans.
 const OPS: &[(&str, DiskOp)] = &[
@@ -92,4 +99,20 @@ pub(super) fn inject(cluster: &Cluster, args: &Args, effect: DiskEffect) {
         when,
         ..DiskFault::once(op, effect)
     });
+}
+
+/// Adds `fault` and waits until an operation meets it. Returns false, and withdraws it, if none does
+/// within `timeout`.
+pub(super) async fn until_struck(cluster: &Cluster, fault: DiskFault, timeout: Duration) -> bool {
+    let disk = cluster.disk();
+    disk.inject(fault.clone());
+
+    let until = cluster.world.now() + timeout;
+    while disk.holds(&fault) && cluster.world.now() < until {
+        cluster.world.sleep(POLL_INTERVAL).await;
+    }
+
+    let has_struck = !disk.holds(&fault);
+    disk.withdraw(&fault);
+    has_struck
 }

@@ -1,6 +1,7 @@
 //! Operations on one file fail, and all others work: EIO from a bad sector, or ENOSPC from a quota.
 //! Only what depends on that file may be out of service.
 
+use milena_log::journal::{JOURNAL, is_marker};
 use milena_world::{DiskEffect, DiskFault, FileKind, When};
 
 use super::OP_NAMES;
@@ -57,7 +58,11 @@ pub(crate) const FAMILY: Family = Family {
             act: |cluster, args| {
                 Box::pin(async move {
                     let disk = cluster.disk();
-                    let files = disk.files();
+
+                    // `which` means the same file with and without a journal, which has its own
+                    // family
+                    let mut files = disk.files();
+                    files.retain(|path| path != JOURNAL && !is_marker(path));
                     if files.is_empty() {
                         return;
                     }

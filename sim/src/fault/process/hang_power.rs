@@ -9,7 +9,7 @@ use milena_runtime::select;
 use milena_world::{DiskEffect, DiskFault, DiskOp, FileKind};
 
 use crate::cluster::Cluster;
-use crate::fault::disk::OP_NAMES;
+use crate::fault::disk::{OP_NAMES, POLL_INTERVAL, until_struck};
 use crate::fault::{Act, Chance, Family, Kind};
 use crate::plan::act::retention_ms;
 use crate::plan::topics::COMPACTED;
@@ -17,8 +17,6 @@ use crate::plan::{Args, DataLoss};
 
 /// How long to wait for a sync of records. After that the power fails at the operation in any case.
 const TIMEOUT: Duration = Duration::from_secs(3);
-/// How often the disk is checked.
-const POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// The operations at which the power may fail.
 const BESIDE: &[&str] = &["open", "write", "name", "sync", "sync-dir"];
 
@@ -91,15 +89,8 @@ async fn strike(cluster: Cluster, args: Args, under: String) {
     let span = args.span("us");
     let hang = DiskFault::once(DiskOp::Sync, DiskEffect::Slow(span + 2 * POLL_INTERVAL));
     let hang = hang.under(&under).of(FileKind::Segment);
-    disk.inject(hang.clone());
+    let hangs = until_struck(&cluster, hang, TIMEOUT).await;
 
-    let until = cluster.world.now() + TIMEOUT;
-    while disk.holds(&hang) && cluster.world.now() < until {
-        cluster.world.sleep(POLL_INTERVAL).await;
-    }
-
-    let hangs = !disk.holds(&hang);
-    disk.withdraw(&hang);
     let nth = args.number("nth").unsigned_abs();
     select! {
         () = disk.operated(crate::fault::disk::op(&args), nth) => {}

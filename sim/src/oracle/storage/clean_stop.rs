@@ -1,6 +1,6 @@
 //! After a clean stop the next start does not read the logs but trusts their recovery points. So a
 //! stop may only be marked as clean if each log ends at its recovery point, and not if a log could
-//! not be opened (KAFKA-15375).
+//! not be opened (KAFKA-15375). The journal must be empty, and no log may have a marker for it.
 
 use crate::observation::Observation;
 use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
@@ -9,9 +9,10 @@ use crate::plan::Plan;
 /// Its description.
 pub(crate) const RULE: Rule = Rule {
     id: "clean-stop",
-    promise: "A stop is marked as clean only if every log ends at its recovery point",
+    promise: "A stop is marked as clean only if every log ends at its recovery point, and the \
+              journal is empty",
     guarantees: &["L15"],
-    observes: &["CleanStop"],
+    observes: &["CleanStop", "JournalStopped"],
     holds: WITHIN_PROMISES,
 };
 
@@ -32,6 +33,10 @@ impl Oracle for CleanStop {
             } if claims != durable => Err(format!(
                 "a clean stop says that {dir} ends at {claims}, and its durable batches end at \
                  {durable}"
+            )),
+            Observation::JournalStopped { left } if !left.is_empty() => Err(format!(
+                "a clean stop has left work for a replay: {}",
+                left.join(", ")
             )),
             _ => Ok(()),
         }
@@ -54,5 +59,15 @@ mod tests {
         assert!(fires(&[stop(5, 5), stop(0, 0)]).is_empty());
         assert_eq!(fires(&[stop(5, 9)]), ["clean-stop"]);
         assert_eq!(fires(&[stop(5, 4)]), ["clean-stop"]);
+    }
+
+    #[test]
+    fn a_journal_that_is_not_empty_is_reported() {
+        let stop = |left| Observation::JournalStopped { left };
+        assert!(fires(&[stop(Vec::new())]).is_empty());
+        assert_eq!(
+            fires(&[stop(vec![".milena-journal".into()])]),
+            ["clean-stop"]
+        );
     }
 }

@@ -1,5 +1,5 @@
-//! When an acknowledgement reaches a client, the record is durable: its bytes, and every directory
-//! entry on its path (KAFKA-3968).
+//! When an acknowledgement reaches a client, the record is durable: its bytes in its segment or in
+//! the journal, and every directory entry on the segment's path (KAFKA-3968).
 
 use std::collections::BTreeSet;
 

@@ -8,4 +8,5 @@ pub(super) mod fsync_before_ack;
 pub(super) mod leader_epochs;
 pub(super) mod log_shape;
 pub(super) mod rest_served;
+pub(super) mod stale_journal;
 pub(super) mod witness_overclaims;

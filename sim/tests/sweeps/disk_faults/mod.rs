@@ -59,12 +59,13 @@ fn plan(row: &Row) -> Plan {
     } else {
         ""
     };
+    let has_journal = row.fault.contains("file=journal");
 
     let mut text = format!(
         "milena-plan form=2\n\
          world seed=7 safety_ms=5000\n\
          knobs log.flush.offset.checkpoint.interval.ms={POINTS_MS} milena.log.scrub.interval.ms=500 \
-         log.index.interval.bytes=200 {backoff}\n\
+         log.index.interval.bytes=200 milena.log.journal.enable={has_journal} {backoff}\n\
          topic partitions=2 internal.segment.bytes=1500\n\
          producer records=1500 pause_us=5000\n\
          reader kind=reread pause_us=20000\n"

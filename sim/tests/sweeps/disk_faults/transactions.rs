@@ -117,7 +117,7 @@ fn inject(world: &World, disk: &DiskControl, fault: StartFault) {
 fn boot(world: &World, node: &Node) {
     let properties = "process.roles=broker,controller\nnode.id=1\nlog.dirs=data\n\
          listeners=PLAINTEXT://n1:9092,CONTROLLER://n1:9093\nadvertised.listeners=PLAINTEXT://n1:9092\n\
-         log.flush.offset.checkpoint.interval.ms=100\n";
+         log.flush.offset.checkpoint.interval.ms=100\nmilena.log.journal.enable=false\n";
     let settings = parse_properties(properties, "the test").expect("they are properties");
     let (config, _) = ServerConfig::new(settings).expect("a node takes them");
     let world = world.clone();

@@ -29,7 +29,8 @@ pub fn config(id: i32, knobs: &str) -> ServerConfig {
          listeners=PLAINTEXT://member{id}:{PORT},CONTROLLER://member{id}:9093\n\
          advertised.listeners=PLAINTEXT://member{id}:{PORT}\n\
          broker.session.timeout.ms=2000\nbroker.heartbeat.interval.ms=300\nreplica.lag.time.max.ms=3000\n\
-         replica.fetch.backoff.ms=100\nreplica.socket.timeout.ms=2000\n{knobs}"
+         replica.fetch.backoff.ms=100\nreplica.socket.timeout.ms=2000\n\
+         milena.log.journal.bytes=65536\n{knobs}"
     );
     let settings = parse_properties(&text, "member").expect("properties");
     ServerConfig::new(settings).expect("a configuration").0

@@ -288,6 +288,20 @@ impl DiskControl {
         });
     }
 
+    /// Removes the file at `path` and syncs its directory; false if there is none.
+    pub fn remove_durable(&self, path: &str) -> bool {
+        self.with("disk-remove", path, |volume, _| {
+            if volume.remove(path).is_err() {
+                return false;
+            }
+
+            let (dir, _) = path.rsplit_once('/').unwrap_or_default();
+            let dir = volume.resolve(dir).expect("the file was in it");
+            volume.dir_synced(dir, u64::MAX);
+            true
+        })
+    }
+
     /// The file at `path` as readers see it.
     pub fn contents(&self, path: &str) -> Option<Vec<u8>> {
         self.look(|volume| {

@@ -23,11 +23,13 @@ pub enum FileKind {
     Directory,
     /// Any file of the metadata log, and `quorum-state`.
     Metadata,
+    /// The journal of the log directory.
+    Journal,
 }
 
 impl FileKind {
     /// All kinds with the names that plans use.
-    pub const ALL: [(&str, FileKind); 9] = [
+    pub const ALL: [(&str, FileKind); 10] = [
         ("segment", FileKind::Segment),
         ("index", FileKind::Index),
         ("snapshot", FileKind::Snapshot),
@@ -37,6 +39,7 @@ impl FileKind {
         ("cleaner-checkpoint", FileKind::CleanerCheckpoint),
         ("directory", FileKind::Directory),
         ("metadata", FileKind::Metadata),
+        ("journal", FileKind::Journal),
     ];
 
     /// The names only.
@@ -50,6 +53,7 @@ impl FileKind {
         "cleaner-checkpoint",
         "directory",
         "metadata",
+        "journal",
     ];
 
     /// The kind with this name.
@@ -70,7 +74,9 @@ impl FileKind {
         // files that are about to replace another have a second extension
         let has_extension =
             |ending: &str| name.ends_with(ending) || name.contains(&format!("{ending}."));
-        if name.ends_with(".cleaned") {
+        if name == ".milena-journal" {
+            Some(FileKind::Journal)
+        } else if name.ends_with(".cleaned") {
             Some(FileKind::Cleaned)
         } else if name.starts_with("cleaner-offset-checkpoint") {
             Some(FileKind::CleanerCheckpoint)
@@ -145,6 +151,7 @@ mod tests {
                 "__cluster_metadata-0/quorum-state",
                 Some(FileKind::Metadata),
             ),
+            (".milena-journal", Some(FileKind::Journal)),
             (".lock", None),
         ];
         for (path, kind) in kinds {
