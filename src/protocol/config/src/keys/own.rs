@@ -187,7 +187,7 @@ pub(super) static KEYS: &[Key] = &[
     key(
         "milena.log.journal.bytes",
         Kind::Long,
-        Text("268435456"),
+        Text("67108864"),
         AtLeast(32768),
     )
     .supported(
