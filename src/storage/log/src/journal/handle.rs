@@ -12,9 +12,9 @@ use milena_types::Offset;
 
 use super::file::{JournalFile, StoredHeader, SyncTurn};
 use super::format::{BLOCK, Cursor, FIRST_GROUP, GroupBuilder};
-use super::lost;
 use super::recover::{Recovered, recover};
 use super::ring::Ring;
+use super::{lost, marker};
 use crate::error::failed;
 use crate::{LogError, RecoveryPoints, is_no_space};
 
@@ -185,7 +185,7 @@ impl Journal {
             disk: disk.clone(),
             points: points.clone(),
             config,
-            run: runtime.random_below(u64::MAX) + 1,
+            run: runtime.random_below(marker::FIRST_NUMBER_LIMIT) + 1,
             storage,
             state: runtime.shared(state),
             need_changed: Signal::new(),
@@ -200,12 +200,13 @@ impl Journal {
         self.0.lost.contains(dir)
     }
 
-    /// Notes that the controller knows of the losses, so that later starts do not report them.
+    /// Notes that the controller knows of the losses in the logs that were opened, so that later
+    /// starts do not report them.
     pub async fn losses_are_reported(&self) -> io::Result<()> {
         if self.0.lost.is_empty() {
             return Ok(());
         }
-        lost::remove(&self.0.disk).await
+        lost::forget_opened(&self.0.disk, &self.0.lost).await
     }
 
     /// Whether commits may use it.
@@ -239,7 +240,7 @@ impl Journal {
 
             state.admissions += 1;
             state.markers_ever += 1;
-            Some(self.0.run.wrapping_add(state.markers_ever))
+            Some(self.0.run + state.markers_ever)
         })
     }
 
@@ -258,9 +259,14 @@ impl Journal {
         let group = builder.finish(self.0.run, ring.next.sequence, ring.synced.sequence);
         match storage.file.file.write_at(position, &[group]).await {
             Ok(()) => {}
-            // File systems that copy on write need space to overwrite. The next group takes the
-            // place and the number of this one.
-            Err(error) if is_no_space(&error) => return Ok(None),
+            // file systems that copy on write need space to overwrite
+            Err(error) if is_no_space(&error) => {
+                reachable!("journal: the disk had no space for a group");
+                self.0
+                    .state
+                    .with_now(|state| state.ring.abandoned(position));
+                return Ok(None);
+            }
             Err(error) => return Err(error),
         }
 

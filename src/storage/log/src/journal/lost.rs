@@ -10,6 +10,7 @@ use milena_runtime::{Disk, EntryKind, io};
 use super::file::JOURNAL;
 use super::marker::is_marker;
 use crate::files::checkpoint::{read_bytes_up_to, replace};
+use crate::is_no_space;
 use crate::names::{is_deleted_dir, is_stray_dir};
 
 /// The name of the file, at the root of the log directory. It has one log's name on each line.
@@ -38,9 +39,9 @@ pub(super) async fn note_marked_logs(
             continue;
         }
 
-        match disk.list(&name).await {
-            Ok(files) if files.iter().any(|file| is_marker(&file.name)) => marked.push(name),
-            Ok(_) => {}
+        match has_marker(disk, &name).await {
+            Ok(true) => marked.push(name),
+            Ok(false) => {}
             // such as `lost+found`; this process has written no log there
             Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {}
             Err(error) => return Err(error),
@@ -60,12 +61,46 @@ pub(super) async fn note_marked_logs(
     );
 
     lost.extend(marked);
+    write(disk, lost).await
+}
+
+/// Removes those of the `lost` logs from the file that were opened since, or are gone. One that
+/// could not be opened still has its marker. Nobody knows of its loss, so it stays in the file.
+pub(super) async fn forget_opened(disk: &Arc<dyn Disk>, lost: &BTreeSet<String>) -> io::Result<()> {
+    let mut unopened = BTreeSet::new();
+    for dir in lost {
+        let may_be_marked = match has_marker(disk, dir).await {
+            Ok(is_marked) => is_marked,
+            Err(error) => error.kind() != io::ErrorKind::NotFound,
+        };
+        if may_be_marked {
+            unopened.insert(dir.clone());
+        }
+    }
+
+    if unopened.is_empty() {
+        return remove(disk).await;
+    }
+    match write(disk, &unopened).await {
+        // the next start reports all of them again
+        Err(error) if is_no_space(&error) => Ok(()),
+        written => written,
+    }
+}
+
+async fn has_marker(disk: &Arc<dyn Disk>, dir: &str) -> io::Result<bool> {
+    let files = disk.list(dir).await?;
+    Ok(files.iter().any(|file| is_marker(&file.name)))
+}
+
+/// Replaces the file, durably.
+async fn write(disk: &Arc<dyn Disk>, lost: &BTreeSet<String>) -> io::Result<()> {
     let text: String = lost.iter().flat_map(|name| [name, "\n"]).collect();
     replace(disk, LOST_LOGS, text.into_bytes()).await
 }
 
 /// Removes the file, durably.
-pub(super) async fn remove(disk: &Arc<dyn Disk>) -> io::Result<()> {
+async fn remove(disk: &Arc<dyn Disk>) -> io::Result<()> {
     match disk.remove(LOST_LOGS).await {
         Ok(()) => disk.sync_dir("").await,
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),

@@ -2,7 +2,8 @@
 //! that the log's entries repeat, and that is never used again.
 //!
 //! The name ends with `.deleted` because Apache Kafka removes such files when it loads a log, before
-//! it changes anything else (`LogLoader.removeTempFilesAndCollectSwapFiles`).
+//! it changes anything else (`LogLoader.removeTempFilesAndCollectSwapFiles`). It starts with twenty
+//! digits because releases without a journal do the same, but only for the names of segments.
 
 use std::sync::Arc;
 
@@ -11,6 +12,8 @@ use milena_runtime::{Disk, Entry, Open, io};
 use crate::names::join;
 
 const SUFFIX: &str = ".journal.deleted";
+/// Numbers start below this, so that they stay in the range of offsets.
+pub(super) const FIRST_NUMBER_LIMIT: u64 = 1 << 62;
 
 /// Whether `name` is that of a marker.
 pub fn is_marker(name: &str) -> bool {
@@ -19,7 +22,7 @@ pub fn is_marker(name: &str) -> bool {
 
 /// The file name of the marker with this `number`.
 pub(super) fn name(number: u64) -> String {
-    format!("{number:016x}{SUFFIX}")
+    format!("{number:020}{SUFFIX}")
 }
 
 /// Creates a marker for the log in `dir`. It is durable after the next sync of `dir`.

@@ -13,8 +13,9 @@
 //!    the directory, and frees nothing.
 //! 2. **An entry counts only while its log's marker exists** (`marker`). Whatever changes bytes that
 //!    the journal may hold first syncs the segments and removes the marker, durably: a truncation, a
-//!    cleaning, closing the log. A deleted log takes its marker along. Apache Kafka deletes the
-//!    marker when it loads the log, so a later replay never overwrites what Kafka wrote.
+//!    cleaning, closing the log. A deleted log takes its marker along. Apache Kafka and earlier
+//!    releases delete the marker when they load the log, so a replay never overwrites what they
+//!    wrote.
 //! 3. **A journal that is missing or damaged means lost records** for every log with a marker
 //!    (`lost`).
 //! 4. **Nothing waits for room.** If the journal is full, a commit syncs the segments.

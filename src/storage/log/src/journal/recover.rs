@@ -50,11 +50,20 @@ pub(super) async fn recover(
         ..stored.header
     };
 
-    if let Some(run) = stored.header.run {
-        // The process may have been killed while it changed the header. The copy that counts must
-        // be on the disk before the other one is overwritten.
-        file.sync().await?;
+    // If the copies differ, an earlier start ended while it emptied the journal, and the disk may
+    // still name the run.
+    if stored.header == empty && stored.had_equal_copies && found_length == empty.length {
+        return Ok(Recovered {
+            empty: Some((file, stored)),
+            lost,
+        });
+    }
 
+    // The process may have been killed while it changed the header. The copy that counts must be on
+    // the disk before the other one is overwritten.
+    file.sync().await?;
+
+    if let Some(run) = stored.header.run {
         let mut groups = Groups {
             file: &file.file,
             length: found_length,
@@ -67,18 +76,11 @@ pub(super) async fn recover(
             reachable!("journal: a synced group was damaged");
             lost::note_marked_logs(disk, &mut lost, "damaged").await?;
         }
-        file.write_header(&mut stored, empty).await?;
-    } else if !stored.had_equal_copies {
-        // An earlier start ended while it emptied the journal, so the disk may still name the run.
-        // If the file were cut now, that run would look damaged after a power loss.
-        file.sync().await?;
-        file.write_header(&mut stored, empty).await?;
     }
 
-    if found_length > empty.length {
-        file.file.set_len(empty.length).await?;
-    }
-    stored.header.length = empty.length;
+    // The header comes first, because a file that is shorter than it says counts as damaged.
+    file.write_header(&mut stored, empty).await?;
+    file.file.set_len(empty.length).await?;
 
     Ok(Recovered {
         empty: Some((file, stored)),

@@ -16,6 +16,9 @@ pub(super) struct Ring {
     pub synced: Cursor,
     /// The end of the groups that are written.
     pub next: Cursor,
+    /// Whether a write at `next` has failed. It may have left a complete group there, which a replay
+    /// would take for the next one. So the next one must overwrite it, and must not wrap around.
+    has_leftover: bool,
 }
 
 impl Ring {
@@ -26,6 +29,7 @@ impl Ring {
             oldest: Cursor::START,
             synced: Cursor::START,
             next: Cursor::START,
+            has_leftover: false,
         }
     }
 
@@ -40,7 +44,9 @@ impl Ring {
         if next + len <= self.length {
             return Some(next);
         }
-        (FIRST_GROUP + len < oldest).then_some(FIRST_GROUP)
+
+        let can_wrap = FIRST_GROUP + len < oldest && !self.has_leftover;
+        can_wrap.then_some(FIRST_GROUP)
     }
 
     /// Notes that a group of `len` bytes was written at `position`.
@@ -50,6 +56,12 @@ impl Ring {
             position: position + len,
             sequence: self.next.sequence + 1,
         };
+        self.has_leftover = false;
+    }
+
+    /// Notes that the write of a group at `position` has failed. The next one gets its number.
+    pub fn abandoned(&mut self, position: u64) {
+        self.has_leftover |= position == self.next.position;
     }
 
     /// The bytes that a sync of the segments would free.

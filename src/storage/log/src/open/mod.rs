@@ -588,7 +588,7 @@ impl Opener<'_> {
 async fn remove_deleted(disk: &Arc<dyn Disk>, dir: &str, entries: &[Entry]) -> io::Result<()> {
     for entry in entries {
         let is_deleted = segment_of(&entry.name).is_some() && entry.name.ends_with(DELETED_SUFFIX);
-        if is_deleted && entry.kind == EntryKind::File {
+        if is_deleted && entry.kind == EntryKind::File && !marker::is_marker(&entry.name) {
             disk.remove(&join(dir, &entry.name)).await?;
         }
     }

@@ -11,7 +11,7 @@ use crate::journal::marker;
 use crate::log::{Journaling, Tail};
 use crate::{Journal, Log, LogError};
 
-/// A log gets a marker after this many small commits. One that is rarely written pays nothing.
+/// A log gets a marker after this many small commits. One that is not written pays nothing.
 const COMMITS_UNTIL_BUSY: u32 = 3;
 
 impl Log {
