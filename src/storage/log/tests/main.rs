@@ -11,6 +11,7 @@ mod follow;
 mod holes;
 mod idle;
 mod index;
+mod journal;
 mod log;
 mod model;
 mod old_formats;

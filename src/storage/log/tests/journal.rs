@@ -1,0 +1,366 @@
+//! Tests of the journal: one story for each of its rules. `model` mixes them at random.
+
+mod model;
+mod process;
+
+use std::time::Duration;
+
+use milena_log::journal::format::{BLOCK, FIRST_GROUP};
+use milena_log::journal::{JOURNAL, is_marker};
+use milena_log::names::{DELETED_SUFFIX, segment_of};
+use milena_log::{JournalConfig, Log, LogConfig};
+use milena_types::{LeaderEpoch, Offset, Uuid};
+use milena_world::{CrashDisk, DiskEffect, DiskFault, DiskOp, block_on};
+
+use self::process::{NOW, Process, header, is_in_segments, read, record};
+use crate::support::DIR;
+
+const OTHER_DIR: &str = "orders-1";
+const SEGMENT: &str = "orders-0/00000000000000000000.log";
+/// So large that nothing is freed before a story lets time pass.
+const ROOMY: JournalConfig = JournalConfig {
+    is_enabled: true,
+    bytes: 8 << 20,
+    commit_bytes_max: 1 << 20,
+};
+/// The value of the records that make a log busy.
+const FILLER: &str = "filler";
+
+/// A machine, and the process that runs on it.
+struct Story {
+    disk: CrashDisk,
+    process: Process,
+    config: JournalConfig,
+}
+
+impl Story {
+    fn new(config: JournalConfig) -> Story {
+        Story::on(CrashDisk::new(1), config)
+    }
+
+    fn on(disk: CrashDisk, config: JournalConfig) -> Story {
+        let process = block_on(Process::start(&disk, config, LogConfig::DEFAULT)).unwrap();
+        Story {
+            disk,
+            process,
+            config,
+        }
+    }
+
+    /// Cuts the power, loses all that is not synced, and starts a new process.
+    fn after_power_loss(self) -> Story {
+        self.disk.power_loss_losing_all();
+        Story::on(self.disk, self.config)
+    }
+
+    /// Creates a log whose next small commit goes to the journal.
+    fn busy_log(&self, dir: &str) -> Log {
+        let mut log = block_on(self.process.create(dir)).unwrap();
+        self.make_busy(&mut log);
+        log
+    }
+
+    fn make_busy(&self, log: &mut Log) {
+        for _ in 0..10 {
+            self.commit(log, FILLER);
+            if self.marker(log.dir()).is_some() {
+                return;
+            }
+            self.wait(Duration::from_millis(100));
+        }
+        panic!("{log:?} got no marker");
+    }
+
+    fn commit(&self, log: &mut Log, value: &str) {
+        append(log, value);
+        let ticket = log.take_unsynced().unwrap();
+        block_on(self.process.committer.commit(ticket)).unwrap();
+    }
+
+    fn wait(&self, time: Duration) {
+        block_on(self.disk.world.sleep(time));
+    }
+
+    /// Gives the journal the time to sync the segments.
+    fn wait_for_upkeep(&self) {
+        self.wait(Duration::from_secs(10));
+    }
+
+    /// Opens the log in `dir`, and returns its values without the fillers.
+    fn values(&self, dir: &str) -> Vec<String> {
+        let log = block_on(self.process.open(dir)).unwrap();
+        let values = block_on(read(&log)).unwrap().into_values();
+        values.filter(|value| value != FILLER).collect()
+    }
+
+    /// The path of the marker of the log in `dir`.
+    fn marker(&self, dir: &str) -> Option<String> {
+        let prefix = format!("{dir}/");
+        let mut paths = self.disk.paths().into_iter();
+        paths.find(|path| path.starts_with(&prefix) && is_marker(path))
+    }
+
+    fn has_lost(&self, dir: &str) -> bool {
+        self.process.journal.has_lost(dir)
+    }
+
+    /// Changes a byte of the journal's group with this number. Each group must have one block.
+    fn corrupt_group(&self, number: u64) {
+        let position = (FIRST_GROUP + number * BLOCK) as usize + 50;
+        self.disk.tamper(JOURNAL, |bytes| bytes[position] ^= 1);
+    }
+}
+
+fn append(log: &mut Log, value: &str) {
+    let batch = record(value, value);
+    block_on(log.append(vec![batch], LeaderEpoch(0), NOW)).unwrap();
+}
+
+#[test]
+fn records_that_are_only_in_the_journal_survive_a_power_loss() {
+    let story = Story::new(ROOMY);
+    let mut first = story.busy_log(DIR);
+    let mut second = story.busy_log(OTHER_DIR);
+    story.commit(&mut first, "apple");
+    story.commit(&mut second, "pear");
+    story.commit(&mut first, "plum");
+
+    story.disk.power_loss_losing_all();
+    assert!(!is_in_segments(&story.disk, DIR, "apple"));
+    assert!(!is_in_segments(&story.disk, OTHER_DIR, "pear"));
+
+    // the second power loss comes after the replay has emptied the journal
+    let story = story.after_power_loss().after_power_loss();
+    assert_eq!(story.values(DIR), ["apple", "plum"]);
+    assert_eq!(story.values(OTHER_DIR), ["pear"]);
+    assert!(!story.has_lost(DIR));
+}
+
+#[test]
+fn the_recovery_point_rises_only_when_the_segment_is_synced() {
+    let story = Story::new(ROOMY);
+    let mut log = story.busy_log(DIR);
+    let synced = log.log_end_offset().offset();
+
+    story.commit(&mut log, "apple");
+    assert_eq!(story.process.points.get(DIR), synced);
+
+    story.wait_for_upkeep();
+    assert_eq!(story.process.points.get(DIR), synced.next());
+    assert_eq!(header(&story.disk).oldest.sequence, 1);
+
+    story.disk.power_loss_losing_all();
+    assert!(is_in_segments(&story.disk, DIR, "apple"));
+}
+
+#[test]
+fn a_failed_background_sync_frees_nothing_and_fails_later_commits() {
+    let story = Story::new(ROOMY);
+    let mut log = story.busy_log(DIR);
+    let synced = log.log_end_offset().offset();
+    story.commit(&mut log, "apple");
+
+    story.disk.fail_in(0);
+    story.wait_for_upkeep();
+    assert_eq!(story.disk.heal(), 1);
+    assert_eq!(story.process.points.get(DIR), synced);
+    assert_eq!(header(&story.disk).oldest.sequence, 0);
+
+    append(&mut log, "refused");
+    let ticket = log.take_unsynced().unwrap();
+    assert!(block_on(story.process.committer.commit(ticket)).is_err());
+
+    // The next process can read the record in the cache, but no sync would write it.
+    story.disk.kill();
+    assert!(is_in_segments(&story.disk, DIR, "apple"));
+    let story = Story::on(story.disk, ROOMY).after_power_loss();
+    assert_eq!(story.values(DIR)[0], "apple");
+}
+
+#[test]
+fn a_replay_neither_brings_back_truncated_records_nor_overwrites_their_successors() {
+    let story = Story::new(ROOMY);
+    let mut log = story.busy_log(DIR);
+    story.commit(&mut log, "apple");
+    let common_end = log.log_end_offset().offset();
+    story.commit(&mut log, "diverged");
+    story.commit(&mut log, "diverged further");
+
+    block_on(log.truncate_to(common_end)).unwrap();
+    story.commit(&mut log, "pear");
+    story.make_busy(&mut log);
+    story.commit(&mut log, "plum");
+
+    let story = story.after_power_loss();
+    assert_eq!(story.values(DIR), ["apple", "pear", "plum"]);
+}
+
+#[test]
+fn a_new_log_gets_nothing_of_a_deleted_one_with_the_same_name_and_topic() {
+    let story = Story::new(ROOMY);
+    let mut deleted = story.busy_log(DIR);
+    story.commit(
+        &mut deleted,
+        "old, and longer than all that the new log has",
+    );
+    block_on(deleted.delete(Uuid::ONE)).unwrap();
+
+    let mut created = block_on(story.process.create(DIR)).unwrap();
+    story.commit(&mut created, "first");
+    story.make_busy(&mut created);
+    story.commit(&mut created, "last");
+    let end = created.log_end_offset();
+
+    let story = story.after_power_loss();
+    assert_eq!(story.values(DIR), ["first", "last"]);
+    let log = block_on(story.process.open(DIR)).unwrap();
+    assert_eq!(log.log_end_offset(), end);
+}
+
+#[test]
+fn a_replay_leaves_a_log_alone_that_another_program_has_loaded() {
+    let story = Story::new(ROOMY);
+    let mut log = story.busy_log(DIR);
+    story.commit(&mut log, "apple");
+    story.disk.kill();
+
+    // Apache Kafka removes every file with this suffix, and earlier releases those of segments.
+    let marker = story.marker(DIR).unwrap();
+    let (_, name) = marker.split_once('/').unwrap();
+    assert!(name.ends_with(DELETED_SUFFIX) && segment_of(name).is_some());
+    story.disk.vanish(&marker);
+    story.disk.plant(SEGMENT, b"theirs");
+
+    let story = Story::on(story.disk, ROOMY);
+    assert_eq!(story.disk.contents(SEGMENT).unwrap(), b"theirs");
+}
+
+#[test]
+fn a_missing_journal_is_a_loss_for_the_logs_that_used_it_until_that_is_reported() {
+    let story = Story::new(ROOMY);
+    let mut busy = story.busy_log(DIR);
+    let mut quiet = block_on(story.process.create(OTHER_DIR)).unwrap();
+    story.commit(&mut busy, "apple");
+    story.commit(&mut quiet, "pear");
+
+    story.disk.power_loss_losing_all();
+    story.disk.vanish(JOURNAL);
+    let story = story.after_power_loss();
+    assert!(story.has_lost(DIR));
+    assert!(!story.has_lost(OTHER_DIR));
+
+    // A log that was not opened cannot have been reported.
+    block_on(story.process.journal.losses_are_reported()).unwrap();
+    let story = story.after_power_loss();
+    assert!(story.has_lost(DIR));
+
+    assert!(story.values(DIR).is_empty());
+    let story = story.after_power_loss();
+    assert!(story.has_lost(DIR));
+
+    block_on(story.process.journal.losses_are_reported()).unwrap();
+    assert!(!story.after_power_loss().has_lost(DIR));
+}
+
+#[test]
+fn damage_is_a_loss_unless_it_looks_like_a_torn_end_or_hits_one_copy_of_the_header() {
+    let after = |damage: fn(&Story)| {
+        let story = Story::new(ROOMY);
+        let mut log = story.busy_log(DIR);
+        for value in ["apple", "pear", "plum"] {
+            story.commit(&mut log, value);
+        }
+
+        story.disk.power_loss_losing_all();
+        damage(&story);
+        let story = story.after_power_loss();
+        (story.has_lost(DIR), story.values(DIR).len())
+    };
+
+    assert_eq!(after(|story| story.corrupt_group(1)), (true, 1));
+    assert_eq!(after(|story| story.corrupt_group(2)), (false, 2));
+
+    const HEADERS: usize = FIRST_GROUP as usize;
+    let one_header = after(|story| story.disk.tamper(JOURNAL, |bytes| bytes[20] ^= 1));
+    assert_eq!(one_header, (false, 3));
+    let both_headers = after(|story| story.disk.tamper(JOURNAL, |bytes| bytes[..HEADERS].fill(0)));
+    assert_eq!(both_headers, (true, 0));
+    let cut_short = after(|story| story.disk.tamper(JOURNAL, |bytes| bytes.truncate(HEADERS)));
+    assert_eq!(cut_short, (true, 0));
+}
+
+/// The failed write may leave a complete group. It must not hide a later one that is elsewhere.
+#[test]
+fn a_group_without_space_hides_no_later_group() {
+    let tiny = JournalConfig {
+        bytes: FIRST_GROUP + 6 * BLOCK,
+        ..ROOMY
+    };
+    let two_blocks = "x".repeat(BLOCK as usize * 3 / 4);
+
+    // the failure comes at each place of the file
+    for groups_before in 0..8 {
+        let story = Story::new(tiny);
+        let mut log = story.busy_log(DIR);
+        for _ in 0..groups_before {
+            story.commit(&mut log, FILLER);
+            story.wait_for_upkeep();
+        }
+
+        let no_space = DiskFault::once(DiskOp::Write, DiskEffect::Enospc).under(JOURNAL);
+        story.disk.control.inject(no_space);
+        story.commit(&mut log, "apple");
+        assert_eq!(story.disk.control.stats().enospc, 1);
+        story.commit(&mut log, &two_blocks);
+
+        let values = story.after_power_loss().values(DIR);
+        assert_eq!(values.len(), 2, "after {groups_before} groups");
+    }
+}
+
+#[test]
+fn a_group_that_is_written_during_a_sync_waits_for_the_next_one() {
+    let story = Story::new(ROOMY);
+    let mut log = story.busy_log(DIR);
+    let committer = &story.process.committer;
+    let slow = DiskEffect::Slow(Duration::from_secs(1));
+    let slow_sync = DiskFault::once(DiskOp::Sync, slow).under(JOURNAL);
+    story.disk.control.inject(slow_sync);
+
+    let large = "x".repeat(40_000);
+    for value in ["apple", &large] {
+        append(&mut log, value);
+        committer.submit(log.take_unsynced().unwrap(), Box::new(drop));
+        story.wait(Duration::from_millis(100));
+    }
+
+    let journal = story.disk.contents(JOURNAL).unwrap();
+    let second_group = &journal[(FIRST_GROUP + BLOCK) as usize..];
+    assert_eq!(log.pending_syncs(), 2);
+    assert!(second_group.starts_with(b"MJGR"));
+
+    story.wait(Duration::from_secs(1));
+    assert_eq!(log.pending_syncs(), 0);
+    assert_eq!(story.after_power_loss().values(DIR), ["apple", &large]);
+}
+
+#[test]
+fn a_journal_that_is_switched_off_is_replayed_and_gives_its_space_back() {
+    let mut story = Story::new(ROOMY);
+    let mut log = story.busy_log(DIR);
+    story.commit(&mut log, "apple");
+
+    story.config.is_enabled = false;
+    let story = story.after_power_loss();
+    assert_eq!(story.values(DIR), ["apple"]);
+    assert_eq!(
+        story.disk.contents(JOURNAL).unwrap().len() as u64,
+        FIRST_GROUP
+    );
+
+    let mut log = block_on(story.process.create(OTHER_DIR)).unwrap();
+    for end in 1..10 {
+        story.commit(&mut log, FILLER);
+        assert_eq!(story.process.points.get(OTHER_DIR), Offset(end));
+    }
+}
