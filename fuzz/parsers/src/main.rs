@@ -5,6 +5,7 @@
 
 mod avro;
 mod csv;
+mod journal;
 mod json;
 mod key_stores;
 mod patterns;
@@ -26,6 +27,7 @@ fn chosen_target() -> fn(&[u8]) {
         "avro" => avro::run,
         "csv" => csv::run,
         "jaas" => jaas,
+        "journal" => journal::run,
         "json" => json::run,
         "key_stores" => key_stores::run,
         "patterns" => patterns::run,
