@@ -7,9 +7,11 @@ use std::io::Write;
 use std::process::{Command, Stdio};
 
 use crate::support::cluster::{random_id, wait_for};
+use crate::support::journal::{freeze_with_entry, has_marker, is_in_segment, oldest_entry, thaw};
 use crate::support::kafka::tool;
 use crate::support::metadata_log::store;
 use crate::support::mixed::Mixed;
+use crate::support::{book, milena};
 
 struct Node {
     mixed: Mixed,
@@ -169,6 +171,82 @@ fn a_node_moves_from_us_to_kafka_and_back_with_all_its_data() {
         2,
         "{topics}"
     );
+}
+
+/// How our node ends while its journal has entries.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Ending {
+    Kill,
+    CleanStop,
+}
+
+#[test]
+fn after_a_kill_the_journal_overwrites_nothing_that_kafka_has_written() {
+    let_kafka_rewrite_journaled_bytes(Ending::Kill);
+}
+
+#[test]
+fn after_a_clean_stop_the_journal_overwrites_nothing_that_kafka_has_written() {
+    let_kafka_rewrite_journaled_bytes(Ending::CleanStop);
+}
+
+fn let_kafka_rewrite_journaled_bytes(ending: Ending) {
+    const TOPIC: &str = "busy";
+    let eager = "log.cleaner.backoff.ms=200\nlog.cleaner.min.cleanable.ratio=0.01\n";
+    let mixed = Mixed::new("journal", &["broker,controller"], eager);
+    mixed.format_kafka(0, &["-t", &random_id(), "--standalone"]);
+    let data = mixed.cluster.members[0].data.clone();
+    let mut node = Node { mixed };
+
+    node.mixed.cluster.start(&[0]);
+    let create = ["topic", "create", TOPIC, "--set", "cleanup.policy=compact"];
+    node.mixed.cluster.succeed(0, &create);
+
+    // All our records have the same key, so a compaction leaves only the last one.
+    let book = book();
+    let mut lines = book.lines().filter(|line| !line.is_empty());
+    let mut ours = Vec::new();
+    let entry = freeze_with_entry(node.mixed.cluster.server(0), &data, || {
+        let record = format!("ours:{}\n", lines.next().expect("the book is long"));
+        node.send(&["-t", TOPIC, "-K:"], &record);
+        ours.push(record);
+    });
+    match ending {
+        Ending::Kill => node.mixed.cluster.kill(0),
+        Ending::CleanStop => {
+            thaw(node.mixed.cluster.server(0));
+            node.mixed.cluster.stop(0);
+        }
+    }
+    assert_eq!(has_marker(&data, &entry), ending == Ending::Kill);
+    assert!(is_in_segment(&data, &entry));
+
+    node.hand_to_kafka(TOPIC);
+    assert_eq!(node.pairs(TOPIC), ours.concat());
+    assert!(!has_marker(&data, &entry));
+
+    // Kafka's first append rolls our segment, and its cleaner writes a new one of the same name.
+    let alter = milena(&["topic", "alter", TOPIC, "--set", "segment.ms=1"])
+        .args(["-b", &node.mixed.address(0)])
+        .status();
+    assert!(alter.expect("the built binary runs").success());
+    let mut expected = ours.pop().expect("something was written");
+    wait_for("Kafka compacts our segment", || {
+        let line = lines.next().expect("the book is long");
+        let record = format!("theirs-{}:{line}\n", expected.lines().count());
+        node.send(&["-t", TOPIC, "-K:"], &record);
+        expected.push_str(&record);
+        (node.pairs(TOPIC) == expected).then_some(())
+    });
+
+    // After a clean stop, Kafka's recovery point alone would keep a replay away.
+    node.mixed.kill(0);
+    assert!(!is_in_segment(&data, &entry));
+    assert_eq!(oldest_entry(&data).is_some(), ending == Ending::Kill);
+
+    node.mixed.cluster.start(&[0]);
+    assert_eq!(node.pairs(TOPIC), expected);
+    node.mixed.cluster.stop(0);
 }
 
 /// Short retention for topics without their own setting.

@@ -18,6 +18,7 @@ mod dynamic_settings;
 mod group_command;
 mod groups;
 mod health;
+mod journal;
 mod kcat;
 mod listeners;
 mod logs;

@@ -4,6 +4,7 @@
 #![allow(dead_code, reason = "each test uses only a part")]
 
 pub mod cluster;
+pub mod journal;
 pub mod kafka;
 pub mod metadata_log;
 pub mod metrics;

@@ -498,8 +498,8 @@ const SECTIONS: &[Section] = &[
     },
     Section {
         name: "fuzz-parsers",
-        shows: "coverage-guided: no SQL, JSON, Avro, CSV, Postgres message, JAAS text, key store \
-                or pattern causes a panic; two minutes a target",
+        shows: "coverage-guided: no SQL, JSON, Avro, CSV, Postgres message, JAAS text, key store, \
+                pattern or journal causes a panic; two minutes a target",
         command: &["fuzz/parsers/run", "120"],
     },
     Section {
@@ -581,7 +581,8 @@ const SECTIONS: &[Section] = &[
     Section {
         name: "kafka-takeover",
         shows: "a node that kafka-storage formatted is run by Milena, by Apache Kafka 4.3.1 and by \
-                Milena again, and keeps its data; kafka-metadata-shell reads its metadata log",
+                Milena again, and keeps its data; a replay of the journal overwrites nothing of \
+                Kafka's; kafka-metadata-shell reads its metadata log",
         command: &[
             "cargo",
             "test",

@@ -1,0 +1,74 @@
+//! The journal in a real process: it restores what the segments lack, its loss is reported, a clean
+//! stop leaves it empty, and switching it off frees its space.
+
+use std::fs;
+
+use milena_log::journal::JOURNAL;
+use milena_log::journal::format::{Entry, FIRST_GROUP};
+
+use crate::support::journal::{freeze_with_entry, has_marker, oldest_entry, segment_of, thaw};
+use crate::support::session::Session;
+use crate::support::{ANY_PORT, Scratch, Server};
+
+const TOPIC: &str = "busy";
+
+/// Writes one record at a time until the journal has an entry. Adds the records to `written`.
+fn write_and_freeze(session: &Session, written: &mut String) -> Entry {
+    freeze_with_entry(&session.server, session.data.path(), || {
+        for _ in 0..3 {
+            let line = format!("record {}\n", written.lines().count());
+            session.succeed(&["produce", TOPIC], line.as_bytes());
+            written.push_str(&line);
+        }
+    })
+}
+
+/// Starts a node on `data`, and checks that it serves exactly what was `written`.
+fn restart(data: Scratch, arguments: &[&str], written: &str) -> Session {
+    let server = Server::start(data.path(), ANY_PORT, arguments);
+    let session = Session { server, data };
+
+    let served = session.succeed(&["consume", TOPIC, "--from", "beginning", "--exit"], b"");
+    assert_eq!(served, written);
+    session
+}
+
+#[test]
+fn the_journal_is_replayed_missed_emptied_and_switched_off() {
+    let session = Session::new("journal");
+    let data = session.data.path().to_owned();
+    let journal = data.join(JOURNAL);
+    let mut written = String::new();
+    session.succeed(&["topic", "create", TOPIC, "--partitions", "1"], b"");
+
+    // A kill keeps the page cache. So cut off what a power loss could take.
+    let entry = write_and_freeze(&session, &mut written);
+    session.server.kill();
+    let segment = fs::File::options()
+        .write(true)
+        .open(segment_of(&data, &entry));
+    let synced_len = u64::from(entry.place.position);
+    segment.unwrap().set_len(synced_len).unwrap();
+    let session = restart(session.data, &[], &written);
+
+    write_and_freeze(&session, &mut written);
+    session.server.kill();
+    fs::remove_file(&journal).unwrap();
+    let session = restart(session.data, &[], &written);
+
+    let entry = write_and_freeze(&session, &mut written);
+    assert!(has_marker(&data, &entry));
+    thaw(&session.server);
+    session.server.terminate();
+    let (status, log) = session.server.ended();
+    assert!(status.success(), "{log}");
+    assert!(log.contains("`.milena-journal` is missing"), "{log}");
+    assert!(!has_marker(&data, &entry));
+    assert_eq!(oldest_entry(&data), None);
+
+    let journal_len = || fs::metadata(&journal).unwrap().len();
+    assert!(journal_len() > FIRST_GROUP);
+    let switched_off = ["--set", "milena.log.journal.enable=false"];
+    let _session = restart(session.data, &switched_off, &written);
+    assert_eq!(journal_len(), FIRST_GROUP);
+}
