@@ -2,7 +2,7 @@
 //! number of times: while a log has its marker, each byte of an entry is what its segment has there,
 //! or had before the crash.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, btree_map};
 use std::sync::Arc;
 
 use milena_probe::{reachable, sometimes};
@@ -196,24 +196,24 @@ impl NamedLog {
             return Ok(0);
         }
 
-        if !self.segments.contains_key(&place.segment) {
-            tracing::debug!(
-                log = dir,
-                segment = %place.segment,
-                position = place.position,
-                leader_epoch = %place.leader_epoch,
-                "replaying the journal"
-            );
-            let file = disk.open(&join(&dir, &name), Open::Write).await?;
-            self.segments.insert(place.segment, file);
-        }
+        let segment = match self.segments.entry(place.segment) {
+            btree_map::Entry::Occupied(known) => known.into_mut(),
+            btree_map::Entry::Vacant(unknown) => {
+                tracing::debug!(
+                    log = dir,
+                    segment = %place.segment,
+                    position = place.position,
+                    leader_epoch = %place.leader_epoch,
+                    "replaying the journal"
+                );
+                unknown.insert(disk.open(&join(&dir, &name), Open::Write).await?)
+            }
+        };
 
         // Bytes that can be read there are written too: after a failed sync they are only cached.
         let len = bytes.len();
         let position = u64::from(place.position);
-        self.segments[&place.segment]
-            .write_at(position, &[bytes])
-            .await?;
+        segment.write_at(position, &[bytes]).await?;
         Ok(len)
     }
 }
