@@ -7,7 +7,9 @@ use std::sync::Arc;
 use milena_batch::{Batch, BatchBuilder, Compression, Limits};
 use milena_log::journal::JOURNAL;
 use milena_log::journal::format::Header;
-use milena_log::{Committer, Journal, JournalConfig, Log, LogConfig, LogError, RecoveryPoints};
+use milena_log::{
+    Committer, Journal, JournalConfig, Log, LogConfig, LogError, LogFiles, RecoveryPoints,
+};
 use milena_runtime::{Disk, Lane, Runtime};
 use milena_types::{Offset, Timestamp, Uuid};
 use milena_world::CrashDisk;
@@ -66,7 +68,9 @@ impl Process {
 
     pub async fn open(&self, dir: &str) -> Result<Log, LogError> {
         let config = self.log_config;
-        let (mut log, _) = Log::open_with(&self.mounted, &self.points, dir, config, NOW).await?;
+        let files = LogFiles::read(&self.mounted, dir).await?;
+        let opened = Log::open_lazily(&self.mounted, &self.points, dir, files, config, NOW);
+        let (mut log, _) = opened.await?;
         log.use_journal(&self.journal);
         Ok(log)
     }
