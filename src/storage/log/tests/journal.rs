@@ -187,11 +187,38 @@ fn a_replay_neither_brings_back_truncated_records_nor_overwrites_their_successor
     story.commit(&mut log, "diverged further");
 
     block_on(log.truncate_to(common_end)).unwrap();
-    story.commit(&mut log, "pear");
-    story.make_busy(&mut log);
-    story.commit(&mut log, "plum");
+
+    // this record is not in the journal, so a replay would not repair it
+    append(&mut log, "pear");
+    log.bypass_journal();
+    let ticket = log.take_unsynced().unwrap();
+    block_on(story.process.committer.commit(ticket)).unwrap();
 
     let story = story.after_power_loss();
+    assert_eq!(story.values(DIR), ["apple", "pear"]);
+}
+
+#[test]
+fn a_replay_does_not_write_into_a_cleaned_segment() {
+    let story = Story::new(ROOMY);
+    let mut log = story.busy_log(DIR);
+    for value in ["apple", "apple", "pear"] {
+        story.commit(&mut log, value);
+    }
+
+    log.set_config(LogConfig {
+        compacted: true,
+        segment_bytes: 100,
+        ..LogConfig::DEFAULT
+    });
+    story.commit(&mut log, "plum");
+    assert_eq!(log.segment_bases().len(), 2);
+    let end = log.log_end_offset().offset();
+    block_on(story.process.clean(&mut log, end)).unwrap();
+    let cleaned = story.disk.contents(SEGMENT);
+
+    let story = story.after_power_loss();
+    assert_eq!(story.disk.contents(SEGMENT), cleaned);
     assert_eq!(story.values(DIR), ["apple", "pear", "plum"]);
 }
 

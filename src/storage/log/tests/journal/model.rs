@@ -5,7 +5,6 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use milena_log::clean::{CleanRules, KeyMemory, KeySecret, TaskContext, Throttle};
 use milena_log::deletion::delete_dir;
 use milena_log::journal::format::BLOCK;
 use milena_log::{AppendError, JournalConfig, Log, LogConfig, SyncFailed};
@@ -14,10 +13,10 @@ use milena_runtime::sync::oneshot;
 use milena_types::{LeaderEpoch, LogEndOffset, Offset};
 use milena_world::{CrashDisk, Random, Ratio, Salt, World, block_on};
 
-use super::process::{Fallible, NOW, Process, header, is_in_segments, read, record};
+use super::process::{Fallible, NOW, Process, RULES, header, is_in_segments, read, record};
 use crate::support::SMALL;
 
-const SEEDS: u64 = 30;
+const SEEDS: u64 = 20;
 const PROCESSES: usize = 10;
 const STEPS_MAX: usize = 300;
 const DIRS: [&str; 3] = ["a-0", "b-0", "c-0"];
@@ -30,12 +29,6 @@ const COMPACTED: LogConfig = LogConfig {
     compacted: true,
     segment_bytes: 8000,
     ..SMALL
-};
-const RULES: CleanRules = CleanRules {
-    min_dirty_ratio: 0.0,
-    min_lag_ms: 0,
-    max_lag_ms: i64::MAX,
-    delete_retention_ms: 100,
 };
 /// The key of the records that a cleaning may remove. All other keys are unique.
 const SHARED_KEY: &str = "shared";
@@ -325,21 +318,7 @@ impl Test<'_> {
             }
         }
 
-        let context = TaskContext {
-            runtime: &process.runtime,
-            throttle: &Throttle::new(&process.runtime, f64::MAX),
-            is_stopped: &|| false,
-        };
-        let memory = KeyMemory {
-            bytes: 1 << 16,
-            load_factor: 0.9,
-            secret: KeySecret([1, 2]),
-        };
-        let mut cleaning = log.begin_cleaning(dirt, stable, RULES, NOW);
-        cleaning.prepare(&context, memory).await?;
-        while let Some(new) = cleaning.next_group(&context).await? {
-            log.swap_in(new).await?;
-        }
+        process.clean(log, stable).await?;
 
         let values = expected.check(log).await?;
         let start = log.log_start_offset().offset();

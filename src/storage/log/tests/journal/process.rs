@@ -5,6 +5,7 @@ use std::error::Error;
 use std::sync::Arc;
 
 use milena_batch::{Batch, BatchBuilder, Compression, Limits};
+use milena_log::clean::{CleanRules, KeyMemory, KeySecret, TaskContext, Throttle};
 use milena_log::journal::JOURNAL;
 use milena_log::journal::format::Header;
 use milena_log::{
@@ -16,6 +17,13 @@ use milena_world::CrashDisk;
 
 /// The time of all records and operations.
 pub const NOW: Timestamp = Timestamp(1000);
+/// Every rolled segment may be cleaned.
+pub const RULES: CleanRules = CleanRules {
+    min_dirty_ratio: 0.0,
+    min_lag_ms: 0,
+    max_lag_ms: i64::MAX,
+    delete_retention_ms: 100,
+};
 
 /// The result of an operation that a planned failure may hit.
 pub type Fallible<T> = Result<T, Box<dyn Error>>;
@@ -73,6 +81,28 @@ impl Process {
         let (mut log, _) = opened.await?;
         log.use_journal(&self.journal);
         Ok(log)
+    }
+
+    /// Compacts the rolled segments of `log` that end at or below `stable`.
+    pub async fn clean(&self, log: &mut Log, stable: Offset) -> Fallible<()> {
+        let context = TaskContext {
+            runtime: &self.runtime,
+            throttle: &Throttle::new(&self.runtime, f64::MAX),
+            is_stopped: &|| false,
+        };
+        let memory = KeyMemory {
+            bytes: 1 << 16,
+            load_factor: 0.9,
+            secret: KeySecret([1, 2]),
+        };
+
+        let dirt = log.dirty_section(None, stable, &RULES, NOW);
+        let mut cleaning = log.begin_cleaning(dirt, stable, RULES, NOW);
+        cleaning.prepare(&context, memory).await?;
+        while let Some(new) = cleaning.next_group(&context).await? {
+            log.swap_in(new).await?;
+        }
+        Ok(())
     }
 }
 
