@@ -72,7 +72,7 @@ pub(crate) fn durable_markers(disk: &DiskControl, dir: &str) -> Vec<String> {
 
 /// The name of the marker without which `entry` does not count.
 pub(super) fn marker_name(entry: &Entry) -> String {
-    format!("{:016x}.journal.deleted", entry.place.marker)
+    format!("{:020}.journal.deleted", entry.place.marker)
 }
 
 /// The path of the segment to which `entry` belongs.
