@@ -94,7 +94,11 @@ fn unbalance(plan: &mut Plan) {
             at_us,
             client: 0,
             kind: REASSIGN.to_owned(),
-            args: Args::new().with("which", which).with("order", 0),
+            args: Args::new()
+                .with("which", which)
+                .with("order", 0)
+                .with("back_us", 0)
+                .with("rate", 0),
         });
     }
     plan.acts.sort_by_key(|act| act.at_us);

@@ -41,7 +41,7 @@ fn a_monitor_pushes_only_if_its_plan_says_so() {
              world seed=1 safety_ms=3000\n\
              topic partitions=1\n\
              producer records=1\n\
-             act at_us=1000000 client=0 kind=monitor rounds=2 {argument}\n"
+             act at_us=1000000 client=0 kind=monitor rounds=2 pause_us=1000 {argument}\n"
         );
         let outcome = execute(plan.parse().unwrap(), &How::default());
         assert_eq!(outcome.result.failure, None);

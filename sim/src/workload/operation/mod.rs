@@ -18,6 +18,7 @@ pub(crate) use topic::compact::read_back;
 pub(crate) use topic::recreate_topic::read_lives;
 
 use super::RunContext;
+use crate::plan::act::MONITOR;
 use crate::plan::{Act, Args, PlanError};
 
 /// A kind of operation.
@@ -91,6 +92,12 @@ impl Act {
             let names = OPERATIONS.iter().map(|operation| operation.name);
             PlanError::new(format!("unknown operation `{name}`")).among(&name, names)
         })?;
+
+        // Older plans have monitors that only read.
+        if name == MONITOR && args.iter().all(|(key, _)| key != "pushes") {
+            args = args.with("pushes", 0);
+        }
+
         args.check(operation.numbers, operation.words)?;
         Ok(Act {
             at_us,
