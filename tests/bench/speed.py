@@ -176,7 +176,7 @@ class Cluster:
                     if has_ended:
                         break
                     if shutil.disk_usage(self.directory).free < FREE_BYTES_MIN:
-                        raise RuntimeError("the disk is almost full; try fewer --seconds")
+                        sys.exit("the disk is almost full; try fewer --seconds")
                     time.sleep(SAMPLE_SECONDS)
             finally:
                 process.kill()
@@ -308,6 +308,7 @@ class Results:
     def __init__(self, path: Path) -> None:
         self.path = path
         self.runs: list[Run] = []
+        self.failed_rows: list[str] = []
 
     def add(self, run: Run) -> None:
         self.runs.append(run)
@@ -374,7 +375,11 @@ def measure(servers: list[Server], options: argparse.Namespace, results: Results
                 for server in servers
             ]
             for row in rows:
-                measure_row(row, clusters, options, results)
+                try:
+                    measure_row(row, clusters, options, results)
+                except RuntimeError as error:
+                    print(f"{row} has FAILED: {error}", file=sys.stderr, flush=True)
+                    results.failed_rows.append(row)
 
 
 def print_table(title: str, heading: list[str], lines: list[list[str]]) -> None:
@@ -493,6 +498,9 @@ def main() -> None:
     finally:
         if results.runs:
             print_tables(servers, results)
+
+    if results.failed_rows:
+        sys.exit(f"these rows have failed: {', '.join(results.failed_rows)}")
 
 
 if __name__ == "__main__":
