@@ -84,6 +84,7 @@ fn bad_flags_and_refused_records_leave_no_topic() {
 
     for (flag, expected) in [
         ("--record-size=3", "--record-size must be between 24"),
+        ("--rate=1", "too low for requests of 148 records"),
         ("--check-last=1000", "needs --read-back after"),
         ("--set=max.message.bytes=1000", "MESSAGE_TOO_LARGE"),
     ] {

@@ -66,7 +66,7 @@ pub async fn run(host: &Host, bench: Bench) -> Result<(), Problem> {
 
     let run_id = runtime.entropy.next_u64() as u32;
     let template = Template::new(run_id, options.record_size, options.batch_limit())?;
-    options.check(template.batch_bytes())?;
+    options.check(&template)?;
 
     let (client, config) = bootstrap.client_and_config(&runtime).await?;
     let topic = Topic::choose(&client, &options, run_id).await?;

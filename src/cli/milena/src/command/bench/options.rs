@@ -6,7 +6,7 @@ use std::time::Duration;
 use clap::{Args, ValueEnum, value_parser};
 use milena_client::Acks;
 
-use super::batches::BatchLimit;
+use super::batches::{BatchLimit, Template};
 use crate::Problem;
 use crate::input::time::parse_duration;
 
@@ -135,15 +135,25 @@ impl Options {
     }
 
     /// Refuses what the flags cannot tell one by one.
-    pub fn check(&self, batch_bytes: usize) -> Result<(), Problem> {
+    pub fn check(&self, template: &Template) -> Result<(), Problem> {
         if self.duration.max(self.warm_up) > DURATION_MAX {
             return Err("--duration and --warm-up can be 7d at most".to_owned());
         }
 
-        let request_bytes = batch_bytes * usize::from(self.request_batches);
+        let request_bytes = template.batch_bytes() * usize::from(self.request_batches);
         if request_bytes > REQUEST_BYTES_MAX {
             return Err(format!(
                 "a request would have {request_bytes} bytes, but can have {REQUEST_BYTES_MAX} at most"
+            ));
+        }
+
+        let request_records = template.records() * u64::from(self.request_batches);
+        if let Some(rate) = self.rate
+            && f64::from(rate) * self.duration.as_secs_f64() < request_records as f64
+        {
+            return Err(format!(
+                "--rate {rate} is too low for requests of {request_records} records; lower \
+                 --batch-records"
             ));
         }
 

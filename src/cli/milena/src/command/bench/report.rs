@@ -118,9 +118,11 @@ impl Report {
             row.extend(QUANTILES.map(|(_, share)| show_latency(histogram.quantile(share))));
             rows.push(row);
         }
-        output::table(&["LATENCY", "P50", "P99", "P99.9", "MAX"], &rows);
+        if !rows.is_empty() {
+            output::table(&["LATENCY", "P50", "P99", "P99.9", "MAX"], &rows);
+            output::line("");
+        }
 
-        output::line("");
         for note in self.notes() {
             output::line(output::printable(&note));
         }
