@@ -190,6 +190,8 @@ impl Log {
             result?;
         }
 
+        self.disk.remove(&join(&self.dir, TRUNCATING)).await?;
+
         self.unsynced_dirs.clear();
         std::mem::swap(&mut self.active, &mut last);
         Arc::make_mut(&mut self.rolled).truncate(keep - 1);
@@ -210,6 +212,6 @@ impl Log {
             remove_segments(&self.disk, &self.dir, &gone).await?;
         }
 
-        self.disk.remove(&join(&self.dir, TRUNCATING)).await
+        Ok(())
     }
 }
