@@ -27,7 +27,7 @@ use crate::snapshot::{Hosted, Snapshot};
 
 /// The pause after opened logs were published, for each partition on this node. Publishing copies
 /// the snapshot; with this pause, the copies take the same small share of a start of any size.
-const PAUSE_A_PARTITION: Duration = Duration::from_micros(1);
+const PAUSE_A_PARTITION: Duration = Duration::from_micros(4);
 
 /// How long the opening gives way to the unfencing of the broker.
 const UNFENCING_WAIT: Duration = Duration::from_secs(1);
