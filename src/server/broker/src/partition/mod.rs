@@ -311,7 +311,7 @@ impl Partition {
         tracing::trace!(partition = %self.name, ?event, "replica");
         let mut actions = Vec::new();
         let is_append = matches!(event, Event::Appended { .. });
-        let is_sync = matches!(event, Event::Durable { .. });
+        let is_progress = is_progress_of_replicas(&event, &state.replica);
         let isr_before = state.isr_size();
         state
             .replica
@@ -347,10 +347,11 @@ impl Partition {
             .any(|action| matches!(action, Action::ReviewWaiters));
 
         let purgatory = &self.services.purgatory;
-        if has_advanced || (must_review && !is_sync) {
+        if has_advanced || (must_review && !is_progress) {
             purgatory.check(self.id);
         } else if must_review {
-            // A sync alone completes a produce with acks=1, and changes nothing for a fetch.
+            // This can complete a produce or a deletion, and changes nothing for a fetch. A fetch
+            // that was woken for each of its thousands of partitions would read them all each time.
             purgatory.check_kind(self.id, Kind::Replication);
         } else if is_append && has_followers {
             // Followers get records before they are durable.
@@ -429,5 +430,18 @@ impl Partition {
                 self.state.with_now(|state| state.show(log.view()));
             }
         }
+    }
+}
+
+/// Whether `event` tells `replica` only how far its disk or its followers are, and leaves the leader
+/// as it is.
+fn is_progress_of_replicas(event: &Event, replica: &Replica) -> bool {
+    match event {
+        Event::Durable { .. } | Event::Fetched(_) | Event::Altered { .. } => true,
+        // the same leader with another ISR
+        Event::BecomeLeader(leadership) => {
+            replica.is_leader() && leadership.leader_epoch == replica.leader_epoch()
+        }
+        _ => false,
     }
 }
