@@ -202,7 +202,7 @@ pub(super) static KEYS: &[Key] = &[
     key(
         "milena.log.journal.max.commit.bytes",
         Kind::Int,
-        Text("1048576"),
+        Text("524288"),
         AtLeast(0),
     )
     .supported(

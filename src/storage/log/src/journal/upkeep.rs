@@ -28,8 +28,8 @@ const GROWTH_STEP: u64 = 512 << 10;
 /// each later write and sync of a block goes through all blocks of its unit.
 const ZEROES_A_WRITE: u64 = 64 << 10;
 /// Segments are synced in steps of about this many bytes, or of [`STEP_LOGS_MAX`] logs. A commit
-/// that syncs its segments may have to wait for one step.
-const STEP_BYTES: u64 = 8 << 20;
+/// may have to wait for one step: for its turn, or because the disk does one thing at a time.
+const STEP_BYTES: u64 = 2 << 20;
 const STEP_LOGS_MAX: usize = 256;
 
 impl Journal {
