@@ -135,6 +135,14 @@ impl Aggregate {
         self.change(state, input, 1, offset)
     }
 
+    /// Whether its state keeps values of rows. Otherwise it is a few numbers, whatever the rows are.
+    pub fn keeps_values(&self) -> bool {
+        matches!(
+            self.fold,
+            Fold::Min | Fold::Max | Fold::CountDistinct | Fold::Collect(_)
+        )
+    }
+
     /// Whether [`Aggregate::undo`] works. Only such functions can aggregate a table.
     pub fn can_undo(&self) -> bool {
         match self.fold {

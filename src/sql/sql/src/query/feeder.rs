@@ -52,8 +52,14 @@ pub struct Feeder {
 }
 
 enum Queued {
-    Waiting(Result<Chunk>),
+    Waiting(Result<Box<Chunk>>),
     Helped(oneshot::Receiver<Work>),
+}
+
+impl Queued {
+    fn waiting(fetched: Result<Chunk>) -> Queued {
+        Queued::Waiting(fetched.map(Box::new))
+    }
 }
 
 /// A chunk, and what its last evaluation has given.
@@ -148,10 +154,10 @@ impl Feeder {
 
             match self.queue.pop_front() {
                 None => match self.fetched.recv().await {
-                    Some(chunk) => self.queue.push_back(Queued::Waiting(chunk)),
+                    Some(chunk) => self.queue.push_back(Queued::waiting(chunk)),
                     None => return Ok(None),
                 },
-                Some(Queued::Waiting(chunk)) => return Ok(Some(self.work_for(chunk?))),
+                Some(Queued::Waiting(chunk)) => return Ok(Some(self.work_for(*chunk?))),
                 Some(Queued::Helped(mut helper)) => select! {
                     work = &mut helper => {
                         // A task ends without its result only when the process does.
@@ -163,7 +169,7 @@ impl Feeder {
                     }
                     Some(chunk) = self.fetched.recv(), if has_room => {
                         self.queue.push_front(Queued::Helped(helper));
-                        self.queue.push_back(Queued::Waiting(chunk));
+                        self.queue.push_back(Queued::waiting(chunk));
                     }
                 },
             }
@@ -183,7 +189,7 @@ impl Feeder {
         while self.queue.len() < self.queue_max
             && let Ok(chunk) = self.fetched.try_recv()
         {
-            self.queue.push_back(Queued::Waiting(chunk));
+            self.queue.push_back(Queued::waiting(chunk));
         }
 
         for index in 0..self.queue.len() {
@@ -197,7 +203,7 @@ impl Feeder {
                 return;
             };
 
-            let chunk = std::mem::take(chunk);
+            let chunk = std::mem::take(&mut **chunk);
             let mut work = self.work_for(chunk);
             let bounds = self.bounds.clone();
             let evaluator = scanner.evaluator(self.part_bytes_max);

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use milena_client::Record;
 use milena_schema::SchemaId;
 use milena_sql_core::ast::{ColumnRole, SourceKind, WindowKind};
-use milena_sql_core::{Env, SqlType, Value};
+use milena_sql_core::{Aggregate, Env, SqlType, Value};
 use milena_streams::WINDOWS_PER_RECORD_MAX;
 
 use super::RECORDS_PER_TURN;
@@ -27,6 +27,9 @@ use crate::source::slot;
 /// Aggregates grow, so the groups are measured again after this much input, or after a quarter of
 /// their size.
 const MEASURE_AFTER_BYTES: usize = 1 << 20;
+/// States that are only numbers grow by no more than some digits. They are measured this many times
+/// less often, since a measurement visits every group while no other core can help.
+const MEASURE_NUMBERS_FACTOR: usize = 64;
 /// With `ORDER BY` and `LIMIT`, rows are sorted and cut when there are twice as many as the limit,
 /// or as this number if that is greater.
 const SORT_ROWS_MIN: u64 = 256;
@@ -81,6 +84,8 @@ pub struct Scanner {
     held: Held,
     /// The bytes of input since the groups were last measured.
     unmeasured: usize,
+    /// 1, or [`MEASURE_NUMBERS_FACTOR`].
+    measure_factor: usize,
     /// Results for the caller to take.
     pub ready: Vec<Row>,
     ready_bytes: usize,
@@ -113,6 +118,16 @@ impl Scanner {
             refuse!(window.at; "A record can fall in at most {WINDOWS_PER_RECORD_MAX} windows.");
         }
 
+        let mut aggregates = plan
+            .grouping
+            .iter()
+            .flat_map(|grouping| &grouping.aggregates);
+        let measure_factor = if aggregates.any(Aggregate::keeps_values) {
+            1
+        } else {
+            MEASURE_NUMBERS_FACTOR
+        };
+
         Ok(Scanner {
             reader: Arc::new(RowReader::new(source, wanted.as_ref())?),
             limits,
@@ -131,6 +146,7 @@ impl Scanner {
             held: Held::default(),
             earlier: BTreeMap::new(),
             unmeasured: 0,
+            measure_factor,
             ready: Vec::new(),
             ready_bytes: 0,
             results: 0,
@@ -348,7 +364,8 @@ impl Scanner {
             self.check_memory()?;
         }
 
-        if self.unmeasured > MEASURE_AFTER_BYTES.max(self.held.groups / 4) {
+        let measure_after = MEASURE_AFTER_BYTES.max(self.held.groups / 4);
+        if self.unmeasured > measure_after.saturating_mul(self.measure_factor) {
             self.unmeasured = 0;
             self.held.groups = self
                 .groups
