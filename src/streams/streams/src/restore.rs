@@ -20,7 +20,7 @@ use milena_types::ErrorCode;
 
 use crate::error::AttemptError;
 use crate::instance::{BACKOFF, Instance, store_name};
-use crate::state::{Claim, Entry, SmallBytes};
+use crate::state::{Claim, Slab};
 use crate::{Handler, Role, StreamsError};
 
 /// How long brokers may show a changelog that is shorter than at the last commit.
@@ -481,9 +481,15 @@ impl<'a> Follower<'a> {
     ) -> Result<(), AttemptError> {
         let from = self.offsets[input];
         let partition = input.partition.get();
+        // A standby or a global table follows for long, and should get replaced values back.
+        let is_restoring = self.claim.store().role() == Some(Role::Restoring);
 
         for batch in fetched.batches {
             let mut writes = Writes::default();
+            if is_restoring {
+                writes.entries = Slab::for_batch(batch.header.records_count, batch.bytes.len());
+            }
+
             let mut count = 0;
             let unreadable =
                 |error| StreamsError::unreadable(input, batch.header.base_offset, error);
@@ -501,8 +507,9 @@ impl<'a> Follower<'a> {
             }
 
             let end = (partition, batch.header.next_offset().get());
+            let entries = writes.entries.into_entries();
             self.claim
-                .apply(writes.entries.into_iter(), writes.expired, Some(end));
+                .apply(entries.into_iter(), writes.expired, Some(end));
             self.instance
                 .reports
                 .with_now(|reports| reports.restored += count);
@@ -544,7 +551,7 @@ impl<'a> Follower<'a> {
 /// Collects what records write to a store, in order.
 #[derive(Default)]
 struct Writes {
-    entries: Vec<Entry>,
+    entries: Slab,
     expired: u64,
 }
 
@@ -570,8 +577,7 @@ impl Store for Writes {
     }
 
     fn put(&mut self, key: &[u8], value: Option<&[u8]>) {
-        self.entries
-            .push((SmallBytes::new(key), value.map(SmallBytes::new)));
+        self.entries.put(key, value);
     }
 
     fn expire(&mut self, segment: u64) {

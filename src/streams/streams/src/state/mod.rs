@@ -15,6 +15,7 @@ mod manifest;
 mod merge;
 mod run;
 mod run_writer;
+mod slab;
 mod store;
 mod table;
 #[cfg(test)]
@@ -33,8 +34,8 @@ use directory::Directory;
 use keeper::Keeper;
 use layers::Layers;
 use run::IndexCache;
+pub(crate) use slab::Slab;
 pub(crate) use store::{Changes, Claim, LocalStore, View};
-pub(crate) use table::{Entry, SmallBytes};
 
 /// The settings of the local state.
 #[derive(Clone)]

@@ -3,12 +3,13 @@
 use std::borrow::Borrow;
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, btree_map};
-use std::ops::{Bound, Deref};
+use std::ops::{Bound, Deref, Range};
+use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
 
 /// The longest text that needs no allocation.
-const INLINE_MAX: usize = 22;
+pub(super) const INLINE_MAX: usize = 22;
 /// The memory of an entry in a tree whose nodes are 60 % full.
 const ENTRY_BYTES: usize = 80;
 /// What an allocator adds to an allocation.
@@ -22,6 +23,8 @@ const SHARED_BYTES_MAX: usize = 16 << 10;
 pub(crate) enum SmallBytes {
     Inline(u8, [u8; INLINE_MAX]),
     Boxed(Box<[u8]>),
+    /// A place in the bytes of a [`Slab`](super::Slab).
+    Shared(Arc<Vec<u8>>, Range<u32>),
 }
 
 impl SmallBytes {
@@ -43,7 +46,7 @@ impl SmallBytes {
     pub(crate) fn allocated(&self) -> usize {
         match self {
             SmallBytes::Inline(..) => 0,
-            SmallBytes::Boxed(bytes) => bytes.len() + ALLOCATION_BYTES,
+            SmallBytes::Boxed(_) | SmallBytes::Shared(..) => self.len() + ALLOCATION_BYTES,
         }
     }
 }
@@ -55,6 +58,7 @@ impl Deref for SmallBytes {
         match self {
             SmallBytes::Inline(len, bytes) => &bytes[..usize::from(*len)],
             SmallBytes::Boxed(bytes) => bytes,
+            SmallBytes::Shared(bytes, place) => &bytes[place.start as usize..place.end as usize],
         }
     }
 }
@@ -121,7 +125,7 @@ impl Table {
     pub(crate) fn put(&mut self, (key, value): Entry) {
         self.bytes += allocated(&value);
         match self.entries.entry(key) {
-            btree_map::Entry::Occupied(mut old) => self.bytes -= allocated(&old.insert(value)),
+            btree_map::Entry::Occupied(mut old) => self.bytes -= freed(&old.insert(value)),
             btree_map::Entry::Vacant(place) => {
                 self.bytes += ENTRY_BYTES + place.key().allocated();
                 place.insert(value);
@@ -132,7 +136,7 @@ impl Table {
     /// Forgets `key`, which uncovers it in older layers.
     pub(crate) fn forget(&mut self, key: &SmallBytes) {
         if let Some(value) = self.entries.remove(key) {
-            self.bytes -= ENTRY_BYTES + key.allocated() + allocated(&value);
+            self.bytes -= ENTRY_BYTES + key.allocated() + freed(&value);
         }
     }
 
@@ -183,6 +187,15 @@ impl Table {
 
 fn allocated(value: &Option<SmallBytes>) -> usize {
     value.as_ref().map_or(0, SmallBytes::allocated)
+}
+
+/// The memory that a table gets back with `value`. Other values may keep a shared one alive, so it
+/// counts until the table is saved.
+fn freed(value: &Option<SmallBytes>) -> usize {
+    match value {
+        Some(SmallBytes::Shared(..)) => 0,
+        _ => allocated(value),
+    }
 }
 
 /// The keys that a scan has yet to visit. It is never empty.

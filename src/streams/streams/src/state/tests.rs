@@ -12,6 +12,7 @@ use milena_host::{Host, HostOptions};
 use milena_streams_core::Store;
 use proptest::prelude::*;
 
+use super::table::SmallBytes;
 use super::*;
 
 type Model = BTreeMap<Vec<u8>, Vec<u8>>;
