@@ -104,7 +104,7 @@ impl JournalFile {
         Ok(newest)
     }
 
-    /// Makes the file an empty journal. That needs no sync: while no log has a marker, a journal
+    /// Makes the file an empty journal. A crash may tear that: while no log has a marker, a journal
     /// that cannot be read is as good as an empty one.
     pub async fn reset(&self) -> io::Result<StoredHeader> {
         let block = Header::EMPTY.encode();

@@ -119,5 +119,8 @@ async fn create(
 ) -> io::Result<(JournalFile, StoredHeader)> {
     let file = JournalFile::new(disk.open(JOURNAL, Open::Write).await?, disk, points);
     let stored = file.reset().await?;
+
+    // otherwise each start after a power loss would search all logs for markers again
+    disk.sync(&file.file).await?;
     Ok((file, stored))
 }
