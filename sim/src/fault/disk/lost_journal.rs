@@ -47,7 +47,9 @@ fn draw(schedule: &mut FaultSchedule<'_>) {
         .with("node", damaged)
         .with("how", schedule.pick(DAMAGES))
         .with("which", schedule.random.below(1_000_000));
-    schedule.add(at + 1, NAME, args);
+
+    // faults of nearly the same moment begin in any order, and the node is down for at least 1 ms
+    schedule.add(at + 500, NAME, args);
 
     if schedule.random.below(2) == 0 {
         for other in (0..u64::from(schedule.nodes)).filter(|node| *node != damaged) {
