@@ -4,6 +4,7 @@
 //! batch, with another stamp but the same due time. So no batch may ever be in the log twice, and
 //! the latency includes the retries.
 
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
@@ -182,12 +183,11 @@ impl Writer {
         turn: &Turn,
     ) -> Result<(BatchId, Pending<ProduceRequest>), ClientError> {
         let load = &self.load;
-        if !self.connections.contains_key(&leader) {
-            let connection = Box::pin(connect(load, leader)).await?;
-            self.connections.insert(leader, connection);
-        }
+        let connection = match self.connections.entry(leader) {
+            Entry::Occupied(open) => open.into_mut(),
+            Entry::Vacant(missing) => missing.insert(Box::pin(connect(load, leader)).await?),
+        };
 
-        let connection = self.connections.get_mut(&leader).expect("it is connected");
         let first_batch = connection.next_batch;
         connection.next_batch = first_batch.plus(turn.partitions.len());
 
