@@ -8,7 +8,11 @@ sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "
 
 from support import clients, running, servers  # noqa: E402
 
-__all__ = ["clients", "compare", "parser"]
+__all__ = ["clients", "compare", "numbers", "parser"]
+
+
+def numbers(text):
+    return [int(number) for number in text.split(",")]
 
 
 def parser(description):

@@ -9,8 +9,7 @@ import multiprocessing
 import statistics
 import time
 
-from durable_rate import numbers
-from paired import compare, parser
+from paired import compare, numbers, parser
 from support import PATIENCE_SECONDS, Consumer
 
 SESSION = ["group.consumer.session.timeout.ms=10000", "group.consumer.min.session.timeout.ms=10000"]

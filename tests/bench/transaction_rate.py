@@ -9,9 +9,8 @@ record for each commit. Needs Java, Maven, pip and Go.
 import os
 import subprocess
 
-from durable_rate import numbers
 from first_ack import cpu_seconds
-from paired import clients, compare, parser
+from paired import clients, compare, numbers, parser
 from support import PARTITIONS, Fault, until
 
 

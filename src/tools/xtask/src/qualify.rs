@@ -308,24 +308,6 @@ const SECTIONS: &[Section] = &[
         command: &["tests/with-milena", "tests/bench/speed.py", "--no-fsync"],
     },
     Section {
-        name: "durable-rate",
-        shows: "durable records a second with 1, 100 and 1,000 partitions, compared with Apache \
-                Kafka with a sync for every append",
-        command: &["tests/bench/durable-rate", "--java", "300000"],
-    },
-    Section {
-        name: "replication-rate",
-        shows: "records a second on three nodes with three replicas, with processor time and \
-                memory, compared with Apache Kafka, both with their defaults",
-        command: &[
-            "tests/bench/replication-rate",
-            "--warm",
-            "20",
-            "--rounds",
-            "1",
-        ],
-    },
-    Section {
         name: "roll-and-balance",
         shows: "librdkafka's and Java's producers and groups fail, lose and reorder no record \
                 during a rolling restart of three nodes and a balance onto a fourth",
