@@ -231,9 +231,10 @@ class Proof:
 
     @contextlib.contextmanager
     def syncs_of_orders(self, node: int, fault: str) -> Iterator[None]:
-        """Lets strace inject `fault` into the syncs of one partition of `node`."""
+        """Lets strace inject `fault` into the syncs of one partition of `node`, and of the journal beside it."""
         segment = next(self.cluster.disk(node).glob("*/orders-0/*.log"))
         injection = ["-e", "trace=fsync,fdatasync", "-e", f"inject=fsync,fdatasync:{fault}", "-P", str(segment)]
+        injection += ["-P", str(segment.parents[1] / ".milena-journal")]
         strace = self.cluster.background("strace", "-qq", "-f", "-o", os.devnull, *injection, "-p", str(self.cluster.nodes[node].pid))
         yield
         strace.terminate()
