@@ -40,6 +40,7 @@ impl Port {
             clock: port.clone(),
             network: port.clone(),
             storage: port.clone(),
+            objects: port.clone(),
             tasks: port.clone(),
             entropy: port.clone(),
             interleave: Some(port),
@@ -140,4 +141,14 @@ pub(crate) async fn yield_now(times: u64) {
         Poll::Pending
     })
     .await;
+}
+
+impl milena_runtime::ObjectStores for Port {
+    fn open(
+        &self,
+        location: &milena_runtime::StoreLocation,
+    ) -> milena_runtime::StoreResult<Arc<dyn milena_runtime::ObjectStore>> {
+        let kind = milena_runtime::StoreErrorKind::Invalid;
+        Err(milena_runtime::StoreError::new(kind, &location.url))
+    }
 }

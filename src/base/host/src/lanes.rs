@@ -17,6 +17,7 @@ use tokio::runtime::{Builder, Handle, Runtime as Tokio};
 use crate::clock::SystemClock;
 use crate::entropy::SystemEntropy;
 use crate::network::TcpNetwork;
+use crate::objects::RealStores;
 use crate::quick_sync::QuickSyncs;
 use crate::signals::ShutdownSignals;
 use crate::storage::FileStorage;
@@ -92,6 +93,7 @@ impl Host {
             clock: Arc::new(SystemClock::new()),
             network: Arc::new(TcpNetwork),
             storage: Arc::new(FileStorage),
+            objects: Arc::new(RealStores),
             tasks: Arc::new(Lanes {
                 data: data.handle().clone(),
                 control: control_handle,

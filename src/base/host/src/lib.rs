@@ -18,6 +18,7 @@ mod jobs;
 mod lanes;
 mod lock;
 mod network;
+mod objects;
 mod open_files;
 mod panics;
 mod quick_sync;

@@ -3,13 +3,14 @@
 //!
 //! `host` implements them with real sockets and files, `sim` with a simulated world. All other code
 //! is compiled once for both. This crate must not contain an implementation, and all access to
-//! time, network, disks, tasks and randomness must go through it.
+//! time, network, disks, object stores, tasks and randomness must go through it.
 
 mod clock;
 mod descriptors;
 mod disk;
 mod entropy;
 mod network;
+mod objects;
 mod off_lane;
 mod shared;
 mod signal;
@@ -29,6 +30,10 @@ pub use disk::{Disk, Entry, EntryKind, File, Open, Sendable, Space, Storage};
 pub use entropy::Entropy;
 pub use milena_types::{AllowList, ForbiddenPath, PathRules, SecurityProtocol};
 pub use network::{Connection, ConnectionSecurity, Listener, Network, ReadHalf, WriteHalf};
+pub use objects::{
+    ObjectInfo, ObjectStore, ObjectStores, StoreError, StoreErrorKind, StoreLocation, StoreResult,
+    Upload,
+};
 pub use off_lane::{OffLane, Slot};
 pub use shared::{Interleave, Shared};
 pub use signal::Signal;
@@ -60,6 +65,8 @@ pub struct Runtime {
     pub network: Arc<dyn Network>,
     /// Log directories.
     pub storage: Arc<dyn Storage>,
+    /// Object stores.
+    pub objects: Arc<dyn ObjectStores>,
     /// Tasks and blocking jobs.
     pub tasks: Arc<dyn Tasks>,
     /// Randomness.

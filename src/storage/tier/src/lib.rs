@@ -1,0 +1,1 @@
+//! A partition's segments in an object store.
