@@ -135,13 +135,35 @@ pub async fn run(host: &Host, options: RunConnect) -> Result<(), Problem> {
         milena_connect_files::plugins(),
         #[cfg(feature = "connect-postgres")]
         milena_connect_postgres::plugins(),
+        #[cfg(feature = "connect-search")]
+        milena_connect_search::plugins(),
+        #[cfg(feature = "connect-mysql")]
+        milena_connect_mysql::plugins(),
+        #[cfg(feature = "connect-jdbc")]
+        milena_connect_jdbc::plugins(),
+        #[cfg(feature = "connect-objects")]
+        milena_connect_objects::plugins(),
+        #[cfg(feature = "connect-datagen")]
+        milena_connect_datagen::plugins(),
     ]
     .concat();
 
-    #[cfg(feature = "connect-postgres")]
-    let validators = milena_connect_postgres::validators();
-    #[cfg(not(feature = "connect-postgres"))]
-    let validators = Default::default();
+    let validators = [
+        Vec::new(),
+        #[cfg(feature = "connect-postgres")]
+        milena_connect_postgres::validators(),
+        #[cfg(feature = "connect-search")]
+        milena_connect_search::validators(),
+        #[cfg(feature = "connect-mysql")]
+        milena_connect_mysql::validators(),
+        #[cfg(feature = "connect-jdbc")]
+        milena_connect_jdbc::validators(),
+        #[cfg(feature = "connect-objects")]
+        milena_connect_objects::validators(),
+        #[cfg(feature = "connect-datagen")]
+        milena_connect_datagen::validators(),
+    ]
+    .concat();
 
     let worker = select! {
         started = Worker::start_with_validators(&runtime, config, plugins, validators) => {
