@@ -33,11 +33,13 @@ pub enum Salt {
     Expensive,
     /// Random numbers that nodes ask for.
     Node,
+    /// Latency and faults of the object store.
+    Store,
 }
 
 impl Salt {
     /// The number of streams.
-    pub(crate) const COUNT: usize = Salt::Node as usize + 1;
+    pub(crate) const COUNT: usize = Salt::Store as usize + 1;
 
     /// The name that derives the stream. Changing it changes every saved seed.
     pub fn name(self) -> &'static str {
@@ -54,6 +56,7 @@ impl Salt {
             Salt::Interleave => "interleave",
             Salt::Expensive => "expensive",
             Salt::Node => "node",
+            Salt::Store => "store",
         }
     }
 }

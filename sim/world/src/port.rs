@@ -1,5 +1,6 @@
 //! Implements the runtime's clock, tasks, randomness and interleaving for one process of a node.
-//! Disk and network have folders of their own. Once the process is dead, its port has no effect.
+//! Disk, network and object store have folders of their own. Once the process is dead, its port has
+//! no effect.
 
 use std::sync::Arc;
 use std::task::Poll;
@@ -141,14 +142,4 @@ pub(crate) async fn yield_now(times: u64) {
         Poll::Pending
     })
     .await;
-}
-
-impl milena_runtime::ObjectStores for Port {
-    fn open(
-        &self,
-        location: &milena_runtime::StoreLocation,
-    ) -> milena_runtime::StoreResult<Arc<dyn milena_runtime::ObjectStore>> {
-        let kind = milena_runtime::StoreErrorKind::Invalid;
-        Err(milena_runtime::StoreError::new(kind, &location.url))
-    }
 }

@@ -1,13 +1,16 @@
 //! The state that all nodes share, as plain data behind the lock of `World`: machines, the network,
-//! marks, random streams and the trace.
+//! buckets, marks, random streams and the trace.
 
+pub(crate) mod buckets;
 pub(crate) mod machine;
 pub(crate) mod marks;
 pub(crate) mod network;
 pub(crate) mod slot;
 
+use std::collections::BTreeMap;
 use std::task::Waker;
 
+use buckets::BucketState;
 use machine::NodeState;
 use marks::Marks;
 use network::Net;
@@ -29,6 +32,7 @@ pub(crate) struct State {
     pub(crate) trace: Trace,
     pub(crate) nodes: Vec<NodeState>,
     pub(crate) net: Net,
+    pub(crate) buckets: BTreeMap<String, BucketState>,
     pub(crate) marks: Marks,
     pub(crate) failure: Option<Failure>,
     /// The run has ended, and nothing changes its result any more.
@@ -54,6 +58,7 @@ impl State {
             is_exact: false,
             nodes: vec![driver],
             net: Net::default(),
+            buckets: BTreeMap::new(),
             failure: None,
             over: false,
             driver: None,

@@ -5,5 +5,6 @@ mod disk;
 mod double;
 mod mini_cluster;
 mod net;
+mod objects;
 mod stepped;
 mod world;

@@ -1,0 +1,125 @@
+//! The buckets of the object store, as plain data. They belong to no node, and survive every crash.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use bytes::Bytes;
+
+use crate::entropy::Ratio;
+
+/// What goes wrong with the calls to a bucket. The default is nothing.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct StoreFaults {
+    /// The store does not answer: every call fails after its timeout, without effect.
+    pub is_away: bool,
+    /// The store refuses every call, as it does once the keys have expired.
+    pub refuses_keys: bool,
+    /// How often a call fails without effect, as with status 503.
+    pub errors: Ratio,
+    /// How often a write or a deletion times out, and yet takes effect, before or after that.
+    pub late_writes: Ratio,
+    /// How often the body of an answer is cut short.
+    pub cut_bodies: Ratio,
+    /// The longest time that is added to a call.
+    pub slowdown: Duration,
+}
+
+impl Default for StoreFaults {
+    fn default() -> StoreFaults {
+        StoreFaults {
+            is_away: false,
+            refuses_keys: false,
+            errors: Ratio::ZERO,
+            late_writes: Ratio::ZERO,
+            cut_bodies: Ratio::ZERO,
+            slowdown: Duration::ZERO,
+        }
+    }
+}
+
+/// What happened to a bucket so far.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct StoreStats {
+    /// Requests of all kinds.
+    pub calls: u64,
+    /// Reads that returned bytes.
+    pub reads: u64,
+    /// The bytes that they returned.
+    pub bytes_read: u64,
+    /// Calls that failed without effect.
+    pub errors: u64,
+    /// Writes and deletions that failed and took effect.
+    pub late_writes: u64,
+    /// Answers that were cut short.
+    pub cut_bodies: u64,
+}
+
+/// A write or a deletion that a node asked for.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct StoreChange {
+    /// The key in the bucket, with the prefix of the store's location.
+    pub key: String,
+    /// What was written. A deletion has none.
+    pub content: Option<Bytes>,
+    /// The name of the node.
+    pub node: String,
+    /// When the node sent the request.
+    pub sent_at: Duration,
+    /// When the change takes effect.
+    pub at: Duration,
+    /// Whether the node was told that the call had failed.
+    pub is_late: bool,
+}
+
+pub(crate) struct Object {
+    pub(crate) content: Bytes,
+    pub(crate) written_at: Duration,
+}
+
+#[derive(Default)]
+pub(crate) struct BucketState {
+    pub(crate) objects: BTreeMap<String, Object>,
+    /// The changes that are on their way, in the order in which they arrive. They arrive even if
+    /// their sender dies.
+    pub(crate) in_flight: Vec<StoreChange>,
+    /// The changes that have arrived and that nobody has taken, if somebody asked for them.
+    pub(crate) history: Option<Vec<StoreChange>>,
+    pub(crate) faults: StoreFaults,
+    /// By node. They replace the faults of the bucket.
+    pub(crate) node_faults: BTreeMap<usize, StoreFaults>,
+    pub(crate) stats: StoreStats,
+}
+
+impl BucketState {
+    pub(crate) fn faults_of(&self, node: usize) -> StoreFaults {
+        self.node_faults.get(&node).copied().unwrap_or(self.faults)
+    }
+
+    pub(crate) fn send(&mut self, change: StoreChange) {
+        let place = self.in_flight.partition_point(|sent| sent.at <= change.at);
+        self.in_flight.insert(place, change);
+    }
+
+    /// Applies the changes that have arrived by `now`.
+    pub(crate) fn advance(&mut self, now: Duration) {
+        let arrived = self.in_flight.partition_point(|change| change.at <= now);
+        for change in self.in_flight.drain(..arrived) {
+            match &change.content {
+                Some(content) => {
+                    let object = Object {
+                        content: content.clone(),
+                        written_at: change.at,
+                    };
+                    self.objects.insert(change.key.clone(), object);
+                }
+                None => {
+                    self.objects.remove(&change.key);
+                }
+            }
+
+            if let Some(history) = &mut self.history {
+                history.push(change);
+            }
+        }
+    }
+}
