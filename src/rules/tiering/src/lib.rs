@@ -1,1 +1,25 @@
-//! The rules of tiered storage: what lies in the store, what to copy and what to delete.
+//! The rules of tiered storage (KIP-405): what lies in the store, what to copy and what to delete.
+//!
+//! Replaying the [`Record`]s of a partition gives its [`Catalogue`]. A [`Replica`] joins that with
+//! a log, and makes the decisions: `copy`, `retention` and `removal`. None of them keeps state, so
+//! a new leader decides as the old one would have.
+
+mod catalogue;
+mod copy;
+mod history;
+mod record;
+mod removal;
+mod replica;
+mod restore;
+mod retention;
+mod segment;
+
+pub use catalogue::{Catalogue, Part};
+pub use copy::CopyLag;
+pub use history::History;
+pub use record::{BadRecord, Change, METADATA_TOPIC, Record, metadata_partition};
+pub use removal::{Reason, Removal};
+pub use replica::{LocalSegment, Replica};
+pub use restore::{RESTORED_EPOCH, newest_run};
+pub use retention::Retention;
+pub use segment::{RemoteSegment, SegmentId, SegmentState, Source};

@@ -34,8 +34,12 @@ pub struct Log {
     pub(crate) topic_id: TopicId,
     pub(crate) config: LogConfig,
     pub(crate) writer: Writer,
-    /// The log start offset. It may lie inside the first segment.
+    /// The first offset on this disk. It may lie inside the first segment.
     pub(crate) start: Offset,
+    /// The log start offset, if the records from there up to `start` are in an object store.
+    pub(crate) remote_start: Option<Offset>,
+    /// Whether the directory may have a file about such records.
+    pub(crate) has_remote_files: bool,
     /// The segments before the active one, oldest first.
     pub(crate) rolled: Arc<Vec<Arc<Segment>>>,
     pub(crate) active: Segment,
@@ -247,6 +251,7 @@ impl Log {
             damaged: self.damaged.clone(),
             transactions: self.producers.transactions().clone(),
             producers: self.producers.summary(),
+            local_start: self.start,
             log_start_offset: self.log_start_offset(),
             log_end_offset: self.log_end_offset(),
         })

@@ -4,6 +4,11 @@ use milena_types::{Offset, PartitionIndex, TopicName, Uuid};
 
 /// The file with the start offsets of the leader epochs.
 pub const LEADER_EPOCH_CHECKPOINT: &str = "leader-epoch-checkpoint";
+/// The file with the log start offset and the older leader epochs of a log whose first records lie
+/// only in an object store.
+pub const REMOTE_PART: &str = "remote-part-checkpoint";
+/// The next content of [`REMOTE_PART`], while the log restarts after records in the store.
+pub const REMOTE_PART_NEXT: &str = "remote-part-checkpoint.next";
 /// The file with the topic id.
 pub const PARTITION_METADATA: &str = "partition.metadata";
 /// An empty file that exists from before a truncation until that is durable. It is never synced:

@@ -16,6 +16,7 @@ mod below_start;
 mod rebuild;
 pub mod recovery;
 mod reindex;
+mod remote_part;
 mod unchanged;
 pub(crate) mod unexpected_files;
 
@@ -33,8 +34,8 @@ use crate::files::partition_metadata;
 use crate::journal::marker;
 use crate::log::FileState;
 use crate::names::{
-    DELETED_SUFFIX, LEADER_EPOCH_CHECKPOINT, LOG_STARTS, SegmentFile, TRUNCATING, base_of, join,
-    segment_file, segment_of,
+    DELETED_SUFFIX, LEADER_EPOCH_CHECKPOINT, LOG_STARTS, REMOTE_PART, SegmentFile, TRUNCATING,
+    base_of, join, segment_file, segment_of,
 };
 use crate::open::rebuild::Findings;
 use crate::open::recovery::{Damage, Plan, plan};
@@ -140,6 +141,11 @@ impl Log {
             files.entries = list_entries(disk, dir).await?;
         }
 
+        let local_start = points.log_starts().get(dir);
+        if remote_part::resume_restart(disk, dir, &files.entries, local_start).await? {
+            files.entries = list_entries(disk, dir).await?;
+        }
+
         for _ in 0..READS_MAX {
             if let Some(opened) = Log::open_once(disk, points, dir, &files, config, now).await? {
                 return Ok(opened);
@@ -202,6 +208,7 @@ impl Log {
             return Err(incomplete(dir, &found, recovery_point));
         };
 
+        let remote = remote_part::read_listed(disk, dir, entries, REMOTE_PART).await?;
         let (mut found, below) = opener
             .find_served(entries, &bases, start, is_clean)
             .await
@@ -238,6 +245,10 @@ impl Log {
             .begin_at(&mut log, start, below)
             .await
             .map_err(io("starting over at its log start failed"))?;
+        if let Some(remote) = &remote {
+            log.has_remote_files = true;
+            log.continue_from(remote);
+        }
         log.correct_epochs(found.stored_epochs.as_ref())
             .await
             .map_err(io("writing its leader epochs failed"))?;
@@ -306,6 +317,7 @@ impl Log {
             .map_or(active.base, |first| first.base);
 
         Ok(Some(LogView {
+            local_start: start,
             log_start_offset: LogStartOffset(start),
             log_end_offset: LogEndOffset(active.end),
             rolled: Arc::new(found.segments.into_iter().map(Arc::new).collect()),
@@ -543,6 +555,8 @@ impl Opener<'_> {
             config: self.config,
             writer: Writer::new(points.clone(), self.dir),
             start: rolled.first().map_or(active.base, |first| first.base),
+            remote_start: None,
+            has_remote_files: false,
             rolled: Arc::new(rolled.into_iter().map(Arc::new).collect()),
             active,
             active_created: self.now,

@@ -10,8 +10,8 @@ use milena_types::Offset;
 use crate::clean::{CLEANED, SWAP};
 use crate::journal::is_marker;
 use crate::names::{
-    ASIDE_SUFFIX, DELETED_SUFFIX, LEADER_EPOCH_CHECKPOINT, PARTITION_METADATA, SegmentFile,
-    TRUNCATING, is_aside, join, segment_file, segment_of,
+    ASIDE_SUFFIX, DELETED_SUFFIX, LEADER_EPOCH_CHECKPOINT, PARTITION_METADATA, REMOTE_PART,
+    REMOTE_PART_NEXT, SegmentFile, TRUNCATING, is_aside, join, segment_file, segment_of,
 };
 use crate::segment::remove::remove_segment;
 
@@ -91,7 +91,7 @@ pub(crate) fn is_known(name: &str) -> bool {
     {
         return true;
     }
-    if is_marker(name) {
+    if is_marker(name) || [REMOTE_PART, REMOTE_PART_NEXT].contains(&whole) {
         return true;
     }
 

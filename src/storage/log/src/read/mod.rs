@@ -3,6 +3,7 @@
 mod aborted;
 mod batches;
 pub(crate) mod chain;
+pub(crate) mod closed;
 mod timestamps;
 pub(crate) mod view;
 pub(crate) mod walk;

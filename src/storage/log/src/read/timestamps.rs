@@ -21,7 +21,7 @@ impl LogView {
         timestamp: Timestamp,
         below: Offset,
     ) -> Result<Option<(Timestamp, Offset, LeaderEpoch)>, ReadError> {
-        let served_from = self.log_start_offset.offset();
+        let served_from = self.local_start;
         for segment in self.segments().filter(|segment| segment.base < below) {
             if segment
                 .max_timestamp()
@@ -59,7 +59,7 @@ impl LogView {
         off_lane: &OffLane,
         below: Offset,
     ) -> Result<Option<(Timestamp, Offset, LeaderEpoch)>, ReadError> {
-        let served_from = self.log_start_offset.offset();
+        let served_from = self.local_start;
         let mut best: Option<(Timestamp, Offset, &Segment)> = None;
         for segment in self.segments() {
             if segment.base >= below || segment.size == 0 {

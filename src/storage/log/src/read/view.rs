@@ -26,7 +26,8 @@ pub struct LogView {
     pub(crate) epochs: Arc<LeaderEpochs>,
     pub(crate) transactions: Arc<Transactions>,
     pub(crate) damaged: Arc<Damaged>,
-    /// The log start offset.
+    pub(crate) local_start: Offset,
+    /// The log start offset. In a tiered log it may be below [`LogView::local_start`].
     pub log_start_offset: LogStartOffset,
     /// The log end offset.
     pub log_end_offset: LogEndOffset,
@@ -75,7 +76,7 @@ impl LogView {
         self.damaged
             .ranges()
             .last()
-            .is_some_and(|range| range.end > self.log_start_offset.offset())
+            .is_some_and(|range| range.end > self.local_start)
     }
 
     /// The leader epoch of the record at `offset`.
@@ -146,7 +147,7 @@ impl LogView {
 
     /// The segment that contains `offset`, or would contain it.
     pub(crate) fn segment_of(&self, offset: Offset) -> Result<&Segment, ReadError> {
-        let start = self.log_start_offset.offset();
+        let start = self.local_start;
         let end = self.log_end_offset.offset();
         if offset < start || offset > end {
             return Err(ReadError::OffsetOutOfRange { offset, start, end });

@@ -64,8 +64,7 @@ impl Log {
         } in scrubbed.damage
         {
             always!(offsets.start >= base && offsets.end <= end);
-            let is_known =
-                self.damaged.covers(&offsets) || offsets.end <= self.log_start_offset().offset();
+            let is_known = self.damaged.covers(&offsets) || offsets.end <= self.start;
             if !is_known {
                 reachable!("log: the scrubber found damage");
                 tracing::error!(

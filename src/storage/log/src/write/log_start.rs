@@ -27,7 +27,7 @@ pub fn below_start(bases: &[Offset], start: Offset) -> usize {
 impl Log {
     /// The log start offset.
     pub fn log_start_offset(&self) -> LogStartOffset {
-        LogStartOffset(self.start)
+        LogStartOffset(self.remote_start.unwrap_or(self.start))
     }
 
     /// Raises the log start offset to `to`, durably, and returns the new one. Does nothing if the
@@ -51,6 +51,24 @@ impl Log {
             high_watermark <= self.active.end,
             "the high watermark is not above the log end offset"
         );
+        if to <= self.log_start_offset().offset() {
+            return Ok(self.log_start_offset());
+        }
+
+        if to < self.start {
+            self.write_remote_part(to, self.start).await?;
+            return Ok(self.log_start_offset());
+        }
+
+        self.drop_remote_part().await?;
+        self.raise_local_start(to).await
+    }
+
+    /// Raises the first offset on this disk to `to`, durably.
+    pub(crate) async fn raise_local_start(
+        &mut self,
+        to: Offset,
+    ) -> Result<LogStartOffset, LogError> {
         if to <= self.start {
             return Ok(self.log_start_offset());
         }
@@ -86,6 +104,16 @@ impl Log {
     /// unchanged.
     pub async fn restart_at(&mut self, at: Offset) -> Result<(), LogError> {
         self.check_no_pending_syncs()?;
+        self.drop_remote_part().await?;
+        self.restart_with(at, Producers::default()).await
+    }
+
+    /// The steps of a restart at `at`, after which the log knows `producers`.
+    pub(crate) async fn restart_with(
+        &mut self,
+        at: Offset,
+        producers: Producers,
+    ) -> Result<(), LogError> {
         always!(
             at > self.active.end,
             "a log restarts only above its end offset, not at {at}"
@@ -98,9 +126,9 @@ impl Log {
         // after a crash from here on, the log ends below its start offset, and the next opening
         // restarts it there
         points.log_starts().set(&self.dir, at);
-        let mut begun = self.start_durably_at(at).await;
+        let mut begun = self.start_durably_at(at, &producers).await;
         if points.reserve().release_if_full(&begun).await {
-            begun = self.start_durably_at(at).await;
+            begun = self.start_durably_at(at, &producers).await;
         }
 
         if begun.as_ref().is_err_and(crate::is_no_space) {
@@ -137,13 +165,17 @@ impl Log {
         Ok(())
     }
 
-    async fn start_durably_at(&mut self, at: Offset) -> io::Result<Vec<Offset>> {
+    async fn start_durably_at(
+        &mut self,
+        at: Offset,
+        producers: &Producers,
+    ) -> io::Result<Vec<Offset>> {
         self.prepare_change().await?;
         self.writer.points().log_starts().flush().await?;
-        self.restart_empty(at).await
+        self.restart_empty_with(at, producers).await
     }
 
-    /// Sets the log start offset to `start`, which is already durable.
+    /// Sets the first offset on this disk to `start`, which is already durable.
     pub(crate) fn start_at(&mut self, start: Offset) {
         always!(start >= self.start, "the log start offset never decreases");
         always!(
@@ -151,7 +183,8 @@ impl Log {
             "the log start offset is not above the log end offset"
         );
         self.start = start;
-        Arc::make_mut(&mut self.epochs).truncate_from_start(start);
+        let log_start = self.log_start_offset().offset();
+        Arc::make_mut(&mut self.epochs).truncate_from_start(log_start);
         self.check_invariants();
     }
 
@@ -159,6 +192,14 @@ impl Log {
     /// truncation left it with an end offset below its start offset. Durable when it returns.
     /// Returns the old segments, which the caller removes.
     pub(crate) async fn restart_empty(&mut self, start: Offset) -> io::Result<Vec<Offset>> {
+        self.restart_empty_with(start, &Producers::default()).await
+    }
+
+    async fn restart_empty_with(
+        &mut self,
+        start: Offset,
+        producers: &Producers,
+    ) -> io::Result<Vec<Offset>> {
         always!(
             self.active.end < start,
             "the log has no records above its start offset"
@@ -176,8 +217,7 @@ impl Log {
 
         // with this snapshot, segments that come back below the start are not read for their
         // producers
-        let mut files =
-            snapshots::write(&self.disk, &self.dir, start, &Producers::default()).await?;
+        let mut files = snapshots::write(&self.disk, &self.dir, start, producers).await?;
         files.push(file.clone());
         for result in self.disk.sync_many(&files).await {
             result?;
@@ -186,7 +226,7 @@ impl Log {
         self.disk.sync_dir(&self.dir).await?;
 
         // until here, a full disk leaves the log unchanged
-        self.producers = Producers::default();
+        self.producers = producers.clone();
         let empty = Segment::empty(start, file, self.config.index_interval_bytes);
         let active = std::mem::replace(&mut self.active, empty);
         let rolled = std::mem::take(&mut self.rolled);
@@ -208,6 +248,7 @@ impl Log {
         self.unsynced.clear();
         self.unsynced_dirs.clear();
         self.start = start;
+        self.remote_start = None;
 
         // the next records have their own epoch
         self.epochs = Arc::default();

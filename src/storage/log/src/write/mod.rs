@@ -12,4 +12,5 @@ mod replay;
 pub(crate) mod retain;
 pub mod roll;
 pub(crate) mod snapshots;
+pub(crate) mod tiered;
 mod truncate;

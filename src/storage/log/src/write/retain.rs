@@ -91,7 +91,7 @@ impl Log {
         })
     }
 
-    fn segments(&self) -> impl Iterator<Item = &Segment> {
+    pub(crate) fn segments(&self) -> impl Iterator<Item = &Segment> {
         self.rolled
             .iter()
             .map(|segment| &**segment)
@@ -118,7 +118,7 @@ impl Log {
         Ok(true)
     }
 
-    fn fence_retention(&mut self, error: io::Error) -> LogError {
+    pub(crate) fn fence_retention(&mut self, error: io::Error) -> LogError {
         self.fence(format!("rolling a segment failed: {error}"));
         LogError::Io {
             dir: self.dir.clone(),
@@ -128,7 +128,7 @@ impl Log {
     }
 
     /// Removes the `count` oldest segments from the view for readers.
-    fn detach(&mut self, count: usize) -> Vec<Offset> {
+    pub(crate) fn detach(&mut self, count: usize) -> Vec<Offset> {
         always!(
             count <= self.rolled.len(),
             "the active segment is never detached"
@@ -152,7 +152,7 @@ impl Log {
 
     /// Queues the files of removed segments for deletion. After an error, the next retention run or
     /// the next opening of the log retries. Returns whether all files were renamed.
-    async fn queue_deletions(&mut self) -> bool {
+    pub(crate) async fn queue_deletions(&mut self) -> bool {
         if self.gone.is_empty() {
             return true;
         }

@@ -23,7 +23,7 @@ use crate::producers::{BadSnapshot, Producers};
 
 /// The maximum size of a snapshot, as in Kafka, which reads it into one buffer. It is enough for
 /// millions of producers.
-const SNAPSHOT_MAX: u64 = i32::MAX as u64;
+pub(crate) const SNAPSHOT_MAX: u64 = i32::MAX as u64;
 
 /// Writes a snapshot of `producers` at `offset`. The caller syncs the returned files. If a file
 /// already has the same content, a power loss during the write does not damage it. That matters
@@ -174,7 +174,8 @@ pub(crate) async fn remove_batches(
     remove(disk, &path).await
 }
 
-async fn remove(disk: &Arc<dyn Disk>, path: &str) -> io::Result<()> {
+/// Removes the file at `path`, if there is one.
+pub(crate) async fn remove(disk: &Arc<dyn Disk>, path: &str) -> io::Result<()> {
     match disk.remove(path).await {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
         _ => Ok(()),

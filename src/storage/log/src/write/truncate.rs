@@ -24,7 +24,7 @@ impl Log {
     /// is the log start offset, because then no record stays.
     pub async fn truncate_to(&mut self, offset: Offset) -> Result<LogEndOffset, LogError> {
         self.check_no_pending_syncs()?;
-        let start = self.log_start_offset().offset();
+        let start = self.local_start();
         if offset < start {
             return Err(LogError::TruncateBelowStart {
                 dir: self.dir.clone(),

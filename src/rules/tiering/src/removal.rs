@@ -1,0 +1,119 @@
+//! Decides which segments are removed from the store.
+//!
+//! A broker may act on old metadata: it may have been deposed, or not know a new topic yet. So each
+//! decision comes with the offset of the metadata log that it rests on, and leaves out segments
+//! whose broker had seen more.
+
+use std::sync::Arc;
+
+use milena_types::{Offset, Timestamp};
+
+use crate::catalogue::Catalogue;
+use crate::replica::Replica;
+use crate::retention::{Retention, newest_of};
+use crate::segment::{RemoteSegment, SegmentState};
+
+/// Why a segment is removed.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Reason {
+    /// An earlier removal did not finish.
+    Interrupted,
+    /// Its upload failed, or its leader was replaced during it.
+    Unfinished,
+    /// It ends at or below the log start offset.
+    BelowStart,
+    /// Another segment has all its records.
+    Covered,
+    /// An unclean election has replaced all its records.
+    Unreferenced,
+    /// Its topic was deleted, or has switched tiering off.
+    Dropped,
+}
+
+/// A segment to remove.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Removal {
+    /// The segment.
+    pub segment: Arc<RemoteSegment>,
+    /// The reason.
+    pub reason: Reason,
+}
+
+impl Catalogue {
+    /// The removal of all segments, for a topic that is deleted or not tiered at `metadata_offset`.
+    pub fn drop_all(&self, metadata_offset: Offset) -> Vec<Removal> {
+        self.removals(metadata_offset, |_| Some(Reason::Dropped))
+    }
+
+    /// The removals that `reason_for` asks for, oldest first: an interrupted series of them leaves
+    /// no gap in the log.
+    fn removals(
+        &self,
+        metadata_offset: Offset,
+        reason_for: impl Fn(&RemoteSegment) -> Option<Reason>,
+    ) -> Vec<Removal> {
+        let mut removals = Vec::new();
+        for segment in self.segments() {
+            if segment.metadata_offset <= metadata_offset
+                && let Some(reason) = reason_for(segment)
+            {
+                let segment = segment.clone();
+                removals.push(Removal { segment, reason });
+            }
+        }
+
+        removals.sort_by_key(|removal| removal.segment.end);
+        removals
+    }
+}
+
+impl Replica<'_> {
+    /// The segments that the log does not need. This replica leads at `metadata_offset`, and has no
+    /// upload under way.
+    pub fn removals(
+        &self,
+        metadata_offset: Offset,
+        retention: Retention,
+        now: Timestamp,
+    ) -> Vec<Removal> {
+        self.catalogue
+            .removals(metadata_offset, |segment| match segment.state {
+                SegmentState::CopyStarted => Some(Reason::Unfinished),
+                SegmentState::CopyFinished => self.why_unneeded(segment, retention, now),
+                SegmentState::DeleteStarted => Some(Reason::Interrupted),
+                SegmentState::DeleteFinished => None,
+            })
+    }
+
+    fn why_unneeded(
+        &self,
+        segment: &RemoteSegment,
+        retention: Retention,
+        now: Timestamp,
+    ) -> Option<Reason> {
+        // also one that no read would choose, because another overlaps it (KAFKA-16511)
+        if segment.end <= self.history.start {
+            return Some(Reason::BelowStart);
+        }
+
+        let first_served = segment.start.max(self.history.start);
+        if self.history.shared_end(segment) > first_served {
+            return self.is_covered(segment).then_some(Reason::Covered);
+        }
+
+        // A leader that has lost its disk must not empty the store as well: the records can still
+        // be restored from there. They stay until the log has others at their offsets.
+        let is_replaced = segment.end <= self.high_watermark;
+        let can_go = is_replaced || retention.has_expired(newest_of(segment), now);
+        (can_go && self.history.knows(first_served)).then_some(Reason::Unreferenced)
+    }
+
+    /// Whether another segment has all records of `segment`. Of two with the same offsets, every
+    /// leader keeps the same one.
+    fn is_covered(&self, segment: &RemoteSegment) -> bool {
+        let rank = |segment: &RemoteSegment| (segment.end.since(segment.start), segment.id.id);
+        self.catalogue.containing(segment.start).any(|other| {
+            rank(other) > rank(segment) && self.history.shared_end(other) >= segment.end
+        })
+    }
+}
