@@ -15,6 +15,7 @@
 //!   client.
 //! - [`TopicConfig`], [`validate_topic_config`]: the typed configuration of a topic.
 //! - [`TopicConfig::stored`]: the same for a stored configuration, which may be invalid.
+//! - [`TieringConfig`], [`TopicTiering`]: tiered storage on a node and for a topic.
 //! - [`GroupConfig`]: the typed configuration of a consumer, share or streams group.
 //! - [`ClientMetricsConfig`]: a subscription to the metrics of clients.
 //! - [`Dynamic`], [`RunningConfig`]: configuration that is changed while brokers run.
@@ -40,6 +41,7 @@ mod sources;
 mod stored;
 mod subject_strategy;
 mod suggest;
+mod tiering;
 mod topic;
 mod unknown_keys;
 mod value;
@@ -90,6 +92,8 @@ pub use sources::providers::{ConfigSources, resolve_providers};
 pub use stored::dynamic::Dynamic;
 pub use stored::topic::StoredConfig;
 pub use subject_strategy::SubjectStrategy;
+pub use tiering::node::{TieringConfig, TieringLimits};
+pub use tiering::topic::{RESTORE_FROM, RestoreSource, TopicTiering};
 pub use topic::{
     CleanupPolicy, StoredCompression, ThrottledReplicas, TopicConfig, validate_topic_config,
 };

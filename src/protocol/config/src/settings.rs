@@ -6,7 +6,7 @@ use std::fmt;
 use std::time::Duration;
 
 use crate::key::{Key, Kind};
-use crate::keys::listener_key;
+use crate::keys::{is_of_object_store, listener_key};
 use crate::origin::Origin;
 use crate::value::Value;
 use crate::{ConfigError, InvalidConfig, broker_key, unknown_keys};
@@ -28,6 +28,8 @@ pub struct Settings {
     set: BTreeMap<&'static str, (String, Origin)>,
     /// The settings of single listeners, by full key: `listener.name.NAME.KEY`.
     of_listeners: BTreeMap<String, (String, Origin)>,
+    /// The settings with a prefix of tiered storage, by full key. They are never shown.
+    of_store: BTreeMap<String, (String, Origin)>,
 }
 
 impl Settings {
@@ -84,6 +86,12 @@ impl Settings {
             value,
             origin,
         } = setting;
+
+        if is_of_object_store(&name) {
+            let value = value.trim().to_owned();
+            self.of_store.insert(name, (value, origin));
+            return Ok(());
+        }
 
         let of_listener = listener_key(&name);
         let Some(key) = of_listener.or_else(|| broker_key(&name)) else {
@@ -171,6 +179,24 @@ impl Settings {
         self.of_listeners
             .iter()
             .map(|(name, (value, origin))| (name.as_str(), value.as_str(), origin))
+    }
+
+    /// The settings with a prefix of tiered storage: full key, value and origin.
+    pub(crate) fn of_store(&self) -> impl Iterator<Item = (&str, &str, &Origin)> {
+        self.of_store
+            .iter()
+            .map(|(name, (value, origin))| (name.as_str(), value.as_str(), origin))
+    }
+
+    /// Whether topics can use tiered storage. Kafka's switch decides if it is set.
+    pub(crate) fn has_tiering(&self) -> bool {
+        const SWITCH: &str = "remote.log.storage.system.enable";
+
+        if self.get(SWITCH).is_some() {
+            return flag(self, SWITCH);
+        }
+        self.get("milena.remote.storage.url")
+            .is_some_and(|url| !url.is_empty())
     }
 
     /// The value and origin of `name`, a key with the prefix of a listener.

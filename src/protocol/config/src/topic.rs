@@ -6,6 +6,7 @@ use milena_types::{NodeId, PartitionIndex, Timestamp};
 
 use crate::key::Key;
 use crate::node_limits::check_log;
+use crate::tiering::topic::{RESTORE_FROM, RestoreSource, TopicTiering, local_limit};
 use crate::value::Value;
 use crate::{ConfigError, InvalidConfig, Settings, SubjectStrategy, topic_key};
 
@@ -128,6 +129,8 @@ pub struct TopicConfig {
     pub key_schemas: Option<SubjectStrategy>,
     /// `confluent.value.subject.name.strategy`, if `confluent.value.schema.validation` is true.
     pub value_schemas: Option<SubjectStrategy>,
+    /// `remote.*` and `local.retention.*`.
+    pub tiering: TopicTiering,
 }
 
 impl TopicConfig {
@@ -189,13 +192,9 @@ impl TopicConfig {
 /// show them.
 pub fn validate_topic_config(name: &str, value: &str) -> Result<(), InvalidConfig> {
     let key = topic_key(name).ok_or_else(|| InvalidConfig::UnknownKey(name.to_owned()))?;
-    let value = Value::parse(key, value)?;
-    if name == "remote.storage.enable" && value == Value::Boolean(true) {
-        return Err(InvalidConfig::Conflict(
-            "Tiered Storage functionality is disabled in the broker. Topic cannot be configured \
-             with remote log storage."
-                .to_owned(),
-        ));
+    Value::parse(key, value)?;
+    if name == RESTORE_FROM {
+        value.parse::<RestoreSource>()?;
     }
 
     Ok(())
@@ -210,7 +209,33 @@ pub(crate) fn check_topic(settings: &Settings, config: &TopicConfig) -> Result<(
             config.min_compaction_lag_ms, config.max_compaction_lag_ms
         )));
     }
+
+    if config.tiering.is_enabled {
+        check_tiered(settings, config)?;
+    }
     Ok(())
+}
+
+fn check_tiered(settings: &Settings, config: &TopicConfig) -> Result<(), InvalidConfig> {
+    if !settings.has_tiering() {
+        return Err(InvalidConfig::Conflict(
+            "Tiered Storage functionality is disabled in the broker. Topic cannot be configured \
+             with remote log storage."
+                .to_owned(),
+        ));
+    }
+
+    if config.cleanup_policy.compact {
+        return Err(InvalidConfig::Conflict(
+            "Remote log storage only supports topics with cleanup.policy=delete or cleanup.policy \
+             being an empty list."
+                .to_owned(),
+        ));
+    }
+
+    config
+        .tiering
+        .check_retention(config.retention_ms, config.retention_bytes)
 }
 
 /// The sources of a topic's values.
@@ -280,6 +305,23 @@ impl Lookup<'_> {
             value_schemas: self
                 .flag("confluent.value.schema.validation")
                 .then(|| SubjectStrategy::of(&self.value("confluent.value.subject.name.strategy"))),
+            tiering: self.tiering(),
+        }
+    }
+
+    fn tiering(&self) -> TopicTiering {
+        let local = |local, total| local_limit(self.number(local), self.number(total));
+        let source = self.own(RESTORE_FROM);
+
+        TopicTiering {
+            is_enabled: self.flag("remote.storage.enable"),
+            is_copy_disabled: self.flag("remote.log.copy.disable"),
+            deletes_on_disable: self.flag("remote.log.delete.on.disable"),
+            local_retention_ms: local("local.retention.ms", "retention.ms"),
+            local_retention_bytes: local("local.retention.bytes", "retention.bytes"),
+            copy_lag_ms: self.number("remote.copy.lag.ms"),
+            copy_lag_bytes: self.number("remote.copy.lag.bytes"),
+            restored_from: source.and_then(|source| source.text()?.parse().ok()),
         }
     }
 
@@ -538,7 +580,6 @@ mod tests {
             "Invalid value shred for configuration cleanup.policy: String must be one of: compact, \
              delete"
         );
-        assert!(refused("remote.storage.enable", "true").contains("Tiered Storage"));
         assert!(refused("leader.replication.throttled.replicas", "1:x").contains("[partitionId]"));
         assert!(validate_topic_config("leader.replication.throttled.replicas", "*").is_ok());
         assert!(validate_topic_config("leader.replication.throttled.replicas", "0:1,1:2").is_ok());

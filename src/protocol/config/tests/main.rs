@@ -2,5 +2,6 @@
 
 mod listeners;
 mod server;
+mod tiering;
 mod variables;
 mod verdicts;

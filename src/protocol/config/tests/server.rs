@@ -498,6 +498,7 @@ const SAMPLES: &[&str] = &[
     "PLAINTEXT://localhost:9092",
     "org.apache.kafka.common.replica.RackAwareReplicaSelector",
     "registry://:8081",
+    "s3://bucket",
     "FULL",
     "range",
     "disabled",
@@ -529,6 +530,9 @@ fn beside(name: &str) -> &'static str {
         | "sasl.mechanism.inter.broker.protocol" => SECURED,
         "sasl.mechanism.controller.protocol" => {
             "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:SASL_PLAINTEXT\nsasl.enabled.mechanisms=PLAIN\n"
+        }
+        name if name.starts_with("remote.log.") || name == "milena.remote.storage.cache.bytes" => {
+            "milena.remote.storage.url=file:///tier\n"
         }
         name if name.starts_with("ssl.") => "listeners=SSL://:1\nssl.keystore.location=/k\n",
         name if name.starts_with("milena.http.ssl.") => "milena.http.ssl.keystore.location=/k\n",
@@ -575,13 +579,14 @@ fn keys_have_an_effect_if_and_only_if_another_value_changes_the_configuration() 
     };
 
     // used before or after `ServerConfig` is built, or only checked against other settings
-    const ELSEWHERE: [&str; 6] = [
+    const ELSEWHERE: [&str; 7] = [
         "security.inter.broker.protocol",
         "config.providers",
         "cordoned.log.dirs",
         "group.coordinator.rebalance.protocols",
         "listener.security.protocol.map",
         "milena.connect.allowed.paths",
+        "remote.log.storage.manager.class.name",
     ];
 
     let mut wrong = Vec::new();

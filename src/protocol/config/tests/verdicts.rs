@@ -30,6 +30,10 @@ const INTENDED: &[(&str, &str)] = &[
         "only the StandardAuthorizer is built in",
     ),
     (
+        "remote.log.storage.system.enable=",
+        "a broker needs a store too; Kafka stops later",
+    ),
+    (
         "client.quota.callback.class=",
         "the quotas of a class would silently not apply",
     ),

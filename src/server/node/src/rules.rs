@@ -25,7 +25,7 @@ impl TopicRules {
 
 impl ConfigRules for TopicRules {
     fn check_topic(&self, overrides: &BTreeMap<String, String>) -> Result<(), String> {
-        self.check_topic_change(&BTreeMap::new(), overrides)
+        TopicConfig::check_new(&self.settings, overrides).map_err(|error| error.to_string())
     }
 
     fn check_topic_change(

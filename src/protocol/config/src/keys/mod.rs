@@ -33,14 +33,14 @@ const BROKER: [&[Key]; 7] = [
     transactions::KEYS,
 ];
 
-/// Prefixes of keys that Kafka passes on to a listener, a plug-in or a configuration provider,
-/// whatever follows.
-const OPEN_PREFIXES: [&str; 4] = [
-    "listener.name.",
-    "config.providers.",
-    "rlmm.config.",
-    "rsm.config.",
-];
+/// Prefixes of keys that Kafka passes on to a listener or a configuration provider, whatever
+/// follows.
+const OPEN_PREFIXES: [&str; 2] = ["listener.name.", "config.providers."];
+
+/// The prefix of the options of the object store.
+pub(crate) const STORE_OPTION_PREFIX: &str = "milena.remote.storage.option.";
+/// Prefixes of the keys for tiered storage that no table lists.
+const STORE_PREFIXES: [&str; 3] = [STORE_OPTION_PREFIX, "rlmm.config.", "rsm.config."];
 
 /// The prefix of settings for one listener. The listener's name follows in lower case.
 const LISTENER_PREFIX: &str = "listener.name.";
@@ -76,6 +76,7 @@ pub fn security_keys() -> impl Iterator<Item = &'static Key> {
         "milena.log.",
         "milena.metrics.max.series",
         "milena.registry.",
+        "milena.remote.",
         "milena.telemetry.",
     ];
 
@@ -210,7 +211,12 @@ pub(crate) fn group_key(name: &str) -> Option<&'static Key> {
 
 /// Whether `name` has a prefix under which Kafka accepts every key.
 pub(crate) fn is_open(name: &str) -> bool {
-    OPEN_PREFIXES.iter().any(|prefix| name.starts_with(prefix))
+    OPEN_PREFIXES.iter().any(|prefix| name.starts_with(prefix)) || is_of_object_store(name)
+}
+
+/// Whether `name` has one of the prefixes of tiered storage.
+pub(crate) fn is_of_object_store(name: &str) -> bool {
+    STORE_PREFIXES.iter().any(|prefix| name.starts_with(prefix))
 }
 
 /// Whether `name` was a key of an earlier Kafka release.

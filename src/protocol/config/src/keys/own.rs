@@ -297,6 +297,18 @@ pub(super) static KEYS: &[Key] = &[
         "The topic in which the Schema Registry stores schemas, and from which brokers validate \
          schema ids.",
     ),
+    key(
+        "milena.remote.storage.cache.bytes",
+        Kind::Long,
+        Text("67108864"),
+        AtLeast(65536),
+    )
+    .supported("The most memory for what a broker has read from the object store, in bytes."),
+    key("milena.remote.storage.url", Kind::Text, Null, Any).supported(
+        "The object store of tiered topics: `s3://bucket/prefix`, `gs://bucket/prefix`, \
+         `az://container/prefix` or `file:///directory`. Its keys and endpoint are set with \
+         `milena.remote.storage.option.NAME`.",
+    ),
     key("milena.sql.config", Kind::Text, Null, Any).supported(
         "The properties file of the SQL server that http.listeners starts, with the keys of \
          ksql-server.properties.",

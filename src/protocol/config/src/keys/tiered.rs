@@ -15,18 +15,27 @@ pub(super) static KEYS: &[Key] = &[
         Kind::Boolean,
         Text("false"),
         Any,
+    )
+    .supported(
+        "Whether an empty follower of a tiered partition starts after the last tiered offset, \
+         and not at the leader's first local one.",
     ),
     key(
         "remote.fetch.max.wait.ms",
         Kind::Int,
         Text("500"),
         AtLeast(1),
-    ),
+    )
+    .supported("The longest time that a fetch waits for the object store, in milliseconds."),
     key(
         "remote.list.offsets.request.timeout.ms",
         Kind::Long,
         Text("30000"),
         AtLeast(1),
+    )
+    .supported(
+        "The longest time that ListOffsets waits for the object store, in milliseconds, if the \
+         request has no timeout.",
     ),
     key(
         "remote.log.index.file.cache.total.size.bytes",
@@ -46,13 +55,18 @@ pub(super) static KEYS: &[Key] = &[
         Kind::Int,
         Text("10"),
         AtLeast(1),
+    )
+    .supported(
+        "The most segments that a broker copies to the object store at once. A change takes \
+         effect at the next start.",
     ),
     key(
         "remote.log.manager.copy.max.bytes.per.second",
         Kind::Long,
         Text("9223372036854775807"),
         AtLeast(1),
-    ),
+    )
+    .supported("The most bytes per second that a broker copies to the object store."),
     key(
         "remote.log.manager.copy.quota.window.num",
         Kind::Int,
@@ -76,6 +90,9 @@ pub(super) static KEYS: &[Key] = &[
         Kind::Long,
         Text("9223372036854775807"),
         AtLeast(1),
+    )
+    .supported(
+        "The most bytes per second that a broker reads from the object store for consumers.",
     ),
     key(
         "remote.log.manager.fetch.quota.window.num",
@@ -100,6 +117,10 @@ pub(super) static KEYS: &[Key] = &[
         Kind::Long,
         Text("30000"),
         AtLeast(1),
+    )
+    .supported(
+        "How often a leader looks for segments to copy to the object store or to delete there, \
+         in milliseconds.",
     ),
     key(
         "remote.log.manager.task.retry.backoff.max.ms",
@@ -107,6 +128,7 @@ pub(super) static KEYS: &[Key] = &[
         Text("30000"),
         AtLeast(1),
     )
+    .supported("The longest pause after a failure of the object store, in milliseconds.")
     .internal(),
     key(
         "remote.log.manager.task.retry.backoff.ms",
@@ -114,6 +136,7 @@ pub(super) static KEYS: &[Key] = &[
         Text("500"),
         AtLeast(1),
     )
+    .supported("The first pause after a failure of the object store, in milliseconds.")
     .internal(),
     key(
         "remote.log.manager.task.retry.jitter",
@@ -175,6 +198,10 @@ pub(super) static KEYS: &[Key] = &[
         Kind::Text,
         Null,
         NonEmpty,
+    )
+    .supported(
+        "Not needed. Only Aiven's io.aiven.kafka.tieredstorage.RemoteStorageManager is \
+         accepted, whose settings Milena understands.",
     ),
     key(
         "remote.log.storage.manager.class.path",
@@ -193,5 +220,9 @@ pub(super) static KEYS: &[Key] = &[
         Kind::Boolean,
         Text("false"),
         Any,
+    )
+    .supported(
+        "Whether topics can use tiered storage. If it is not set, milena.remote.storage.url \
+         switches it on. Controllers need one of the two as well.",
     ),
 ];

@@ -176,8 +176,16 @@ pub(super) static KEYS: &[Key] = &[
          means all.",
     ),
     key("local.retention.bytes", Kind::Long, Text("-2"), AtLeast(-2))
+    .supported(
+        "The size of a tiered partition on disk, in bytes, above which copied segments are \
+         deleted there. -2 means retention.bytes, and -1 no limit.",
+    )
         .broker(&[("log.local.retention.bytes", 1)]),
     key("local.retention.ms", Kind::Long, Text("-2"), AtLeast(-2))
+    .supported(
+        "How long the copied segments of a tiered partition stay on disk, in milliseconds. -2 \
+         means retention.ms, and -1 no limit.",
+    )
         .broker(&[("log.local.retention.ms", 1)]),
     key(
         "max.compaction.lag.ms",
@@ -233,6 +241,12 @@ pub(super) static KEYS: &[Key] = &[
          append (LogAppendTime).",
     )
     .broker(&[("log.message.timestamp.type", 1)]),
+    key("milena.remote.restore.from", Kind::Text, Null, Any)
+    .internal()
+    .supported(
+        "The directory in the object store, NAME-TOPICID, whose segments the topic begins with. \
+         `milena topic restore` sets it, and it never changes.",
+    ),
     key(
         "min.cleanable.dirty.ratio",
         Kind::Double,
@@ -256,17 +270,36 @@ pub(super) static KEYS: &[Key] = &[
         .supported("Whether the file of a new segment is allocated at its full size.")
         .broker(&[("log.preallocate", 1)]),
     key("remote.copy.lag.bytes", Kind::Long, Text("-1"), AtLeast(-1))
+    .supported(
+        "A closed segment is copied once this many bytes follow it, or remote.copy.lag.ms has \
+         passed. 0 means at once, and -1 local.retention.bytes.",
+    )
         .broker(&[("log.remote.copy.lag.bytes", 1)]),
     key("remote.copy.lag.ms", Kind::Long, Text("0"), AtLeast(-1))
+    .supported(
+        "A closed segment is copied once it is this many milliseconds old, or \
+         remote.copy.lag.bytes is reached. 0 means at once, and -1 local.retention.ms.",
+    )
         .broker(&[("log.remote.copy.lag.ms", 1)]),
-    key("remote.log.copy.disable", Kind::Boolean, Text("false"), Any),
+    key("remote.log.copy.disable", Kind::Boolean, Text("false"), Any)
+    .supported(
+        "Whether copying to the object store stops. What is there stays readable.",
+    ),
     key(
         "remote.log.delete.on.disable",
         Kind::Boolean,
         Text("false"),
         Any,
+    )
+    .supported(
+        "Whether switching remote.storage.enable off deletes the topic's objects. It cannot be \
+         switched off otherwise.",
     ),
-    key("remote.storage.enable", Kind::Boolean, Text("false"), Any),
+    key("remote.storage.enable", Kind::Boolean, Text("false"), Any)
+    .supported(
+        "Whether closed segments are copied to the object store, so that the disk needs to hold \
+         only the newest ones.",
+    ),
     key("retention.bytes", Kind::Long, Text("-1"), Any)
         .supported(
             "The largest size of a partition, in bytes, before old segments are deleted. -1 means \

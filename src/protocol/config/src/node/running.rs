@@ -8,7 +8,7 @@ use crate::settings::{flag, long};
 use crate::sources::providers::refuse_variable;
 use crate::{
     ConfigError, ConnectionsConfig, DeadLetterConfig, Dynamic, GroupConfig, SecurityConfig,
-    ServerConfig, Settings, TlsSettings, is_listener_rule,
+    ServerConfig, Settings, TieringLimits, TlsSettings, is_listener_rule,
 };
 
 /// The part of a broker's configuration that can change while it runs, except for its listeners.
@@ -26,6 +26,8 @@ pub struct RunningConfig {
     pub verifies_transactions: bool,
     /// `errors.deadletterqueue.*`.
     pub dead_letters: DeadLetterConfig,
+    /// The quotas and timeouts of tiered storage.
+    pub tiering: TieringLimits,
     /// The configuration of groups without their own.
     pub group_defaults: Arc<GroupConfig>,
     /// All settings in effect.
@@ -43,6 +45,7 @@ impl RunningConfig {
             producer_id_expiration_ms: long(&settings, "producer.id.expiration.ms"),
             verifies_transactions: flag(&settings, "transaction.partition.verification.enable"),
             dead_letters: DeadLetterConfig::new(&settings),
+            tiering: TieringLimits::new(&settings),
             group_defaults: Arc::new(GroupConfig::new(&settings, &Default::default())),
             settings,
         }

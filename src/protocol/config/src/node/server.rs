@@ -15,7 +15,7 @@ use crate::settings::{flag, int, long, millis, size};
 use crate::{
     ConfigError, ConnectionsConfig, GroupsConfig, HttpConfig, InvalidConfig, Listener, Origin,
     QuorumConfig, RegistryConfig, ReplicationConfig, SecurityConfig, Setting, Settings,
-    ShareConfig, TelemetryConfig, TopicConfig, TransactionsConfig,
+    ShareConfig, TelemetryConfig, TieringConfig, TopicConfig, TransactionsConfig,
 };
 
 /// A node's configuration.
@@ -111,6 +111,8 @@ pub struct ServerConfig {
     pub journal: JournalSettings,
     /// `milena.log.scrub.*`.
     pub scrubber: ScrubberConfig,
+    /// The object store of tiered topics. `None` if tiered storage is off.
+    pub tiering: Option<TieringConfig>,
     /// The limits for the metrics that clients push.
     pub telemetry: TelemetryConfig,
     /// `http.listeners` and `milena.http.*`.
@@ -296,6 +298,7 @@ impl ServerConfig {
                 .and_then(|files| usize::try_from(files).ok()),
             journal: JournalSettings::new(&settings),
             scrubber: ScrubberConfig::new(&settings),
+            tiering: TieringConfig::new(&settings, roles, &mut warnings)?,
             telemetry: TelemetryConfig::new(&settings),
             http: HttpConfig::new(&settings)?,
             registry: RegistryConfig::new(&settings)?,

@@ -7,10 +7,14 @@ use crate::value::Value;
 use crate::{InvalidConfig, topic_keys};
 
 /// The topic keys that determine which records are deleted, and when.
-pub(super) const DELETING: [&str; 5] = [
+pub(super) const DELETING: [&str; 9] = [
     "cleanup.policy",
     "delete.retention.ms",
+    "local.retention.bytes",
+    "local.retention.ms",
+    "milena.remote.restore.from",
     "min.compaction.lag.ms",
+    "remote.storage.enable",
     "retention.bytes",
     "retention.ms",
 ];

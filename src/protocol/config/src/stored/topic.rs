@@ -10,7 +10,7 @@ use crate::stored::dynamic::Dynamic;
 use crate::stored::readable::{DELETING, readable};
 use crate::topic::{Lookup, check_topic, validate_topic_config};
 use crate::value::Value;
-use crate::{InvalidConfig, Settings, TopicConfig, topic_key, topic_keys};
+use crate::{InvalidConfig, RESTORE_FROM, Settings, TopicConfig, topic_key, topic_keys};
 
 /// The configuration of a topic with stored settings.
 #[derive(Clone, PartialEq, Debug)]
@@ -35,7 +35,22 @@ impl TopicConfig {
         config.max_compaction_lag_ms = config
             .max_compaction_lag_ms
             .max(config.min_compaction_lag_ms);
+        // A default of the brokers can ask for compaction after a topic was tiered.
+        config.cleanup_policy.compact &= !config.tiering.is_enabled;
         StoredConfig { config, problems }
+    }
+
+    /// Checks the settings `own` of a topic that is being created.
+    pub fn check_new(
+        settings: &Settings,
+        own: &BTreeMap<String, String>,
+    ) -> Result<(), InvalidConfig> {
+        let (_, new) = check_values(settings, &BTreeMap::new(), own)?;
+        if new.tiering.restored_from.is_some() && !new.tiering.is_enabled {
+            let sentence = format!("{RESTORE_FROM} needs remote.storage.enable=true.");
+            return Err(InvalidConfig::Conflict(sentence));
+        }
+        Ok(())
     }
 
     /// Checks a change of a topic's settings from `before` to `after`. Invalid settings that were
@@ -45,26 +60,35 @@ impl TopicConfig {
         before: &BTreeMap<String, String>,
         after: &BTreeMap<String, String>,
     ) -> Result<(), InvalidConfig> {
-        for (name, value) in after {
-            if before.get(name) != Some(value) {
-                validate_topic_config(name, value)?;
-            }
-        }
+        let (old, new) = check_values(settings, before, after)?;
+        old.tiering.check_change(&new.tiering)
+    }
+}
 
-        let none = BTreeMap::new();
-        let dynamic = Dynamic {
-            own: &none,
-            cluster: &none,
-        };
-        let conflict = |own| {
-            let (config, _) = lenient(settings, dynamic, own);
-            check_topic(settings, &config).err()
-        };
-
-        match conflict(after) {
-            Some(new) if conflict(before).as_ref() != Some(&new) => Err(new),
-            _ => Ok(()),
+/// Refuses what is wrong with `after` and was not wrong with `before`. Returns the configurations
+/// that the two give.
+fn check_values(
+    settings: &Settings,
+    before: &BTreeMap<String, String>,
+    after: &BTreeMap<String, String>,
+) -> Result<(TopicConfig, TopicConfig), InvalidConfig> {
+    for (name, value) in after {
+        if before.get(name) != Some(value) {
+            validate_topic_config(name, value)?;
         }
+    }
+
+    let none = BTreeMap::new();
+    let dynamic = Dynamic {
+        own: &none,
+        cluster: &none,
+    };
+    let (old, _) = lenient(settings, dynamic, before);
+    let (new, _) = lenient(settings, dynamic, after);
+
+    match check_topic(settings, &new) {
+        Err(conflict) if check_topic(settings, &old).as_ref() != Err(&conflict) => Err(conflict),
+        _ => Ok((old, new)),
     }
 }
 
@@ -207,7 +231,9 @@ mod tests {
                 "{name}"
             );
 
-            let (inherited, _) = topic_key(name).unwrap().broker_synonyms()[0];
+            let Some(&(inherited, _)) = topic_key(name).unwrap().broker_synonyms().first() else {
+                continue;
+            };
             assert!(
                 stored(&[(inherited, "1 week")], &[]).config.deletes_nothing,
                 "{inherited}"
