@@ -90,6 +90,16 @@ pub(crate) const SHARE_LEADER_STEPS: [Step; 7] = [
         "a share partition was loaded with dead letters to write",
     ),
 ];
+/// The steps of tiered storage.
+pub(crate) const TIER_STEPS: [Step; 7] = [
+    step("copy", "tier: a copy was started"),
+    step("upload", "tier: a segment was uploaded"),
+    step("finish", "tier: a copy was finished"),
+    step("retention", "tier: retention raised the log start"),
+    step("delete", "tier: a deletion was started"),
+    step("download", "tier: a follower has downloaded its state"),
+    step("restart", "tier: a follower started from the store"),
+];
 
 #[cfg(test)]
 mod tests {

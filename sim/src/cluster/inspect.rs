@@ -99,6 +99,13 @@ impl Cluster {
         usize::try_from(partition.leader?.get() - 1).ok()
     }
 
+    /// The broker that leads `tp` according to the committed metadata.
+    pub(crate) fn leading_member(&self, tp: PlanPartition) -> Option<Cluster> {
+        let partition = self.metadata().partition(&tp.topic_name(), tp.index())?;
+        let leader = partition.leader?;
+        self.members().find(|member| member.node_id() == leader)
+    }
+
     /// A replica of this node that is in another log directory than the metadata says, as a
     /// sentence.
     pub async fn misplaced(&self) -> Option<String> {

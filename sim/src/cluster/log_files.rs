@@ -19,7 +19,7 @@ use crate::plan::PlanPartition;
 pub(crate) fn report_stopped_epochs(cluster: &Cluster, served: &[PlanPartition]) {
     for tp in served.iter().copied() {
         let disk = cluster.disk_of(tp);
-        let (batches, end) = epochs_of(&disk, &disk.files(), tp);
+        let (batches, end) = epochs_of(&whole_log(cluster, tp));
 
         if let Some(entries) = checkpoint(&disk, tp) {
             let known = EpochsKnown::CheckpointStopped(entries);
@@ -50,7 +50,7 @@ pub(crate) fn have_equal_ends(cluster: &Cluster, tp: PlanPartition) -> bool {
 
 /// The end of the log of `tp` on `disk`.
 pub(crate) fn log_end(disk: &DiskControl, tp: PlanPartition) -> Offset {
-    epochs_of(disk, &disk.files(), tp).1
+    epochs_of(&batches(disk, &disk.files(), tp)).1
 }
 
 /// Where the log of `tp` on `disk` begins: at its first segment, or at its log start.
@@ -90,13 +90,8 @@ fn log_files(files: &[String], tp: PlanPartition) -> impl Iterator<Item = &Strin
     })
 }
 
-/// The leader epoch of each batch in the files, and the end of the log.
-pub(crate) fn epochs_of(
-    disk: &DiskControl,
-    files: &[String],
-    tp: PlanPartition,
-) -> (Vec<(Offset, LeaderEpoch)>, Offset) {
-    let batches = batches(disk, files, tp);
+/// The leader epoch of each of `batches`, and their end.
+pub(crate) fn epochs_of(batches: &[LogBatch]) -> (Vec<(Offset, LeaderEpoch)>, Offset) {
     let end = batches.last().map_or(Offset::ZERO, |last| last.next);
     let epochs = batches.iter().map(|batch| (batch.base, batch.leader_epoch));
     (epochs.collect(), end)
@@ -109,8 +104,29 @@ pub(crate) fn checkpoint(disk: &DiskControl, tp: PlanPartition) -> Option<Vec<Ep
     Some(epochs.entries().to_vec())
 }
 
+/// The batches of `tp` on `member`, after those in the store that lead up to its first segment.
+pub(crate) fn whole_log(member: &Cluster, tp: PlanPartition) -> Vec<LogBatch> {
+    let disk = member.disk_of(tp);
+    let files = disk.files();
+    let stored = member.stored_batches(tp);
+    let mut codecs = Codecs::default();
+
+    let mut log = Vec::new();
+    let mut start = log_files(&files, tp)
+        .next()
+        .and_then(|path| segment_base(path));
+    while let Some(batch) = start.and_then(|start| stored.get(&start)) {
+        log.push(summarize(batch, &mut codecs));
+        start = Some(batch.header.base_offset);
+    }
+
+    log.reverse();
+    log.extend(batches(&disk, &files, tp));
+    log
+}
+
 /// The batches of `tp` in `files`. A file that ends in invalid bytes ends in a damaged batch.
-pub(crate) fn batches(disk: &DiskControl, files: &[String], tp: PlanPartition) -> Vec<LogBatch> {
+fn batches(disk: &DiskControl, files: &[String], tp: PlanPartition) -> Vec<LogBatch> {
     let mut batches = Vec::new();
     let mut codecs = Codecs::default();
     for path in log_files(files, tp) {

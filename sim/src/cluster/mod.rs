@@ -3,6 +3,7 @@
 //! help it in any other way. It does the same for the instances of services. Each value of `Cluster`
 //! acts on one machine.
 
+mod bucket;
 mod client_traffic;
 mod coordinator_audit;
 mod durable_record;
@@ -19,6 +20,7 @@ mod removed_offsets;
 mod served;
 mod services;
 mod share_traffic;
+mod tier_audit;
 mod traffic;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -46,6 +48,7 @@ use log_files::{log_end, report_stopped_epochs};
 pub(crate) use metadata_reader::{MetadataPart, MetadataReader};
 use recovery_points::durable_end;
 pub(crate) use recovery_points::{durable_claims, records_below};
+pub(crate) use tier_audit::TierAudit;
 pub(crate) use traffic::{Traffic, VOTE};
 
 /// The cluster id with several nodes. A single node draws its own.
@@ -437,7 +440,8 @@ impl Cluster {
 
     /// Checks that the record of `payload` is at `offset` on the disks of at least
     /// `min.insync.replicas` nodes. A disk that was replaced since the record was `sent` counts as
-    /// well, because the record may have been committed before.
+    /// well, because the record may have been committed before. One that is in the store need not
+    /// be on any disk.
     pub(crate) fn is_on_enough_disks(
         &self,
         payload: Payload,
@@ -457,7 +461,9 @@ impl Cluster {
         }
 
         let copies = usize::from(self.plan.nodes) - missing.len();
-        if copies >= usize::from(self.plan.min_insync_replicas()) {
+        if copies >= usize::from(self.plan.min_insync_replicas())
+            || self.is_stored(payload.tp, offset)
+        {
             Ok(())
         } else {
             Err(missing.join("; "))
@@ -877,6 +883,7 @@ impl Cluster {
     pub fn heal(&self) {
         self.lock().healed = true;
         self.world.heal_all();
+        self.bucket().heal();
         self.keep_broken_clients();
         for member in self.supervised() {
             member.heal_node();

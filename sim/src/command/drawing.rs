@@ -10,8 +10,9 @@ pub(super) struct Drawing {
     /// The number of nodes of a cluster [default: 1, or what is usual for the focus]
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=9))]
     nodes: Option<u16>,
-    /// The subject of the seeds: groups, transactions, queues, replication, storage, security,
-    /// metadata, registry, connect, streams, sql, or none for a mix [default: each seed has its own]
+    /// The subject of the seeds: groups, transactions, queues, replication, storage, tiering,
+    /// security, metadata, registry, connect, streams, sql, or none for a mix [default: each seed
+    /// has its own]
     #[arg(long, value_name = "SUBJECT")]
     pub focus: Option<Focus>,
 }

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::companions::subject_of;
 use super::subject::Subject;
-use super::{groups, queues, replication, security, storage, transactions};
+use super::{groups, queues, replication, security, storage, tiering, transactions};
 use crate::plan::ServiceKind;
 
 /// What a seed is about.
@@ -42,6 +42,8 @@ pub enum Focus {
     Streams,
     /// SQL.
     Sql,
+    /// Logs in an object store.
+    Tiering,
 }
 
 /// Plain seeds take turns, so that a short campaign has every subject too. Each row follows
@@ -65,7 +67,7 @@ const TURNS: [[Focus; 6]; 3] = {
             Metadata,
             Connect,
         ],
-        [Queues, Transactions, Security, Metadata, Streams, Sql],
+        [Queues, Tiering, Security, Metadata, Streams, Sql],
     ]
 };
 /// How many plain seeds in a row have no focus.
@@ -73,13 +75,14 @@ const UNFOCUSED_RUN: usize = 6;
 
 impl Focus {
     /// Every focus.
-    pub const ALL: [Focus; 12] = [
+    pub const ALL: [Focus; 13] = [
         Focus::Unfocused,
         Focus::Groups,
         Focus::Transactions,
         Focus::Queues,
         Focus::Replication,
         Focus::Storage,
+        Focus::Tiering,
         Focus::Security,
         Focus::Metadata,
         Focus::Registry,
@@ -97,6 +100,7 @@ impl Focus {
             Focus::Queues => Some(&queues::SUBJECT),
             Focus::Replication => Some(&replication::SUBJECT),
             Focus::Storage => Some(&storage::SUBJECT),
+            Focus::Tiering => Some(&tiering::SUBJECT),
 
             Focus::Security => Some(&security::SUBJECT),
 
@@ -118,6 +122,7 @@ impl Focus {
             Focus::Queues => "queues",
             Focus::Replication => "replication",
             Focus::Storage => "storage",
+            Focus::Tiering => "tiering",
             Focus::Security => "security",
             Focus::Metadata => "metadata",
             Focus::Registry => "registry",

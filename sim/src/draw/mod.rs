@@ -19,6 +19,7 @@ mod security;
 mod spread;
 mod storage;
 mod subject;
+mod tiering;
 mod transactions;
 
 pub use focus::Focus;

@@ -60,7 +60,11 @@ pub(super) fn keep_few_records(plan: &mut Plan) {
         pause_us: 200_000,
         ..Reader::default()
     }];
+    calm_knobs(plan);
+}
 
+/// Leaves out the settings that keep nodes busy with other things than the subject.
+pub(super) fn calm_knobs(plan: &mut Plan) {
     for knobs in &mut plan.knobs {
         for key in BUSY_KNOBS {
             *knobs = std::mem::take(knobs).without(key);

@@ -106,6 +106,17 @@ fn draw_subject(plan: &mut Plan) {
     add_disorder(plan, Ratio::new(3, 4));
 }
 
+/// Adds one writer, whose records are read from the store.
+pub(super) fn add_tiered_transactions(plan: &mut Plan, random: &mut Stream) {
+    let clients = Clients {
+        processors: 0,
+        raw: &[REQUESTS],
+        segment_bytes: &[600, 1_500],
+        ..FEW
+    };
+    add_transactions(plan, random, &clients);
+}
+
 /// Adds transactional producers, and all other clients of transaction coordinators.
 fn add_transactions(plan: &mut Plan, random: &mut Stream, clients: &Clients) {
     let duration_us = plan.safety_ms * 1_000;

@@ -136,7 +136,7 @@ pub(crate) const SHARE_LEADERS: Family = Family {
 };
 
 /// The names of `steps` in plans.
-const fn words<const N: usize>(steps: [Step; N]) -> [&'static str; N] {
+pub(super) const fn words<const N: usize>(steps: [Step; N]) -> [&'static str; N] {
     let mut words = [""; N];
     let mut index = 0;
     while index < N {
@@ -193,31 +193,12 @@ async fn strike(cluster: Cluster, args: Args, kind: &'static str) {
             (Plan::topic_name(queue.topic()), &SHARE_LEADER_STEPS[..])
         }
     };
-    let word = |key| {
-        args.get::<String>(key)
-            .expect("a fault has all its arguments")
-    };
-    let step = steps
-        .iter()
-        .find(|step| step.word == word("after"))
-        .expect("plans have known steps only");
-
-    let world = &cluster.world;
-    let own = cluster.node.index();
-    let reached = async { while world.next_mark(step.mark).await.index() != own {} };
-    select! {
-        () = reached => world.sleep(args.span("delay_us")).await,
-        () = world.sleep_until(cluster.plan().safety()) => return,
-    }
-    if cluster.is_healed() {
+    if !after_step(&cluster, &args, kind, steps).await {
         return;
     }
 
-    world.note("fault", format_args!("{kind}{args}"));
-    cluster.did(kind);
-
     let span = args.span("us");
-    match word("how").as_str() {
+    match args.word("how").as_str() {
         "kill" => cluster.kill(span),
         "power" => cluster.power_loss(span),
         "cut" => cut_off(&cluster, 0, span).await,
@@ -234,6 +215,35 @@ async fn strike(cluster: Cluster, args: Args, kind: &'static str) {
             operator.keep_replicas().await;
         }
     }
+}
+
+/// Waits until the fault's node has taken the step that `after` names, and then for `delay_us`.
+/// Returns whether it is time to strike, which it is not once the faults have ended.
+pub(super) async fn after_step(
+    cluster: &Cluster,
+    args: &Args,
+    kind: &'static str,
+    steps: &[Step],
+) -> bool {
+    let step = steps
+        .iter()
+        .find(|step| step.word == args.word("after"))
+        .expect("plans have known steps only");
+
+    let world = &cluster.world;
+    let own = cluster.node.index();
+    let reached = async { while world.next_mark(step.mark).await.index() != own {} };
+    select! {
+        () = reached => world.sleep(args.span("delay_us")).await,
+        () = world.sleep_until(cluster.plan().safety()) => return false,
+    }
+    if cluster.is_healed() {
+        return false;
+    }
+
+    world.note("fault", format_args!("{kind}{args}"));
+    cluster.did(kind);
+    true
 }
 
 /// Changes the partitions of a coordinator, as an operator does.

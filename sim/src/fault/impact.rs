@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::plan::fault::AIMED;
+use crate::plan::fault::{AIMED, STORE, TIER_STEP};
 use crate::plan::{DataLoss, Fault, Machine};
 
 /// The longest time until a sender retransmits what a blocked link held back, with some round
@@ -14,7 +14,7 @@ const LOSSES: Duration = Duration::from_secs(13);
 /// How a fault may delay clients.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Impact {
-    /// Not at all, since it strikes a service.
+    /// Not at all, since it strikes a service or the object store.
     Nothing,
     /// Not at all, or by taking a node or a link out, which is seen when it happens. It may be too
     /// short to be seen; then it delays everything by at most this time.
@@ -66,7 +66,8 @@ impl Fault {
             | "late-isr-change" | "node-reset" | "short-reads" | "evict" | "clock-drift" => {
                 Impact::Brief(Duration::ZERO)
             }
-            "roll" | "balance" | "lasting" => Impact::Brief(Duration::ZERO),
+            STORE => Impact::Nothing,
+            "roll" | "balance" | "lasting" | TIER_STEP => Impact::Brief(Duration::ZERO),
             kind if AIMED.contains(&kind) => Impact::Brief(Duration::ZERO),
             "node-cut" | "relay" => Impact::Brief(RETRANSMISSION),
             "clock-jump" => Impact::Clock,

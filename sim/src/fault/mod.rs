@@ -10,6 +10,7 @@ pub(crate) mod impact;
 mod network;
 pub(crate) mod process;
 mod schedule;
+mod tiering;
 
 pub use schedule::FaultSchedule;
 
@@ -114,6 +115,8 @@ pub const FAMILIES: &[&Family] = &[
     &coordinator::SHARE_STATE,
     &coordinator::SHARE_GROUPS,
     &coordinator::SHARE_LEADERS,
+    &tiering::STORE_FAULTS,
+    &tiering::STEP_FAULTS,
 ];
 
 fn kind(name: &str) -> Option<&'static Kind> {
@@ -215,6 +218,12 @@ impl Args {
             .expect("a fault has the arguments of its kind")
     }
 
+    /// The argument `key`, which is a word.
+    fn word(&self, key: &str) -> String {
+        self.get(key)
+            .expect("a fault has the arguments of its kind")
+    }
+
     /// The argument `key` in microseconds.
     fn span(&self, key: &str) -> std::time::Duration {
         std::time::Duration::from_micros(u64::try_from(self.number(key)).unwrap_or(0))
@@ -274,6 +283,7 @@ mod tests {
             let section = match family.chance {
                 Chance::Between => "cluster-runs-per-1000",
                 Chance::Aimed if family.name.starts_with("share-") => "queues.runs-per-1000",
+                Chance::Aimed if family.name.starts_with("tier-") => "tiering.runs-per-1000",
                 Chance::Aimed => "transactions.runs-per-1000",
                 _ => "runs-per-1000",
             };

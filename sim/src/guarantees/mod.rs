@@ -105,6 +105,15 @@ guarantees! {
     "Q7" runs "A released record waits for its back-off",
     "Q8" runs "A share group gets only records of the log, and with read_committed only committed \
                ones",
+    "T1" runs "Tiered storage deletes nothing within retention, also right after an election and \
+               while uploads fail",
+    "T2" runs "Every offset from the log start on is on the disk of a replica or in the store, even \
+               if remote segments overlap",
+    "T3" runs "At rest the store has only live segments, and none of a deleted topic, even if that \
+               had no leader",
+    "T4" runs "The local part of a log shrinks to its limit, also with future timestamps and \
+               without producers",
+    "T5" runs "With read_committed, consumers get the same records from the store as from a disk",
     "I1" runs "A batch of an idempotent producer is in the log once and in sequence. A retry gets \
                the offset of the original",
     "I3" runs "A producer id is never given out twice",

@@ -9,6 +9,7 @@ mod payload;
 mod queue;
 mod scrape;
 mod stall;
+mod tier;
 mod transaction;
 mod voter;
 mod wire;
@@ -45,6 +46,9 @@ pub use queue::{
 };
 pub use scrape::Scrape;
 pub use stall::{Awaited, Stall};
+pub use tier::{
+    LocalLog, LocalSegment, StoredSegment, TierLeader, TierMode, TierSettings, TieredPartition,
+};
 pub use transaction::{CommittedRead, OfTransaction};
 pub use voter::{Ballot, OfVoter};
 pub(crate) use wire::errors_in;
@@ -375,6 +379,8 @@ pub enum Observation {
     Transaction(OfTransaction),
     /// An event of a queue.
     Queue(OfQueue),
+    /// Where the records of a tiered partition are.
+    Tier(TieredPartition),
     /// A client sends a request that may change something.
     Asked(Arc<Call>),
     /// A broker answers such a request, or any other one with a final error.
@@ -677,6 +683,7 @@ impl fmt::Display for Observation {
             Self::Access(what) => write!(f, "{what}"),
             Self::Transaction(what) => write!(f, "{what}"),
             Self::Queue(what) => write!(f, "{what}"),
+            Self::Tier(partition) => write!(f, "{partition}"),
             Self::Asked(call) => write!(f, "asked {call}"),
             Self::Answered(reply) => write!(f, "{reply}"),
             Self::OutOfRange { tp, from } => write!(f, "out of range {tp}@{from}"),
@@ -842,6 +849,7 @@ impl Observation {
             Observation::Access(what) => what.kind(),
             Observation::Transaction(_) => "Transaction",
             Observation::Queue(_) => "Queue",
+            Observation::Tier(_) => "Tier",
             Observation::Asked(_) => "Asked",
             Observation::Answered(_) => "Answered",
             Observation::OutOfRange { .. } => "OutOfRange",
@@ -913,6 +921,7 @@ impl Observation {
                 what: OfMember::Got { tp, .. } | OfMember::Processed { tp },
                 ..
             } => Some(*tp),
+            Observation::Tier(partition) => Some(partition.tp),
             Observation::Rotted { tp, .. } => *tp,
             _ => None,
         }

@@ -20,6 +20,7 @@ mod replication;
 mod rule;
 mod security;
 mod storage;
+mod tier;
 mod topic;
 mod transaction;
 mod trimmed;
@@ -27,6 +28,7 @@ mod trimmed;
 pub use judge::{Counts, Judge};
 pub use rule::{ALWAYS, Rule, UNLESS_CORRUPTED, UNLESS_DISKS_LOST, WITHIN_PROMISES};
 pub(crate) use security::is_denial;
+pub(crate) use tier::is_cleaned_up;
 
 use crate::observation::Observation;
 use crate::plan::Plan;
@@ -145,6 +147,10 @@ oracles! {
     queue::dead_letters,
     queue::stuck_record,
     queue::job_content,
+    tier::retained,
+    tier::covered,
+    tier::garbage,
+    tier::local_limit,
 }
 
 /// The rules of all oracles.

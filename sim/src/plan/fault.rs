@@ -25,9 +25,13 @@ pub(crate) const AIMED: [&str; 5] = [
     SHARE_GROUP_COORDINATOR,
     SHARE_LEADER,
 ];
+/// The fault of the object store.
+pub(crate) const STORE: &str = "tier-store";
+/// The fault that follows a step of tiered storage.
+pub(crate) const TIER_STEP: &str = "tier-step";
 /// Faults after which the node is gone or still reachable by the others, so that none of its
 /// heartbeats is lost.
-pub(crate) const NEVER_SILENT: [&str; 16] = [
+pub(crate) const NEVER_SILENT: [&str; 17] = [
     "absent",
     "kill",
     "power",
@@ -44,6 +48,7 @@ pub(crate) const NEVER_SILENT: [&str; 16] = [
     "short-reads",
     "failed-sync",
     "evict",
+    STORE,
 ];
 
 /// A fault of a plan.

@@ -14,6 +14,7 @@ pub(crate) mod key;
 mod machines;
 pub(crate) mod queues;
 pub(crate) mod security;
+pub(crate) mod tiering;
 pub(crate) mod topics;
 pub(crate) mod transactions;
 

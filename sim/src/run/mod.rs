@@ -11,6 +11,7 @@ mod outages;
 mod phases;
 mod queues;
 mod security;
+mod tiering;
 mod transactions;
 mod wait;
 

@@ -17,6 +17,7 @@ use super::metadata::check_control_plane;
 use super::outages::watch_outages;
 use super::queues::{check_queues, start_last_workers};
 use super::security::check_security;
+use super::tiering::TierWatch;
 use super::transactions::{check_transactions, transactions_end};
 use super::wait::{POLL_INTERVAL, TIMEOUT, in_time, last_client, until};
 use crate::cluster::Cluster;
@@ -61,6 +62,7 @@ pub(super) async fn run_phases(world: World, plan: Plan, judge: Judge) {
     }
     watch_replicas(&context, &plan);
     watch_outages(&context);
+    let tiers = TierWatch::start(&context);
 
     for fault in &plan.faults {
         let context = context.clone();
@@ -96,7 +98,7 @@ pub(super) async fn run_phases(world: World, plan: Plan, judge: Judge) {
         return;
     }
 
-    if let Err(what) = check_all(&context, &plan).await {
+    if let Err(what) = check_all(&context, &plan, tiers).await {
         // the reason tells different failures of this kind apart
         let why = cluster
             .last_failure()
@@ -318,7 +320,11 @@ async fn restart_controllers(context: &RunContext, plan: &Plan) -> Result<(), St
 }
 
 /// Requires progress, then reads everything back.
-async fn check_all(context: &RunContext, plan: &Plan) -> Result<(), String> {
+async fn check_all(
+    context: &RunContext,
+    plan: &Plan,
+    tiers: Option<TierWatch>,
+) -> Result<(), String> {
     let cluster = &context.cluster;
     let progress = &context.progress;
     until_serving(context, "not all nodes serve").await?;
@@ -420,6 +426,10 @@ async fn check_all(context: &RunContext, plan: &Plan) -> Result<(), String> {
         || cluster.no_replica_moves(),
     )
     .await?;
+
+    if let Some(tiers) = tiers {
+        tiers.check_at_rest(cluster).await;
+    }
 
     report_epochs(context, plan).await;
     check_replicas_agree(context, plan).await?;

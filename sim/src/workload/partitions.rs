@@ -8,7 +8,7 @@ use milena_types::{ErrorCode, Offset};
 use super::read::{fetch, latest, seen_record};
 use super::{RunContext, client, produce};
 use crate::cluster::Cluster;
-use crate::cluster::log_files::{batches, begins, checkpoint, digests, epochs_of};
+use crate::cluster::log_files::{begins, checkpoint, digests, epochs_of, whole_log};
 use crate::observation::{EpochsKnown, Observation, Payload, ReadRecord, RecordId};
 use crate::plan::{Codec, Mode, Plan, PlanPartition};
 
@@ -103,8 +103,7 @@ pub(crate) fn report_files(context: &RunContext, plan: &Plan) {
         }
 
         for member in context.cluster.members().filter(|member| member.hosts(tp)) {
-            let disk = member.disk_of(tp);
-            let batches = batches(&disk, &disk.files(), tp);
+            let batches = whole_log(&member, tp);
             context
                 .judge
                 .observe(&member.node, &Observation::Log { tp, batches });
@@ -129,7 +128,8 @@ pub(crate) fn replicas(
     let mut logs: Vec<(String, Vec<(Offset, u64)>)> = hosts()
         .map(|member| (member.node.name(), digests(&member.disk_of(tp), tp)))
         .collect();
-    let deletable_below = if cluster.plan().topics[usize::from(tp.topic)].has_retention() {
+    let topic = &cluster.plan().topics[usize::from(tp.topic)];
+    let deletable_below = if topic.has_retention() || topic.is_tiered() {
         Some(Offset(i64::MAX))
     } else {
         context.progress.deleted(tp)
@@ -158,7 +158,7 @@ pub(crate) async fn report_epochs(context: &RunContext, plan: &Plan) {
 
 async fn report_epochs_of(context: &RunContext, member: &Cluster, tp: PlanPartition) {
     let disk = member.disk_of(tp);
-    let (batches, end) = epochs_of(&disk, &disk.files(), tp);
+    let (batches, end) = epochs_of(&whole_log(member, tp));
     let report = |known| {
         let seen = Observation::Epochs {
             tp,

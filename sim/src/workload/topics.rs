@@ -11,6 +11,7 @@ use milena_world::Node;
 
 use super::{BROKERS_CHOICE, RunContext, client};
 use crate::observation::{Observation, Shown};
+use crate::plan::tiering::ARCHIVE_TOPICS;
 use crate::plan::topics::{ADMIN_TOPICS, UNUSED_TOPICS};
 use crate::plan::{Made, Plan, Topic, queues};
 
@@ -66,6 +67,7 @@ pub(crate) async fn show_topics(
         if let Some(topic) = number
             && (topic < count || topic >= UNUSED_TOPICS)
             && !ADMIN_TOPICS.contains(&topic)
+            && !ARCHIVE_TOPICS.contains(&topic)
             && topic != queues::ADMIN_TOPIC
         {
             topics.push(Shown {

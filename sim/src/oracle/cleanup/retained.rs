@@ -17,7 +17,7 @@ pub(crate) const RULE: Rule = Rule {
     id: "retained",
     promise: "Retention deletes no record that is younger than `retention.ms`, and leaves at least \
               `retention.bytes`",
-    guarantees: &["L17"],
+    guarantees: &["L17", "T1"],
     observes: &["DeleteAsked", "Fetched", "ReadAll", "LogStart", "Log"],
     holds: WITHIN_PROMISES,
 };

@@ -12,7 +12,7 @@ use crate::plan::Plan;
 pub(crate) const RULE: Rule = Rule {
     id: "aborted-read",
     promise: "With read_committed, no record of an aborted or open transaction is read",
-    guarantees: &["X2", "X4"],
+    guarantees: &["X2", "X4", "T5"],
     observes: &["Transaction"],
     holds: WITHIN_PROMISES,
 };

@@ -13,7 +13,7 @@ use crate::plan::{Plan, PlanPartition};
 pub(crate) const RULE: Rule = Rule {
     id: "all-or-nothing",
     promise: "All records of a committed transaction are read",
-    guarantees: &["X1", "X4", "L16"],
+    guarantees: &["X1", "T5", "X4", "L16"],
     observes: &["Transaction"],
     holds: WITHIN_PROMISES,
 };

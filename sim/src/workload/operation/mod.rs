@@ -8,6 +8,7 @@ mod group;
 mod placement;
 mod queue;
 mod security;
+mod tier;
 mod topic;
 mod transaction;
 
@@ -49,6 +50,7 @@ pub const OPERATIONS: &[&Operation] = &[
     &topic::admin_requests::OPERATION,
     &placement::alter_brokers::OPERATION,
     &topic::alter_configs::OPERATION,
+    &tier::archive::OPERATION,
     &group::classic_member::OPERATION,
     &group::commit_offsets::OPERATION,
     &topic::compact::OPERATION,
@@ -95,6 +97,7 @@ pub const OPERATIONS: &[&Operation] = &[
     &companion::sql::QUERY,
     #[cfg(feature = "streams")]
     &companion::streams::OPERATION,
+    &tier::switch::OPERATION,
     &transaction::transaction_requests::OPERATION,
     &transaction::transaction_version::OPERATION,
     &transaction::transactional_producer::OPERATION,
@@ -206,6 +209,7 @@ mod tests {
                 "queues.runs-per-1000",
                 "security.runs-per-1000",
                 "storage.runs-per-1000",
+                "tiering.runs-per-1000",
                 "streams.cluster-runs-per-1000",
             ];
             let has_floor = sections.iter().any(|section| {

@@ -1,6 +1,7 @@
 //! Creates the topics for transactions, keeps the cleaner busy on them and on the topics of
 //! coordinators, and reads them with `read_committed`. `stuck=1` adds a check at the end of the
-//! run. `draw/transactions.rs` draws it.
+//! run. If the brokers have a store, the topics that are not compacted are tiered.
+//! `draw/transactions.rs` draws it.
 
 use milena_client::{ConfigChange, Configured, Isolation, OffsetSpec};
 use milena_runtime::Lane;
@@ -8,6 +9,7 @@ use milena_types::Offset;
 
 use crate::observation::{Awaited, OfTransaction};
 use crate::plan::PlanPartition;
+use crate::plan::tiering::{ENABLE, LOCAL_BYTES};
 use crate::plan::topics::GROUPS_TOPIC;
 use crate::plan::transactions::{INPUT, KEYED, OUTPUT, PARTITIONS, SETUP, STATE_TOPIC};
 use crate::workload::operation::Operation;
@@ -44,9 +46,14 @@ pub(crate) const OPERATION: Operation = Operation {
             };
 
             let compacted = configs(SEGMENT_BYTES_MIN);
-            let not_compacted = &compacted[..2];
-            actor.create(INPUT[1], not_compacted).await;
-            actor.create(OUTPUT, not_compacted).await;
+            let mut not_compacted = compacted[..2].to_vec();
+            if context.cluster.plan().has_tiering() {
+                not_compacted.push((ENABLE, "true".to_owned()));
+                not_compacted.push((LOCAL_BYTES, "1".to_owned()));
+            }
+
+            actor.create(INPUT[1], &not_compacted).await;
+            actor.create(OUTPUT, &not_compacted).await;
             actor.create(KEYED, &compacted).await;
 
             for tp in PARTITIONS {

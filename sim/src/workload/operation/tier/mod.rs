@@ -1,0 +1,4 @@
+//! Operations on tiered topics. `draw/tiering.rs` draws them.
+
+pub(super) mod archive;
+pub(super) mod switch;
