@@ -125,6 +125,14 @@ const SECTIONS: &[Section] = &[
         ],
     },
     Section {
+        name: "tiering-seeds",
+        shows: "tiered topics lose no record and leave no segment behind, while brokers and the \
+                object store fail",
+        command: &[
+            "cargo", "campaign", "run", "--focus", "tiering", "--seeds", "500", "--floors",
+        ],
+    },
+    Section {
         name: "streams-cost",
         shows: "rate, CPU and memory of a stateful count, and the restore of 1 GB, compared with \
                 Kafka Streams",
@@ -501,6 +509,18 @@ const SECTIONS: &[Section] = &[
         shows: "Prometheus scrapes three loaded nodes and their services: each alert fires for its \
                 cause, none fires without one, and every query of the dashboard returns data",
         command: &["tests/with-milena", "tests/monitoring/alerts.py"],
+    },
+    Section {
+        name: "tiering",
+        shows: "5 GB through a tiered topic on MinIO while leaders and the store are killed: stock \
+                clients read it all, a new replica copies only the local part, a restore is equal",
+        command: &["tests/with-milena", "tests/tiering/large.py"],
+    },
+    Section {
+        name: "tiering-tools",
+        shows: "Kafka's tools and classes read the tiered offsets and the remote metadata; wrong \
+                keys, a missing bucket and a store that is away are reported, and lose nothing",
+        command: &["tests/with-milena", "tests/tiering/tools_and_failures.py"],
     },
     Section {
         name: "log-speed",
