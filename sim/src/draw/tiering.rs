@@ -6,7 +6,9 @@ use milena_world::{Salt, Stream};
 use super::subject::{Records, Subject, calm_knobs};
 use super::transactions::add_tiered_transactions;
 use crate::plan::fault::{STORE, TIER_STEP};
-use crate::plan::tiering::{ARCHIVE, BUCKET, ENABLE, LOCAL_BYTES, LOCAL_MS, SWITCH, URL};
+use crate::plan::tiering::{
+    ARCHIVE, BUCKET, CACHE_BYTES, ENABLE, LOCAL_BYTES, LOCAL_MS, SWITCH, URL,
+};
 use crate::plan::{Args, DataLoss, Fault, Made, Mode, Plan, Reader, ReaderKind};
 use crate::workload::Work;
 
@@ -76,7 +78,8 @@ fn draw(plan: &mut Plan) {
 /// The settings of tiering, equal on all nodes.
 fn brokers(plan: &mut Plan, work: &mut Work<'_>) {
     const METADATA: &str = "rlmm.config.remote.log.metadata.topic";
-    let choices: [(&str, &[u64]); 9] = [
+    let choices: [(&str, &[u64]); 10] = [
+        (CACHE_BYTES, &[65_536, 65_536, 67_108_864]),
         ("remote.log.manager.task.interval.ms", &[100, 300, 1_000]),
         ("remote.log.manager.copier.thread.pool.size", &[1, 10]),
         ("remote.fetch.max.wait.ms", &[20, 500]),
@@ -187,6 +190,7 @@ fn operations(plan: &Plan, work: &mut Work<'_>) {
         };
         let args = Args::new()
             .with("number", 0)
+            .with("readers", work.pick(&[0, 0, 24]))
             .with("ahead_ms", work.pick(&[0, 1_800_000]))
             .with("us", work.random.below(work.duration_us / 4))
             .with("end", end);

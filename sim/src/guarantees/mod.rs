@@ -114,6 +114,7 @@ guarantees! {
     "T4" runs "The local part of a log shrinks to its limit, also with future timestamps and \
                without producers",
     "T5" runs "With read_committed, consumers get the same records from the store as from a disk",
+    "T6" runs "Reads from the store take a bounded amount of memory",
     "I1" runs "A batch of an idempotent producer is in the log once and in sequence. A retry gets \
                the offset of the original",
     "I3" runs "A producer id is never given out twice",

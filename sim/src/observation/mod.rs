@@ -381,6 +381,11 @@ pub enum Observation {
     Queue(OfQueue),
     /// Where the records of a tiered partition are.
     Tier(TieredPartition),
+    /// What brokers have read from the store so far.
+    Downloaded {
+        /// The most bytes that were on their way to one of them at the same time.
+        peak_bytes: u64,
+    },
     /// A client sends a request that may change something.
     Asked(Arc<Call>),
     /// A broker answers such a request, or any other one with a final error.
@@ -684,6 +689,7 @@ impl fmt::Display for Observation {
             Self::Transaction(what) => write!(f, "{what}"),
             Self::Queue(what) => write!(f, "{what}"),
             Self::Tier(partition) => write!(f, "{partition}"),
+            Self::Downloaded { peak_bytes } => write!(f, "downloaded {peak_bytes} bytes at once"),
             Self::Asked(call) => write!(f, "asked {call}"),
             Self::Answered(reply) => write!(f, "{reply}"),
             Self::OutOfRange { tp, from } => write!(f, "out of range {tp}@{from}"),
@@ -850,6 +856,7 @@ impl Observation {
             Observation::Transaction(_) => "Transaction",
             Observation::Queue(_) => "Queue",
             Observation::Tier(_) => "Tier",
+            Observation::Downloaded { .. } => "Downloaded",
             Observation::Asked(_) => "Asked",
             Observation::Answered(_) => "Answered",
             Observation::OutOfRange { .. } => "OutOfRange",

@@ -151,6 +151,7 @@ oracles! {
     tier::covered,
     tier::garbage,
     tier::local_limit,
+    tier::memory,
 }
 
 /// The rules of all oracles.

@@ -12,6 +12,8 @@ pub(crate) const SWITCH: &str = "switch-tiering";
 pub(crate) const BUCKET: &str = "tier";
 /// The property that gives brokers a store.
 pub(crate) const URL: &str = "milena.remote.storage.url";
+/// The property that limits what they keep of it in memory.
+pub(crate) const CACHE_BYTES: &str = "milena.remote.storage.cache.bytes";
 
 // The settings of a topic.
 pub(crate) const ENABLE: &str = "remote.storage.enable";

@@ -68,6 +68,9 @@ impl TierWatch {
         }
 
         let stats = cluster.bucket().stats();
+        cluster.observe(&Observation::Downloaded {
+            peak_bytes: stats.peak_download_bytes,
+        });
         if stats.reads > 0 {
             cluster.did("store: was read");
         }

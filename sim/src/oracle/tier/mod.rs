@@ -6,6 +6,7 @@ pub(super) mod garbage;
 #[cfg(test)]
 mod history;
 pub(super) mod local_limit;
+pub(super) mod memory;
 pub(super) mod retained;
 
 use crate::observation::TieredPartition;

@@ -123,9 +123,14 @@ impl Store {
         Ok(())
     }
 
-    /// Lets the body of an answer travel back.
-    async fn receive<T>(&self, body: T) -> StoreResult<T> {
-        self.wait(self.travel_time()).await;
+    /// Lets the body of an answer travel back. It has `bytes` of an object.
+    async fn receive<T>(&self, body: T, bytes: usize) -> StoreResult<T> {
+        let now = self.port.world.now();
+        let arrival = now + self.travel_time();
+        self.bucket
+            .with(|bucket| bucket.download(self.port.node, bytes as u64, now..arrival));
+        self.port.world.sleep_until(arrival).await;
+
         if self.chance(self.faults().cut_bodies) {
             self.bucket.with(|bucket| bucket.stats.cut_bodies += 1);
             return Err(unavailable("the connection closed inside the body"));
@@ -188,10 +193,11 @@ impl Store {
             content = content.slice(range.start as usize..end as usize);
         }
 
-        let content = self.receive(content).await?;
+        let bytes = content.len();
+        let content = self.receive(content, bytes).await?;
         self.bucket.with(|bucket| {
             bucket.stats.reads += 1;
-            bucket.stats.bytes_read += content.len() as u64;
+            bucket.stats.bytes_read += bytes as u64;
         });
         Ok(content)
     }
@@ -213,7 +219,7 @@ impl Store {
                 });
             }
         });
-        self.receive(listing).await
+        self.receive(listing, 0).await
     }
 }
 

@@ -1,6 +1,7 @@
 //! The buckets of the object store, as plain data. They belong to no node, and survive every crash.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -46,6 +47,8 @@ pub struct StoreStats {
     pub reads: u64,
     /// The bytes that they returned.
     pub bytes_read: u64,
+    /// The most bytes that were on their way to one node at the same time.
+    pub peak_download_bytes: u64,
     /// Calls that failed without effect.
     pub errors: u64,
     /// Writes and deletions that failed and took effect.
@@ -88,6 +91,14 @@ pub(crate) struct BucketState {
     /// By node. They replace the faults of the bucket.
     pub(crate) node_faults: BTreeMap<usize, StoreFaults>,
     pub(crate) stats: StoreStats,
+    downloads: Vec<Download>,
+}
+
+/// The body of an object on its way to a node.
+struct Download {
+    node: usize,
+    bytes: u64,
+    arrives_at: Duration,
 }
 
 impl BucketState {
@@ -98,6 +109,20 @@ impl BucketState {
     pub(crate) fn send(&mut self, change: StoreChange) {
         let place = self.in_flight.partition_point(|sent| sent.at <= change.at);
         self.in_flight.insert(place, change);
+    }
+
+    /// Notes that `bytes` travel to `node` during `time`.
+    pub(crate) fn download(&mut self, node: usize, bytes: u64, time: Range<Duration>) {
+        self.downloads.retain(|other| other.arrives_at > time.start);
+        self.downloads.push(Download {
+            node,
+            bytes,
+            arrives_at: time.end,
+        });
+
+        let of_node = self.downloads.iter().filter(|other| other.node == node);
+        let at_once = of_node.map(|download| download.bytes).sum();
+        self.stats.peak_download_bytes = self.stats.peak_download_bytes.max(at_once);
     }
 
     /// Applies the changes that have arrived by `now`.

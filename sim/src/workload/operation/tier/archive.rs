@@ -1,12 +1,15 @@
 //! Creates a tiered topic, writes a few segments whose timestamps are `ahead_ms` in the future, and
-//! leaves it alone. After `us` it ends as `end` says: it is kept, deleted, or deleted while its only
+//! leaves it alone. With `readers` it has more than a small cache holds, and so many consumers then
+//! read it at once. After `us` it ends as `end` says: it is kept, deleted, or deleted while its only
 //! replica is down.
 
 use std::time::Duration;
 
-use milena_client::{Acks, Client, NewTopic, Producer, ProducerConfig, ProducerRecord};
-use milena_runtime::Runtime;
-use milena_types::{ErrorCode, Timestamp};
+use milena_client::{
+    Acks, Client, FetchOptions, NewTopic, Producer, ProducerConfig, ProducerRecord,
+};
+use milena_runtime::{Lane, Runtime};
+use milena_types::{ErrorCode, Offset, Timestamp};
 
 use crate::plan::tiering::{ARCHIVE, ARCHIVE_TOPICS, ENABLE, LOCAL_MS};
 use crate::plan::{Args, PlanPartition};
@@ -17,20 +20,37 @@ use crate::workload::{BROKERS_CHOICE, RunContext, client};
 const REQUEST: Duration = Duration::from_secs(3);
 /// The pause before a retry.
 const AGAIN: Duration = Duration::from_millis(200);
-/// These records fill three segments and begin a fourth.
-const RECORDS: usize = 7;
-const VALUE_BYTES: usize = 200;
-const SEGMENT_BYTES: &str = "600";
+/// How long the records take to leave the disks.
+const UNTIL_REMOTE: Duration = Duration::from_secs(3);
 /// How long the only replica is down.
 const DOWN: Duration = Duration::from_secs(5);
+
+/// The size of a topic. Its last segment is not full.
+#[derive(Clone, Copy)]
+struct Size {
+    records: u64,
+    value_bytes: usize,
+    segment_bytes: u64,
+}
+
+const SMALL: Size = Size {
+    records: 7,
+    value_bytes: 200,
+    segment_bytes: 600,
+};
+const LARGE: Size = Size {
+    records: 25,
+    value_bytes: 8_000,
+    segment_bytes: 50_000,
+};
 
 /// The operation.
 pub(crate) const OPERATION: Operation = Operation {
     name: ARCHIVE,
-    what: "fills a tiered topic, sometimes with future timestamps, and leaves it idle or deletes \
-           it, sometimes while it has no leader",
-    guarantees: &["T3", "T4"],
-    numbers: &["number", "ahead_ms", "us"],
+    what: "fills a tiered topic, sometimes with future timestamps, lets many consumers read it \
+           at once, and leaves it idle or deletes it, sometimes while it has no leader",
+    guarantees: &["T3", "T4", "T6"],
+    numbers: &["number", "ahead_ms", "readers", "us"],
     words: &[("end", &["keep", "delete", "leaderless"])],
     draw: |_| {},
     act: |context, runtime, args| Box::pin(run(context, runtime, args)),
@@ -46,6 +66,7 @@ async fn run(context: RunContext, runtime: Runtime, args: Args) {
             topic: ARCHIVE_TOPICS.start + place as u16,
             partition: 0,
         },
+        size: if number("readers") > 0 { LARGE } else { SMALL },
         context,
         runtime,
     };
@@ -56,6 +77,7 @@ async fn run(context: RunContext, runtime: Runtime, args: Args) {
         return;
     }
     archive.fill(number("ahead_ms") as i64).await;
+    archive.start_readers(number("readers"));
 
     let idle = Duration::from_micros(number("us"));
     archive.runtime.sleep(idle).await;
@@ -67,11 +89,13 @@ async fn run(context: RunContext, runtime: Runtime, args: Args) {
     }
 }
 
+#[derive(Clone)]
 struct Archive {
     context: RunContext,
     runtime: Runtime,
     client: Client,
     tp: PlanPartition,
+    size: Size,
 }
 
 impl Archive {
@@ -81,7 +105,10 @@ impl Archive {
         for (key, value) in [
             (ENABLE, "true"),
             (LOCAL_MS, "500"),
-            ("internal.segment.bytes", SEGMENT_BYTES),
+            (
+                "internal.segment.bytes",
+                &self.size.segment_bytes.to_string(),
+            ),
         ] {
             topic.configs.push((key.to_owned(), value.to_owned()));
         }
@@ -110,12 +137,13 @@ impl Archive {
         };
         let producer = Producer::new(&self.client, config);
 
-        for _ in 0..RECORDS {
+        for _ in 0..self.size.records {
             if self.context.progress.is_over() {
                 break;
             }
 
-            let mut record = ProducerRecord::new(self.tp.topic(), vec![b'x'; VALUE_BYTES]);
+            let mut record =
+                ProducerRecord::new(self.tp.topic(), vec![b'x'; self.size.value_bytes]);
             record.timestamp = Some(Timestamp(self.runtime.clock.wall().get() + ahead_ms));
             if let Ok(delivery) = producer.send(record).await
                 && delivery.await.is_ok()
@@ -124,6 +152,37 @@ impl Archive {
             }
         }
         producer.close().await;
+    }
+
+    /// Starts consumers that each read one record, all at the same moment.
+    fn start_readers(&self, count: u64) {
+        for number in 0..count {
+            let offset = Offset((number % self.size.records) as i64);
+            let read = self.clone().read(offset);
+            drop(self.runtime.spawn(Lane::Data, "archive-reader", read));
+        }
+    }
+
+    async fn read(self, offset: Offset) {
+        let options = FetchOptions {
+            max_bytes: 1,
+            ..FetchOptions::default()
+        };
+        let topic = self.tp.topic();
+
+        // The requests of one connection would be answered in turn.
+        let client = client(&self.context, &self.runtime, "archive-reader", REQUEST);
+        self.runtime.sleep(UNTIL_REMOTE).await;
+        while !self.context.progress.is_over() {
+            match client
+                .fetch(&topic, self.tp.index(), offset, &options)
+                .await
+            {
+                Ok(fetched) if fetched.records.is_empty() => self.runtime.sleep(AGAIN).await,
+                Ok(_) => return self.context.cluster.did("archive: read"),
+                Err(_) => return,
+            }
+        }
     }
 
     fn kill_leader(&self) {
