@@ -105,6 +105,11 @@ pub enum Event {
         /// The new log start and log end offset.
         at: Offset,
     },
+    /// The leader's empty log now continues after records that were restored from an object store.
+    Restored {
+        /// Its new end offset.
+        at: Offset,
+    },
     /// All records of a fetch response were appended. This is the high watermark from the same
     /// response.
     LeaderHighWatermark {

@@ -42,6 +42,9 @@ pub enum Verdict {
     Diverges(EpochEnd),
     /// Ask the leader for its log start and log end offset, and follow [`crate::reset`].
     OutOfRange,
+    /// The leader has these records only in its object store. Continue the log after a segment
+    /// there.
+    MovedToTier,
     /// Append the records, then report the leader's high watermark.
     Append,
 }
@@ -61,6 +64,7 @@ pub(crate) fn check_answer(
         (ErrorCode::None, Some(diverging)) => Verdict::Diverges(diverging),
         (ErrorCode::None, None) => Verdict::Append,
         (ErrorCode::OffsetOutOfRange, _) => Verdict::OutOfRange,
+        (ErrorCode::OffsetMovedToTieredStorage, _) => Verdict::MovedToTier,
         _ => Verdict::Retry,
     }
 }

@@ -71,7 +71,7 @@ pub use event::{
 pub use fencing::check_leader_epoch;
 pub use follower::{FetchAnswer, NextFetch, Verdict};
 pub use nearest::{Candidate, nearest};
-pub use truncation::{EpochEnd, Reset, divergence, reset, truncation_point};
+pub use truncation::{EpochEnd, Reset, divergence, epoch_before, reset, truncation_point};
 
 use leader::Leader;
 

@@ -141,11 +141,22 @@ impl Replica {
     }
 
     fn log_reset(&mut self, at: Offset, actions: &mut Vec<Action>) {
+        always!(!self.is_leader(), "a leader never restarts its log");
+        self.restart(at, actions);
+    }
+
+    /// The records below `at` are in the object store, so they are committed whatever the followers
+    /// have: each of them would restore the same records if it led.
+    fn restored(&mut self, at: Offset, actions: &mut Vec<Action>) {
+        self.restart(at, actions);
+        actions.push(Action::ReviewWaiters);
+    }
+
+    fn restart(&mut self, at: Offset, actions: &mut Vec<Action>) {
         always!(
             at >= self.log_end.offset(),
             "a log restarts at or after its old end: {at:?}"
         );
-        always!(!self.is_leader(), "a leader never restarts its log");
 
         self.truncations += 1;
         self.log_end = LogEndOffset(at);
@@ -385,6 +396,7 @@ impl React for Replica {
             Event::Durable { log_end } => self.durable(log_end, now, actions),
             Event::Truncated { log_end } => self.truncated(log_end),
             Event::LogReset { at } => self.log_reset(at, actions),
+            Event::Restored { at } => self.restored(at, actions),
             Event::LeaderHighWatermark {
                 leader_epoch,
                 high_watermark,

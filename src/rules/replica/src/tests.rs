@@ -790,6 +790,7 @@ fn a_follower_fetches_from_its_durable_end_and_ignores_outdated_answers() {
 
     for (error, verdict) in [
         (ErrorCode::OffsetOutOfRange, Verdict::OutOfRange),
+        (ErrorCode::OffsetMovedToTieredStorage, Verdict::MovedToTier),
         (ErrorCode::FencedLeaderEpoch, Verdict::Retry),
         (ErrorCode::KafkaStorageError, Verdict::Retry),
     ] {

@@ -68,6 +68,15 @@ pub fn reset(leader_start: Offset, leader_end: Offset, log_end: LogEndOffset) ->
     Reset::Keep
 }
 
+/// The leader epoch of the record before `offset`, whose own epoch is `epoch`. `earlier` is the
+/// leader's largest epoch below that one. Epochs have gaps, so it need not be `epoch - 1`.
+pub fn epoch_before(offset: Offset, epoch: LeaderEpoch, earlier: Option<EpochEnd>) -> LeaderEpoch {
+    match earlier {
+        Some(earlier) if earlier.end >= offset => earlier.epoch,
+        _ => epoch,
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -113,6 +122,14 @@ mod tests {
         );
         assert_eq!(cut(of(3, 15), None), 15);
         assert_eq!(cut(of(3, 25), None), 20, "never past its own end");
+    }
+
+    #[test]
+    fn the_record_before_the_start_of_an_epoch_has_the_previous_epoch() {
+        let before = |offset, earlier| epoch_before(Offset(offset), LeaderEpoch(7), earlier).get();
+        assert_eq!(before(10, Some(of(3, 10))), 3);
+        assert_eq!(before(11, Some(of(3, 10))), 7);
+        assert_eq!(before(10, None), 7);
     }
 
     #[test]

@@ -9,7 +9,7 @@ use milena_metrics::Report;
 use milena_probe::sometimes;
 use milena_rpc::Request;
 use milena_runtime::sync::{Mutex, Notify};
-use milena_runtime::{BoxFuture, OffLane, Runtime, Shared};
+use milena_runtime::{BoxFuture, ObjectStore, OffLane, Runtime, Shared};
 use milena_security::acl::{Access, Authorizer, Caller};
 
 use crate::batch_validation::Validators;
@@ -48,9 +48,12 @@ use crate::replication::replica_removal::ReplicaRemoval;
 use crate::replication::{leader, replica_repair};
 use crate::replication_throttles::Throttles;
 use crate::schema_validation::SchemaValidation;
-use crate::share::{DeadLetterWriter, LetterProducer, ShareServices, Shares};
+use crate::share::{DeadLetterWriter, ShareServices, Shares};
 use crate::snapshot::{Hosted, Snapshot};
 use crate::telemetry::Telemetry;
+use crate::tier::reads::RemoteReads;
+use crate::tier::{self, Tier, TierTasks};
+use crate::topic_writer::TopicWriter;
 
 /// A start waits for up to so many deferred logs, so that a small node usually begins with all of
 /// them open.
@@ -77,6 +80,9 @@ pub struct Broker {
     pub(crate) purgatory: Purgatory,
     pub(crate) fetch_sessions: FetchSessions,
     pub(crate) shares: Arc<Shares>,
+    /// `None` if tiered storage is off.
+    pub(crate) tier: Option<Tier>,
+    pub(crate) remote_reads: RemoteReads,
     /// Runs work that takes long, such as decompression, outside the lanes.
     pub(crate) off_lane: OffLane,
     pub(crate) validators: Validators,
@@ -106,7 +112,11 @@ impl Broker {
         controller: Arc<dyn ControllerPort>,
         metalog: &MetaLog,
     ) -> Result<Arc<Broker>, String> {
-        let broker = Broker::create(runtime, config, directories, controller, metalog).await;
+        let store = match &config.server.tiering {
+            Some(tiering) => Some(tier::open_store(runtime, tiering)?),
+            None => None,
+        };
+        let broker = Broker::create(runtime, config, directories, controller, metalog, store).await;
 
         // Registration comes first: a broker that is rejected must not have changed a log, nor
         // fetched with the id of another broker.
@@ -139,6 +149,7 @@ impl Broker {
         directories: LogDirectories,
         controller: Arc<dyn ControllerPort>,
         metalog: &MetaLog,
+        store: Option<Arc<dyn ObjectStore>>,
     ) -> Broker {
         let previous_epoch = clean_shutdown::take_all(&directories).await;
         let incarnation = runtime.entropy.uuid();
@@ -148,6 +159,9 @@ impl Broker {
         let controller = ControllerClient::new(runtime, controller, &metadata);
         let off_lane = OffLane::new(runtime);
         let recorder = Recorder::new(runtime, config.server.node_id);
+        let tier = store.map(|store| Tier::new(runtime, &metadata, &config, store));
+        let remote_reads =
+            RemoteReads::new(runtime, &config.server, tier.as_ref(), &metadata, &off_lane);
 
         let services = PartitionServices {
             node_id: config.server.node_id,
@@ -197,9 +211,17 @@ impl Broker {
             metadata: &metadata,
             purgatory: &services.purgatory,
             off_lane: &off_lane,
+            remote_reads: &remote_reads,
             persister: &coordinators.persister,
             dead_letters: DeadLetterWriter {
-                producer: LetterProducer::new(runtime, &metadata, &config, &off_lane, &schemas),
+                producer: TopicWriter::new(
+                    runtime,
+                    &metadata,
+                    &config,
+                    &off_lane,
+                    &schemas,
+                    "dead-letters",
+                ),
                 topic_creation: auto_topic_creation.clone(),
             },
         };
@@ -217,6 +239,7 @@ impl Broker {
             metadata: metadata.clone(),
             registration: registration.clone(),
             throttle: services.throttles.follower.clone(),
+            tier: tier.clone(),
             recorder: recorder.clone(),
         });
 
@@ -266,6 +289,8 @@ impl Broker {
             purgatory: services.purgatory.clone(),
             fetch_sessions: FetchSessions::new(runtime, config.server.fetch_session_slots),
             shares,
+            tier,
+            remote_reads,
             validators: Validators::new(runtime, &off_lane),
             schemas,
             telemetry: Telemetry::new(runtime, config.server.telemetry, &metadata, &off_lane),
@@ -352,6 +377,41 @@ impl Broker {
         );
         replica_repair::start_checks(runtime, metadata, registration, reports);
         retention::start_reserves(runtime, directories);
+        self.start_tiering();
+    }
+
+    fn start_tiering(&self) {
+        let Broker {
+            runtime,
+            metadata,
+            config,
+            ..
+        } = self;
+        let (Some(tier), Some(tiering)) = (&self.tier, &config.server.tiering) else {
+            return;
+        };
+
+        let purpose = "remote-log-writer";
+        let writer = TopicWriter::new(
+            runtime,
+            metadata,
+            config,
+            &self.off_lane,
+            &self.schemas,
+            purpose,
+        );
+        let node_id = config.server.node_id;
+        let topic_creation = &self.auto_topic_creation;
+        TierTasks::new(
+            runtime,
+            metadata,
+            node_id,
+            tiering,
+            tier,
+            writer,
+            topic_creation,
+        )
+        .start();
     }
 
     /// Prepares for a stop: waiting fetches and group members are answered, and heartbeats do not
@@ -440,6 +500,10 @@ impl Broker {
         self.auto_topic_creation.report_metrics(report);
         self.telemetry.report_metrics(report);
         self.recorder.report_metrics(report);
+        self.remote_reads.report_metrics(report);
+        if let Some(tier) = &self.tier {
+            tier.report_metrics(report);
+        }
 
         let (jobs, jobs_max) = self.off_lane.slots_in_use();
         report.add_limit("decompression.jobs", jobs, jobs_max);

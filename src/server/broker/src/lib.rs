@@ -33,6 +33,8 @@ mod service;
 mod share;
 mod snapshot;
 mod telemetry;
+mod tier;
+mod topic_writer;
 mod work_budget;
 
 pub use broker::{Broker, NodeMetrics};

@@ -71,7 +71,8 @@ impl Throttles {
 }
 
 impl Throttle {
-    fn new(runtime: &Runtime) -> Throttle {
+    /// No limit.
+    pub(crate) fn new(runtime: &Runtime) -> Throttle {
         let budget = Budget::new(f64::INFINITY, runtime.clock.now());
         Throttle {
             runtime: runtime.clone(),
@@ -80,7 +81,7 @@ impl Throttle {
     }
 
     /// Changes the rate, and clears the debt.
-    async fn set(&self, bytes_per_second: f64) {
+    pub(crate) async fn set(&self, bytes_per_second: f64) {
         let now = self.runtime.clock.now();
         self.rate
             .with(|(rate, budget)| {

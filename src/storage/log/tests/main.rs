@@ -21,5 +21,6 @@ mod reserve;
 mod scrub;
 mod support;
 mod swap_names;
+mod tiered;
 mod truncation;
 mod unexpected_files;

@@ -17,6 +17,8 @@ mod manifest;
 mod objects;
 mod reader;
 mod remote_log;
+mod remote_segment;
+mod restore;
 mod timestamps;
 mod upload;
 
@@ -28,5 +30,6 @@ pub use manifest::{Manifest, SegmentInfo};
 pub use objects::{EndState, delete, list_segments, read_end_state, read_manifest};
 pub use reader::{Reader, ReaderStats};
 pub use remote_log::{LogSegment, RemoteAborted, RemoteBatches, RemoteLog, Segments};
+pub use restore::restorable;
 pub use timestamps::FoundRecord;
 pub use upload::{SegmentFiles, upload};

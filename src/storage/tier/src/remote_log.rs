@@ -3,9 +3,10 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use milena_batch::{HEADER_LEN, MAGIC, parse_stored_header};
 use milena_log::txn_index::AbortedTxn;
 use milena_probe::reachable;
-use milena_types::{Offset, Timestamp};
+use milena_types::{LeaderEpoch, Offset, Timestamp};
 
 use crate::block::Block;
 use crate::error::TierError;
@@ -25,6 +26,9 @@ pub struct LogSegment {
     pub max_timestamp: Timestamp,
     /// False if the object is known to have no marker of an aborted transaction.
     pub may_have_aborted: bool,
+    /// The leader epoch that readers see in place of the stored ones. A restored topic counts its
+    /// epochs anew, and consumers distrust records from an epoch that their leader has not reached.
+    pub shown_epoch: Option<LeaderEpoch>,
 }
 
 /// Tells which segments make up a log. They may overlap.
@@ -166,6 +170,12 @@ impl RemoteLog<'_> {
             }
         }
 
+        if let Some(epoch) = segment.shown_epoch {
+            for piece in &mut batches.pieces {
+                *piece = with_epoch(piece, epoch);
+            }
+        }
+
         self.reader.read_ahead(&index, number, || {
             let next = self.segments.containing(segment.end)?;
             (segment.end < self.end).then_some(next.key)
@@ -234,6 +244,20 @@ fn take(
         batches.pieces.push(whole.slice(start..end));
     }
     end == block.intact.len() && block.damage.is_none()
+}
+
+/// A copy of `batches` with another leader epoch. Their CRCs do not cover it.
+fn with_epoch(batches: &[u8], epoch: LeaderEpoch) -> Bytes {
+    let mut copy = batches.to_vec();
+    let mut position = 0;
+    while let Ok(mut header) = parse_stored_header(&copy[position..]) {
+        if header.magic == MAGIC {
+            header.partition_leader_epoch = epoch;
+            copy[position..position + HEADER_LEN].copy_from_slice(&header.encode());
+        }
+        position += header.total_len();
+    }
+    copy.into()
 }
 
 /// Lets the cache see that a response still refers to a block.

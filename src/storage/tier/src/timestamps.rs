@@ -137,7 +137,9 @@ impl RemoteLog<'_> {
                     continue;
                 };
 
-                found = Some((time, offset, header.partition_leader_epoch));
+                let shown_epoch = span.segment.shown_epoch;
+                let epoch = shown_epoch.unwrap_or(header.partition_leader_epoch);
+                found = Some((time, offset, epoch));
                 match time.get().checked_add(1) {
                     Some(later) if goal == Goal::Newest => at_least = Timestamp(later),
                     _ => return Ok(found),

@@ -286,7 +286,9 @@ impl Simulation {
         let node = &mut self.nodes[index];
         match node.replica.check_answer(request, answer.header) {
             Verdict::Stale | Verdict::Retry => {}
-            Verdict::OutOfRange => panic!("unexpected OFFSET_OUT_OF_RANGE for {request:?}"),
+            Verdict::OutOfRange | Verdict::MovedToTier => {
+                panic!("the leader lacks the offset of {request:?}")
+            }
             Verdict::Diverges(leader) => {
                 let own = node.disk.end_for(leader.epoch);
                 let to = truncation_point(leader, own, node.replica.log_end());

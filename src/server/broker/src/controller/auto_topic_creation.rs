@@ -6,10 +6,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use milena_config::{GroupsConfig, ServerConfig, ShareConfig, TransactionsConfig};
+use milena_config::{GroupsConfig, ServerConfig, ShareConfig, TieringConfig, TransactionsConfig};
 use milena_metadata::{Reply, Request, Requester};
 use milena_metrics::Report;
 use milena_runtime::{Lane, Runtime, Shared, Signal, select};
+use milena_tiering::METADATA_TOPIC;
 use milena_types::internal_topics::{CONSUMER_OFFSETS, SHARE_GROUP_STATE, TRANSACTION_STATE};
 use milena_types::{ErrorCode, Instant, TopicName};
 use milena_wire::Str;
@@ -48,6 +49,7 @@ pub(crate) struct AutoTopicCreation {
     groups: GroupsConfig,
     share: ShareConfig,
     transactions: TransactionsConfig,
+    tiering: Option<TieringConfig>,
 }
 
 #[derive(Default)]
@@ -96,6 +98,7 @@ impl AutoTopicCreation {
             groups: server.groups,
             share: server.share,
             transactions: server.transactions,
+            tiering: server.tiering.clone(),
         }
     }
 
@@ -155,6 +158,20 @@ impl AutoTopicCreation {
         self.begin_with(None, &BTreeSet::from([name]), |name| CreatableTopic {
             configs: vec![accepts.clone()],
             ..self.topic(name)
+        })
+        .await;
+    }
+
+    /// Begins to create the metadata topic of tiered storage, in a cluster of so many `brokers`.
+    pub(crate) async fn begin_for_tiering(&self, brokers: usize) {
+        let Some(tiering) = &self.tiering else {
+            return;
+        };
+
+        let name = TopicName::new(METADATA_TOPIC).expect("it is a valid name");
+        let brokers = i16::try_from(brokers).unwrap_or(i16::MAX);
+        self.begin_with(None, &BTreeSet::from([name]), |_| {
+            tiering_topic(tiering, brokers)
         })
         .await;
     }
@@ -255,6 +272,13 @@ impl AutoTopicCreation {
             replication_factor: self.replication_factor,
             ..Default::default()
         };
+
+        // A client that asks for it must not create it with a retention.
+        if let Some(tiering) = &self.tiering
+            && name.as_str() == METADATA_TOPIC
+        {
+            return tiering_topic(tiering, i16::MAX);
+        }
 
         match name.as_str() {
             CONSUMER_OFFSETS => CreatableTopic {
@@ -389,6 +413,28 @@ impl AutoTopicCreation {
         if is_new {
             tracing::warn!("{reason}");
         }
+    }
+}
+
+/// The metadata topic of tiered storage, with no more replicas than there are `brokers`.
+fn tiering_topic(tiering: &TieringConfig, brokers: i16) -> CreatableTopic {
+    const SEGMENT_BYTES: i32 = 100 << 20;
+
+    let replicas = tiering.metadata_replication_factor.min(brokers);
+    let min_isr = tiering.metadata_min_isr.min(replicas.into()).to_string();
+    let durability = [
+        ("min.insync.replicas", min_isr.as_str()),
+        ("unclean.leader.election.enable", "false"),
+        ("retention.ms", "-1"),
+        ("retention.bytes", "-1"),
+    ];
+
+    CreatableTopic {
+        name: Str::from_static(METADATA_TOPIC),
+        num_partitions: tiering.metadata_partitions,
+        replication_factor: replicas,
+        configs: coordinator_configs("delete", "producer", SEGMENT_BYTES, &durability),
+        ..Default::default()
     }
 }
 

@@ -4,3 +4,4 @@
 pub(crate) mod purgatory;
 pub(crate) mod session_partitions;
 pub(crate) mod sessions;
+pub(crate) mod topic_reader;

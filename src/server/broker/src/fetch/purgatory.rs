@@ -304,8 +304,8 @@ impl WaitingRequest {
         }
     }
 
-    /// As [`WaitingRequest::changed`], for a request that never expires. Dropping the future misses
-    /// no change.
+    /// As [`WaitingRequest::changed`], without a check of the deadline. Dropping the future
+    /// misses no change.
     pub(crate) async fn next_change(&self) {
         self.changed.notified().await;
     }
@@ -315,7 +315,11 @@ impl WaitingRequest {
     pub(crate) async fn changed(&self) -> Result<(), Expired> {
         // `notify_one` leaves a permit if nothing waits for it, so an earlier change is not missed
         self.changed.notified().await;
+        self.check_deadline().await
+    }
 
+    /// Fails if the request has expired.
+    pub(crate) async fn check_deadline(&self) -> Result<(), Expired> {
         let is_expired = self
             .purgatory
             .waiting

@@ -3,9 +3,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
+use futures_util::{StreamExt, stream};
 use milena_rpc::{Reply, ReplyFuture, Request};
+use milena_runtime::BoxFuture;
 use milena_security::acl::{Access, Operation};
+use milena_tier::FoundRecord;
 use milena_types::{ErrorCode, Isolation, LeaderEpoch, Offset, Timestamp};
 use milena_wire::messages::list_offsets_request::{
     ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
@@ -18,22 +22,38 @@ use super::undecodable;
 use crate::broker::Broker;
 use crate::coordinators::end_offsets::DEBUGGING_REPLICA;
 use crate::partition::Partition;
+use crate::partition::read::Readable;
+use crate::tier::reads::has_remote_part;
 
 const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
 /// The record with the newest timestamp (KIP-734).
 const MAX_TIMESTAMP: i64 = -3;
-/// The first offset on local disks (KIP-405): all records are local.
+/// The first offset on local disks (KIP-405).
 const EARLIEST_LOCAL: i64 = -4;
-/// The last offset in tiered storage (KIP-1005): there is no tiered storage.
+/// The last offset in tiered storage (KIP-1005).
 const LATEST_TIERED: i64 = -5;
-/// The first offset that is not in tiered storage yet (KIP-1023): there is no tiered storage.
+/// The first offset that is not in tiered storage yet (KIP-1023).
 const EARLIEST_PENDING_UPLOAD: i64 = -6;
 
 /// The first version with the leader epoch in the response (KIP-320).
 const LEADER_EPOCH_SINCE: i16 = 4;
 /// The first version in which clients know `OFFSET_NOT_AVAILABLE` (KIP-207).
 const OFFSET_NOT_AVAILABLE_SINCE: i16 = 5;
+
+/// The first version with a timeout (KIP-1075).
+const TIMEOUT_SINCE: i16 = 10;
+/// The most partitions of one request that are searched in the object store at a time.
+const SEARCHES_AT_ONCE: usize = 8;
+
+/// The result for a partition.
+enum Lookup {
+    Found(Found),
+    /// It needs the object store.
+    Remote(Search),
+}
+
+type Search = BoxFuture<'static, Result<Found, ErrorCode>>;
 
 struct Found {
     timestamp: Timestamp,
@@ -67,6 +87,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     let ranks = ranks(&body.topics);
     let twice = named_twice(&body.topics, &ranks);
 
+    let mut searches = Vec::new();
     let mut rejected = BTreeSet::new();
     for (topic, rank) in body.topics.iter().zip(ranks) {
         let mut answers = ListOffsetsTopicResponse {
@@ -89,13 +110,33 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
                 Err(code @ ErrorCode::TopicAuthorizationFailed) => Err(code),
                 _ if is_twice => Err(ErrorCode::InvalidRequest),
                 Ok((hosted, _)) if is_follower && partition.timestamp == LATEST => {
-                    log_end(&hosted, LeaderEpoch(partition.current_leader_epoch)).await
+                    let current = LeaderEpoch(partition.current_leader_epoch);
+                    log_end(&hosted, current).await.map(Lookup::Found)
                 }
-                Ok((hosted, _)) => {
-                    find(broker, &hosted, partition, isolation, request.version).await
+                Ok((hosted, settings)) => {
+                    let is_tiered = settings.tiering.is_enabled;
+                    find(
+                        broker,
+                        &hosted,
+                        is_tiered,
+                        partition,
+                        isolation,
+                        request.version,
+                    )
+                    .await
                 }
                 Err(code) => Err(code),
             };
+
+            let found = found.and_then(|lookup| match lookup {
+                Lookup::Found(found) => Ok(found),
+                Lookup::Remote(search) => {
+                    // This answer stays unless the search ends in time.
+                    let place = (response.topics.len(), answers.partitions.len());
+                    searches.push((place, search));
+                    Err(ErrorCode::RequestTimedOut)
+                }
+            });
             answers
                 .partitions
                 .push(respond(index, found, request.version));
@@ -106,7 +147,40 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         }
     }
 
-    Reply::of(&request, &response).ready()
+    if searches.is_empty() {
+        return Reply::of(&request, &response).ready();
+    }
+
+    let timeout = match u64::try_from(body.timeout_ms) {
+        Ok(millis) if millis > 0 && request.version >= TIMEOUT_SINCE => {
+            Duration::from_millis(millis)
+        }
+        _ => snapshot.config.tiering.list_offsets_timeout,
+    };
+    let runtime = broker.runtime.clone();
+    Box::pin(async move {
+        let searched = run_searches(searches, &mut response, request.version);
+        let _ = runtime.timeout(timeout, searched).await;
+        Reply::of(&request, &response)
+    })
+}
+
+/// Runs searches in the object store, and puts each result at its place in `response`.
+async fn run_searches(
+    searches: Vec<((usize, usize), Search)>,
+    response: &mut ListOffsetsResponse,
+    version: i16,
+) {
+    let mut placed = Vec::new();
+    for (place, search) in searches {
+        placed.push(async move { (place, search.await) });
+    }
+
+    let mut results = stream::iter(placed).buffer_unordered(SEARCHES_AT_ONCE);
+    while let Some(((topic, partition), found)) = results.next().await {
+        let answer = &mut response.topics[topic].partitions[partition];
+        *answer = respond(answer.partition_index, found, version);
+    }
 }
 
 /// For each topic the index of the first one with the same name. Names can be long, so they are
@@ -188,11 +262,12 @@ async fn log_end(partition: &Partition, current: LeaderEpoch) -> Result<Found, E
 
 async fn find(
     broker: &Broker,
-    partition: &Partition,
+    partition: &Arc<Partition>,
+    is_tiered: bool,
     query: &ListOffsetsPartition,
     isolation: Isolation,
     version: i16,
-) -> Result<Found, ErrorCode> {
+) -> Result<Lookup, ErrorCode> {
     if !is_supported(query.timestamp, version) {
         return Err(ErrorCode::UnsupportedVersion);
     }
@@ -200,61 +275,125 @@ async fn find(
     let readable = partition
         .readable(LeaderEpoch(query.current_leader_epoch))
         .await?;
+    let view = &readable.view;
+    let log_start = view.log_start_offset.offset();
     let below = readable.limit(isolation);
 
-    let record = match query.timestamp {
+    let found = match query.timestamp {
         LATEST => {
             let latest = partition.latest().await?.offset();
             let offset = match isolation {
                 Isolation::ReadUncommitted => latest,
                 Isolation::ReadCommitted => below,
             };
-            return Ok(Found {
+            Found {
                 timestamp: Timestamp::NONE,
                 offset,
                 leader_epoch: readable.leader_epoch,
-            });
+            }
         }
-        EARLIEST | EARLIEST_LOCAL => {
-            let offset = readable.view.log_start_offset.offset();
-            let leader_epoch = readable
-                .view
-                .epoch_at(offset)
-                .unwrap_or(readable.leader_epoch);
-            return Ok(Found {
-                timestamp: Timestamp::NONE,
-                offset,
-                leader_epoch,
-            });
+        EARLIEST => at(&readable, log_start),
+        EARLIEST_LOCAL => at(&readable, view.local_start()),
+        LATEST_TIERED | EARLIEST_PENDING_UPLOAD if !is_tiered => NOTHING,
+        LATEST_TIERED | EARLIEST_PENDING_UPLOAD => {
+            let search = tiered_end(broker, partition, readable, query.timestamp);
+            return Ok(Lookup::Remote(search));
         }
-        LATEST_TIERED | EARLIEST_PENDING_UPLOAD => return Ok(NOTHING),
-        MAX_TIMESTAMP => {
-            // This fails until a new leader knows what is committed: an earlier leader may have
-            // shown a newer record.
-            partition.latest().await?;
-            readable.view.max_timestamp(&broker.off_lane, below).await
-        }
-        time => {
-            readable
-                .view
-                .offset_for_timestamp(&broker.off_lane, Timestamp(time), below)
+        time => return search(broker, partition, &readable, time, below).await,
+    };
+    Ok(Lookup::Found(found))
+}
+
+/// Finds [`LATEST_TIERED`] or [`EARLIEST_PENDING_UPLOAD`].
+fn tiered_end(
+    broker: &Broker,
+    partition: &Arc<Partition>,
+    readable: Readable,
+    time: i64,
+) -> Search {
+    let remote = broker.remote_reads.clone();
+    let partition = partition.clone();
+    Box::pin(async move {
+        let copied_to = remote.copied_to(&partition, &readable.view).await?;
+        Ok(if time == EARLIEST_PENDING_UPLOAD {
+            at(&readable, copied_to)
+        } else if copied_to > readable.view.log_start_offset.offset() {
+            at(&readable, copied_to.plus(-1))
+        } else {
+            NOTHING
+        })
+    })
+}
+
+fn at(readable: &Readable, offset: Offset) -> Found {
+    let epoch = readable.view.epoch_at(offset);
+    Found {
+        timestamp: Timestamp::NONE,
+        offset,
+        leader_epoch: epoch.unwrap_or(readable.leader_epoch),
+    }
+}
+
+/// Searches a record below `below` by its `time`, or with [`MAX_TIMESTAMP`] the newest one.
+async fn search(
+    broker: &Broker,
+    partition: &Arc<Partition>,
+    readable: &Readable,
+    time: i64,
+    below: Offset,
+) -> Result<Lookup, ErrorCode> {
+    if time == MAX_TIMESTAMP {
+        // This fails until a new leader knows what is committed: an earlier leader may have shown a
+        // newer record.
+        partition.latest().await?;
+    }
+
+    let view = &readable.view;
+    if has_remote_part(view) {
+        // By the end of the search the leader may know more than it did for `below`.
+        let latest = partition.latest().await;
+        let remote = broker.remote_reads.clone();
+        let partition = partition.clone();
+        let view = view.clone();
+
+        return Ok(Lookup::Remote(Box::pin(async move {
+            let log = remote.open(&partition, &view).await?;
+            let record = match time {
+                MAX_TIMESTAMP => log.max_timestamp(below).await?,
+                _ => log.offset_for_timestamp(Timestamp(time), below).await?,
+            };
+            match record {
+                Some(record) => Ok(Found::from(record)),
+                None => latest.map(|_| NOTHING),
+            }
+        })));
+    }
+
+    let off_lane = &broker.off_lane;
+    let record = match time {
+        MAX_TIMESTAMP => view.max_timestamp(off_lane, below).await,
+        _ => {
+            view.offset_for_timestamp(off_lane, Timestamp(time), below)
                 .await
         }
     };
-
-    let record = record.map_err(|error| error.code())?;
-    let Some((timestamp, offset, leader_epoch)) = record else {
+    let Some(record) = record.map_err(|error| error.code())? else {
         // This fails until a new leader knows what is committed: an earlier leader may have shown
         // such a record above the current high watermark.
         partition.latest().await?;
-        return Ok(NOTHING);
+        return Ok(Lookup::Found(NOTHING));
     };
+    Ok(Lookup::Found(record.into()))
+}
 
-    Ok(Found {
-        timestamp,
-        offset,
-        leader_epoch,
-    })
+impl From<FoundRecord> for Found {
+    fn from((timestamp, offset, leader_epoch): FoundRecord) -> Found {
+        Found {
+            timestamp,
+            offset,
+            leader_epoch,
+        }
+    }
 }
 
 #[cfg(test)]

@@ -36,8 +36,15 @@ pub(crate) fn start_retention(
             timer.sleep(wait).await;
             wait = schedule.interval;
 
-            for hosted in metadata.snapshot().await.hosted.values() {
+            let snapshot = metadata.snapshot().await;
+            for (id, hosted) in &snapshot.hosted {
+                // The rounds of tiered storage know what the store has. On a broker without a
+                // store, such a topic keeps everything.
+                let settings = snapshot.settings.get(&id.topic_id);
+                let is_tiered = settings.is_some_and(|settings| settings.tiering.is_enabled);
+
                 if let Hosted::Online(partition) = hosted
+                    && !is_tiered
                     && !partition.directory().has_failed()
                 {
                     partition.retain().await;

@@ -104,6 +104,9 @@ impl Partition {
             .state
             .with(|state| {
                 state.replica.check_leader(expected)?;
+                if state.awaits_restore() {
+                    return Err(ErrorCode::NotLeaderOrFollower);
+                }
                 state.replica.check_append(acks)
             })
             .await?;

@@ -113,7 +113,7 @@ impl Partition {
     }
 
     /// Shows readers the current log.
-    async fn show(&self, log: &Log) {
+    pub(super) async fn show(&self, log: &Log) {
         self.state.with(|state| state.show(log.view())).await;
     }
 }

@@ -12,6 +12,7 @@ pub(crate) mod read;
 pub(crate) mod refused;
 pub(crate) mod report_queue;
 pub(crate) mod settings;
+mod tiering;
 pub(crate) mod traffic;
 pub(crate) mod transactions;
 pub(crate) mod verifications;
@@ -105,9 +106,19 @@ pub(crate) struct State {
     pub(crate) dirty_ratio: f64,
     /// Whether the cleaner has given the log up until the next start.
     pub(crate) is_uncleanable: bool,
+    /// Whether the topic begins with records that are restored from an object store.
+    is_restored: bool,
+    /// Whether this replica has found, as the leader, that its empty log lacks none of them.
+    has_nothing_to_restore: bool,
 }
 
 impl State {
+    /// Whether restored records may still have to go in front of the first append.
+    fn awaits_restore(&self) -> bool {
+        let is_empty = self.view.log_start_offset.offset() == self.view.log_end_offset.offset();
+        self.is_restored && is_empty && !self.has_nothing_to_restore
+    }
+
     /// Notes that this node is about to report `directory`. Returns false if nothing must be
     /// reported, because the log is being replaced.
     pub(crate) fn report(&mut self, directory: DirectoryId) -> bool {
@@ -196,6 +207,8 @@ impl Partition {
             reported_directory: None,
             dirty_ratio: 0.0,
             is_uncleanable: false,
+            is_restored: settings.is_restored,
+            has_nothing_to_restore: false,
         };
 
         let topics = &services.counters.traffic;
@@ -285,6 +298,7 @@ impl Partition {
                     .flush
                     .change(settings.flush, state.view.log_end_offset);
                 state.throttled = settings.throttled;
+                state.is_restored = settings.is_restored;
                 self.react(state, Event::ConfigChanged(settings.replica));
             })
             .await;

@@ -22,6 +22,8 @@ pub struct PartitionSettings {
     pub flush: FlushLimits,
     /// Whether replication is throttled.
     pub(crate) throttled: Throttled,
+    /// Whether the topic begins with records that are restored from an object store.
+    pub(crate) is_restored: bool,
 }
 
 /// The settings of a broker that apply to all its partitions. Clones share them.
@@ -82,6 +84,7 @@ impl BrokerSettings {
                 ms: topic.flush_ms,
             },
             throttled: Throttled::of(topic, partition, self.node_id),
+            is_restored: topic.tiering.is_enabled && topic.tiering.restored_from.is_some(),
         }
     }
 }

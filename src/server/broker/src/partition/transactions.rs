@@ -255,7 +255,7 @@ fn with_epoch_rule(log: &Log, new: &NewMarker) -> NewMarker {
     }
 }
 
-fn marker_batch(new: &NewMarker, now: Timestamp) -> Batch {
+pub(super) fn marker_batch(new: &NewMarker, now: Timestamp) -> Batch {
     let mut batch = BatchBuilder::new(Compression::None)
         .producer(new.producer_id, new.epoch, Sequence::NONE)
         .transactional(true);

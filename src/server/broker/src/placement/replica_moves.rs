@@ -527,7 +527,9 @@ impl LogCopy {
         }
 
         let start = view.log_start_offset.offset();
-        if start > log.log_end_offset().offset() {
+        if view.local_start() > start.max(log.log_end_offset().offset()) {
+            restart_after_remote_part(log, view, partition).await?;
+        } else if start > log.log_end_offset().offset() {
             log.restart_at(start).await.map_err(text)?;
         }
 
@@ -583,6 +585,25 @@ impl LogCopy {
             self.destination.fail(&error.to_string());
         }
     }
+}
+
+/// Starts `copy` at the local start offset of the tiered log in `view`.
+async fn restart_after_remote_part(
+    copy: &mut Log,
+    view: &LogView,
+    partition: &Partition,
+) -> Result<(), String> {
+    let at = view.local_start();
+    let directory = partition.directory();
+    let dir = partition.name.to_string();
+    let stored = milena_log::stored_snapshot(directory.disk(), &dir, at).await;
+    let stored = stored.map_err(|error| error.to_string())?;
+    let snapshot = stored.ok_or_else(|| format!("the log has no producer snapshot at {at}"))?;
+
+    let start = view.log_start_offset.offset();
+    let now = partition.runtime.clock.wall();
+    let restarted = copy.restart_from_tier(at, start, view.epochs().clone(), snapshot, now);
+    restarted.await.map_err(|error| error.to_string())
 }
 
 /// Whether `copy` is a prefix of the log in `view`: the newest epoch of the copy reaches as far

@@ -1,4 +1,4 @@
-//! The requests of a follower and their responses: Fetch in versions 12 to 18, and ListOffsets.
+//! The fetches of a follower and their responses, in versions 12 to 18.
 //! This module only translates; the replica core decides what an answer means.
 
 use std::collections::BTreeMap;
@@ -6,18 +6,13 @@ use std::sync::Arc;
 
 use milena_config::ReplicationConfig;
 use milena_probe::{always, sometimes};
-use milena_replica::{EpochEnd, FetchAnswer, NextFetch};
+use milena_replica::{EpochEnd, FetchAnswer};
 use milena_rpc::{FetchSession, RpcClient, RpcError, SessionRequest, forgotten_topics};
-use milena_types::{
-    ErrorCode, LeaderEpoch, NodeId, Offset, PartitionIndex, TopicIdPartition, TopicPartition,
-};
+use milena_types::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, TopicIdPartition};
 use milena_wire::messages::fetch_request::{
     FetchPartition, FetchRequest, FetchTopic, ReplicaState,
 };
 use milena_wire::messages::fetch_response::{FetchResponse, PartitionData};
-use milena_wire::messages::list_offsets_request::{
-    ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
-};
 use milena_wire::{Records, Str, TOPIC_IDS_SINCE};
 
 use crate::partition::Partition;
@@ -35,9 +30,6 @@ const DIRECTORY_SINCE: i16 = 17;
 const WATERMARK_SINCE: i16 = 18;
 /// The high watermark of a follower that does not send one.
 const NO_WATERMARK: i64 = i64::MAX;
-/// ListOffsets: the timestamps for the end and the start of a log.
-const LATEST: i64 = -1;
-const EARLIEST: i64 = -2;
 
 /// A partition to fetch.
 pub(crate) struct PartitionToFetch {
@@ -252,56 +244,6 @@ fn answer(data: PartitionData) -> LeaderAnswer {
             .unwrap_or_default(),
         high_watermark: Offset(data.high_watermark.max(0)),
         log_start: Offset(data.log_start_offset.max(0)),
-    }
-}
-
-/// The start and the end of the leader's log; `None` if it returns an error.
-pub(crate) async fn log_bounds(
-    node: NodeId,
-    client: &RpcClient,
-    partition: &TopicPartition,
-    next: NextFetch,
-) -> Result<Option<(Offset, Offset)>, RpcError> {
-    let start = list_offset(node, client, partition, next, EARLIEST).await?;
-    let end = list_offset(node, client, partition, next, LATEST).await?;
-    Ok(start.zip(end))
-}
-
-/// The leader's offset for `timestamp`; `None` if it returns an error.
-async fn list_offset(
-    node: NodeId,
-    client: &RpcClient,
-    partition: &TopicPartition,
-    next: NextFetch,
-    timestamp: i64,
-) -> Result<Option<Offset>, RpcError> {
-    let query = ListOffsetsPartition {
-        partition_index: partition.partition.get(),
-        current_leader_epoch: next.leader_epoch.get(),
-        timestamp,
-        ..Default::default()
-    };
-    let topic = ListOffsetsTopic {
-        name: Str::copy_from(partition.topic.as_str()),
-        partitions: vec![query],
-        ..Default::default()
-    };
-    let request = ListOffsetsRequest {
-        replica_id: node.get(),
-        topics: vec![topic],
-        ..Default::default()
-    };
-
-    let response = client.call(&request).await?;
-    let answer = response
-        .topics
-        .first()
-        .and_then(|topic| topic.partitions.first());
-    match answer {
-        Some(answer) if answer.error_code == ErrorCode::None.code() && answer.offset >= 0 => {
-            Ok(Some(Offset(answer.offset)))
-        }
-        _ => Ok(None),
     }
 }
 

@@ -29,7 +29,10 @@ use crate::replication::fetch_requests::{
 };
 use crate::replication::followed_partitions::FollowedPartitions;
 use crate::replication::follower::{LeaderAnswer, NextStep};
+use crate::replication::leader_offsets::LeaderOffsets;
+use crate::replication::tiered_start::TieredStarts;
 use crate::replication_throttles::Throttle;
+use crate::tier::Tier;
 
 /// The longest wait before a throttled fetcher checks the rate again.
 const THROTTLED_MAX: Duration = Duration::from_secs(1);
@@ -44,6 +47,7 @@ pub(crate) struct FetcherContext {
     /// The throttle of followers.
     pub(crate) throttle: Throttle,
     pub(crate) recorder: Recorder,
+    pub(crate) tier: Option<Tier>,
 }
 
 struct Fetcher {
@@ -55,6 +59,7 @@ struct Fetcher {
     failure: Option<String>,
     session: LeaderSession,
     backoff: FetchBackoff,
+    tiered_starts: TieredStarts,
     /// Some partitions are left out until then because of the throttle.
     throttled_until: Option<Instant>,
     /// The number of requests in a row without an answer.
@@ -65,6 +70,7 @@ type Answers = BTreeMap<TopicIdPartition, LeaderAnswer>;
 
 /// Starts a fetcher that fetches the `followed` partitions from `leader`.
 pub(crate) fn start(context: &FetcherContext, leader: NodeId, followed: Arc<FollowedPartitions>) {
+    let changed = followed.changed.clone();
     let mut fetcher = Fetcher {
         context: context.clone(),
         leader,
@@ -73,6 +79,7 @@ pub(crate) fn start(context: &FetcherContext, leader: NodeId, followed: Arc<Foll
         failure: None,
         session: LeaderSession::default(),
         backoff: FetchBackoff::default(),
+        tiered_starts: TieredStarts::new(&context.runtime, context.tier.clone(), changed),
         throttled_until: None,
         failures: 0,
     };
@@ -174,7 +181,8 @@ impl Fetcher {
             let is_delayed = self
                 .backoff
                 .is_delayed(partition.id, position.next.leader_epoch, now);
-            if position.next.leader == self.leader && !is_delayed {
+            let is_downloading = self.tiered_starts.is_downloading(partition.id);
+            if position.next.leader == self.leader && !is_delayed && !is_downloading {
                 fetchable.push(PartitionToFetch {
                     partition,
                     position,
@@ -225,6 +233,7 @@ impl Fetcher {
 
         let mut appended = Vec::new();
         let mut out_of_range = Vec::new();
+        let mut moved_to_tier = Vec::new();
         for (id, answer) in answers {
             let Ok(index) = partitions.binary_search_by_key(&id, |wanted| wanted.partition.id)
             else {
@@ -250,11 +259,18 @@ impl Fetcher {
                     partition,
                     position,
                 }),
+                NextStep::StartFromTier => moved_to_tier.push(PartitionToFetch {
+                    partition,
+                    position,
+                }),
             }
         }
 
         for fetched in out_of_range {
             self.reset_position(&client, fetched).await?;
+        }
+        for fetched in moved_to_tier {
+            self.start_from_tier(&client, fetched).await?;
         }
 
         Ok(appended)
@@ -267,10 +283,9 @@ impl Fetcher {
         client: &RpcClient,
         fetched: PartitionToFetch,
     ) -> Result<(), FetchError> {
+        let bounds = self.leader_offsets(client, &fetched).log_bounds().await?;
         let partition = fetched.partition;
         let next = fetched.position.next;
-        let node = self.context.registration.node_id;
-        let bounds = fetch_requests::log_bounds(node, client, &partition.name, next).await?;
 
         let next_step = match bounds {
             Some((start, end)) => partition.reset(next, start, end).await,
@@ -280,6 +295,40 @@ impl Fetcher {
             self.back_off(&partition, next.leader_epoch);
         }
         Ok(())
+    }
+
+    /// Begins to move a follower's log behind the records that its leader has only in the store.
+    async fn start_from_tier(
+        &mut self,
+        client: &RpcClient,
+        fetched: PartitionToFetch,
+    ) -> Result<(), FetchError> {
+        let position = fetched.position;
+        let limits = &self.context.metadata.snapshot().await.config.tiering;
+        let is_empty = position.log_start == position.next.from;
+        let at_last_tiered = is_empty && limits.follower_starts_at_last_tiered;
+
+        let leader = self.leader_offsets(client, &fetched);
+        self.tiered_starts
+            .begin(&fetched.partition, &leader, at_last_tiered)
+            .await?;
+
+        // If the start fails, the leader gives the same answer again.
+        self.back_off(&fetched.partition, position.next.leader_epoch);
+        Ok(())
+    }
+
+    fn leader_offsets<'a>(
+        &self,
+        client: &'a RpcClient,
+        fetched: &'a PartitionToFetch,
+    ) -> LeaderOffsets<'a> {
+        LeaderOffsets {
+            follower: self.context.registration.node_id,
+            client,
+            partition: &fetched.partition.name,
+            fetch: fetched.position.next,
+        }
     }
 
     fn back_off(&mut self, partition: &Partition, epoch: LeaderEpoch) {

@@ -7,10 +7,11 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use milena_log::{AppendError, Log, LogError, OFFSET_MAX};
-use milena_probe::{always, sometimes};
+use milena_probe::{always, reachable, sometimes};
 use milena_replica::{
     EpochEnd, Event, FetchAnswer, NextFetch, Reset, Verdict, reset, truncation_point,
 };
+use milena_tier::EndState;
 use milena_types::{HighWatermark, LeaderEpoch, LogEndOffset, Offset};
 
 use crate::partition::Partition;
@@ -54,6 +55,8 @@ pub(crate) enum NextStep {
     BackOff,
     /// Ask the leader for the start and the end of its log.
     FindLogBounds,
+    /// Continue the log after a segment in the object store.
+    StartFromTier,
 }
 
 impl Partition {
@@ -117,6 +120,7 @@ impl Partition {
             Verdict::Stale => NextStep::Fetch,
             Verdict::Retry => NextStep::BackOff,
             Verdict::OutOfRange => NextStep::FindLogBounds,
+            Verdict::MovedToTier => NextStep::StartFromTier,
             Verdict::Diverges(leader) => {
                 let own = log
                     .end_offset_for_epoch(leader.epoch)
@@ -159,16 +163,63 @@ impl Partition {
                     return self.truncation_failed(&error);
                 }
 
-                self.state
-                    .with(|state| {
-                        state.flush.truncated(LogEndOffset(at));
-                        state.show(log.view());
-                        self.react(state, Event::LogReset { at });
-                    })
-                    .await;
+                self.show_restarted(log, at).await;
                 NextStep::Fetch
             }
         }
+    }
+
+    /// Empties the log and continues it at `at`, where a segment of the leader's log ends in the
+    /// object store. Does nothing if the follower's state has changed since `fetch`.
+    pub(crate) async fn restart_from_tier(
+        &self,
+        fetch: NextFetch,
+        log_start: Offset,
+        at: Offset,
+        state: EndState,
+    ) {
+        let mut writer = self.writer.lock().await;
+        let Some(log) = writer.as_mut() else {
+            return;
+        };
+
+        let is_current = self
+            .state
+            .with(|state| state.replica.next_fetch() == Some(fetch))
+            .await;
+        let is_ahead = log.log_end_offset().offset() < at && at <= OFFSET_MAX;
+        if !is_current || !is_ahead || self.directory().has_failed() {
+            return;
+        }
+
+        self.until_synced().await;
+        let now = self.runtime.clock.wall();
+        let restart =
+            log.restart_from_tier(at, log_start, state.epochs, state.producer_snapshot, now);
+        if let Err(error) = restart.await {
+            self.truncation_failed(&error);
+            return;
+        }
+
+        reachable!("tier: a follower started from the store");
+        tracing::info!(
+            partition = %self.name,
+            %log_start,
+            local_start = %at,
+            "the replica continues after the records in the object store"
+        );
+        self.show_restarted(log, at).await;
+    }
+
+    /// Tells readers and the core that the log was emptied, and continues at `at`.
+    async fn show_restarted(&self, log: &mut Log, at: Offset) {
+        self.state
+            .with(|state| {
+                state.flush.truncated(LogEndOffset(at));
+                state.show(log.view());
+                self.react(state, Event::LogReset { at });
+            })
+            .await;
     }
 
     /// Truncates the log to `to`. The leader's log starts at `leader_start`.
@@ -186,7 +237,7 @@ impl Partition {
             return NextStep::BackOff;
         }
 
-        if to < log.log_start_offset().offset() {
+        if to < log.local_start() {
             return self.replace_log(writer).await;
         }
         self.truncate_log(log, to, leader_start).await
@@ -194,7 +245,7 @@ impl Partition {
 
     /// Truncates `log`, which is synced and starts at or below `to`.
     async fn truncate_log(&self, log: &mut Log, to: Offset, leader_start: Offset) -> NextStep {
-        let start = log.log_start_offset().offset();
+        let start = log.local_start();
         let end_before = log.log_end_offset();
         let epoch_before = log.latest_epoch();
         let mut truncated = log.truncate_to(to).await;
@@ -239,7 +290,7 @@ impl Partition {
             self.deletion_failed(&error);
         }
 
-        let is_empty = log.log_start_offset().offset() == log_end.offset();
+        let is_empty = log.local_start() == log_end.offset();
         sometimes!("a follower cut its log", log_end < end_before);
         tracing::info!(
             partition = %self.name,

@@ -174,6 +174,9 @@ impl Partition {
                 sometimes!("a follower's fetch was out of range");
                 return Err(ErrorCode::OffsetOutOfRange);
             }
+            if request.from < view.local_start() {
+                return Err(ErrorCode::OffsetMovedToTieredStorage);
+            }
 
             let fetch = FollowerFetch {
                 replica: request.replica,

@@ -10,5 +10,7 @@ pub(crate) mod followed_partitions;
 pub(crate) mod follower;
 pub(crate) mod isr_changes;
 pub(crate) mod leader;
+pub(crate) mod leader_offsets;
 pub(crate) mod replica_removal;
 pub(crate) mod replica_repair;
+pub(crate) mod tiered_start;

@@ -3,7 +3,6 @@
 //! after a read to the end.
 
 mod known;
-mod reader;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,10 +16,10 @@ use milena_types::{ErrorCode, Instant, Offset, PartitionIndex, TopicId, TopicNam
 
 use crate::broker_config::BrokerConfig;
 use crate::coordinators::broker_connections::BrokerConnections;
+use crate::fetch::topic_reader::{EARLIEST, Failure, LATEST, Reader, each_record};
 use crate::metadata_view::MetadataView;
 use crate::partition::refused::Refused;
 use known::{KnownSchemas, SchemaId};
-use reader::{EARLIEST, Failure, LATEST, Reader, each_record};
 
 /// How soon a permanent deletion is noticed.
 const FOLLOW_INTERVAL: Duration = Duration::from_secs(1);
@@ -210,6 +209,7 @@ impl SchemaValidation {
             .ok_or("it has no partition")?;
         let leader = partition.leader.ok_or("it has no leader")?;
         let reader = Reader {
+            partition: PartitionIndex(0),
             leader: self.connections.to(leader).await?,
             epoch: partition.leader_epoch,
             topic: &self.topic,

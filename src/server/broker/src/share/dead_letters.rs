@@ -8,21 +8,22 @@ use milena_config::TopicConfig;
 use milena_metadata::Topic;
 use milena_probe::sometimes;
 use milena_share::partition::DeadLetters;
-use milena_types::{Isolation, Offset, TopicName};
+use milena_types::{ErrorCode, Isolation, Offset, TopicName};
 
 use super::delivery::Delivery;
 use super::letter_batches::LetterBatches;
-use super::letter_producer::LetterProducer;
-use super::log_batches::{self, Wanted};
+use super::log_batches::{self, ReadBatch, Wanted};
 use crate::controller::auto_topic_creation::AutoTopicCreation;
+use crate::partition::read::Readable;
 use crate::snapshot::Snapshot;
+use crate::topic_writer::TopicWriter;
 
 /// The largest batch of letters, if their topic allows it.
 const BATCH_BYTES_MAX: usize = 64 << 20;
 
 /// Writes the dead letters of all share groups on a broker.
 pub(crate) struct DeadLetterWriter {
-    pub(crate) producer: LetterProducer,
+    pub(crate) producer: TopicWriter,
     pub(crate) topic_creation: AutoTopicCreation,
 }
 
@@ -139,14 +140,36 @@ async fn source_records(
         at_least_one_batch: true,
         isolation: Isolation::ReadUncommitted,
     };
-    let read = log_batches::read(&readable.view, &wanted).await;
-    let Some(batch) = read.map_err(|error| error.to_string())?.pop() else {
+    let mut batches = if first < readable.view.local_start() {
+        let read = read_remote(delivery, &readable, &wanted).await;
+        read.map_err(|code| format!("the object store cannot be read: {}", code.name()))?
+    } else {
+        let read = log_batches::read(&readable.view, &wanted).await;
+        read.map_err(|error| error.to_string())?
+    };
+    let Some(batch) = batches.pop() else {
         return Ok((Vec::new(), last));
     };
 
     let last = last.min(batch.offsets.last_offset);
     let job = move || records_between(&batch.content, first, last);
     Ok((delivery.shares.off_lane.run(job).await, last))
+}
+
+async fn read_remote(
+    delivery: &Delivery,
+    readable: &Readable,
+    wanted: &Wanted,
+) -> Result<Vec<ReadBatch>, ErrorCode> {
+    let remote = &delivery.shares.remote_reads;
+    loop {
+        let download = remote
+            .download(&delivery.partition, &readable.view, wanted.remote())
+            .await;
+        if let Some(downloaded) = download.await {
+            return log_batches::of_download(&downloaded?, wanted).await;
+        }
+    }
 }
 
 /// A batch may have been rejected because it is damaged. Its letters then have no content.

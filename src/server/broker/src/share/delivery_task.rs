@@ -15,6 +15,7 @@ use milena_types::{ErrorCode, Instant, Offset, Timestamp};
 
 use super::delivery::{Delivery, Phase, ShareError, as_leader_error, is_final};
 use crate::snapshot::Snapshot;
+use crate::tier::reads::has_remote_part;
 
 /// The pause before another attempt to load the state.
 const LOAD_PAUSE: Duration = Duration::from_millis(100);
@@ -126,11 +127,14 @@ async fn first_offset(delivery: &Delivery, reset: &ShareOffsetReset) -> Result<O
     let now = shares.runtime.clock.wall();
     let since = Timestamp(now.get().saturating_sub(age).max(0));
     let end = readable.high_watermark.offset();
-    let found = readable
-        .view
-        .offset_for_timestamp(&shares.off_lane, since, end)
-        .await
-        .map_err(|error| error.code())?;
+    let view = &readable.view;
+    let found = if has_remote_part(view) {
+        let log = shares.remote_reads.open(partition, view).await?;
+        log.offset_for_timestamp(since, end).await?
+    } else {
+        let found = view.offset_for_timestamp(&shares.off_lane, since, end);
+        found.await.map_err(|error| error.code())?
+    };
     Ok(found.map_or(end, |(_, offset, _)| offset))
 }
 

@@ -3,18 +3,40 @@
 
 use std::collections::BTreeMap;
 
+use bytes::Bytes;
 use milena_batch::{BatchError, Limits, Record, StoredBatch};
+use milena_log::txn_index::AbortedTxn;
 use milena_log::{FileSlice, LogView, ReadError};
 use milena_probe::reachable;
 use milena_rpc::FileRange;
 use milena_share::partition::LogBatch;
-use milena_types::{Isolation, Offset};
+use milena_types::{ErrorCode, Isolation, Offset};
+
+use crate::tier::reads::{Downloaded, RemoteRead};
 
 /// A batch in memory, and its place in the log.
 pub(super) struct ReadBatch {
     pub(super) offsets: LogBatch,
     pub(super) content: StoredBatch,
-    pub(super) file_range: FileRange,
+    pub(super) place: BatchPlace,
+}
+
+/// From where batches are sent.
+pub(crate) enum BatchPlace {
+    /// A segment on the local disk.
+    File(FileRange),
+    /// The cache of the object store.
+    Memory(Bytes),
+}
+
+impl BatchPlace {
+    /// The size of the batches.
+    pub(crate) fn bytes(&self) -> usize {
+        match self {
+            BatchPlace::File(range) => range.len,
+            BatchPlace::Memory(bytes) => bytes.len(),
+        }
+    }
 }
 
 /// What to read.
@@ -28,6 +50,18 @@ pub(super) struct Wanted {
     /// Whether to read a first batch that is larger than `max_bytes` (KIP-74).
     pub(super) at_least_one_batch: bool,
     pub(super) isolation: Isolation,
+}
+
+impl Wanted {
+    /// The read for a start below the local log.
+    pub(super) fn remote(&self) -> RemoteRead {
+        RemoteRead {
+            from: self.from,
+            below: self.limit,
+            max_bytes: self.max_bytes,
+            isolation: self.isolation,
+        }
+    }
 }
 
 /// All batches from the one that contains `wanted.from`, up to one of the limits.
@@ -59,8 +93,44 @@ pub(super) async fn read(view: &LogView, wanted: &Wanted) -> Result<Vec<ReadBatc
     }
 
     if wanted.isolation == Isolation::ReadCommitted && !batches.is_empty() {
-        mark_aborted(view, wanted.from, position, &mut batches).await?;
+        let aborted = view.aborted_transactions(wanted.from, position).await?;
+        mark_aborted(&aborted, &mut batches);
     }
+    Ok(batches)
+}
+
+/// As [`read`], for batches that were downloaded from the object store.
+pub(super) async fn of_download(
+    downloaded: &Downloaded,
+    wanted: &Wanted,
+) -> Result<Vec<ReadBatch>, ErrorCode> {
+    if downloaded.batches.bytes() > wanted.max_bytes && !wanted.at_least_one_batch {
+        return Ok(Vec::new());
+    }
+
+    let mut batches = Vec::new();
+    let mut position = wanted.from;
+    for piece in &downloaded.batches.pieces {
+        let mut rest = piece.clone();
+        while position < wanted.up_to && !rest.is_empty() {
+            let start = piece.len() - rest.len();
+            let Ok(Some(content)) = StoredBatch::split_first(&mut rest) else {
+                return Err(ErrorCode::CorruptMessage);
+            };
+
+            let offsets = offsets_of(&content, position);
+            position = offsets.last_offset.next();
+            batches.push(ReadBatch {
+                offsets,
+                content,
+                place: BatchPlace::Memory(piece.slice(start..piece.len() - rest.len())),
+            });
+        }
+    }
+
+    let bytes = batches.iter().map(|batch| batch.place.bytes()).sum();
+    let aborted = downloaded.serve(bytes).await?;
+    mark_aborted(&aborted, &mut batches);
     Ok(batches)
 }
 
@@ -121,7 +191,7 @@ async fn parse(slice: &FileSlice, from: Offset) -> Result<Vec<ReadBatch>, ReadEr
         batches.push(ReadBatch {
             offsets,
             content,
-            file_range,
+            place: BatchPlace::File(file_range),
         });
     }
 }
@@ -144,14 +214,9 @@ fn offsets_of(batch: &StoredBatch, position: Offset) -> LogBatch {
     }
 }
 
-async fn mark_aborted(
-    view: &LogView,
-    from: Offset,
-    up_to: Offset,
-    batches: &mut [ReadBatch],
-) -> Result<(), ReadError> {
+fn mark_aborted(aborted: &[AbortedTxn], batches: &mut [ReadBatch]) {
     let mut starts_by_marker = BTreeMap::new();
-    for aborted in view.aborted_transactions(from, up_to).await? {
+    for aborted in aborted {
         let marker = (aborted.producer_id, aborted.last_offset);
         starts_by_marker.insert(marker, aborted.first_offset);
     }
@@ -175,5 +240,4 @@ async fn mark_aborted(
             batch.offsets.is_deliverable = false;
         }
     }
-    Ok(())
 }

@@ -6,7 +6,6 @@ mod dead_letters;
 pub(crate) mod delivery;
 mod delivery_task;
 mod letter_batches;
-mod letter_producer;
 mod log_batches;
 pub(crate) mod metrics;
 pub(crate) mod read;
@@ -27,9 +26,10 @@ use crate::coordinators::persister::Persister;
 use crate::fetch::purgatory::Purgatory;
 use crate::metadata_view::MetadataView;
 use crate::partition::Partition;
+use crate::tier::reads::RemoteReads;
 pub(crate) use dead_letters::DeadLetterWriter;
 use delivery::Delivery;
-pub(crate) use letter_producer::LetterProducer;
+pub(crate) use log_batches::BatchPlace;
 use metrics::ShareCounters;
 
 /// The share sessions and deliveries of a broker.
@@ -40,6 +40,7 @@ pub(crate) struct Shares {
     metadata: MetadataView,
     purgatory: Purgatory,
     off_lane: OffLane,
+    remote_reads: RemoteReads,
     persister: Persister,
     dead_letters: DeadLetterWriter,
     pub(crate) counters: ShareCounters,
@@ -51,6 +52,7 @@ pub(crate) struct ShareServices<'a> {
     pub(crate) metadata: &'a MetadataView,
     pub(crate) purgatory: &'a Purgatory,
     pub(crate) off_lane: &'a OffLane,
+    pub(crate) remote_reads: &'a RemoteReads,
     pub(crate) persister: &'a Persister,
     pub(crate) dead_letters: DeadLetterWriter,
 }
@@ -91,6 +93,7 @@ impl Shares {
             metadata: services.metadata.clone(),
             purgatory: services.purgatory.clone(),
             off_lane: services.off_lane.clone(),
+            remote_reads: services.remote_reads.clone(),
             persister: services.persister.clone(),
             dead_letters: services.dead_letters,
             counters: ShareCounters::default(),

@@ -8,7 +8,6 @@ use milena_batch::{BatchError, Compression, StoredBatch};
 use milena_log::ReadError;
 use milena_machine::React;
 use milena_probe::{buggify, sometimes};
-use milena_rpc::FileRange;
 use milena_share::partition::{
     AcquireMode, Acquired, Event, Fetch, LogBatch, MAX_WINDOW, RecordKey,
 };
@@ -16,7 +15,7 @@ use milena_types::{ErrorCode, Isolation, Offset};
 
 use super::Session;
 use super::delivery::{Delivery, ShareError, as_leader_error};
-use super::log_batches::{self, ReadBatch, Wanted};
+use super::log_batches::{self, BatchPlace, ReadBatch, Wanted};
 use crate::partition::read::Readable;
 
 /// The most bytes that one read brings into memory, unless a single batch is larger.
@@ -45,7 +44,7 @@ pub(crate) struct Delivered {
     /// The records that are locked for it.
     pub(crate) acquired: Vec<Acquired>,
     /// The batches that contain them.
-    pub(crate) batches: Vec<FileRange>,
+    pub(crate) batches: Vec<BatchPlace>,
     /// Whether the fetch should read again without waiting, although it got nothing.
     pub(crate) has_more: bool,
 }
@@ -102,6 +101,11 @@ impl Delivery {
             return Ok(0);
         };
 
+        if from < readable.view.local_start() {
+            // A group that is so far behind need not wait for more records.
+            return Ok(enough);
+        }
+
         let limit = readable.limit(isolation);
         let read = readable.view.read(from, enough, limit, true).await;
         let slice = read.map_err(|error| self.read_failed(from, &error))?;
@@ -156,8 +160,9 @@ impl Delivery {
             at_least_one_batch: demand.at_least_one_batch,
             isolation: demand.isolation,
         };
-        let read = log_batches::read(&readable.view, &wanted).await;
-        let mut batches = read.map_err(|error| self.read_failed(from, &error))?;
+        let Some(mut batches) = self.read_batches(readable, &wanted).await? else {
+            return Ok(Delivered::default());
+        };
         let mut keys = self.read_keys(&mut batches).await?;
 
         let offsets: Vec<LogBatch> = batches.iter().map(|batch| batch.offsets).collect();
@@ -195,6 +200,28 @@ impl Delivery {
             }),
             Err(code) => Err(code.into()),
         }
+    }
+
+    /// `None` if the batches must come from the object store first. The fetch is woken then.
+    async fn read_batches(
+        &self,
+        readable: &Readable,
+        wanted: &Wanted,
+    ) -> Result<Option<Vec<ReadBatch>>, ErrorCode> {
+        let view = &readable.view;
+        if wanted.from >= view.local_start() {
+            let read = log_batches::read(view, wanted).await;
+            let batches = read.map_err(|error| self.read_failed(wanted.from, &error))?;
+            return Ok(Some(batches));
+        }
+
+        let remote = &self.shares.remote_reads;
+        let purgatory = &self.shares.purgatory;
+        let download = remote.download_or_wake(&self.partition, view, wanted.remote(), purgatory);
+        let Some(downloaded) = download.await.transpose()? else {
+            return Ok(None);
+        };
+        Ok(Some(log_batches::of_download(&downloaded, wanted).await?))
     }
 
     /// Reads the keys that the core will need for `batches`, without locking it meanwhile.
@@ -238,7 +265,7 @@ impl Delivery {
         let is_quick = match &batch.content {
             StoredBatch::V2(content) => {
                 content.header.attributes.compression() == Ok(Compression::None)
-                    && batch.file_range.len <= KEYS_ON_LANE_MAX
+                    && batch.place.bytes() <= KEYS_ON_LANE_MAX
             }
             StoredBatch::Legacy(_) => false,
         };
@@ -291,8 +318,8 @@ fn parse_keys(batch: &StoredBatch, from: Offset) -> Result<Vec<RecordKey>, Batch
 }
 
 /// The places of the batches that contain acquired records. Adjacent ones are joined.
-fn containing(batches: Vec<ReadBatch>, acquired: &[Acquired]) -> Vec<FileRange> {
-    let mut ranges: Vec<FileRange> = Vec::new();
+fn containing(batches: Vec<ReadBatch>, acquired: &[Acquired]) -> Vec<BatchPlace> {
+    let mut places = Vec::new();
     for batch in batches {
         let LogBatch {
             first_offset,
@@ -305,16 +332,15 @@ fn containing(batches: Vec<ReadBatch>, acquired: &[Acquired]) -> Vec<FileRange> 
             continue;
         }
 
-        let range = batch.file_range;
-        match ranges.last_mut() {
-            Some(last)
+        match (places.last_mut(), batch.place) {
+            (Some(BatchPlace::File(last)), BatchPlace::File(range))
                 if Arc::ptr_eq(&last.file, &range.file)
                     && last.offset + last.len as u64 == range.offset =>
             {
                 last.len += range.len;
             }
-            _ => ranges.push(range),
+            (_, place) => places.push(place),
         }
     }
-    ranges
+    places
 }

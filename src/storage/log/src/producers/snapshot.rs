@@ -48,6 +48,29 @@ impl Producers {
             .iter()
             .map(|(id, entry)| encode_entry(*id, entry))
             .collect();
+        Producers::encode_entries(entries)
+    }
+
+    /// A snapshot with the open transactions alone, for a log in another cluster. It has no epochs
+    /// and no sequences, so it refuses nothing that a new producer with the same id sends.
+    pub fn encode_open_transactions(&self) -> Bytes {
+        let mut entries = Vec::new();
+        for (start, id) in self.transactions.open() {
+            entries.push(producer_snapshot::ProducerEntry {
+                producer_id: id.get(),
+                epoch: 0,
+                last_sequence: -1,
+                last_offset: -1,
+                offset_delta: 0,
+                timestamp: -1,
+                coordinator_epoch: -1,
+                current_txn_first_offset: start.get(),
+            });
+        }
+        Producers::encode_entries(entries)
+    }
+
+    fn encode_entries(entries: Vec<producer_snapshot::ProducerEntry>) -> Bytes {
         let snapshot = ProducerSnapshot {
             crc: 0,
             producer_entries: entries,

@@ -1,5 +1,6 @@
 //! The segments of a log as whole files, for copying them to an object store.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
@@ -8,8 +9,6 @@ use milena_types::{Offset, Timestamp};
 
 use crate::LogView;
 use crate::epochs::LeaderEpochs;
-use crate::segment::SegmentIndex;
-use crate::segment::index::{OFFSET_ENTRY_LEN, TIME_ENTRY_LEN};
 use crate::segment::txn_index::ABORTED_TXN_LEN;
 
 /// The offsets, size and age of a local segment.
@@ -32,10 +31,6 @@ pub struct SegmentShape {
 pub struct ClosedSegment {
     /// The file with the batches. It may be longer than they are.
     pub file: Arc<dyn File>,
-    /// The content of its offset index.
-    pub offset_index: Bytes,
-    /// The content of its time index.
-    pub time_index: Bytes,
     /// The content of its transaction index; empty if it has none.
     pub transaction_index: Bytes,
     /// All leader epochs from the log start offset to its end.
@@ -59,44 +54,33 @@ impl LogView {
         })
     }
 
-    /// Reads the indexes of the closed segment at `base`. Fails if it is known to be damaged: the
-    /// other replicas would delete their intact copies.
-    pub async fn closed_segment(&self, base: Offset) -> io::Result<ClosedSegment> {
-        let missing = || io::Error::other(format!("no closed segment starts at offset {base}"));
-        let found = self.rolled.iter().find(|segment| segment.base == base);
-        let segment = found.ok_or_else(missing)?;
-        let SegmentIndex::Files(index) = &segment.index else {
-            return Err(missing());
+    /// The closed segment with these `offsets`. Fails if it is known to be damaged: the other
+    /// replicas would delete their intact copies.
+    pub async fn closed_segment(&self, offsets: Range<Offset>) -> io::Result<ClosedSegment> {
+        let mut closed = self.rolled.iter();
+        let Some(segment) = closed.find(|segment| (segment.base..segment.end) == offsets) else {
+            return Err(io::Error::other("the log no longer has this segment"));
         };
 
         let mut damaged = self.damaged.ranges().iter();
-        if damaged.any(|range| range.start < segment.end && range.end > base) {
-            let message = format!("the segment at offset {base} is damaged");
-            return Err(io::Error::other(message));
+        if damaged.any(|range| range.start < offsets.end && range.end > offsets.start) {
+            return Err(io::Error::other("the segment is damaged"));
         }
 
-        let transaction_index = match &segment.aborted {
-            Some(aborted) => read(&aborted.handle(), aborted.len(), ABORTED_TXN_LEN).await?,
-            None => Bytes::new(),
-        };
+        let mut transaction_index = BytesMut::new();
+        if let Some(aborted) = &segment.aborted {
+            transaction_index.resize(aborted.len() as usize * ABORTED_TXN_LEN, 0);
+            let file = aborted.handle();
+            file.read_exact_at(0, &mut transaction_index).await?;
+        }
 
         let mut epochs = (*self.epochs).clone();
         epochs.truncate_from_end(segment.end);
 
-        let offsets = index.offsets();
-        let times = index.times();
         Ok(ClosedSegment {
             file: segment.file.clone(),
-            offset_index: read(&offsets.file, offsets.len, OFFSET_ENTRY_LEN).await?,
-            time_index: read(&times.file, times.len, TIME_ENTRY_LEN).await?,
-            transaction_index,
+            transaction_index: transaction_index.freeze(),
             epochs,
         })
     }
-}
-
-async fn read(file: &Arc<dyn File>, entries: u32, entry_len: usize) -> io::Result<Bytes> {
-    let mut bytes = BytesMut::zeroed(entries as usize * entry_len);
-    file.read_exact_at(0, &mut bytes).await?;
-    Ok(bytes.freeze())
 }

@@ -1,4 +1,7 @@
-//! Reads partitions for consumers: committed records only, sent from their files.
+//! Reads partitions for consumers: committed records only, sent from their files or from the
+//! object store.
+
+use std::sync::Arc;
 
 use milena_config::ServerConfig;
 use milena_log::txn_index::AbortedTxn;
@@ -6,13 +9,15 @@ use milena_log::{FileSlice, ReadError};
 use milena_metadata::Image;
 use milena_probe::{buggify, reachable, sometimes};
 use milena_types::{ErrorCode, Isolation, NodeId, Offset};
-use milena_wire::Str;
 use milena_wire::messages::fetch_response::{AbortedTransaction, PartitionData};
+use milena_wire::{Records, Str};
 
+use super::remote::{RemoteFetch, RemoteRecords};
 use super::results::{FetchResults, ReadLimit, blank};
 use crate::fetch::session_partitions::PartitionFetch;
 use crate::partition::Partition;
 use crate::partition::read::Readable;
+use crate::tier::reads::RemoteRead;
 
 /// The first version with the rack of a consumer, which can then read from followers (KIP-392).
 const RACKS_SINCE: i16 = 11;
@@ -25,27 +30,34 @@ pub(super) struct Consumer {
     pub version: i16,
 }
 
+/// What a consumer's fetch uses of its broker.
+pub(super) struct Sources<'a> {
+    pub server: &'a ServerConfig,
+    pub image: &'a Image,
+    pub remote: &'a mut RemoteFetch,
+}
+
 /// The records for a consumer.
 struct ReadRecords {
-    /// Without records `None`.
-    slice: Option<FileSlice>,
-    /// The aborted transactions in the slice, for consumers that read committed records only;
+    records: Records,
+    /// The aborted transactions in the records, for consumers that read committed records only;
     /// otherwise `None`, as in Kafka.
     aborted: Option<Vec<AbortedTransaction>>,
 }
 
 impl Consumer {
-    /// Reads `partition` on this broker, whose configuration and metadata are given.
+    /// Reads `partition` on this broker.
     pub(super) async fn read(
         &self,
-        server: &ServerConfig,
-        image: &Image,
-        partition: &Partition,
+        sources: Sources<'_>,
+        partition: &Arc<Partition>,
         params: &PartitionFetch,
         limit: ReadLimit,
         results: &mut FetchResults,
     ) -> Result<PartitionData, ErrorCode> {
-        let nearest = self.nearest(server, image, partition, params).await;
+        let nearest = self
+            .nearest(sources.server, sources.image, partition, params)
+            .await;
 
         // a consumer that is sent to another broker gets no records here
         let limit = match nearest {
@@ -63,13 +75,25 @@ impl Consumer {
         } else {
             partition.readable(params.leader_epoch).await?
         };
-        let read = self
-            .read_records(partition, &readable, params, limit)
-            .await?;
+
+        let view = &readable.view;
+        let remote_offsets = view.log_start_offset.offset()..view.local_start();
+        let read = if remote_offsets.contains(&params.from) {
+            let read = RemoteRead {
+                from: params.from,
+                below: readable.limit(self.isolation),
+                max_bytes: bytes_to_read(params, limit),
+                isolation: self.isolation,
+            };
+            let remote = sources.remote.read(partition, view, read, limit).await;
+            self.add_remote(remote, partition, results)?
+        } else {
+            self.read_local(partition, &readable, params, limit, results)
+                .await?
+        };
 
         results.waits_for.push(partition.id);
-        let has_more_records = read.slice.as_ref().is_some_and(|slice| slice.more);
-        results.has_more |= nearest.is_some() || has_more_records;
+        results.has_more |= nearest.is_some();
 
         Ok(PartitionData {
             preferred_read_replica: nearest.unwrap_or(NodeId::NONE).get(),
@@ -77,7 +101,7 @@ impl Consumer {
             last_stable_offset: readable.last_stable_offset().offset().get(),
             log_start_offset: readable.view.log_start_offset.offset().get(),
             aborted_transactions: read.aborted,
-            records: Some(results.add_file(read.slice)),
+            records: Some(read.records),
             ..blank(params)
         })
     }
@@ -104,12 +128,33 @@ impl Consumer {
         nearest
     }
 
-    async fn read_records(
+    fn add_remote(
+        &self,
+        read: Result<Option<RemoteRecords>, ErrorCode>,
+        partition: &Partition,
+        results: &mut FetchResults,
+    ) -> Result<ReadRecords, ErrorCode> {
+        if read.is_err() {
+            results.remote_errors += 1;
+            results.waits_for.push(partition.id);
+        }
+
+        let remote = read?.unwrap_or_default();
+        results.has_more |= !remote.pieces.is_empty();
+        let aborted = remote.aborted.iter().map(aborted_transaction);
+        Ok(ReadRecords {
+            records: results.add_pieces(remote.pieces),
+            aborted: (self.isolation == Isolation::ReadCommitted).then(|| aborted.collect()),
+        })
+    }
+
+    async fn read_local(
         &self,
         partition: &Partition,
         readable: &Readable,
         params: &PartitionFetch,
         limit: ReadLimit,
+        results: &mut FetchResults,
     ) -> Result<ReadRecords, ErrorCode> {
         let view = &readable.view;
         let from = params.from;
@@ -119,15 +164,7 @@ impl Consumer {
             return Err(ErrorCode::OffsetOutOfRange);
         }
 
-        let mut bytes = usize::try_from(params.max_bytes)
-            .unwrap_or(0)
-            .min(limit.bytes);
-
-        // one batch at a time: consumers read everything, however small each response is
-        if buggify!("fetch: a short answer") {
-            bytes = bytes.min(1);
-        }
-
+        let bytes = bytes_to_read(params, limit);
         let failed = |error: ReadError| {
             if let ReadError::Io(error) = &error {
                 // consumers may not report it, but the operator must know
@@ -155,8 +192,25 @@ impl Consumer {
                 Some(aborted_transactions(partition, readable, from, slice).await?)
             }
         };
-        Ok(ReadRecords { slice, aborted })
+
+        results.has_more |= slice.as_ref().is_some_and(|slice| slice.more);
+        Ok(ReadRecords {
+            records: results.add_file(slice),
+            aborted,
+        })
     }
+}
+
+fn bytes_to_read(params: &PartitionFetch, limit: ReadLimit) -> usize {
+    let bytes = usize::try_from(params.max_bytes)
+        .unwrap_or(0)
+        .min(limit.bytes);
+
+    // one batch at a time: consumers read everything, however small each response is
+    if buggify!("fetch: a short answer") {
+        return bytes.min(1);
+    }
+    bytes
 }
 
 async fn aborted_transactions(

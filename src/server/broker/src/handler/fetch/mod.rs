@@ -2,6 +2,7 @@
 
 mod consumer;
 mod follower;
+mod remote;
 mod results;
 
 use std::sync::Arc;
@@ -10,6 +11,7 @@ use std::time::Duration;
 use milena_metadata::Topic;
 use milena_probe::{always, buggify, sometimes};
 use milena_rpc::{Call, Reply, Request, Response, Ticket};
+use milena_runtime::select;
 use milena_security::acl::{Access, Operation};
 use milena_security::quota::FetchVerdict;
 use milena_types::{ErrorCode, Isolation};
@@ -18,7 +20,7 @@ use milena_wire::messages::fetch_request::FetchRequest;
 use milena_wire::messages::fetch_response::{FetchResponse, PartitionData};
 
 use crate::broker::Broker;
-use crate::fetch::purgatory::Kind;
+use crate::fetch::purgatory::{Expired, Kind, WaitingRequest};
 use crate::fetch::session_partitions::{NamedTopic, PartitionFetch, SessionPartitions};
 use crate::fetch::sessions::SessionUse;
 use crate::handler::{leader_hints, undecodable};
@@ -26,8 +28,9 @@ use crate::partition::traffic::Count;
 use crate::quotas::Account;
 use crate::snapshot::{Found, Snapshot};
 use crate::work_budget::WorkBudget;
-use consumer::Consumer;
+use consumer::{Consumer, Sources};
 use follower::Follower;
+use remote::RemoteFetch;
 use results::{FetchResults, ReadLimit};
 
 /// A response with more errors ends the session: it would contain all of them again each time,
@@ -118,17 +121,26 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     drop(body);
 
     let wait = Duration::from_millis(u64::try_from(fetch.max_wait_ms).unwrap_or(0));
-    let deadline = broker.runtime.clock.now().after(wait);
-    let results = read(broker, &fetch).await;
+    let received_at = broker.runtime.clock.now();
+    let mut remote = RemoteFetch::new(broker.remote_reads.clone());
+    let results = read(broker, &fetch, &mut remote).await;
     let ticket = request.ticket();
     let connection = request.connection.clone();
 
     // clients must accept less than `min_bytes`: a broker that stops, or does not lead any more,
     // answers immediately
-    if is_enough(&results, &fetch) || buggify!("fetch: answered before there is enough") {
+    if is_enough(&results, &fetch, &remote) || buggify!("fetch: answered before there is enough") {
         let reply = respond(broker, &connection.listener, ticket, fetch, results).await;
         return Call::ready(reply);
     }
+
+    // A consumer with a short wait would never see the answer of a distant store.
+    let deadline = if remote.is_waiting() {
+        let limits = &broker.snapshot().await.config.tiering;
+        received_at.after(limits.fetch_max_wait)
+    } else {
+        received_at.after(wait)
+    };
 
     fetch.has_waited = true;
     let broker = broker.clone();
@@ -143,19 +155,28 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
             .await;
 
         loop {
-            let results = read(&broker, &fetch).await;
-            let is_complete = is_enough(&results, &fetch);
+            let results = read(&broker, &fetch, &mut remote).await;
+            let is_complete = is_enough(&results, &fetch, &remote);
             if !is_complete && results.has_newer_watermark {
                 let soon = broker.runtime.clock.now().after(WATERMARK_WAIT);
                 waiting.expire_by(soon).await;
             }
 
-            if is_complete || waiting.changed().await.is_err() {
+            if is_complete || until_news(&waiting, &mut remote).await.is_err() {
                 return respond(&broker, &connection.listener, ticket, fetch, results).await;
             }
             sometimes!("a fetch waited and read again");
         }
     }))
+}
+
+/// Waits until a partition has changed, or the object store has answered.
+async fn until_news(waiting: &WaitingRequest, remote: &mut RemoteFetch) -> Result<(), Expired> {
+    select! {
+        () = remote.until_progress() => return Ok(()),
+        () = waiting.next_change() => {}
+    }
+    waiting.check_deadline().await
 }
 
 async fn respond(
@@ -239,23 +260,24 @@ fn throttle(
 }
 
 /// Whether the fetch is answered with `results`, and does not wait for more.
-fn is_enough(results: &FetchResults, fetch: &Fetch) -> bool {
-    results.errors > 0
+fn is_enough(results: &FetchResults, fetch: &Fetch, remote: &RemoteFetch) -> bool {
+    results.errors > results.remote_errors
         || results.has_more
         || results.bytes >= fetch.min_bytes
         || results.waits_for.is_empty()
-        || fetch.max_wait_ms <= 0
+        || (fetch.max_wait_ms <= 0 && (results.bytes > 0 || !remote.is_waiting()))
 }
 
 /// Reads all partitions once, at the cost of the consumer's request time.
-async fn read(broker: &Broker, fetch: &Fetch) -> FetchResults {
+async fn read(broker: &Broker, fetch: &Fetch, remote: &mut RemoteFetch) -> FetchResults {
     match &fetch.account {
-        Some(account) => account.timed(read_all(broker, fetch)).await,
-        None => read_all(broker, fetch).await,
+        Some(account) => account.timed(read_all(broker, fetch, remote)).await,
+        None => read_all(broker, fetch, remote).await,
     }
 }
 
-async fn read_all(broker: &Broker, fetch: &Fetch) -> FetchResults {
+async fn read_all(broker: &Broker, fetch: &Fetch, remote: &mut RemoteFetch) -> FetchResults {
+    remote.start_results();
     let snapshot = broker.snapshot().await;
 
     // a fetch that has waited gets no records that were written after its permission was revoked
@@ -295,16 +317,12 @@ async fn read_all(broker: &Broker, fetch: &Fetch) -> FetchResults {
             at_least_one_batch: results.bytes == 0,
         };
 
-        let data = read_partition(
-            broker,
-            &snapshot,
-            fetch,
-            found,
-            &entry.params,
-            limit,
-            &mut results,
-        )
-        .await;
+        let sources = Sources {
+            server: &broker.config.server,
+            image: &snapshot.image,
+            remote: &mut *remote,
+        };
+        let data = read_partition(sources, fetch, found, &entry.params, limit, &mut results).await;
 
         results.has_more |= is_follower && entry.starts_later(&data);
         if entry.must_send(&data) {
@@ -331,8 +349,7 @@ fn topic_of<'a>(
 }
 
 async fn read_partition(
-    broker: &Broker,
-    snapshot: &Snapshot,
+    sources: Sources<'_>,
     fetch: &Fetch,
     found: Result<Found, ErrorCode>,
     params: &PartitionFetch,
@@ -348,10 +365,8 @@ async fn read_partition(
     let read = match &fetch.client {
         Client::Follower(follower) => follower.read(&partition, params, limit, results).await,
         Client::Consumer(consumer) => {
-            let server = &broker.config.server;
-            let image = &snapshot.image;
             consumer
-                .read(server, image, &partition, params, limit, results)
+                .read(sources, &partition, params, limit, results)
                 .await
         }
     };

@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
+use bytes::Bytes;
 use milena_log::FileSlice;
 use milena_rpc::FileRange;
 use milena_types::{ErrorCode, TopicIdPartition};
-use milena_wire::Records;
 use milena_wire::messages::fetch_response::{FetchResponse, FetchableTopicResponse, PartitionData};
+use milena_wire::{Piece, Records};
 
 use crate::fetch::session_partitions::{NamedTopic, PartitionFetch};
 use crate::partition::traffic::Traffic;
@@ -32,6 +33,9 @@ pub(super) struct FetchResults {
     pub bytes_by_topic: Vec<(Arc<Traffic>, usize)>,
     /// The number of partitions with an error.
     pub errors: usize,
+    /// How many of them could not be read from the object store. They do not end a wait: the
+    /// client would ask again at once, for as long as the store is away.
+    pub remote_errors: usize,
     /// Whether a wait is useless, because there are more records than fit, or other news.
     pub has_more: bool,
     /// Whether a follower does not know a high watermark yet.
@@ -78,6 +82,13 @@ impl FetchResults {
             aborted_transactions,
             ..blank(params)
         }
+    }
+
+    /// Adds records that are in memory.
+    pub(super) fn add_pieces(&mut self, pieces: Vec<Bytes>) -> Records {
+        let records = Records::from_pieces(pieces.into_iter().map(Piece::Bytes).collect());
+        self.bytes += records.len();
+        records
     }
 
     /// Adds records that are sent from a file. Returns their placeholder in the response.

@@ -23,6 +23,7 @@ use crate::fetch::purgatory::Kind;
 use crate::handler::{leader_hints, undecodable};
 use crate::partition::traffic::Count;
 use crate::quotas::Account;
+use crate::share::BatchPlace;
 use crate::share::Session;
 use crate::share::delivery::{Delivery, ShareError};
 use crate::share::read::{Delivered, Demand};
@@ -376,17 +377,22 @@ impl Answers {
         }
 
         let mut pieces = Vec::new();
-        for range in delivered.batches {
-            pieces.push(Piece::Hole {
-                id: u32::try_from(self.files.len()).expect("each range has at least one batch"),
-                len: u32::try_from(range.len).expect("a range lies in one segment"),
-            });
-            delivery
-                .partition
-                .traffic
-                .add(Count::BytesOut, range.len as u64);
-            self.bytes += range.len;
-            self.files.push(range);
+        for place in delivered.batches {
+            let traffic = &delivery.partition.traffic;
+            traffic.add(Count::BytesOut, place.bytes() as u64);
+            self.bytes += place.bytes();
+
+            match place {
+                BatchPlace::Memory(bytes) => pieces.push(Piece::Bytes(bytes)),
+                BatchPlace::File(range) => {
+                    let id = u32::try_from(self.files.len());
+                    pieces.push(Piece::Hole {
+                        id: id.expect("each range has at least one batch"),
+                        len: u32::try_from(range.len).expect("a range lies in one segment"),
+                    });
+                    self.files.push(range);
+                }
+            }
         }
 
         let mut acquired_records = Vec::new();

@@ -1,35 +1,39 @@
-//! Reads the registry's topic from its leader, as a consumer would.
+//! Reads a partition from its leader for the broker itself, as a consumer would: the registry's
+//! schemas, and the metadata of tiered storage.
 
+use bytes::Bytes;
 use milena_batch::{Batch, BatchError, Limits, Record};
 use milena_rpc::RpcClient;
-use milena_types::{ErrorCode, LeaderEpoch, Offset, TopicName};
+use milena_types::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, TopicName};
 use milena_wire::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
 use milena_wire::messages::list_offsets_request::{
     ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
 };
 use milena_wire::{Records, Str};
 
-pub(super) type Failure = Box<dyn std::error::Error + Send + Sync>;
+pub(crate) type Failure = Box<dyn std::error::Error + Send + Sync>;
 
-pub(super) const LATEST: i64 = -1;
-pub(super) const EARLIEST: i64 = -2;
+pub(crate) const LATEST: i64 = -1;
+pub(crate) const EARLIEST: i64 = -2;
 const FETCH_BYTES: i32 = 256 * 1024;
 /// The last version with topic names.
 const FETCH_VERSION: i16 = 12;
 const INCOMPLETE: &str = "the response is incomplete";
 
-/// A connection to the leader of partition 0.
-pub(super) struct Reader<'a> {
-    pub(super) leader: RpcClient,
-    pub(super) epoch: LeaderEpoch,
-    pub(super) topic: &'a TopicName,
+/// A connection to the leader of a partition.
+pub(crate) struct Reader<'a> {
+    pub(crate) leader: RpcClient,
+    pub(crate) epoch: LeaderEpoch,
+    pub(crate) topic: &'a TopicName,
+    pub(crate) partition: PartitionIndex,
 }
 
 impl Reader<'_> {
     /// Unlike the high watermark in a fetch, the latest offset does not fall after an election
     /// (KIP-207).
-    pub(super) async fn offset(&self, timestamp: i64) -> Result<Offset, Failure> {
+    pub(crate) async fn offset(&self, timestamp: i64) -> Result<Offset, Failure> {
         let partition = ListOffsetsPartition {
+            partition_index: self.partition.get(),
             current_leader_epoch: self.epoch.get(),
             timestamp,
             ..Default::default()
@@ -56,8 +60,9 @@ impl Reader<'_> {
     }
 
     /// At least one batch from `offset` on.
-    pub(super) async fn fetch(&self, offset: Offset) -> Result<Vec<Batch>, Failure> {
+    pub(crate) async fn fetch(&self, offset: Offset) -> Result<Vec<Batch>, Failure> {
         let partition = FetchPartition {
+            partition: self.partition.get(),
             current_leader_epoch: self.epoch.get(),
             fetch_offset: offset.get(),
             partition_max_bytes: FETCH_BYTES,
@@ -83,27 +88,28 @@ impl Reader<'_> {
             .ok_or(INCOMPLETE)?;
         check(found.error_code)?;
 
-        let mut bytes = found
-            .records
-            .and_then(Records::into_bytes)
-            .unwrap_or_default();
+        let bytes = found.records.and_then(Records::into_bytes);
+        batches_of(bytes.unwrap_or_default())
+    }
+}
 
-        let mut batches = Vec::new();
-        while let Some(batch) = Batch::split_first(&mut bytes)? {
-            batch.check_crc()?;
-            batches.push(batch);
-        }
+/// The checked batches in `bytes`. There must be at least one.
+pub(crate) fn batches_of(mut bytes: Bytes) -> Result<Vec<Batch>, Failure> {
+    let mut batches = Vec::new();
+    while let Some(batch) = Batch::split_first(&mut bytes)? {
+        batch.check_crc()?;
+        batches.push(batch);
+    }
 
-        if batches.is_empty() {
-            Err(INCOMPLETE.into())
-        } else {
-            Ok(batches)
-        }
+    if batches.is_empty() {
+        Err(INCOMPLETE.into())
+    } else {
+        Ok(batches)
     }
 }
 
 /// Visits the records of `batches`, one batch in memory at a time.
-pub(super) fn each_record<E: From<BatchError>>(
+pub(crate) fn each_record<E: From<BatchError>>(
     batches: &[Batch],
     mut visit: impl FnMut(Record) -> Result<(), E>,
 ) -> Result<(), E> {

@@ -1,4 +1,5 @@
-//! Brings batches of dead letters into their partition, as a producer with `acks=all` does.
+//! Writes the broker's own batches to a topic, as a producer with `acks=all` does: dead letters, and
+//! the metadata of tiered storage.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,7 +25,7 @@ use crate::work_budget::WorkBudget;
 const TIMEOUT_MS: u16 = 10_000;
 
 /// Appends to partitions on this broker, and sends requests to other brokers.
-pub(crate) struct LetterProducer {
+pub(crate) struct TopicWriter {
     runtime: Runtime,
     node_id: NodeId,
     metadata: MetadataView,
@@ -33,28 +34,29 @@ pub(crate) struct LetterProducer {
     connections: BrokerConnections,
 }
 
-impl LetterProducer {
-    /// No connections yet.
+impl TopicWriter {
+    /// No connections yet. `purpose` is the last part of their client id.
     pub(crate) fn new(
         runtime: &Runtime,
         metadata: &MetadataView,
         config: &Arc<BrokerConfig>,
         off_lane: &OffLane,
         schemas: &Arc<SchemaValidation>,
-    ) -> LetterProducer {
-        LetterProducer {
+        purpose: &'static str,
+    ) -> TopicWriter {
+        TopicWriter {
             runtime: runtime.clone(),
             node_id: config.server.node_id,
             metadata: metadata.clone(),
             validators: Validators::new(runtime, off_lane),
             schemas: schemas.clone(),
-            connections: BrokerConnections::new(runtime, metadata, config, "dead-letters"),
+            connections: BrokerConnections::new(runtime, metadata, config, purpose),
         }
     }
 
-    /// Commits `batches` in the partition of `topic` that takes the letters of `source`. Fails with
-    /// a sentence for the operator.
-    pub(super) async fn send(
+    /// Commits `batches` in partition `source` of `topic`, modulo the number of its partitions.
+    /// Fails with a sentence for the operator.
+    pub(crate) async fn send(
         &self,
         topic: &Topic,
         source: PartitionIndex,

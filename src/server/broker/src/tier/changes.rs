@@ -1,0 +1,230 @@
+//! Changes what the store has. Each change lies between two records of `__remote_log_metadata`, so
+//! that after a crash the next leader knows which objects may exist.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use milena_batch::{BatchBuilder, Compression};
+use milena_log::epochs::EpochStart;
+use milena_probe::{reachable, sometimes};
+use milena_runtime::Runtime;
+use milena_tier::{SegmentFiles, SegmentInfo, TierError};
+use milena_tiering::{
+    Catalogue, Change, METADATA_TOPIC, Reason, Record, RemoteSegment, Removal, SegmentState,
+};
+use milena_types::{NodeId, Offset, TopicIdPartition};
+
+use super::catalogues::index_in;
+use super::metrics::TierCount;
+use super::service::{Tier, key_of};
+use crate::metadata_view::MetadataView;
+use crate::topic_writer::TopicWriter;
+
+/// The most segments that are removed in one step.
+pub(super) const REMOVALS_AT_ONCE: usize = 100;
+/// A batch of records is closed when it has this many bytes.
+const BATCH_BYTES: usize = 64 * 1024;
+
+/// Writes to the store and to the metadata topic. Errors are sentences for the operator.
+pub(super) struct Changes {
+    pub(super) runtime: Runtime,
+    pub(super) node_id: NodeId,
+    pub(super) metadata: MetadataView,
+    pub(super) tier: Tier,
+    pub(super) writer: TopicWriter,
+}
+
+impl Changes {
+    /// Copies `segment`, whose state is `CopyStarted`, from `files` to the store.
+    pub(super) async fn copy(
+        &self,
+        segment: &RemoteSegment,
+        files: SegmentFiles,
+    ) -> Result<(), String> {
+        let partition = segment.id.topic_partition();
+        self.write(partition, &[Record::Segment(segment.clone())])
+            .await?;
+        reachable!("tier: a copy was started");
+
+        // If this leader is deposed, the next one may already have removed what it found of this
+        // upload. Nobody else knows about objects that arrived after that.
+        let uploaded = milena_tier::upload(&**self.tier.store(), &info_of(segment), files).await;
+        if let Err(error) = uploaded {
+            let sentence = self.failed(&error);
+            let _ = self.delete_objects(segment).await;
+            return Err(sentence);
+        }
+        reachable!("tier: a segment was uploaded");
+
+        let finished = self.change(segment, SegmentState::CopyFinished);
+        let written = self.write(partition, &[Record::Change(finished)]).await;
+
+        let catalogue = self.tier.current_catalogue(partition).await?;
+        if !is_in_state(&catalogue, segment, |state| {
+            state < SegmentState::DeleteStarted
+        }) {
+            sometimes!("tier: an upload was given up before it finished");
+            self.delete_objects(segment).await?;
+            return Err("another leader has given the upload up".to_owned());
+        }
+
+        written?;
+        reachable!("tier: a copy was finished");
+        Ok(())
+    }
+
+    /// Records that the `removals` of `partition` begin. Returns the catalogue after that.
+    pub(super) async fn begin_removal(
+        &self,
+        partition: TopicIdPartition,
+        removals: &[Removal],
+    ) -> Result<Arc<Catalogue>, String> {
+        let mut records = Vec::new();
+        for Removal { segment, reason } in removals {
+            if segment.state < SegmentState::DeleteStarted {
+                records.push(Record::Change(Change {
+                    only_if_unfinished: *reason == Reason::Unfinished,
+                    ..self.change(segment, SegmentState::DeleteStarted)
+                }));
+            }
+        }
+
+        self.write(partition, &records).await?;
+        self.tier.current_catalogue(partition).await
+    }
+
+    /// Removes segments of `partition` from the store.
+    pub(super) async fn remove(
+        &self,
+        partition: TopicIdPartition,
+        removals: &[Removal],
+    ) -> Result<(), String> {
+        if removals.is_empty() {
+            return Ok(());
+        }
+
+        let catalogue = self.begin_removal(partition, removals).await?;
+        reachable!("tier: a deletion was started");
+
+        let mut finished = Vec::new();
+        let mut deleted = Ok(());
+        for Removal { segment, reason } in removals {
+            // The order of the records decides whether an upload was given up in time.
+            if !is_in_state(&catalogue, segment, |state| {
+                state == SegmentState::DeleteStarted
+            }) {
+                continue;
+            }
+
+            let topic = &segment.id.topic;
+            self.tier.count(topic, TierCount::DeleteRequests, 1);
+            deleted = self.delete_objects(segment).await;
+            if deleted.is_err() {
+                self.tier.count(topic, TierCount::DeleteErrors, 1);
+                break;
+            }
+
+            tracing::info!(
+                segment = %segment.id,
+                start = %segment.start,
+                end = %segment.end,
+                ?reason,
+                "remote segment deleted"
+            );
+            let change = self.change(segment, SegmentState::DeleteFinished);
+            finished.push(Record::Change(change));
+        }
+
+        self.write(partition, &finished).await?;
+        deleted
+    }
+
+    /// Commits `records`, which are about `partition`, in this order. After an error, some of them
+    /// may be committed, or be committed later.
+    pub(super) async fn write(
+        &self,
+        partition: TopicIdPartition,
+        records: &[Record],
+    ) -> Result<(), String> {
+        if records.is_empty() {
+            return Ok(());
+        }
+
+        let snapshot = self.metadata.snapshot().await;
+        let topic = snapshot.image.topic(METADATA_TOPIC);
+        let topic = topic.ok_or_else(|| format!("the topic {METADATA_TOPIC} does not exist"))?;
+        let index = index_in(topic, partition);
+        self.writer.send(topic, index, self.batches(records)).await
+    }
+
+    fn batches(&self, records: &[Record]) -> Vec<Bytes> {
+        let now = self.runtime.clock.wall();
+        let mut batches = Vec::new();
+        let mut records = records.iter().peekable();
+        while records.peek().is_some() {
+            let mut batch = BatchBuilder::new(Compression::None);
+            while batch.len() < BATCH_BYTES
+                && let Some(record) = records.next()
+            {
+                batch.append(now, None, Some(&record.encode()), &[]);
+            }
+            batches.push(batch.build(Offset::ZERO));
+        }
+        batches
+    }
+
+    async fn delete_objects(&self, segment: &RemoteSegment) -> Result<(), String> {
+        // the objects of a restored segment belong to its source
+        if segment.source.is_some() {
+            return Ok(());
+        }
+
+        let deleted = milena_tier::delete(&**self.tier.store(), &key_of(segment)).await;
+        deleted.map_err(|error| self.failed(&error))
+    }
+
+    /// Counts `error` if the store has caused it, and returns its words.
+    pub(super) fn failed(&self, error: &TierError) -> String {
+        if matches!(error, TierError::Store(_)) {
+            self.tier.store_failed(error);
+        }
+        error.to_string()
+    }
+
+    fn change(&self, segment: &RemoteSegment, state: SegmentState) -> Change {
+        Change {
+            id: segment.id.clone(),
+            state,
+            broker: self.node_id,
+            event_time: self.runtime.clock.wall(),
+            only_if_unfinished: false,
+        }
+    }
+}
+
+/// Whether `catalogue` still has `segment`, in a state that `matches`.
+fn is_in_state(
+    catalogue: &Catalogue,
+    segment: &RemoteSegment,
+    matches: impl Fn(SegmentState) -> bool,
+) -> bool {
+    let known = catalogue.get(segment.id.id);
+    known.is_some_and(|known| matches(known.state))
+}
+
+fn info_of(segment: &RemoteSegment) -> SegmentInfo {
+    let mut epochs = Vec::new();
+    for &(epoch, start) in &segment.epochs {
+        epochs.push(EpochStart { epoch, start });
+    }
+
+    SegmentInfo {
+        key: key_of(segment),
+        last_offset: segment.last_offset(),
+        size: segment.size,
+        max_timestamp: segment.max_timestamp,
+        epochs,
+        broker: segment.broker,
+        uploaded_at: segment.event_time,
+    }
+}

@@ -1,0 +1,273 @@
+//! The tasks of tiered storage: one for each tiered partition on this broker, one that starts
+//! them, one for deleted topics, and one that watches the store.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use milena_config::{TieringConfig, TopicConfig};
+use milena_machine::exponential_backoff;
+use milena_metadata::Topic;
+use milena_probe::sometimes;
+use milena_runtime::sync::Semaphore;
+use milena_runtime::{Lane, Runtime, Shared, select};
+use milena_tiering::METADATA_TOPIC;
+use milena_types::{LeaderEpoch, NodeId, PartitionIndex, TopicIdPartition};
+
+use super::changes::{Changes, REMOVALS_AT_ONCE};
+use super::round::{Next, Round, RoundServices};
+use super::service::Tier;
+use crate::controller::auto_topic_creation::AutoTopicCreation;
+use crate::metadata_view::MetadataView;
+use crate::replication_throttles::Throttle;
+use crate::snapshot::{Found, Hosted, Snapshot};
+use crate::topic_writer::TopicWriter;
+
+/// A failed round is logged once so many have failed in a row, and then each time that number has
+/// doubled. A few fail in every election.
+const FAILURES_LOGGED: u32 = 4;
+
+/// The tasks, before they are started.
+pub(crate) struct TierTasks {
+    runtime: Runtime,
+    metadata: MetadataView,
+    config: TieringConfig,
+    topic_creation: AutoTopicCreation,
+    services: RoundServices,
+    /// The partitions that have a task.
+    tended: Shared<BTreeSet<TopicIdPartition>>,
+}
+
+impl TierTasks {
+    pub(crate) fn new(
+        runtime: &Runtime,
+        metadata: &MetadataView,
+        node_id: NodeId,
+        config: &TieringConfig,
+        tier: &Tier,
+        writer: TopicWriter,
+        topic_creation: &AutoTopicCreation,
+    ) -> TierTasks {
+        let changes = Changes {
+            runtime: runtime.clone(),
+            node_id,
+            metadata: metadata.clone(),
+            tier: tier.clone(),
+            writer,
+        };
+
+        TierTasks {
+            runtime: runtime.clone(),
+            metadata: metadata.clone(),
+            config: config.clone(),
+            topic_creation: topic_creation.clone(),
+            services: RoundServices {
+                changes,
+                copiers: Semaphore::new(config.copiers.max(1)),
+                copy_rate: Throttle::new(runtime),
+            },
+            tended: runtime.shared(BTreeSet::new()),
+        }
+    }
+
+    /// Starts the tasks. They run until the process ends.
+    pub(crate) fn start(self) {
+        let runtime = self.runtime.clone();
+        let tasks = Arc::new(self);
+        runtime.spawn(Lane::Data, "tier-store", tasks.clone().watch_store());
+        runtime.spawn(
+            Lane::Data,
+            "tier-deleted",
+            tasks.clone().clear_deleted_topics(),
+        );
+        runtime.spawn(Lane::Data, "tier-partitions", tasks.watch_partitions());
+    }
+
+    fn tier(&self) -> &Tier {
+        &self.services.changes.tier
+    }
+
+    /// Probes the store at the start, so that wrong settings show at once, and while it fails.
+    async fn watch_store(self: Arc<Self>) {
+        let mut failures = 0;
+        loop {
+            if self.tier().probe_store().await.is_err() {
+                failures += 1;
+                self.runtime.sleep(self.backoff(failures)).await;
+                continue;
+            }
+
+            failures = 0;
+            while !self.tier().is_store_failing() {
+                self.runtime.sleep(self.config.task_interval).await;
+            }
+        }
+    }
+
+    /// Starts a task for each partition that needs one.
+    async fn watch_partitions(self: Arc<Self>) {
+        loop {
+            let snapshot = self.metadata.snapshot().await;
+            for id in tiered_partitions(&snapshot) {
+                if self.tended.with_now(|tended| tended.insert(id)) {
+                    let task = self.clone().tend(id);
+                    self.runtime.spawn(Lane::Data, "tier-partition", task);
+                }
+            }
+
+            let is_newer = |newest: &Snapshot| !std::ptr::eq(newest, &*snapshot);
+            select! {
+                () = self.metadata.until(is_newer) => {}
+                () = self.runtime.sleep(self.config.task_interval) => {}
+            }
+        }
+    }
+
+    /// Runs the rounds of a partition for as long as it needs them.
+    async fn tend(self: Arc<Self>, id: TopicIdPartition) {
+        let mut failures = 0u32;
+        let mut abandoned_at = None;
+        loop {
+            let snapshot = self.metadata.snapshot().await;
+            let Some((partition, settings)) = tiered(&snapshot, id) else {
+                break;
+            };
+
+            if settings.tiering.is_enabled && snapshot.image.topic(METADATA_TOPIC).is_none() {
+                let brokers = snapshot.image.brokers().count();
+                self.topic_creation.begin_for_tiering(brokers).await;
+            }
+
+            let mut round = Round {
+                services: &self.services,
+                snapshot: &snapshot,
+                partition: &partition,
+                settings: &settings,
+                abandoned_at: &mut abandoned_at,
+            };
+            let result = round.run().await;
+
+            failures = if result.is_ok() {
+                0
+            } else {
+                failures.saturating_add(1)
+            };
+            let wait = match result {
+                Ok(Next::Now) => continue,
+                Ok(Next::Later) => self.config.task_interval,
+                Err(problem) => {
+                    if failures >= FAILURES_LOGGED && failures.is_power_of_two() {
+                        let partition = &partition.name;
+                        tracing::warn!(%partition, problem, "tiering failed; trying again");
+                    }
+                    self.backoff(failures)
+                }
+            };
+
+            // a new leader begins at once
+            let epoch = leader_epoch(&snapshot, id);
+            drop((snapshot, partition));
+            select! {
+                () = self.metadata.until(|newest| leader_epoch(newest, id) != epoch) => {}
+                () = self.runtime.sleep(wait) => {}
+            }
+        }
+
+        self.tier()
+            .metrics
+            .with_now(|metrics| metrics.sizes.remove(&id));
+        self.tended.with_now(|tended| tended.remove(&id));
+    }
+
+    /// A deleted topic has no leader, and may have had none when it was deleted. So its segments
+    /// are removed by the brokers that lead the partitions of the metadata topic.
+    async fn clear_deleted_topics(self: Arc<Self>) {
+        let node_id = self.services.changes.node_id;
+        loop {
+            self.runtime.sleep(self.config.task_interval).await;
+            let snapshot = self.metadata.snapshot().await;
+            let image = &snapshot.image;
+            self.tier().metrics.with_now(|metrics| {
+                metrics.retain(|name| image.topic(name.as_str()).is_some());
+            });
+
+            let Some(topic) = image.topic(METADATA_TOPIC) else {
+                continue;
+            };
+            for (index, registered) in &topic.partitions {
+                if registered.leader == Some(node_id)
+                    && let Err(problem) = self.clear_deleted_in(&snapshot, topic, *index).await
+                {
+                    tracing::debug!(problem, "the segments of deleted topics stay for now");
+                }
+            }
+        }
+    }
+
+    async fn clear_deleted_in(
+        &self,
+        snapshot: &Snapshot,
+        topic: &Topic,
+        index: PartitionIndex,
+    ) -> Result<(), String> {
+        self.tier().replay(topic, index).await?;
+
+        let exists = |id| snapshot.image.topic_by_id(id).is_some();
+        for (id, catalogue) in self.tier().catalogues.all_in(topic, index, exists) {
+            if exists(id.topic_id) {
+                continue;
+            }
+
+            let removals = catalogue.drop_all(snapshot.image.next_offset());
+            for removals in removals.chunks(REMOVALS_AT_ONCE) {
+                sometimes!("tier: the segments of a deleted topic were removed");
+                self.services.changes.remove(id, removals).await?;
+            }
+        }
+        Ok(())
+    }
+
+    fn backoff(&self, failures: u32) -> Duration {
+        let config = &self.config;
+        exponential_backoff(config.retry_backoff, config.retry_backoff_max, failures - 1)
+    }
+}
+
+/// Whether a topic is tiered, or may have segments to delete because it was.
+fn needs_rounds(settings: &TopicConfig) -> bool {
+    let tiering = &settings.tiering;
+    tiering.is_enabled || (tiering.deletes_on_disable && !settings.deletes_nothing)
+}
+
+/// The open partitions on this broker that need rounds.
+fn tiered_partitions(snapshot: &Snapshot) -> Vec<TopicIdPartition> {
+    let mut partitions = Vec::new();
+    for (topic_id, settings) in &snapshot.settings {
+        if !needs_rounds(settings) {
+            continue;
+        }
+
+        let id_of = |index| TopicIdPartition {
+            topic_id: *topic_id,
+            partition: PartitionIndex(index),
+        };
+        for (id, hosted) in snapshot.hosted.range(id_of(0)..=id_of(i32::MAX)) {
+            if matches!(hosted, Hosted::Online(_)) {
+                partitions.push(*id);
+            }
+        }
+    }
+    partitions
+}
+
+/// The partition `id` and its settings, if it is open here and needs rounds.
+fn tiered(snapshot: &Snapshot, id: TopicIdPartition) -> Option<Found> {
+    let topic = snapshot.image.topic_by_id(id.topic_id)?;
+    let (partition, settings) = snapshot.partition_of(topic, id.partition.get()).ok()?;
+    needs_rounds(&settings).then_some((partition, settings))
+}
+
+fn leader_epoch(snapshot: &Snapshot, id: TopicIdPartition) -> Option<LeaderEpoch> {
+    let topic = snapshot.image.topic_by_id(id.topic_id)?;
+    Some(topic.partition(id.partition)?.leader_epoch)
+}

@@ -1,0 +1,210 @@
+//! Tests of logs whose oldest records lie only in an object store, with a crash at every step.
+
+use crate::support::{DIR, batch, commit, create, open, produced};
+use milena_log::epochs::LeaderEpochs;
+use milena_log::{LocalRetention, Log, LogError, ReadError};
+use milena_types::{LeaderEpoch, Offset, ProducerId, Timestamp};
+use milena_world::{CrashDisk, block_on};
+
+const PRODUCER: ProducerId = ProducerId(7);
+const WRITTEN: Timestamp = Timestamp(1_000);
+const LATER: Timestamp = Timestamp(50_000);
+
+/// Four segments that end at 13, 25, 37 and 49, in the epochs 1 to 4. `PRODUCER` has offset 0.
+fn log_of(disk: &CrashDisk, timestamp: i64) -> Log {
+    let mounted = disk.mount();
+    let mut log = create(&mounted, DIR).unwrap();
+    let first = produced(0, 1, timestamp, PRODUCER.get(), 0, 0);
+    block_on(log.append(vec![first], LeaderEpoch(1), WRITTEN)).unwrap();
+
+    for n in 0..12 {
+        let epoch = LeaderEpoch(1 + n as i32 / 3);
+        block_on(log.append(vec![batch(n, 4, 114, timestamp)], epoch, WRITTEN)).unwrap();
+    }
+
+    commit(&mut log, &mounted);
+    assert_eq!(log.segment_bases(), [0, 13, 25, 37].map(Offset));
+    log
+}
+
+/// Deletes every local segment that ends at or below `copied_to`.
+async fn retain(log: &mut Log, copied_to: i64) -> Result<(), LogError> {
+    let retention = LocalRetention {
+        ms: 10,
+        bytes: -1,
+        copied_to: Offset(copied_to),
+    };
+    let end = log.log_end_offset().offset();
+    log.retain_locally(retention, end, LATER).await.map(drop)
+}
+
+fn starts(log: &Log) -> (i64, i64) {
+    (
+        log.log_start_offset().offset().get(),
+        log.local_start().get(),
+    )
+}
+
+fn epochs(log: &Log) -> Vec<(i32, i64)> {
+    let entries = log.epochs().entries().iter();
+    entries
+        .map(|entry| (entry.epoch.get(), entry.start.get()))
+        .collect()
+}
+
+/// Runs `change` on the result of `prepare`, with a disk error and a power loss at each of its
+/// steps, and calls `check` with the reopened log and whether the change had succeeded.
+fn crash_at_each_step(
+    prepare: impl Fn(&CrashDisk) -> Log,
+    change: impl AsyncFn(&mut Log) -> Result<(), LogError>,
+    mut check: impl FnMut(&Log, bool),
+) {
+    for seed in 0..6 {
+        for step in 0.. {
+            let disk = CrashDisk::new(seed);
+            let mut log = prepare(&disk);
+            disk.fail_in(step);
+            let done = block_on(change(&mut log));
+            let failures = disk.heal();
+
+            // the second opening sees what the first one did
+            drop(log);
+            for _ in 0..2 {
+                disk.power_loss();
+                let (log, _) = open(&disk.mount(), DIR).unwrap();
+                check(&log, done.is_ok());
+            }
+
+            if failures == 0 {
+                assert!(step > 1, "no step was interrupted");
+                break;
+            }
+        }
+    }
+}
+
+#[test]
+fn only_copied_segments_are_deleted_and_the_log_start_stays() {
+    let disk = CrashDisk::new(0);
+    let mut log = log_of(&disk, WRITTEN.get());
+
+    block_on(retain(&mut log, 30)).unwrap();
+    assert_eq!(starts(&log), (0, 25));
+
+    let view = log.view();
+    assert_eq!(view.epoch_at(Offset(14)), Some(LeaderEpoch(2)));
+    let read = block_on(view.read(Offset(24), 1000, Offset(49), true));
+    assert!(matches!(read, Err(ReadError::OffsetOutOfRange { .. })));
+    let truncated = block_on(log.truncate_to(Offset(24)));
+    assert!(matches!(
+        truncated,
+        Err(LogError::TruncateBelowStart { .. })
+    ));
+}
+
+#[test]
+fn an_idle_log_leaves_the_disk_whatever_its_timestamps_are() {
+    for timestamp in [WRITTEN.get(), LATER.get() + 3_600_000] {
+        let disk = CrashDisk::new(0);
+        let mut log = log_of(&disk, timestamp);
+
+        block_on(retain(&mut log, 37)).unwrap();
+        assert_eq!(log.segment_bases(), [37, 49].map(Offset), "it is rolled");
+        block_on(retain(&mut log, 49)).unwrap();
+        assert_eq!((starts(&log), log.size()), ((0, 49), 0));
+
+        drop(log);
+        disk.power_loss();
+        let (log, _) = open(&disk.mount(), DIR).unwrap();
+        assert_eq!(epochs(&log), [(1, 0), (2, 13), (3, 25), (4, 37)]);
+    }
+}
+
+#[test]
+fn a_crash_during_local_retention_keeps_the_start_the_epochs_and_the_producers() {
+    crash_at_each_step(
+        |disk| log_of(disk, WRITTEN.get()),
+        async |log| retain(log, 30).await,
+        |log, is_done| {
+            assert!(starts(log) == (0, 25) || (!is_done && starts(log) == (0, 0)));
+            assert_eq!(epochs(log), [(1, 0), (2, 13), (3, 25), (4, 37)]);
+            assert!(log.producers().get(PRODUCER).is_some());
+        },
+    );
+}
+
+#[test]
+fn deleted_records_of_either_tier_do_not_come_back() {
+    let tiered = |disk: &CrashDisk| {
+        let mut log = log_of(disk, WRITTEN.get());
+        block_on(retain(&mut log, 30)).unwrap();
+        log
+    };
+
+    for to in [14, 25, 30] {
+        crash_at_each_step(
+            tiered,
+            async |log| log.raise_start(Offset(to), Offset(49)).await.map(drop),
+            |log, is_done| {
+                let (start, local_start) = starts(log);
+                assert!(start == to || (!is_done && start < to), "{start} for {to}");
+                assert_eq!(local_start, start.max(25));
+                assert_eq!(epochs(log)[0].1, start);
+            },
+        );
+    }
+}
+
+#[test]
+fn a_restart_from_the_tier_happens_completely_or_not_at_all() {
+    let disk = CrashDisk::new(0);
+    let snapshot = block_on(log_of(&disk, WRITTEN.get()).snapshot_at(Offset(37))).unwrap();
+    let history = LeaderEpochs::decode("0\n3\n1 0\n2 13\n3 25\n").unwrap();
+
+    let behind = |disk: &CrashDisk| {
+        let mounted = disk.mount();
+        let mut log = create(&mounted, DIR).unwrap();
+        block_on(log.append(vec![batch(0, 2, 20, 0)], LeaderEpoch(1), WRITTEN)).unwrap();
+        commit(&mut log, &mounted);
+        log
+    };
+
+    let mut finished_by_opening = 0;
+    crash_at_each_step(
+        behind,
+        async |log| {
+            log.restart_from_tier(
+                Offset(37),
+                Offset(5),
+                history.clone(),
+                snapshot.clone(),
+                LATER,
+            )
+            .await
+        },
+        |log, is_done| {
+            if !is_done && log.log_end_offset().offset() == Offset(2) {
+                assert_eq!((starts(log), epochs(log)), ((0, 0), vec![(1, 0)]));
+                return;
+            }
+
+            finished_by_opening += u32::from(!is_done);
+            assert_eq!(starts(log), (5, 37));
+            assert_eq!(log.log_end_offset().offset(), Offset(37));
+            assert_eq!(epochs(log), [(1, 5), (2, 13), (3, 25)]);
+            assert!(log.producers().get(PRODUCER).is_some());
+        },
+    );
+    assert!(finished_by_opening > 0);
+}
+
+#[test]
+fn a_missing_snapshot_is_computed_from_the_records() {
+    let disk = CrashDisk::new(0);
+    let mut log = log_of(&disk, WRITTEN.get());
+    let stored = block_on(log.snapshot_at(Offset(25))).unwrap();
+
+    let path = format!("{DIR}/00000000000000000025.snapshot");
+    block_on(disk.mount().remove(&path)).unwrap();
+    assert_eq!(block_on(log.snapshot_at(Offset(25))).unwrap(), stored);
+}

@@ -1,0 +1,7 @@
+//! The crate's integration tests, on the simulated store.
+
+mod cache;
+mod damage;
+mod layout;
+mod reads;
+mod support;
