@@ -523,6 +523,12 @@ const SECTIONS: &[Section] = &[
         command: &["tests/with-milena", "tests/tiering/tools_and_failures.py"],
     },
     Section {
+        name: "tiering-rates",
+        shows: "the rate and memory of 1 and 50 readers that catch up from MinIO, beside plain \
+                downloads, and the rate of producers with and without tiering",
+        command: &["tests/with-milena", "tests/tiering/rates.py"],
+    },
+    Section {
         name: "log-speed",
         shows: "append, group commit, read by offset, index search, recovery and open of one log \
                 on real files",

@@ -1,0 +1,219 @@
+"""How fast readers catch up from MinIO and in how much memory, and what tiering costs producers.
+
+Usage: rates.py MILENA [reads] [writes]. It needs 10 GB of free disk.
+
+The readers here only count bytes and follow the offsets of batches. So they cost as little as the
+plain downloads that they are compared with.
+"""
+
+import contextlib
+import http.client
+import json
+import os
+import socket
+import statistics
+import struct
+import sys
+import time
+import urllib.parse
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
+from pathlib import Path
+
+from stores import BUCKET, Minio, Process, Settings, TieredLab, sign, until
+
+MIB = 1 << 20
+ROUNDS = 3
+# A consumer's default for each partition.
+FETCH_BYTES = MIB
+# Far more than the cache, so that every round downloads all of it again.
+TOPIC_MEGABYTES = 1000
+MEMORY_MAX = 100 * MIB
+WRITE_SECONDS = 4
+# Over https no upload is hashed, and here none is either.
+SETTINGS: Settings = {"milena.remote.storage.option.aws_unsigned_payload": "true"}
+
+Verdicts = list[tuple[bool, str]]
+
+
+def memory(process: Process, field: str) -> int:
+    lines = Path(f"/proc/{process.pid}/status").read_text().splitlines()
+    return next(int(line.split()[1]) * 1024 for line in lines if line.startswith(f"{field}:"))
+
+
+def cpu_seconds(process: Process) -> float:
+    fields = Path(f"/proc/{process.pid}/stat").read_text().rsplit(")", 1)[1].split()
+    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+
+
+def bench(lab: TieredLab, topic: str, *options: str) -> float:
+    """Writes into `topic`, and returns the bytes a second."""
+    common = ["--existing", "--topic", topic, "--warm-up=0", "--read-back=after", "--check-last=1000000", "--json"]
+    return float(json.loads(lab.milena("bench", *common, *options))["bytes_per_second"])
+
+
+def fetch_request(topic: str, partition: int, offset: int) -> bytes:
+    """Fetch, version 4."""
+    header = struct.pack(">hhih", 1, 4, 0, -1)
+    limits = struct.pack(">iiiib", -1, 500, 1, 50 * MIB, 0)
+    position = struct.pack(f">ih{len(topic)}siiqi", 1, len(topic), topic.encode(), 1, partition, offset, FETCH_BYTES)
+    body = header + limits + position
+    return struct.pack(">i", len(body)) + body
+
+
+def consume(address: str, topic: str, partition: int, end: int) -> int:
+    """Reads a partition up to `end`, and returns the bytes of its batches."""
+    host, port = address.split(":")
+    response = memoryview(bytearray(2 * FETCH_BYTES))
+    error_at = 22 + len(topic)
+    records_at = error_at + 26
+    offset = 0
+    total = 0
+
+    with socket.create_connection((host, int(port))) as connection:
+        while offset < end:
+            connection.sendall(fetch_request(topic, partition, offset))
+            (size,) = struct.unpack(">i", connection.recv(4, socket.MSG_WAITALL))
+            received = connection.recv_into(response, size, socket.MSG_WAITALL)
+            (error,) = struct.unpack_from(">h", response, error_at)
+            if error or received != size:
+                raise SystemExit(f"FAILED: a fetch of {topic}-{partition} at {offset} has error {error}")
+
+            position = records_at
+            while position < size:
+                base, length, last_delta = struct.unpack_from(">qi11xi", response, position)
+                if base != offset:
+                    raise SystemExit(f"FAILED: {topic}-{partition} has offset {base} in the place of {offset}")
+                offset += last_delta + 1
+                position += 12 + length
+            total += size - records_at
+    return total
+
+
+def download(minio: Minio, keys: list[str]) -> int:
+    """Downloads whole objects one after another, and returns their bytes."""
+    buffer = bytearray(FETCH_BYTES)
+    total = 0
+    with contextlib.closing(http.client.HTTPConnection(minio.address)) as connection:
+        for key in keys:
+            path = urllib.parse.quote(f"/{BUCKET}/{key}")
+            connection.request("GET", path, headers=sign("GET", minio.address, path, ""))
+            response = connection.getresponse()
+            while count := response.readinto(buffer):
+                total += count
+    return total
+
+
+def run_together(jobs: list[Callable[[], int]]) -> tuple[int, float]:
+    """The bytes of all jobs, and their rate."""
+    began = time.monotonic()
+    with ThreadPoolExecutor(len(jobs)) as pool:
+        total = sum(pool.map(lambda job: job(), jobs))
+    return total, total / (time.monotonic() - began)
+
+
+def fill(lab: TieredLab, topic: str, partitions: int) -> list[int]:
+    """Creates a topic whose records are all in the store, and returns its end offsets."""
+    lab.create_tiered(topic, partitions, 1, {"segment.bytes": 128 * MIB})
+    while lab.bytes_on_disk(1, topic) < TOPIC_MEGABYTES * 10**6:
+        bench(lab, topic, "--duration=1s", "--record-size=1000", "--batch-size=65536")
+
+    lab.milena("topic", "alter", topic, "--set=local.retention.ms=1")
+    until("the records leave the disk", lambda: lab.bytes_on_disk(1, topic) == 0, 300)
+    return [end or 0 for end in lab.offsets(topic, "local_start")]
+
+
+def reads(lab: TieredLab, minio: Minio, readers: int) -> Verdicts:
+    topic = f"read{readers}"
+    ends = fill(lab, topic, readers)
+    keys = [key for key in minio.objects() if f"/{topic}-" in key and key.endswith(".log")]
+
+    downloads: list[Callable[[], int]] = []
+    consumers: list[Callable[[], int]] = []
+    for partition, end in enumerate(ends):
+        downloads.append(partial(download, minio, [key for key in keys if f"/{partition}/" in key]))
+        consumers.append(partial(consume, lab.bootstrap, topic, partition, end))
+
+    # A new process, whose peak of memory comes from the reads alone.
+    lab.restart(1)
+    until("the partitions have leaders", lambda: lab.offsets(topic, "local_start") == list(ends))
+    node = lab.nodes[1]
+    memory_before = memory(node, "VmRSS")
+
+    ratios = []
+    served = 0
+    for _ in range(ROUNDS):
+        stored, plain = run_together(downloads)
+        cpu_before = cpu_seconds(node)
+        consumed, tiered = run_together(consumers)
+        if consumed != stored:
+            raise SystemExit(f"FAILED: the readers got {consumed} of {stored} bytes")
+
+        cpu = (cpu_seconds(node) - cpu_before) / consumed * 1e9
+        print(f"plain {plain / 1e6:.0f} MB/s, tiered {tiered / 1e6:.0f} MB/s at {cpu:.2f} CPU s/GB", flush=True)
+        ratios.append(tiered / plain)
+        served += consumed
+
+    ratio = statistics.median(ratios)
+    growth = memory(node, "VmHWM") - memory_before
+    downloaded = lab.metric(1, "milena_remote_downloaded_bytes_total") / served
+    lab.milena("topic", "delete", topic)
+    return [
+        (ratio >= 0.5, f"{readers} at a time, readers get {ratio:.0%} of the rate of plain downloads"),
+        (growth <= MEMORY_MAX, f"the node grows by {growth / MIB:.0f} MiB, from {memory_before / MIB:.0f} MiB"),
+        (downloaded <= 1.1, f"it downloads {downloaded:.2f} bytes for each that it serves"),
+    ]
+
+
+def write(lab: TieredLab, minio: Minio, topic: str, is_tiered: bool) -> float:
+    """The rate of `milena bench`, in the time that the store leaves to the rest of the machine."""
+    settings: Settings = {"remote.storage.enable": str(is_tiered).lower(), "segment.bytes": 16 * MIB}
+    lab.create_tiered(topic, 2, 1, settings)
+
+    node_before = cpu_seconds(lab.nodes[1])
+    store_before = cpu_seconds(minio.process)
+    rate = bench(lab, topic, f"--duration={WRITE_SECONDS}s")
+    node_cpu = (cpu_seconds(lab.nodes[1]) - node_before) / (rate * WRITE_SECONDS) * 1e9
+    store_share = (cpu_seconds(minio.process) - store_before) / WRITE_SECONDS / len(os.sched_getaffinity(0))
+
+    stored = sum(size for key, size in minio.objects().items() if f"/{topic}-" in key)
+    print(
+        f"{topic}: {rate / 1e6:.0f} MB/s at {node_cpu:.2f} CPU s/GB; the store has used {store_share:.0%} of the "
+        f"machine, and has {stored / lab.bytes_on_disk(1, topic):.0%} of the log",
+        flush=True,
+    )
+
+    lab.milena("topic", "delete", topic)
+    until("its objects are deleted", lambda: not any(f"/{topic}-" in key for key in minio.objects()))
+    return rate / (1 - store_share)
+
+
+def writes(lab: TieredLab, minio: Minio) -> Verdicts:
+    ratios = []
+    for number in range(ROUNDS):
+        plain = write(lab, minio, f"plain{number}", is_tiered=False)
+        ratios.append(write(lab, minio, f"tiered{number}", is_tiered=True) / plain)
+
+    ratio = statistics.median(ratios)
+    return [(ratio >= 0.95, f"with tiering, producers keep {ratio:.0%} of their rate, apart from the store's CPU")]
+
+
+def main() -> None:
+    parts = sys.argv[2:] or ["reads", "writes"]
+    verdicts: Verdicts = []
+    with TieredLab.temporary(sys.argv[1]) as lab:
+        minio = Minio(lab)
+        lab.one_node(minio.settings() | SETTINGS)
+        if "reads" in parts:
+            verdicts += reads(lab, minio, 1) + reads(lab, minio, 50)
+        if "writes" in parts:
+            verdicts += writes(lab, minio)
+
+    for is_met, sentence in verdicts:
+        print(f"{'ok' if is_met else 'FAILED'}: {sentence}")
+    sys.exit(not all(is_met for is_met, _ in verdicts))
+
+
+if __name__ == "__main__":
+    main()
