@@ -72,7 +72,32 @@ fn draw(plan: &mut Plan) {
     }
     clients(plan, work);
     operations(plan, work);
+    if plan.nodes > 2 && work.random.below(3) > 0 {
+        add_outage(plan, work);
+    }
     plan.acts = acts;
+}
+
+/// Takes a node away until the others have deleted what it lacks. It may crash again while it starts
+/// from the store.
+fn add_outage(plan: &mut Plan, work: &mut Work<'_>) {
+    let node = work.random.below(u64::from(plan.nodes)) as u16;
+    let at_us = work.random.below(work.duration_us / 3);
+    let down_us = work
+        .random
+        .between(work.duration_us / 4, work.duration_us / 2);
+    let stop = Fault::new(at_us, "stop", Args::new().with("down_us", down_us));
+    plan.faults.push(stop.on_node(node));
+
+    if work.random.below(2) == 0 {
+        let args = Args::new()
+            .with("after", work.pick(&["download", "download", "restart"]))
+            .with("how", work.pick(&["kill", "power"]))
+            .with("delay_us", work.random.below(20_000))
+            .with("us", 50_000);
+        plan.faults
+            .push(Fault::new(at_us, TIER_STEP, args).on_node(node));
+    }
 }
 
 /// The settings of tiering, equal on all nodes.
