@@ -3,14 +3,16 @@
 
 mod grow;
 mod offsets;
+mod tiered;
 mod trim;
 
 use clap::{Args, Subcommand};
 use milena_client::{Client, Cluster, Configured, NewTopic, TopicInfo};
 use milena_host::Host;
-use milena_types::{NodeId, TopicName};
+use milena_types::{NodeId, TopicName, TopicPartition};
 use serde_json::{Value, json};
 
+use self::tiered::tiers::Tiers;
 use super::moves::{self, Pace};
 use super::partitions::{self, topic_names};
 use super::{Bootstrap, settings};
@@ -99,7 +101,7 @@ enum Action {
         #[command(flatten)]
         bootstrap: Bootstrap,
     },
-    /// Show partitions, leaders and replicas
+    /// Show partitions, leaders and replicas, and what a tiered topic has in the object store
     Describe {
         /// The topics
         #[arg(required = true)]
@@ -117,6 +119,10 @@ enum Action {
     AddPartitions(grow::AddPartitions),
     /// Delete the records before an offset or a time
     DeleteRecords(trim::DeleteRecords),
+    /// Bring a tiered topic back from the object store, with its offsets
+    Restore(tiered::restore::Restore),
+    /// List or delete the objects in the store that nothing refers to
+    Orphans(tiered::orphans::Orphans),
     /// Move a topic's partitions to other brokers, or cancel moves
     #[command(after_help = "Examples:
   milena topic reassign orders --to 2,3,4 --wait
@@ -223,12 +229,15 @@ pub async fn run(host: &Host, topic: Topic) -> Result<(), Problem> {
             let names = topic_names(&names)?;
             let client = bootstrap.client(runtime).await?;
             let cluster = partitions::describe(&client, &names).await?;
-            describe(&cluster, &names, json);
+            let tiers = Tiers::look(&client, &cluster).await;
+            describe(&cluster, &tiers, &names, json);
             Ok(())
         }
         Action::Offsets(options) => offsets::run(runtime, options).await,
         Action::AddPartitions(options) => grow::run(runtime, options).await,
         Action::DeleteRecords(options) => trim::run(runtime, options).await,
+        Action::Restore(options) => tiered::restore::run(runtime, options).await,
+        Action::Orphans(options) => tiered::orphans::run(runtime, options).await,
         Action::Reassign {
             name,
             to,
@@ -316,14 +325,13 @@ fn summary(name: &TopicName, topic: &TopicInfo) -> Value {
     })
 }
 
-fn describe(cluster: &Cluster, names: &[TopicName], json: bool) {
+fn describe(cluster: &Cluster, tiers: &Tiers, names: &[TopicName], json: bool) {
     let topics = names
         .iter()
         .filter_map(|name| Some((name, cluster.topics.get(name)?)));
     if json {
-        output::line(Value::Array(
-            topics.map(|(name, topic)| details(name, topic)).collect(),
-        ));
+        let described = topics.map(|(name, topic)| details(name, topic, tiers));
+        output::line(Value::Array(described.collect()));
         return;
     }
 
@@ -357,17 +365,27 @@ fn describe(cluster: &Cluster, names: &[TopicName], json: bool) {
         "ID",
     ];
     output::table(&heading, &rows);
+    tiers.print();
 }
 
-fn details(name: &TopicName, topic: &TopicInfo) -> Value {
+fn details(name: &TopicName, topic: &TopicInfo, tiers: &Tiers) -> Value {
     let partitions = topic.partitions.iter().map(|(index, partition)| {
-        json!({
+        let mut described = json!({
             "partition": index.get(),
             "leader": partition.leader.get(),
             "leader_epoch": partition.leader_epoch.get(),
             "replicas": partition.replicas.iter().map(|id| id.get()).collect::<Vec<_>>(),
             "isr": partition.isr.iter().map(|id| id.get()).collect::<Vec<_>>(),
-        })
+        });
+
+        let partition = TopicPartition {
+            topic: name.clone(),
+            partition: *index,
+        };
+        if let Some(figures) = tiers.json(&partition) {
+            described["tiers"] = figures;
+        }
+        described
     });
 
     json!({
