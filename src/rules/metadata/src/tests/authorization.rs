@@ -71,6 +71,24 @@ impl World {
 }
 
 #[test]
+fn a_topic_is_restored_only_by_those_who_may_alter_the_cluster() {
+    let mut restored = topic("c", 1, 1);
+    restored.configs.push(CreatableTopicConfig {
+        name: Str::from(milena_config::RESTORE_FROM),
+        value: Some(Str::from("a-q1Sh-9_ISia_zwGINzRvyQ")),
+        ..Default::default()
+    });
+    let create = |world: &mut World| error(world.create(vec![restored.clone()])[0].error_code);
+
+    let mut world = World::of_ann();
+    world.grant(Operation::Create, CLUSTER_NAME);
+    assert_eq!(create(&mut world), CLUSTER_DENIED);
+
+    world.grant(Operation::Alter, CLUSTER_NAME);
+    assert_eq!(create(&mut world), ErrorCode::None);
+}
+
+#[test]
 fn a_topic_is_created_and_described_only_with_permission() {
     let mut world = World::of_ann();
     world.grant(Operation::Create, "c");

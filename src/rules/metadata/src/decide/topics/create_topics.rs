@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use milena_config::RESTORE_FROM;
 use milena_probe::{always, sometimes};
 use milena_security::acl::{Access, Operation, ResourceType};
 use milena_types::internal_topics::CLUSTER_METADATA;
@@ -49,7 +50,9 @@ pub(crate) fn create_topics(
     let mut denials = Vec::with_capacity(request.topics.len());
     let mut requested = 0;
     for topic in &request.topics {
-        let denial = if may_create_all {
+        let denial = if is_restore(topic) && !access.allows_cluster(Operation::Alter) {
+            Some(ErrorCode::ClusterAuthorizationFailed)
+        } else if may_create_all {
             None
         } else {
             access
@@ -128,6 +131,15 @@ pub(crate) fn create_topics(
         ..Default::default()
     };
     (decision, response)
+}
+
+/// A restored topic shows the records of any topic in the store. So only those may restore who can
+/// change ACLs, and could give themselves every right anyway.
+fn is_restore(topic: &CreatableTopic) -> bool {
+    topic
+        .configs
+        .iter()
+        .any(|config| config.name == RESTORE_FROM)
 }
 
 /// Leaves out the configuration of a new topic, unless the client may describe it (KIP-525).
