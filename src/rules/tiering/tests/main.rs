@@ -1,0 +1,6 @@
+//! The crate's tests, as one program.
+
+mod catalogue;
+mod decisions;
+mod records;
+mod support;
