@@ -18,8 +18,8 @@ Process = subprocess.Popen[bytes]
 Settings = dict[str, object]
 
 
-def until(what: str, look: Callable[[], object]) -> None:
-    deadline = time.monotonic() + PATIENCE_SECONDS
+def until(what: str, look: Callable[[], object], seconds: float = PATIENCE_SECONDS) -> None:
+    deadline = time.monotonic() + seconds
     while not look():
         if time.monotonic() > deadline:
             raise SystemExit(f"FAILED: {what}")

@@ -9,9 +9,11 @@ import os
 import re
 import subprocess
 import sys
+import tempfile
 import time
 import urllib.parse
 import urllib.request
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 from xml.etree import ElementTree
@@ -20,12 +22,13 @@ sys.path.append(str(Path(__file__).parents[1] / "diagnose"))
 
 from nodes import Lab, Process, Settings, check, until
 
-__all__ = ["BUCKET", "SECRET_KEY", "Minio", "Process", "Settings", "TieredLab", "check", "until"]
+__all__ = ["BUCKET", "KAFKA", "SECRET_KEY", "Minio", "Process", "Settings", "TieredLab", "check", "until"]
 
 BUCKET = "tier"
 ACCESS_KEY = "milena-test"
 SECRET_KEY = "only-for-this-test-7f3a"
 REGION = "us-east-1"
+KAFKA = str(Path(__file__).parents[1] / "peer-kafka/kafka")
 
 
 def minio_program() -> str:
@@ -124,6 +127,17 @@ class Minio:
 
 
 class TieredLab(Lab):
+    @staticmethod
+    @contextlib.contextmanager
+    def temporary(binary: str) -> Iterator["TieredLab"]:
+        """A lab in a folder of its own. After a failure it prints the ends of its logs."""
+        with tempfile.TemporaryDirectory() as folder, TieredLab(binary, Path(folder)) as lab:
+            try:
+                yield lab
+            except BaseException:
+                lab.print_logs()
+                raise
+
     def format(self, node: int, settings: Settings, *options: str) -> None:
         """Every node serves metrics, and acts within a second where the defaults take minutes."""
         own: Settings = {
@@ -148,6 +162,14 @@ class TieredLab(Lab):
         """The partitions as `milena topic describe` shows them; none if the command fails."""
         described = json.loads(self.run("topic", "describe", topic, "--json").stdout or "[]")
         return [partition for one in described for partition in one["partitions"]]
+
+    def offsets(self, topic: str, name: str) -> list[int | None]:
+        """One of the tiered offsets of each partition, such as `last_tiered`."""
+        return [partition.get("tiers", {}).get(name) for partition in self.partitions(topic)]
+
+    def store_config(self) -> list[str]:
+        """The options with which a command gets the endpoint and the keys of the store."""
+        return ["--store-config", str(self.folder / "node1.properties")]
 
     def bytes_on_disk(self, node: int, topic: str) -> int:
         size = 0

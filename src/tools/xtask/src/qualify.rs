@@ -523,6 +523,12 @@ const SECTIONS: &[Section] = &[
         command: &["tests/with-milena", "tests/tiering/tools_and_failures.py"],
     },
     Section {
+        name: "tiering-restore",
+        shows: "a restored topic on three nodes: new producers, a transaction without its marker, \
+                a new leader, and a move to another log directory",
+        command: &["tests/with-milena", "tests/tiering/restored_life.py"],
+    },
+    Section {
         name: "tiering-rates",
         shows: "the rate and memory of 1 and 50 readers that catch up from MinIO, beside plain \
                 downloads, and the rate of producers with and without tiering",
