@@ -156,13 +156,15 @@ def fill(lab: TieredLab, minio: Minio, count: int) -> list[str]:
 
 
 def restore(lab: TieredLab, minio: Minio, count: int, digests: list[str]) -> None:
-    lab.one_node(minio.settings())
+    lab.cluster(dict.fromkeys((1, 2, 3), "broker,controller"), CLUSTER | minio.settings())
     before = minio.objects()
 
     began = time.monotonic()
-    print(lab.milena("topic", "restore", TOPIC, "--from", f"s3://{BUCKET}/cluster", *lab.store_config()), end="")
+    source = ["--from", f"s3://{BUCKET}/cluster", *lab.store_config()]
+    print(lab.milena("topic", "restore", TOPIC, "--replication-factor", "3", *source), end="")
     print(f"the restore took {time.monotonic() - began:.1f} s", flush=True)
 
+    until("the followers have started from the store", lambda: is_in_sync(lab))
     for partition, digest in enumerate(digests):
         check(read_with_java(lab, partition, count) == digest, f"Java reads restored partition {partition}, equal")
 

@@ -2,6 +2,7 @@
 
 mod everyday;
 mod produce;
+mod tiered;
 mod transactions;
 
 use crate::support::session::Session;
