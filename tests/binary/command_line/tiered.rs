@@ -142,6 +142,9 @@ fn a_restore_reports_a_gap_and_refuses_another_store() {
     assert!(String::from_utf8_lossy(&refused.stderr).contains("only from their own store"));
 
     let new = store.cluster();
+    let mistyped = new.fail(&["topic", "restore", "--from", &format!("{from}/none")]);
+    assert!(mistyped.contains("has no directory"), "{mistyped}");
+
     let (_, said) = run(&new, &format!("topic restore --from {from}"));
     assert!(said.contains("gap before offset 20"), "{said}");
     let restored = tiers(&new, "orders");

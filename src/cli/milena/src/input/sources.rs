@@ -97,6 +97,11 @@ pub fn is_formatted(path: &str) -> bool {
     Path::new(path).join("meta.properties").exists()
 }
 
+/// Whether there is a directory at `path`.
+pub fn is_directory(path: &str) -> bool {
+    Path::new(path).is_dir()
+}
+
 /// `path` without symbolic links, if it exists.
 pub fn real_path(path: &str) -> PathBuf {
     Path::new(path)

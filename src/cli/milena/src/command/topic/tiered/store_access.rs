@@ -27,6 +27,13 @@ pub struct StoreAccess {
 impl StoreAccess {
     /// Opens the store at `url`, with the options of the file.
     pub fn open(&self, runtime: &Runtime, url: &str) -> Result<Arc<dyn ObjectStore>, Problem> {
+        // Opening it would create a directory whose name is mistyped.
+        if let Some(directory) = url.strip_prefix("file://")
+            && !sources::is_directory(directory)
+        {
+            return Err(format!("this machine has no directory {directory}"));
+        }
+
         let mut options = BTreeMap::new();
         if let Some(config) = self.read()? {
             options = config.exposed_options();
