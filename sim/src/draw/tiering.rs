@@ -7,7 +7,7 @@ use super::subject::{Records, Subject, calm_knobs};
 use super::transactions::add_tiered_transactions;
 use crate::plan::fault::{STORE, TIER_STEP};
 use crate::plan::tiering::{
-    ARCHIVE, BUCKET, CACHE_BYTES, ENABLE, LOCAL_BYTES, LOCAL_MS, SWITCH, URL,
+    ARCHIVE, BUCKET, CACHE_BYTES, ENABLE, LOCAL_BYTES, LOCAL_MS, METADATA_TOPIC, SWITCH, URL,
 };
 use crate::plan::{Args, DataLoss, Fault, Made, Mode, Plan, Reader, ReaderKind};
 use crate::workload::Work;
@@ -102,7 +102,6 @@ fn add_outage(plan: &mut Plan, work: &mut Work<'_>) {
 
 /// The settings of tiering, equal on all nodes.
 fn brokers(plan: &mut Plan, work: &mut Work<'_>) {
-    const METADATA: &str = "rlmm.config.remote.log.metadata.topic";
     let choices: [(&str, &[u64]); 10] = [
         (CACHE_BYTES, &[65_536, 65_536, 67_108_864]),
         ("remote.log.manager.task.interval.ms", &[100, 300, 1_000]),
@@ -111,13 +110,13 @@ fn brokers(plan: &mut Plan, work: &mut Work<'_>) {
         ("log.retention.check.interval.ms", &[200, 500, 1_000]),
         ("log.initial.task.delay.ms", &[0, 50, 500]),
         ("replica.lag.time.max.ms", &[2_000, 5_000]),
-        (&format!("{METADATA}.num.partitions"), &[1, 1, 3]),
+        (&format!("{METADATA_TOPIC}.num.partitions"), &[1, 1, 3]),
         (
-            &format!("{METADATA}.replication.factor"),
+            &format!("{METADATA_TOPIC}.replication.factor"),
             &[plan.replicas().into()],
         ),
         (
-            &format!("{METADATA}.min.isr"),
+            &format!("{METADATA_TOPIC}.min.isr"),
             &[plan.min_insync_replicas().into()],
         ),
     ];

@@ -14,6 +14,8 @@ pub(crate) const BUCKET: &str = "tier";
 pub(crate) const URL: &str = "milena.remote.storage.url";
 /// The property that limits what they keep of it in memory.
 pub(crate) const CACHE_BYTES: &str = "milena.remote.storage.cache.bytes";
+/// The prefix of the properties of `__remote_log_metadata`.
+pub(crate) const METADATA_TOPIC: &str = "rlmm.config.remote.log.metadata.topic";
 
 // The settings of a topic.
 pub(crate) const ENABLE: &str = "remote.storage.enable";

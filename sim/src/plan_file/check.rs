@@ -7,6 +7,7 @@ use milena_config::{
 
 use crate::plan::act::VOTERS;
 use crate::plan::companions::{SQL_INPUT, SQL_QUERY, service_of};
+use crate::plan::tiering::METADATA_TOPIC;
 use crate::plan::{
     Act, Args, Fault, Machine, Made, Mode, Plan, PlanError, Producer, Reader, Topic,
 };
@@ -252,7 +253,7 @@ impl Plan {
                 return Err(PlanError::new(what).expected("`flush.messages` on a topic's line"));
             }
 
-            if !known_keys().any(|known| known == key) {
+            if !key.starts_with(METADATA_TOPIC) && !known_keys().any(|known| known == key) {
                 let what = format!("`{key}` is not a broker property");
                 return Err(PlanError::new(what).among(key, known_keys()));
             }
