@@ -37,4 +37,6 @@ mod stored_data;
 mod stored_settings;
 #[path = "../support/mod.rs"]
 mod support;
+mod tiering;
+mod tiering_mistakes;
 mod versions;

@@ -178,11 +178,14 @@ def write(lab: TieredLab, minio: Minio, topic: str, is_tiered: bool) -> float:
     store_share = (cpu_seconds(minio.process) - store_before) / WRITE_SECONDS / len(os.sched_getaffinity(0))
 
     stored = sum(size for key, size in minio.objects().items() if f"/{topic}-" in key)
+    copied = stored / lab.bytes_on_disk(1, topic)
     print(
         f"{topic}: {rate / 1e6:.0f} MB/s at {node_cpu:.2f} CPU s/GB; the store has used {store_share:.0%} of the "
-        f"machine, and has {stored / lab.bytes_on_disk(1, topic):.0%} of the log",
+        f"machine, and has {copied:.0%} of the log",
         flush=True,
     )
+    if is_tiered and copied < 0.5:
+        raise SystemExit("FAILED: too little was copied meanwhile to tell what copies cost")
 
     lab.milena("topic", "delete", topic)
     until("its objects are deleted", lambda: not any(f"/{topic}-" in key for key in minio.objects()))

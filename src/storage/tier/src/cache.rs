@@ -23,6 +23,9 @@ const FAILURE_KEPT: Duration = Duration::from_millis(500);
 const ROOM_CHECK_INTERVAL: Duration = Duration::from_millis(10);
 /// The memory of an entry apart from its value.
 const ENTRY_OVERHEAD: usize = 256;
+/// Small values count as large enough to keep their number below this, because an eviction looks at
+/// all entries.
+const ENTRIES_MAX: usize = 1024;
 
 /// A value that can be cached.
 pub(crate) trait Cached: Send + Sync + 'static {
@@ -44,6 +47,7 @@ pub(crate) struct Cache<K, V> {
 struct Entries<K, V> {
     by_key: BTreeMap<K, Entry<V>>,
     bytes: usize,
+    entry_bytes_min: usize,
 }
 
 struct Entry<V> {
@@ -70,6 +74,7 @@ impl<K: Ord + Clone + Send + Sync + 'static, V: Cached> Cache<K, V> {
             entries: runtime.shared(Entries {
                 by_key: BTreeMap::new(),
                 bytes: 0,
+                entry_bytes_min: capacity / ENTRIES_MAX,
             }),
             released: Signal::new(),
         }
@@ -149,13 +154,13 @@ impl<K: Ord + Clone + Send + Sync + 'static, V: Cached> Cache<K, V> {
         download: &impl Fn() -> Download<V>,
     ) -> Option<Arc<Outcome<V>>> {
         let now = self.runtime.clock.now();
-        let bytes = bytes + ENTRY_OVERHEAD;
         let (outcome, is_new) = self.entries.with_now(|entries| {
             if let Some(outcome) = entries.find(key, now) {
                 return Some((outcome, false));
             }
 
             // A value that is larger than the whole cache is admitted alone.
+            let bytes = entries.counted(bytes);
             let kept = entries.kept_bytes(now);
             let is_alone = kept == 0 && kept_max == self.capacity;
             if kept + bytes > kept_max && !is_alone {
@@ -187,6 +192,11 @@ impl<K: Ord + Clone + Send + Sync + 'static, V: Cached> Cache<K, V> {
 }
 
 impl<K: Ord + Clone, V: Cached> Entries<K, V> {
+    /// How much a value of `bytes` counts towards the limit.
+    fn counted(&self, bytes: usize) -> usize {
+        (bytes + ENTRY_OVERHEAD).max(self.entry_bytes_min)
+    }
+
     fn find(&mut self, key: &K, now: Instant) -> Option<Arc<Outcome<V>>> {
         let entry = self.by_key.get_mut(key)?;
         if entry.expires_at.is_some_and(|at| at <= now) {
@@ -218,6 +228,9 @@ impl<K: Ord + Clone, V: Cached> Entries<K, V> {
     }
 
     fn download_ended(&mut self, key: &K, result: &Result<V, TierError>, now: Instant) {
+        let bytes = result.as_ref().map_or(Some(0), Cached::bytes);
+        let bytes = bytes.map(|bytes| self.counted(bytes));
+
         let entry = self.by_key.get_mut(key);
         let entry = entry.expect("an entry is not evicted during its download");
         entry.used_at = now;
@@ -225,9 +238,9 @@ impl<K: Ord + Clone, V: Cached> Entries<K, V> {
         if result.as_ref().map_or(true, Cached::is_faulty) {
             entry.expires_at = Some(now.after(FAILURE_KEPT));
         }
-        if let Some(bytes) = result.as_ref().map_or(Some(0), Cached::bytes) {
+        if let Some(bytes) = bytes {
             self.bytes -= entry.bytes;
-            entry.bytes = bytes + ENTRY_OVERHEAD;
+            entry.bytes = bytes;
             self.bytes += entry.bytes;
         }
     }

@@ -59,6 +59,9 @@ pub struct RemoteBatches {
     pub next_offset: Option<Offset>,
     /// Whether any batch belongs to a transaction.
     pub has_transactions: bool,
+    /// Set if there are no batches because compaction had removed all up to the local log. The read
+    /// continues there, at this offset.
+    pub continues_at: Option<Offset>,
 }
 
 /// The aborted transactions that the store knows for a range of offsets.
@@ -96,7 +99,11 @@ impl RemoteLog<'_> {
             // Compaction removed the rest of this segment before the topic was tiered.
             position = segment.end;
         }
-        Ok(RemoteBatches::default())
+
+        Ok(RemoteBatches {
+            continues_at: (position >= self.end).then_some(self.end),
+            ..RemoteBatches::default()
+        })
     }
 
     /// The aborted transactions with records in `from..upto`. A marker may lie many segments after

@@ -56,11 +56,15 @@ fn gaps_of_an_earlier_compaction_are_skipped() {
     fixture.add(&written[..4]);
     fixture.add(&written[4..]);
     fixture.chain.0[0].end = Offset(15);
+    fixture.chain.0[1].end = Offset(30);
 
     let reader = fixture.reader(4_000);
     let log = fixture.chain.log(&reader);
     let read = fixture.world.run(read_all(&log, Offset(2), 1));
     assert_eq!(read, (written[2..].concat(), None));
+
+    let after_the_last = fixture.world.run(log.read(Offset(24), NO_BOUND, 1));
+    assert_eq!(after_the_last.unwrap().continues_at, Some(Offset(30)));
 }
 
 #[test]

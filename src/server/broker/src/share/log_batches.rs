@@ -108,6 +108,16 @@ pub(super) async fn of_download(
         return Ok(Vec::new());
     }
 
+    if let Some(from) = downloaded.batches.continues_at {
+        let wanted = Wanted {
+            from,
+            up_to: wanted.up_to.max(from.next()),
+            ..*wanted
+        };
+        let local = read(downloaded.local_log(), &wanted).await;
+        return local.map_err(|error| error.code());
+    }
+
     let mut batches = Vec::new();
     let mut position = wanted.from;
     for piece in &downloaded.batches.pieces {

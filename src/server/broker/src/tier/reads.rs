@@ -240,6 +240,11 @@ impl Reads {
 }
 
 impl Downloaded {
+    /// The local part of the log, as it was when the read began.
+    pub(crate) fn local_log(&self) -> &LogView {
+        &self.log.view
+    }
+
     /// Counts `bytes` of the batches as served, and returns the aborted transactions in them. Their
     /// markers may be on the local disk (KAFKA-17801).
     pub(crate) async fn serve(&self, bytes: usize) -> Result<Vec<AbortedTxn>, ErrorCode> {

@@ -86,7 +86,17 @@ impl Consumer {
                 isolation: self.isolation,
             };
             let remote = sources.remote.read(partition, view, read, limit).await;
-            self.add_remote(remote, partition, results)?
+            match remote {
+                Ok(Some(remote)) if remote.continues_at == Some(remote_offsets.end) => {
+                    let params = PartitionFetch {
+                        from: remote_offsets.end,
+                        ..*params
+                    };
+                    self.read_local(partition, &readable, &params, limit, results)
+                        .await?
+                }
+                remote => self.add_remote(remote, partition, results)?,
+            }
         } else {
             self.read_local(partition, &readable, params, limit, results)
                 .await?

@@ -38,6 +38,8 @@ pub(super) struct RemoteFetch {
 pub(super) struct RemoteRecords {
     pub pieces: Vec<Bytes>,
     pub aborted: Vec<AbortedTxn>,
+    /// Set if the store has no further batch.
+    pub continues_at: Option<Offset>,
 }
 
 impl RemoteFetch {
@@ -91,7 +93,7 @@ impl RemoteFetch {
         };
         let downloaded = ended.as_ref().map_err(|code| *code)?;
         let bytes = downloaded.batches.bytes();
-        if bytes == 0 || (bytes > read.max_bytes && !limit.at_least_one_batch) {
+        if bytes > read.max_bytes && !limit.at_least_one_batch {
             return Ok(None);
         }
 
@@ -100,6 +102,7 @@ impl RemoteFetch {
         Ok(Some(RemoteRecords {
             pieces: downloaded.batches.pieces.clone(),
             aborted,
+            continues_at: downloaded.batches.continues_at,
         }))
     }
 
