@@ -51,6 +51,7 @@ use crate::schema_validation::SchemaValidation;
 use crate::share::{DeadLetterWriter, ShareServices, Shares};
 use crate::snapshot::{Hosted, Snapshot};
 use crate::telemetry::Telemetry;
+use crate::tier::own_topics::METADATA_WRITER;
 use crate::tier::reads::RemoteReads;
 use crate::tier::{self, Tier, TierTasks};
 use crate::topic_writer::TopicWriter;
@@ -391,14 +392,13 @@ impl Broker {
             return;
         };
 
-        let purpose = "remote-log-writer";
         let writer = TopicWriter::new(
             runtime,
             metadata,
             config,
             &self.off_lane,
             &self.schemas,
-            purpose,
+            METADATA_WRITER,
         );
         let node_id = config.server.node_id;
         let topic_creation = &self.auto_topic_creation;

@@ -48,6 +48,7 @@ use crate::replication::replica_repair;
 use crate::replication_throttles::Throttles;
 use crate::running_config;
 use crate::snapshot::{Hosted, Snapshot};
+use crate::tier::own_topics::keep_own_records;
 
 /// Applies committed metadata.
 pub(crate) struct MetadataUpdates {
@@ -473,7 +474,9 @@ impl MetadataUpdates {
     ) -> TopicConfig {
         let name = topic.name.as_str();
         let own = image.topic_overrides(name);
-        let stored = TopicConfig::stored(settings, dynamic(image, self.registration.node_id), own);
+        let defaults = dynamic(image, self.registration.node_id);
+        let mut stored = TopicConfig::stored(settings, defaults, own);
+        keep_own_records(name, &mut stored);
 
         let is_known =
             before.topic_by_id(topic.id).is_some() && before.topic_overrides(name) == own;

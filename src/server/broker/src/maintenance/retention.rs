@@ -7,7 +7,9 @@ use milena_runtime::{Lane, Runtime};
 
 use crate::log_directories::LogDirectories;
 use crate::metadata_view::MetadataView;
+use crate::partition::Partition;
 use crate::snapshot::Hosted;
+use crate::tier::reads::has_remote_part;
 
 /// How often a full disk is checked for free space.
 const RESERVE_INTERVAL: Duration = Duration::from_secs(1);
@@ -47,11 +49,35 @@ pub(crate) fn start_retention(
                     && !is_tiered
                     && !partition.directory().has_failed()
                 {
+                    drop_remote_part(&metadata, partition).await;
                     partition.retain().await;
                 }
             }
         }
     });
+}
+
+/// Lets a leader's log start at its first local record if its topic is no longer tiered. The rounds
+/// of tiered storage do that sooner, but none runs if the store has left the settings meanwhile.
+async fn drop_remote_part(metadata: &MetadataView, partition: &Partition) {
+    let view = partition.state.with_now(|state| state.view());
+    if !has_remote_part(&view) {
+        return;
+    }
+
+    // The settings must be newer than the view: tiering may have been switched on just now.
+    let snapshot = metadata.snapshot().await;
+    let id = partition.id;
+    let settings = snapshot.settings.get(&id.topic_id);
+    let is_off =
+        settings.is_some_and(|settings| !settings.tiering.is_enabled && !settings.deletes_nothing);
+
+    if is_off && let Some(registered) = snapshot.image.partition(id.topic_id, id.partition) {
+        // This fails on followers, which learn the new start from their leader.
+        let _ = partition
+            .raise_start_in_epoch(registered.leader_epoch, view.local_start())
+            .await;
+    }
 }
 
 /// Refills the reserve of each log directory once its disk has free space again. Then topics can be

@@ -42,6 +42,10 @@ impl Partition {
             to > log.log_start_offset().offset()
         );
 
+        // A restored log that this empties must not be taken for one that awaits its records.
+        self.state
+            .with_now(|state| state.has_nothing_to_restore = !state.awaits_restore());
+
         let raised = log.raise_start(to, high_watermark).await;
         let start = raised.map_err(|error| self.deletion_failed(&error))?;
         always!(

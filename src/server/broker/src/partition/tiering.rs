@@ -8,7 +8,7 @@ use bytes::Bytes;
 use milena_batch::EndMarker;
 use milena_log::epochs::LeaderEpochs;
 use milena_log::producers::NewMarker;
-use milena_log::{LocalRetention, Log, LogError, LogView};
+use milena_log::{LocalRetention, Log, LogError, LogView, OFFSET_MAX};
 use milena_probe::sometimes;
 use milena_replica::{Acks, Event};
 use milena_types::{ErrorCode, LeaderEpoch, LogEndOffset, Offset};
@@ -110,6 +110,9 @@ impl Partition {
         let end = log.log_end_offset().offset();
         if end > log.log_start_offset().offset() || end >= offsets.end {
             return Err("its log is not empty".to_owned());
+        }
+        if offsets.end > OFFSET_MAX {
+            return Err(format!("no log can continue at offset {}", offsets.end));
         }
 
         self.until_synced().await;

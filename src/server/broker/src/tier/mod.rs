@@ -6,8 +6,10 @@
 
 mod catalogues;
 mod changes;
+mod local_retention;
 mod metadata_reader;
 mod metrics;
+pub(crate) mod own_topics;
 pub(crate) mod reads;
 pub(crate) mod restore;
 mod round;

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use milena_config::TopicConfig;
-use milena_log::{ClosedSegment, LocalRetention, LogView};
+use milena_log::ClosedSegment;
 use milena_probe::{reachable, sometimes};
 use milena_runtime::sync::Semaphore;
 use milena_tier::SegmentFiles;
@@ -19,6 +19,7 @@ use milena_tiering::{
 use milena_types::{Instant, LeaderEpoch, Offset};
 
 use super::changes::{Changes, REMOVALS_AT_ONCE};
+use super::local_retention::{SeenCopies, retain_locally};
 use super::metrics::{Amount, Sizes, TierCount};
 use super::restore;
 use super::service::history_of;
@@ -30,6 +31,10 @@ use crate::snapshot::Snapshot;
 /// How long the objects of an upload that was given up stay. A write that has timed out may still
 /// arrive, and nothing would refer to its object if that was deleted before.
 const LATE_WRITE_WAIT: Duration = Duration::from_secs(10);
+
+/// A segment is not copied again while so many failed copies of it await their deletion. Every
+/// broker keeps them in memory, and a store may refuse both writes and deletions for weeks.
+const FAILED_COPIES_MAX: usize = 32;
 
 /// What the rounds of all partitions share.
 pub(super) struct RoundServices {
@@ -48,6 +53,7 @@ pub(super) struct Round<'a> {
     pub(super) settings: &'a TopicConfig,
     /// When this broker last gave up an upload of the partition.
     pub(super) abandoned_at: &'a mut Option<Instant>,
+    pub(super) seen: &'a mut SeenCopies,
 }
 
 /// When the next round is due.
@@ -71,7 +77,9 @@ impl Round<'_> {
 
         let catalogue = tier.current_catalogue(id).await;
         if is_enabled {
-            self.retain_locally(catalogue.as_deref().ok()).await;
+            let changes = &self.services.changes;
+            let known = catalogue.as_deref().ok();
+            retain_locally(changes, self.partition, self.settings, known, self.seen).await;
         }
 
         let Some(epoch) = self.leader_epoch() else {
@@ -107,29 +115,6 @@ impl Round<'_> {
         readable.map_err(|code| code.name().to_owned())
     }
 
-    /// Without a `catalogue`, only segments below the log start offset go.
-    async fn retain_locally(&self, catalogue: Option<&Catalogue>) {
-        let tiering = &self.settings.tiering;
-        let keeps_all = self.settings.deletes_nothing;
-        let retention_of = |view: &LogView| LocalRetention {
-            ms: if keeps_all {
-                -1
-            } else {
-                tiering.local_retention_ms
-            },
-            bytes: if keeps_all {
-                -1
-            } else {
-                tiering.local_retention_bytes
-            },
-            copied_to: match catalogue {
-                Some(catalogue) => catalogue.copied_to(&history_of(view), view.local_start()),
-                None => view.local_start(),
-            },
-        };
-        self.partition.retain_locally(retention_of).await;
-    }
-
     async fn lead(&mut self, epoch: LeaderEpoch, catalogue: &Catalogue) -> Result<Next, String> {
         let now = self.services.changes.runtime.clock.wall();
         let retention = self.retention();
@@ -153,6 +138,7 @@ impl Round<'_> {
 
         let may_copy = !self.settings.tiering.is_copy_disabled;
         if may_copy && let Some(segment) = replica.next_copy(self.copy_lag(), now) {
+            check_failed_copies(catalogue, segment)?;
             self.copy(epoch, segment).await?;
             return Ok(Next::Now);
         }
@@ -390,6 +376,19 @@ impl Round<'_> {
         let metrics = &self.services.changes.tier.metrics;
         metrics.with_now(|metrics| metrics.sizes.insert(self.partition.id, entry));
     }
+}
+
+fn check_failed_copies(catalogue: &Catalogue, local: LocalSegment) -> Result<(), String> {
+    let failed = catalogue.segments().filter(|segment| {
+        segment.start == local.base && segment.state == SegmentState::DeleteStarted
+    });
+    if failed.count() >= FAILED_COPIES_MAX {
+        return Err(format!(
+            "the segment at {} waits until its failed copies can be deleted from the store",
+            local.base
+        ));
+    }
+    Ok(())
 }
 
 fn replica_of<'a>(catalogue: &'a Catalogue, readable: &Readable) -> Replica<'a> {

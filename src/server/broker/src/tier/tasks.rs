@@ -15,6 +15,7 @@ use milena_tiering::METADATA_TOPIC;
 use milena_types::{LeaderEpoch, NodeId, PartitionIndex, TopicIdPartition};
 
 use super::changes::{Changes, REMOVALS_AT_ONCE};
+use super::local_retention::SeenCopies;
 use super::round::{Next, Round, RoundServices};
 use super::service::Tier;
 use crate::controller::auto_topic_creation::AutoTopicCreation;
@@ -127,6 +128,7 @@ impl TierTasks {
     async fn tend(self: Arc<Self>, id: TopicIdPartition) {
         let mut failures = 0u32;
         let mut abandoned_at = None;
+        let mut seen = SeenCopies::default();
         loop {
             let snapshot = self.metadata.snapshot().await;
             let Some((partition, settings)) = tiered(&snapshot, id) else {
@@ -144,6 +146,7 @@ impl TierTasks {
                 partition: &partition,
                 settings: &settings,
                 abandoned_at: &mut abandoned_at,
+                seen: &mut seen,
             };
             let result = round.run().await;
 

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use milena_probe::{always, sometimes};
 use milena_security::acl::{Access, Operation, ResourceType};
+use milena_tiering::METADATA_TOPIC;
 use milena_types::{ErrorCode, NodeId};
 use milena_wire::Str;
 use milena_wire::messages::create_partitions_request::{
@@ -108,6 +109,11 @@ fn create(
         let message = "This server does not host this topic-partition.";
         return Err(ApiError::new(ErrorCode::UnknownTopicOrPartition, message));
     };
+
+    if topic.name.as_str() == METADATA_TOPIC {
+        let message = "Brokers find remote segments by the number of partitions of this topic.";
+        return Err(ApiError::new(ErrorCode::InvalidTopicException, message));
+    }
 
     let existing = topic.partitions.len();
     let additional = additional(topic, requested)?;

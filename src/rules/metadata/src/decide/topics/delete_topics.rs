@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use milena_security::acl::{Access, Operation, ResourceType};
+use milena_tiering::METADATA_TOPIC;
 use milena_types::{ErrorCode, TopicId};
 use milena_wire::Str;
 use milena_wire::messages::delete_topics_request::DeleteTopicsRequest;
@@ -190,6 +191,11 @@ impl<'a> Deletion<'a, '_> {
             );
         }
 
+        if topic.name.as_str() == METADATA_TOPIC && has_tiered_topic(self.image) {
+            let message = "Tiered topics exist, and this topic says where their records are.";
+            return failure(Some(&name), topic_id, ErrorCode::PolicyViolation, message);
+        }
+
         if let Err(error) = self.quota.take(topic.partitions.len()) {
             return failure(Some(&name), topic_id, error.code, &error.message);
         }
@@ -201,6 +207,14 @@ impl<'a> Deletion<'a, '_> {
             ..Default::default()
         }
     }
+}
+
+fn has_tiered_topic(image: &Image) -> bool {
+    image.topics().any(|topic| {
+        let settings = image.topic_overrides(topic.name.as_str());
+        let value = settings.get("remote.storage.enable");
+        value.is_some_and(|value| value.trim().eq_ignore_ascii_case("true"))
+    })
 }
 
 fn failure(

@@ -9,6 +9,7 @@ use milena_metadata::Topic;
 use milena_probe::sometimes;
 use milena_rpc::{Reply, ReplyFuture, Request};
 use milena_security::acl::{Access, Operation};
+use milena_tiering::METADATA_TOPIC;
 use milena_types::internal_topics::is_internal;
 use milena_types::{ErrorCode, Instant, Offset, PartitionIndex};
 use milena_wire::messages::delete_records_request::DeleteRecordsRequest;
@@ -139,7 +140,9 @@ async fn delete(
     to: Offset,
 ) -> Result<(Arc<Partition>, Offset), ErrorCode> {
     let topic = topic?;
-    if is_internal(topic.name.as_str()) && topic.partition(PartitionIndex(index)).is_some() {
+    let name = topic.name.as_str();
+    let is_brokers_own = is_internal(name) || name == METADATA_TOPIC;
+    if is_brokers_own && topic.partition(PartitionIndex(index)).is_some() {
         return Err(ErrorCode::InvalidTopicException);
     }
 

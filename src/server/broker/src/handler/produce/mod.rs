@@ -18,6 +18,7 @@ use milena_probe::{always, sometimes};
 use milena_replica::{AckWait, Acks, UnknownAcks};
 use milena_rpc::{Reply, ReplyFuture, Request};
 use milena_security::acl::{Access, Operation};
+use milena_tiering::METADATA_TOPIC;
 use milena_types::internal_topics::is_internal;
 use milena_types::{ErrorCode, Instant, PartitionIndex};
 use milena_wire::messages::produce_request::{PartitionProduceData, ProduceRequest};
@@ -33,6 +34,7 @@ use crate::partition::refused::Refused;
 use crate::partition::traffic::Count;
 use crate::partition::verifications::Verification;
 use crate::snapshot::Snapshot;
+use crate::tier::own_topics::may_write_metadata;
 use crate::work_budget::WorkBudget;
 use answer::MessageBudget;
 use duplicates::superseded;
@@ -82,9 +84,9 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
 
     let deadline = broker.runtime.clock.now().after(timeout_of(&produce));
     let acks = Acks::try_from(produce.acks);
-    let is_admin = request.client_id.as_deref() == Some(ADMIN_CLIENT);
+    let client_id = request.client_id.as_deref();
     let (mut response, pending) = match check_transactional_id(access, &mut produce) {
-        Ok(()) => append_all(broker, access, produce, request.version, is_admin).await,
+        Ok(()) => append_all(broker, access, produce, request.version, client_id).await,
         Err(code) => (answer::all_rejected(&produce, code), Vec::new()),
     };
     if acks == Ok(Acks::None) {
@@ -117,7 +119,7 @@ async fn append_all(
     access: &Access,
     produce: ProduceRequest,
     version: i16,
-    is_admin: bool,
+    client_id: Option<&str>,
 ) -> (ProduceResponse, Vec<Pending>) {
     let acks = Acks::try_from(produce.acks);
     let snapshot = broker.snapshot().await;
@@ -145,6 +147,10 @@ async fn append_all(
             snapshot.allowed_topic_named(access, Operation::Write, &topic.name)
         };
 
+        let reserved = allowed
+            .ok()
+            .filter(|topic| is_reserved(topic, access, client_id));
+
         for (position, data) in (0..).zip(&topic.partition_data) {
             let place = (topic_position, position);
             let is_superseded = superseded.next_if_eq(&&place).is_some();
@@ -160,7 +166,7 @@ async fn append_all(
             let appended = match verdict.transpose() {
                 Err(refused) => Err(refused),
                 // Invalid `acks` are reported first, by `append`.
-                Ok(_) if !is_admin && acks.is_ok() && is_of_internal_topic(allowed, data.index) => {
+                Ok(_) if acks.is_ok() && reserved.is_some_and(|topic| has(topic, data.index)) => {
                     Err(Refused::because(ErrorCode::InvalidTopicException, INTERNAL))
                 }
                 Ok(verification) => {
@@ -201,13 +207,16 @@ async fn append_all(
     (response, pending)
 }
 
-/// Whether partition `index` exists and belongs to an internal topic.
-fn is_of_internal_topic(topic: Result<&Topic, ErrorCode>, index: i32) -> bool {
-    let Ok(topic) = topic else {
-        return false;
-    };
+/// Whether `topic` is one of the brokers' own, to which this client may not write.
+fn is_reserved(topic: &Topic, access: &Access, client_id: Option<&str>) -> bool {
+    match topic.name.as_str() {
+        METADATA_TOPIC => !may_write_metadata(access, client_id),
+        name => is_internal(name) && client_id != Some(ADMIN_CLIENT),
+    }
+}
 
-    is_internal(topic.name.as_str()) && topic.partition(PartitionIndex(index)).is_some()
+fn has(topic: &Topic, index: i32) -> bool {
+    topic.partition(PartitionIndex(index)).is_some()
 }
 
 fn check_size(produce: &ProduceRequest) -> Result<(), String> {
