@@ -1,5 +1,5 @@
 //! The rules for configurations of topics and brokers, for the controller: connects the tables of
-//! the crate `config` with the trait of the crate `metadata`. It contains no keys itself.
+//! the crate `config` with the trait of the crate `metadata`.
 
 use std::collections::BTreeMap;
 
@@ -7,6 +7,9 @@ use milena_config::{
     Dynamic, GroupConfig, ServerConfig, Settings, TopicConfig, describe_topic, list_default,
 };
 use milena_metadata::{ConfigRules, TopicConfigEntry};
+
+/// The settings of the object store, which a broker reads only from its own file.
+const OF_OBJECT_STORE: [&str; 2] = ["milena.remote.storage.option.", "rsm.config."];
 
 /// The rules of a node with these settings.
 #[derive(Debug)]
@@ -45,6 +48,13 @@ impl ConfigRules for TopicRules {
     }
 
     fn check_broker(&self, changed: &BTreeMap<String, String>) -> Result<(), String> {
+        // Unknown keys are accepted. But whoever rotates the store's keys this way would then
+        // revoke those that the brokers still use.
+        let is_of_store = |name: &&String| OF_OBJECT_STORE.iter().any(|of| name.starts_with(of));
+        if let Some(name) = changed.keys().find(is_of_store) {
+            return Err(format!("Cannot update these configs dynamically: [{name}]"));
+        }
+
         let changed = changed
             .iter()
             .map(|(name, value)| (name.as_str(), value.as_str()));
@@ -85,5 +95,23 @@ impl ConfigRules for TopicRules {
             });
         }
         entries
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_keys_of_the_object_store_cannot_be_changed_while_brokers_run() {
+        let rules = TopicRules::new(&ServerConfig::default());
+        for name in [
+            "milena.remote.storage.option.aws_secret_access_key",
+            "rsm.config.storage.aws.secret.access.key",
+        ] {
+            let changed = BTreeMap::from([(name.to_owned(), "hunter2".to_owned())]);
+            let refusal = format!("Cannot update these configs dynamically: [{name}]");
+            assert_eq!(rules.check_broker(&changed), Err(refusal));
+        }
     }
 }
