@@ -1,6 +1,7 @@
 //! Tiered topics, and what their operators may get wrong.
 
 use std::fs::{self, File};
+use std::os::unix::fs::symlink;
 
 use serde_json::Value;
 
@@ -117,11 +118,9 @@ fn a_follower_with_another_store_keeps_its_segments() {
     let first_segment = log.join("00000000000000000000.log");
     assert!(first_segment.exists());
 
-    for (name, content) in contents(stores[leader].path()) {
-        let copy = stores[follower].path().join(name);
-        fs::create_dir_all(copy.parent().unwrap()).unwrap();
-        fs::write(copy, content).unwrap();
-    }
+    // The follower's store becomes the leader's.
+    fs::remove_dir(stores[follower].path()).unwrap();
+    symlink(stores[leader].path(), stores[follower].path()).unwrap();
     wait_for("the follower deletes what it now finds", || {
         (!first_segment.exists()).then_some(())
     });
