@@ -1,5 +1,7 @@
 //! A connector that reads changes from MySQL.
 
+pub mod connection;
+
 use std::sync::Arc;
 
 use milena_connect_api::{Plugin, Validator};
