@@ -5,3 +5,5 @@ mod common;
 mod disk;
 mod lanes;
 mod network;
+#[cfg(feature = "cloud")]
+mod objects;

@@ -1,0 +1,30 @@
+//! Real object stores: S3 and its relatives, Google Cloud, Azure and a directory. They need the
+//! feature `cloud`.
+
+#[cfg(feature = "cloud")]
+mod connect;
+#[cfg(feature = "cloud")]
+mod errors;
+#[cfg(feature = "cloud")]
+mod store;
+
+use std::sync::Arc;
+
+use milena_runtime::{ObjectStore, ObjectStores, StoreLocation, StoreResult};
+
+pub(crate) struct RealStores;
+
+impl ObjectStores for RealStores {
+    #[cfg(feature = "cloud")]
+    fn open(&self, location: &StoreLocation) -> StoreResult<Arc<dyn ObjectStore>> {
+        Ok(Arc::new(store::Store::open(location)?))
+    }
+
+    #[cfg(not(feature = "cloud"))]
+    fn open(&self, _: &StoreLocation) -> StoreResult<Arc<dyn ObjectStore>> {
+        use milena_runtime::{StoreError, StoreErrorKind};
+
+        let message = "this build has no object stores: it lacks the feature `cloud`";
+        Err(StoreError::new(StoreErrorKind::Invalid, message))
+    }
+}

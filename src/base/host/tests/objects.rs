@@ -1,0 +1,156 @@
+//! Object stores: a real directory, and the three clouds against a mock on loopback. Every store
+//! gets explicit keys, since `object_store` would otherwise ask the cloud's metadata address.
+
+use std::io::{BufRead, BufReader, Write};
+use std::net::TcpListener;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use milena_host::Host;
+use milena_runtime::{ObjectStore, StoreErrorKind, StoreLocation, StoreResult};
+
+use crate::common::{TempDir, host};
+
+/// Valid base64, as Azure needs it.
+const SECRET: &str = "aHVudGVyMmh1bnRlcjIh";
+
+fn open(host: &Host, url: &str, options: &[(&str, &str)]) -> StoreResult<Arc<dyn ObjectStore>> {
+    let options = options
+        .iter()
+        .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()))
+        .collect();
+    let url = url.to_owned();
+    host.runtime().objects.open(&StoreLocation { url, options })
+}
+
+/// One store of each cloud, all at `endpoint`.
+fn clouds(host: &Host, endpoint: &str) -> [Arc<dyn ObjectStore>; 3] {
+    let s3 = [
+        ("aws_endpoint", endpoint),
+        ("aws_access_key_id", "milena"),
+        ("aws_secret_access_key", SECRET),
+    ];
+    let google = [
+        ("google_base_url", endpoint),
+        ("google_bearer_token", SECRET),
+    ];
+    let azure = [
+        ("azure_storage_endpoint", endpoint),
+        ("azure_storage_account_name", "milena"),
+        ("azure_storage_account_key", SECRET),
+    ];
+    [
+        open(host, "s3://bucket/prefix", &s3).unwrap(),
+        open(host, "gs://bucket/prefix", &google).unwrap(),
+        open(host, "az://bucket/prefix", &azure).unwrap(),
+    ]
+}
+
+/// Starts a server that answers every request alike, and returns its endpoint. It announces
+/// `missing` more bytes than it sends.
+fn mock(status: &str, body: &str, missing: usize) -> String {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let endpoint = format!("http://{}", listener.local_addr().unwrap());
+    let length = body.len() + missing;
+    let answer = format!(
+        "HTTP/1.1 {status}\r\nContent-Length: {length}\r\nConnection: close\r\nETag: \"1\"\r\n\
+         Last-Modified: Thu, 01 Jan 2026 00:00:00 GMT\r\n\r\n{body}"
+    );
+
+    std::thread::spawn(move || {
+        for mut stream in listener.incoming().flatten() {
+            let mut lines = BufReader::new(&stream).lines().map_while(Result::ok);
+            lines.find(String::is_empty);
+            let _ = stream.write_all(answer.as_bytes());
+        }
+    });
+    endpoint
+}
+
+fn xml(code: &str, message: &str) -> String {
+    format!("<Error><Code>{code}</Code><Message>{message}</Message><Request>x</Request></Error>")
+}
+
+#[test]
+fn a_directory_stores_lists_and_deletes_objects() {
+    let host = host();
+    let directory = TempDir::new();
+    let store = open(&host, &format!("file://{}", directory.at("a/b")), &[]).unwrap();
+
+    host.block_on(async {
+        store.put("t/1/x=y", Bytes::from("hello")).await.unwrap();
+        let mut upload = store.upload("t/0/large").await.unwrap();
+        upload.write(Bytes::from("ab")).await.unwrap();
+        upload.write(Bytes::from("c")).await.unwrap();
+        assert_eq!(store.list("").await.unwrap().len(), 1, "not finished yet");
+        upload.finish().await.unwrap();
+
+        assert_eq!(store.get("t/0/large", None).await.unwrap(), "abc");
+        assert_eq!(store.get("t/1/x=y", Some(3..99)).await.unwrap(), "lo");
+        assert_eq!(store.directories("t").await.unwrap(), ["0", "1"]);
+        let listed = store.list("t").await.unwrap();
+        let sizes: Vec<_> = listed.iter().map(|one| (&*one.key, one.size)).collect();
+        assert_eq!(sizes, [("t/0/large", 3), ("t/1/x=y", 5)]);
+
+        for _ in 0..2 {
+            store.delete("t/0/large").await.unwrap();
+        }
+        let missing = store.get("t/0/large", None).await.unwrap_err();
+        assert_eq!(missing.kind, StoreErrorKind::NotFound);
+        assert_eq!(store.directories("t").await.unwrap(), ["1"]);
+        assert_eq!(store.list("other").await.unwrap(), []);
+
+        for key in ["../outside", "/absolute", "a//b", ""] {
+            let refused = store.put(key, Bytes::new()).await.unwrap_err();
+            assert_eq!(refused.kind, StoreErrorKind::Invalid, "{key}");
+        }
+    });
+}
+
+#[test]
+fn a_wrong_url_is_refused_and_not_quoted_if_it_may_hold_a_secret() {
+    let host = host();
+    let options = [
+        ("aws_endpoint", "http://127.0.0.1:1"),
+        ("aws_access_key_id", "milena"),
+        ("aws_secret_access_key", SECRET),
+    ];
+    for url in ["ftp://a", "s3://", "s3://me:hunter2@a", "s3://a/../b"] {
+        let error = open(&host, url, &options).err().unwrap();
+        assert_eq!(error.kind, StoreErrorKind::Invalid, "{url}");
+        assert!(!error.message.contains("hunter2"));
+    }
+    assert!(open(&host, "file://relative", &[]).is_err());
+}
+
+#[test]
+fn errors_have_the_words_of_the_store_and_no_secret() {
+    let host = host();
+    for (status, code, kind) in [
+        ("404 Not Found", "NoSuchKey", StoreErrorKind::NotFound),
+        ("404 Not Found", "NoSuchBucket", StoreErrorKind::Refused),
+        ("403 Forbidden", "AccessDenied", StoreErrorKind::Refused),
+        ("400 Bad Request", "ExpiredToken", StoreErrorKind::Refused),
+        ("503 Unavailable", "SlowDown", StoreErrorKind::Unavailable),
+    ] {
+        let endpoint = mock(status, &xml(code, &format!("Not with {SECRET}")), 0);
+        for store in clouds(&host, &endpoint) {
+            let error = host.block_on(store.get("key", None)).unwrap_err();
+            assert_eq!(error.kind, kind, "{error}");
+            let expected = format!("://bucket/prefix: {code}: Not with [hidden]");
+            assert!(error.message.ends_with(&expected), "{error}");
+        }
+    }
+}
+
+#[test]
+fn a_body_that_is_cut_short_is_an_error() {
+    let host = host();
+    for store in clouds(&host, &mock("200 OK", "whole", 0)) {
+        assert_eq!(host.block_on(store.get("key", None)).unwrap(), "whole");
+    }
+    for store in clouds(&host, &mock("200 OK", "half", 4)) {
+        let error = host.block_on(store.get("key", None)).unwrap_err();
+        assert_eq!(error.kind, StoreErrorKind::Unavailable, "{error}");
+    }
+}
