@@ -129,18 +129,18 @@ pub async fn run(host: &Host, options: RunConnect) -> Result<(), Problem> {
         .shutdown_signal()
         .map_err(|error| format!("cannot wait for signals: {error}"))?;
 
-    let plugins = [
+    let mut plugins = [
         Vec::new(),
         #[cfg(feature = "connect-files")]
         milena_connect_files::plugins(),
+        #[cfg(feature = "connect-jdbc")]
+        milena_connect_jdbc::plugins(),
         #[cfg(feature = "connect-postgres")]
         milena_connect_postgres::plugins(),
         #[cfg(feature = "connect-search")]
         milena_connect_search::plugins(),
         #[cfg(feature = "connect-mysql")]
         milena_connect_mysql::plugins(),
-        #[cfg(feature = "connect-jdbc")]
-        milena_connect_jdbc::plugins(),
         #[cfg(feature = "connect-objects")]
         milena_connect_objects::plugins(),
         #[cfg(feature = "connect-datagen")]
@@ -148,16 +148,20 @@ pub async fn run(host: &Host, options: RunConnect) -> Result<(), Problem> {
     ]
     .concat();
 
+    // Two crates have JDBC sinks. Those that serve both databases come first, and win.
+    let mut classes = std::collections::BTreeSet::new();
+    plugins.retain(|plugin| classes.insert(plugin.class));
+
     let validators = [
         Vec::new(),
+        #[cfg(feature = "connect-jdbc")]
+        milena_connect_jdbc::validators(),
         #[cfg(feature = "connect-postgres")]
         milena_connect_postgres::validators(),
         #[cfg(feature = "connect-search")]
         milena_connect_search::validators(),
         #[cfg(feature = "connect-mysql")]
         milena_connect_mysql::validators(),
-        #[cfg(feature = "connect-jdbc")]
-        milena_connect_jdbc::validators(),
         #[cfg(feature = "connect-objects")]
         milena_connect_objects::validators(),
         #[cfg(feature = "connect-datagen")]

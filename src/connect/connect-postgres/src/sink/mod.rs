@@ -2,32 +2,29 @@
 
 mod cast;
 mod fence;
-mod row;
-mod settings;
 mod statement;
 #[cfg(test)]
 mod tests;
-mod url;
-mod validate;
 mod values;
 
 use std::collections::BTreeMap;
 
 use bytes::{BufMut, BytesMut};
 use milena_connect_api::{
-    BoxFuture, Config, Context, Error, Open, Ownership, Plugin, Problem, Result, Sink, SinkRecord,
-    Value,
+    BoxFuture, Config, Context, Error, Opening, Ownership, Problem, Result, Sink, SinkRecord, Value,
 };
+use milena_connect_tables::evolution::Columns;
+use milena_connect_tables::keys::{Flavor, invalid, unsupported};
+use milena_connect_tables::plugin;
+use milena_connect_tables::row::{Action, Content, Row, Rows};
+use milena_connect_tables::settings::Settings;
 use postgres_protocol::IsNull;
 use postgres_protocol::escape::escape_literal;
 use postgres_protocol::message::frontend;
 
-use self::row::{Action, Content, Row, Rows};
-use self::settings::{Flavor, Settings};
-use self::statement::Columns;
-pub use self::validate::validators;
 use crate::connection::{Connection, unsendable};
 use crate::frame::Failure;
+use crate::url;
 
 /// The most tables whose columns are remembered.
 const MAX_TABLES: usize = 10_000;
@@ -44,35 +41,52 @@ const DATA_STATES: &[&str] = &[
     "P0",    // raised by PL/pgSQL
 ];
 
-pub fn plugins() -> [Plugin; 2] {
-    let confluent = Plugin {
-        max_tasks: usize::MAX,
-        check: |config| check(Flavor::Confluent, config),
-        ..Plugin::new(
-            Flavor::Confluent.class(),
-            Flavor::Confluent.keys().to_vec(),
-            Open::Sink(|context| Box::pin(open(Flavor::Confluent, context))),
-        )
-    };
-    let debezium = Plugin {
-        max_tasks: usize::MAX,
-        check: |config| check(Flavor::Debezium, config),
-        ..Plugin::new(
-            Flavor::Debezium.class(),
-            Flavor::Debezium.keys().to_vec(),
-            Open::Sink(|context| Box::pin(open(Flavor::Debezium, context))),
-        )
-    };
-    [confluent, debezium]
+/// Postgres as the database of a JDBC sink.
+pub struct Postgres;
+
+impl plugin::Database for Postgres {
+    fn check(flavor: Flavor, config: &Config) -> Vec<Problem> {
+        let mut problems = Vec::new();
+        if flavor != Flavor::Debezium {
+            problems = unsupported(config, &[("dialect.name", "PostgreSqlDatabaseDialect")]);
+        }
+        problems.extend(url::configured_login(config, flavor.user_key()).err());
+        problems
+    }
+
+    fn reads(key: &str, _: &Config) -> bool {
+        url::reads(key)
+    }
+
+    /// Confluent's sink logs in. Debezium's checks only its keys.
+    fn validate(flavor: Flavor, context: Context) -> BoxFuture<'static, Vec<Problem>> {
+        Box::pin(async move {
+            if flavor == Flavor::Debezium {
+                return Vec::new();
+            }
+            match connect(flavor, &context).await {
+                Ok(_) => Vec::new(),
+                Err(error) => {
+                    let message = format!("Could not connect to database. {error}");
+                    vec![Problem::new("connection.url", message)]
+                }
+            }
+        })
+    }
+
+    fn open(flavor: Flavor, context: Context) -> Opening<dyn Sink> {
+        Box::pin(open(flavor, context))
+    }
 }
 
-fn check(flavor: Flavor, config: &Config) -> Vec<Problem> {
-    Settings::read(flavor, config).err().unwrap_or_default()
+async fn connect(flavor: Flavor, context: &Context) -> Result<Connection> {
+    let login = url::configured_login(&context.config, flavor.user_key())?;
+    Ok(Connection::open(&context.runtime, &login).await?)
 }
 
 async fn open(flavor: Flavor, context: Context) -> Result<Box<dyn Sink>> {
-    let settings = Settings::read(flavor, &context.config).map_err(crate::invalid)?;
-    let mut connection = Connection::open(&context.runtime, &settings.login).await?;
+    let settings = Settings::read(flavor, &context.config).map_err(invalid)?;
+    let mut connection = connect(flavor, &context).await?;
 
     let has_locks = fence::has_locks(&mut connection).await?;
     if !has_locks {

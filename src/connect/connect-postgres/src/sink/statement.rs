@@ -1,21 +1,15 @@
 //! The SQL of the sink. Names are always quoted, and values of records are parameters. Pure.
 
-use std::collections::BTreeMap;
-
 use milena_connect_api::{Error, Result, Value};
+use milena_connect_tables::evolution::{self, Columns, Dialect};
+use milena_connect_tables::row::{Action, Cell, Content, Row};
+use milena_connect_tables::settings::{InsertMode, Settings};
 use postgres_protocol::escape::{escape_identifier, escape_literal};
 
-use super::row::{Action, Cell, Content, Row};
-use super::settings::{InsertMode, Settings};
 use super::{cast, values};
 
 /// Postgres cuts longer names.
 const MAX_NAME_BYTES: usize = 63;
-/// The most text of the new columns of a table, with their defaults.
-const MAX_DEFINITION_BYTES: usize = 1 << 20;
-
-/// The types of the columns of a table, by name.
-pub type Columns = BTreeMap<String, String>;
 
 /// The name that Postgres stores for a field or table.
 pub fn stored_name(name: &str, settings: &Settings) -> String {
@@ -56,110 +50,47 @@ pub fn table(row: &Row, settings: &Settings) -> Result<String> {
     Ok(quoted.join("."))
 }
 
-pub fn column_type(cell: &Cell, settings: &Settings) -> Result<String> {
-    values::column_type(cell.schema, settings.flavor).ok_or_else(|| {
-        Error::Data(format!(
-            "No column can hold the nested field {}; flatten it or leave it out",
-            cell.name
-        ))
-    })
+struct Postgres<'a>(&'a Settings);
+
+impl Dialect for Postgres<'_> {
+    const ADD_COLUMN: &'static str = "ADD IF NOT EXISTS";
+
+    fn stored_name(&self, field: &str) -> String {
+        stored_name(field, self.0)
+    }
+
+    fn quoted_name(&self, cell: &Cell) -> String {
+        column(cell, self.0)
+    }
+
+    fn column_definition(&self, cell: &Cell) -> Option<String> {
+        let name = column(cell, self.0);
+        let kind = values::column_type(cell.schema, self.0.flavor)?;
+        let mut definition = format!("{name} {kind}");
+
+        // DDL has no parameters, so the default is a literal.
+        if let Some(default) = &cell.schema.default
+            && *default != Value::Null
+            && let Some(text) = values::text(cell.schema, default, &kind)
+            && !text.contains('\0')
+        {
+            definition += &format!(" DEFAULT {}", escape_literal(&text));
+        }
+        if !cell.schema.optional {
+            definition += " NOT NULL";
+        }
+        Some(definition)
+    }
 }
 
-fn column_definition(cell: &Cell, settings: &Settings) -> Result<String> {
-    let name = column(cell, settings);
-    let kind = column_type(cell, settings)?;
-    let mut definition = format!("{name} {kind}");
-
-    // DDL has no parameters, so the default is a literal.
-    if let Some(default) = &cell.schema.default
-        && *default != Value::Null
-        && let Some(text) = values::text(cell.schema, default, &kind)
-        && !text.contains('\0')
-    {
-        definition += &format!(" DEFAULT {}", escape_literal(&text));
-    }
-    if !cell.schema.optional {
-        definition += " NOT NULL";
-    }
-    Ok(definition)
-}
-
-/// What makes the table fit the row, if it does not. A table without columns does not exist.
+/// What makes the table fit the row, if it does not.
 pub fn definition(
     table: &str,
     row: &Row,
     columns: &Columns,
     settings: &Settings,
 ) -> Result<Option<String>> {
-    let missing: Vec<&Cell> = row
-        .cells
-        .iter()
-        .filter(|cell| !columns.contains_key(&stored_name(cell.name, settings)))
-        .collect();
-    let Some(first) = missing.first() else {
-        return Ok(None);
-    };
-
-    let mut parts = Vec::new();
-    let mut bytes = 0;
-    for cell in &missing {
-        let part = column_definition(cell, settings)?;
-        bytes += part.len();
-        if bytes > MAX_DEFINITION_BYTES {
-            let limit = MAX_DEFINITION_BYTES >> 20;
-            return Err(Error::Data(format!(
-                "The new columns of {table} and their defaults take more than {limit} MiB"
-            )));
-        }
-        parts.push(part);
-    }
-
-    let setting = |confluent| settings.flavor.choose(confluent, "schema.evolution=basic");
-    if columns.is_empty() {
-        if !settings.creates_tables {
-            return Err(Error::Data(format!(
-                "The table {table} is missing; create it, or set {}",
-                setting("auto.create=true")
-            )));
-        }
-
-        let key: Vec<String> = missing
-            .iter()
-            .filter(|cell| cell.is_key)
-            .map(|cell| column(cell, settings))
-            .collect();
-        if !key.is_empty() {
-            parts.push(format!("PRIMARY KEY ({})", key.join(", ")));
-        }
-        return Ok(Some(format!(
-            "CREATE TABLE IF NOT EXISTS {table} ({})",
-            parts.join(", ")
-        )));
-    }
-
-    if !settings.adds_columns {
-        return Err(Error::Data(format!(
-            "The table {table} has no column {}; add it, or set {}",
-            first.name,
-            setting("auto.evolve=true")
-        )));
-    }
-
-    let required = missing
-        .iter()
-        .find(|cell| !cell.schema.optional && cell.schema.default.is_none());
-    if let Some(cell) = required {
-        return Err(Error::Data(format!(
-            "The column {} cannot be added to {table}, since its field is required and has no \
-             default",
-            cell.name
-        )));
-    }
-
-    let additions = parts.join(", ADD IF NOT EXISTS ");
-    Ok(Some(format!(
-        "ALTER TABLE {table} ADD IF NOT EXISTS {additions}"
-    )))
+    evolution::definition(&Postgres(settings), table, row, columns, settings)
 }
 
 /// Whether a new row gets the value of the cell. The placeholder shows that a value is missing, but

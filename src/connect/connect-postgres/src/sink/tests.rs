@@ -5,13 +5,16 @@ use std::sync::Arc;
 use milena_connect_api::{
     Config, DATE, Data, Error, Field, Origin, Record, Schema, SinkRecord, Type, Value,
 };
+use milena_connect_tables::evolution::Columns;
+use milena_connect_tables::keys::Flavor;
+use milena_connect_tables::plugin::plugin;
+use milena_connect_tables::row::Rows;
+use milena_connect_tables::settings::Settings;
 use proptest::prelude::*;
 
-use super::row::Rows;
-use super::settings::{Flavor, Settings};
-use super::statement::{self, Columns};
-use super::{url, values};
+use super::{Postgres, statement, values};
 use crate::tls::Mode;
+use crate::url;
 
 fn config(line: &str) -> Config {
     ["connection.url=jdbc:postgresql:db?user=u"]
@@ -256,27 +259,23 @@ fn urls_are_read_as_by_the_driver_and_never_repeated() {
         "connection.url=jdbc:postgresql:d?user=u&sslmode=verify-full connection.sslmode=prefer",
     );
     assert_eq!(
-        Settings::read(Flavor::Confluent, &both)
-            .ok()
+        url::configured_login(&both, "connection.user")
             .unwrap()
-            .login
             .tls
             .mode,
         Mode::VerifyFull
     );
 
+    let check = plugin::<Postgres>(Flavor::Confluent).check;
     for url in [
         "jdbc:mysql://h/d?",
         "jdbc:postgresql://h/d?ssl=true&sslfactory=own.Factory&",
         "jdbc:postgresql://h/d?sslmode=verify-ca&",
         "jdbc:postgresql://a,b/d?",
     ] {
-        let problems = Settings::read(
-            Flavor::Confluent,
-            &config(&format!("connection.url={url}user=u&password=secret")),
-        )
-        .err()
-        .unwrap();
+        let problems = check(&config(&format!(
+            "connection.url={url}user=u&password=secret"
+        )));
         assert!(
             problems.len() == 1 && !problems[0].message.contains("secret"),
             "{problems:?}"

@@ -1,11 +1,12 @@
 //! The column type for a field, and its values as text that Postgres reads. Pure.
 
-use milena_connect_api::{DATE, DECIMAL, Schema, TIME, TIMESTAMP, Type, Value};
+use milena_connect_api::{Schema, Type, Value};
+use milena_connect_tables::keys::Flavor;
+use milena_connect_tables::logical::{Logical, days_and_micros, known_logical, logical};
 use milena_text::date::Calendar;
 use milena_text::date::iso::{push_date, push_time};
 use milena_text::decimal::Decimal;
 
-use super::settings::Flavor;
 use crate::calendar::{DAY, FIRST_DAY, FIRST_MILLISECOND, LAST_DAY, LAST_MILLISECOND};
 use crate::unavailable::PLACEHOLDER;
 use crate::{integer, to_hex};
@@ -18,62 +19,9 @@ const MAX_BITS: usize = 83_886_080;
 /// is in a record.
 const MAX_JOINED_BYTES: usize = 64 << 20;
 
-/// The logical type of a field. Times have their units in a second.
-#[derive(Clone, Copy, PartialEq, Debug)]
-pub enum Logical {
-    Decimal,
-    VariableDecimal,
-    Date,
-    Time(i64),
-    Timestamp(i64),
-    Duration,
-    /// A string that starts with a date.
-    Iso(&'static str),
-    Bits,
-    Point,
-    /// A string that Postgres reads as this type.
-    Text(&'static str),
-}
-
-pub fn logical(schema: &Schema) -> Option<Logical> {
-    let name = schema.name.as_deref()?;
-    Some(match name.strip_prefix("io.debezium.").unwrap_or(name) {
-        DECIMAL => Logical::Decimal,
-        DATE | "time.Date" => Logical::Date,
-        TIME | "time.Time" => Logical::Time(1000),
-        "time.MicroTime" => Logical::Time(1_000_000),
-        "time.NanoTime" => Logical::Time(1_000_000_000),
-        TIMESTAMP | "time.Timestamp" => Logical::Timestamp(1000),
-        "time.MicroTimestamp" => Logical::Timestamp(1_000_000),
-        "time.NanoTimestamp" => Logical::Timestamp(1_000_000_000),
-        "time.MicroDuration" => Logical::Duration,
-        "time.ZonedTimestamp" => Logical::Iso("timestamptz"),
-        "time.IsoTimestamp" => Logical::Iso("timestamp"),
-        "time.IsoDate" => Logical::Iso("date"),
-        "time.ZonedTime" => Logical::Text("timetz"),
-        "time.IsoTime" => Logical::Text("time"),
-        "time.Interval" => Logical::Text("interval"),
-        "data.Json" => Logical::Text("json"),
-        "data.Uuid" => Logical::Text("uuid"),
-        "data.Xml" => Logical::Text("xml"),
-        "data.VariableScaleDecimal" => Logical::VariableDecimal,
-        "data.Bits" => Logical::Bits,
-        "data.geometry.Point" => Logical::Point,
-        _ => return None,
-    })
-}
-
-/// `None` if no column can hold the field. Confluent's sink knows only Connect's own logical types.
+/// `None` if no column can hold the field.
 pub fn column_type(schema: &Schema, flavor: Flavor) -> Option<String> {
-    let has_connect_name = schema
-        .name
-        .as_deref()
-        .is_some_and(|name| name.starts_with("org.apache.kafka."));
-    let knows_name =
-        flavor == Flavor::Debezium || has_connect_name || matches!(schema.kind, Type::Struct(_));
-    let known = if knows_name { logical(schema) } else { None };
-
-    let name = match (known, &schema.kind) {
+    let name = match (known_logical(schema, flavor), &schema.kind) {
         (Some(Logical::Decimal | Logical::VariableDecimal), _) => "numeric",
         (Some(Logical::Date), _) => "date",
         (Some(Logical::Time(_)), _) => "time",
@@ -244,14 +192,6 @@ fn iso(text: &str) -> String {
         return "infinity".to_owned();
     }
     text.trim_start_matches('+').to_owned()
-}
-
-/// Whole days, and the microseconds that remain, in `number` units of which a second has `units`.
-fn days_and_micros(number: i64, units: i64) -> (i64, i64) {
-    let units_per_day = units * 86_400;
-    let rest = i128::from(number.rem_euclid(units_per_day));
-    let micros = rest * 1_000_000 / i128::from(units);
-    (number.div_euclid(units_per_day), micros as i64)
 }
 
 /// The text of a date, a time, a timestamp or a duration.

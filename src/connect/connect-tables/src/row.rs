@@ -1,4 +1,4 @@
-//! What a record asks of the database: an action, a table, and the values of columns. Pure.
+//! What a record asks of the database: an action, a table, and the values of columns.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -6,7 +6,8 @@ use std::sync::Arc;
 
 use milena_connect_api::{Data, Error, Record, Result, Schema, SinkRecord, Type, Value};
 
-use super::settings::{Flavor, KeyMode, Settings};
+use crate::keys::Flavor;
+use crate::settings::{KeyMode, Settings};
 use crate::unavailable::{HEADER_PREFIX, is_placeholder};
 
 /// The columns of a key in the mode `kafka`, unless the user names them.
@@ -161,7 +162,7 @@ impl Rows {
         };
 
         let is_skipped = match action {
-            Action::Delete if !settings.deletes && settings.flavor == Flavor::Confluent => {
+            Action::Delete if !settings.deletes && settings.flavor != Flavor::Debezium => {
                 return Err(Error::Data(
                     "The record is a tombstone or a delete, and delete.enabled is false".to_owned(),
                 ));
@@ -272,7 +273,7 @@ impl Rows {
 
         match payload.value {
             Value::Struct(values) => cells.reserve(values.len()),
-            Value::String(_) if settings.flavor == Flavor::Confluent => {
+            Value::String(_) if settings.flavor != Flavor::Debezium => {
                 cells.push(payload.cell(&settings.string_column, false))
             }
             _ => {
@@ -311,12 +312,7 @@ impl Rows {
     }
 
     fn table(&self, topic: &str, envelope: Option<Typed>) -> Result<String> {
-        let topic = self
-            .settings
-            .flavor
-            .choose(Cow::Borrowed(topic), Cow::Owned(topic.replace('.', "_")));
-
-        let format = self.settings.table_format.replace("${topic}", &topic);
+        let format = self.settings.table_of(topic);
         let mut parts = format.split("${source.");
         let mut name = parts.next().unwrap_or("").to_owned();
         for part in parts {

@@ -3,12 +3,44 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use percent_encoding::percent_decode_str;
+use milena_connect_api::{Config, Problem};
+use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 
 use crate::connection::Login;
-use crate::tls::Tls;
+use crate::tls::{self, Tls};
 
 const QUERY_TIMEOUT: Duration = Duration::from_secs(600);
+
+/// The login in the keys of a JDBC connector.
+pub fn configured_login(config: &Config, user_key: &str) -> Result<Login, Problem> {
+    let url = config.get("connection.url").unwrap_or("");
+
+    // Confluent's connectors pass other keys under `connection.` to the driver, where those in the URL
+    // win.
+    let mut options = String::new();
+    for name in ["currentSchema"].into_iter().chain(tls::PARAMETERS) {
+        if let Some(value) = config.get(&format!("connection.{name}")) {
+            let value = utf8_percent_encode(value, NON_ALPHANUMERIC);
+            options += &format!("{name}={value}&");
+        }
+    }
+    let (place, query) = url.split_once('?').unwrap_or((url, ""));
+    let url = format!("{place}?{options}{query}");
+
+    let user = config.get(user_key).unwrap_or("");
+    let password = config
+        .0
+        .get("connection.password")
+        .map_or("", String::as_str);
+    login(&url, user, password)
+        .map_err(|reason| Problem::invalid("connection.url", "[hidden]", reason))
+}
+
+/// Whether `configured_login` passes `key` to the connection.
+pub fn reads(key: &str) -> bool {
+    key.strip_prefix("connection.")
+        .is_some_and(|name| name == "currentSchema" || tls::PARAMETERS.contains(&name))
+}
 
 fn decoded(text: &str) -> String {
     percent_decode_str(&text.replace('+', " "))
