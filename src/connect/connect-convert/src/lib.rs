@@ -16,7 +16,7 @@ mod registry;
 mod transform;
 
 pub use bytes::Bytes;
-pub use cache::value_weight;
+pub use cache::{SchemaCache, value_weight, weight as schema_weight};
 pub use catalogue::{classes, find_class};
 pub use class::{Class, Role};
 pub use converter::{Converter, DEFAULT_HEADER_CONVERTER, HeaderConverter};
@@ -27,6 +27,8 @@ pub use milena_connect_api::{
     Config, Data, Error, Key, Origin, Problem, Record, Result, Schema, Value,
 };
 pub use milena_runtime::Runtime;
+pub use registry::PlainAvro;
+pub use registry::AvroDecoder;
 pub use transform::{TransformError, Transforms};
 
 /// The deepest nesting of a value or schema that is parsed.

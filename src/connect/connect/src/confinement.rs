@@ -21,8 +21,13 @@ use crate::settings::{ALLOWED_PATHS, WorkerConfig};
 const SYSTEM_PATHS: [&str; 2] = ["/proc", "/sys"];
 
 /// The packages of the connectors that move records from and to files, and their keys with a path.
-const FILE_PACKAGES: [&str; 2] = ["org.apache.kafka.connect.file.", "milena.connect.file."];
-const PATH_KEYS: [&str; 2] = ["file", "directory"];
+/// Datagen is among them: the content of its schema file becomes records.
+const FILE_PACKAGES: [&str; 3] = [
+    "org.apache.kafka.connect.file.",
+    "milena.connect.file.",
+    "io.confluent.kafka.connect.datagen.",
+];
+const PATH_KEYS: [&str; 3] = ["file", "directory", "schema.filename"];
 
 /// The rules of a worker that reaches its cluster with `login` and `client`.
 pub(crate) async fn rules(

@@ -55,7 +55,8 @@ impl Plugins {
             let all: Vec<&str> = self.all.iter().map(|plugin| plugin.class).collect();
             format!(
                 "Failed to find any class that implements Connector and which name matches \
-                 {class}, available connectors are: {}",
+                 {class}, available connectors are: {}. Milena loads no Java plugins; \
+                 docs/use/connect-java.md shows how a Java worker runs them against Milena.",
                 all.join(", ")
             )
         })

@@ -72,7 +72,7 @@ pub(crate) async fn try_out(worker: &Inner, plugin: &Plugin, config: &Config) ->
     };
     let resolved = worker.config.providers.fetch(&worker.runtime, config).await;
     let context = Context {
-        runtime: worker.runtime.clone(),
+        runtime: worker.runtime_for(config).clone(),
         connector: config.get("name").unwrap_or_default().to_owned(),
         task: 0,
         tasks: 1,

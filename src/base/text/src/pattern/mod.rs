@@ -21,6 +21,7 @@ mod automaton;
 mod backtracker;
 mod budget;
 mod classes;
+mod example;
 mod flags;
 mod found;
 mod matcher;
@@ -36,6 +37,7 @@ use std::sync::Arc;
 
 use automaton::Automaton;
 use backtracker::Backtracker;
+pub use example::NoExample;
 pub use found::Match;
 pub use matcher::Matcher;
 pub use quote::{expand_quotes, quote};
@@ -130,6 +132,15 @@ impl Pattern {
             automaton,
             backtracker,
         })))
+    }
+
+    /// Makes up a text that the pattern matches, if its anchors are at its ends. `below(n)` returns
+    /// a random number below `n`.
+    ///
+    /// # Errors
+    /// If the text would be too long, or depends on a look-around or a back reference.
+    pub fn example(&self, below: &mut dyn FnMut(u64) -> u64) -> Result<String, NoExample> {
+        example::example(&self.0.tree.root, below)
     }
 
     /// The pattern as it was written.

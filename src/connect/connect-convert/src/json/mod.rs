@@ -20,13 +20,37 @@ use crate::cache::SchemaCache;
 pub const ONE_OF: &str = "io.confluent.connect.json.OneOf";
 
 /// Values as JSON without an envelope, for connectors that read or write JSON themselves.
-#[derive(Default)]
 pub struct PlainJson {
     plans: SchemaCache<Plan>,
+    style: Style,
+}
+
+impl Default for PlainJson {
+    /// Decimals are numbers, and null stays null.
+    fn default() -> PlainJson {
+        let style = Style {
+            numeric_decimals: true,
+            ..Style::default()
+        };
+        let plans = SchemaCache::default();
+        PlainJson { plans, style }
+    }
 }
 
 impl PlainJson {
-    /// Appends one line of JSON without a line break. Decimals are numbers, and null stays null.
+    /// Writes as Kafka's `JsonConverter` does: a field's default replaces null, and decimals are
+    /// numbers or their bytes in base64.
+    pub fn like_converter(numeric_decimals: bool) -> PlainJson {
+        let style = Style {
+            numeric_decimals,
+            null_as_default: true,
+            is_confluent: false,
+        };
+        let plans = SchemaCache::default();
+        PlainJson { plans, style }
+    }
+
+    /// Appends one line of JSON without a line break.
     /// Fails with `Error::Data` if the value does not fit its schema.
     pub fn write(
         &mut self,
@@ -34,11 +58,7 @@ impl PlainJson {
         value: &Value,
         out: &mut Vec<u8>,
     ) -> Result<()> {
-        let style = Style {
-            numeric_decimals: true,
-            ..Style::default()
-        };
-
+        let style = self.style;
         match schema {
             Some(schema) if *value != Value::Null => {
                 let plan = self.plans.get(schema, || Ok(Plan::new(schema, style)))?;

@@ -9,6 +9,7 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+pub use avro::AvroDecoder;
 use bytes::Bytes;
 pub use keys::keys;
 use milena_client::registry::{Registry, RegistryError, SchemaSource, Url, Version};
@@ -21,6 +22,8 @@ use crate::cache::{CACHE_BYTES_MAX, SchemaCache};
 use crate::class::Invalid;
 use crate::json::Json;
 use crate::model::refuse;
+
+pub use avro::PlainAvro;
 
 /// The most topics that are remembered for one schema.
 const TOPICS_MAX: usize = 10_000;

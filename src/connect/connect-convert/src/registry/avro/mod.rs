@@ -1,15 +1,19 @@
 //! Avro, mapped to Connect's data model as Confluent's `AvroConverter` maps it.
 
 mod decode;
+mod decoder;
 mod describe;
 mod interpret;
+mod plain;
 mod read;
 mod types;
 mod write;
 
 use std::borrow::Cow;
 
+pub use decoder::AvroDecoder;
 pub use describe::describe;
+pub use plain::PlainAvro;
 pub use read::AvroReader;
 pub use write::AvroWriter;
 

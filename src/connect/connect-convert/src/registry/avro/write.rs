@@ -54,6 +54,11 @@ impl AvroWriter {
         })
     }
 
+    /// Appends a value as Avro's specification encodes it.
+    pub fn datum(&self, schema: Option<&Schema>, value: &Value, out: &mut Vec<u8>) -> Result<()> {
+        self.value(self.types.avro.root(), schema, value, out)
+    }
+
     fn value(
         &self,
         id: TypeId,

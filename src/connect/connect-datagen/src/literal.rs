@@ -1,0 +1,113 @@
+//! A value that a schema lists under `options`, in Avro's encoding. Pure.
+
+use std::str::FromStr;
+
+use milena_schema::MAX_DEPTH;
+use milena_schema::avro::{Avro, Kind, Type, put_block, put_bytes, put_long};
+use milena_text::json::Json;
+
+/// The most types that one value may try. Unions of records multiply the attempts.
+const ATTEMPTS_MAX: usize = 100_000;
+
+type Result<T> = std::result::Result<T, String>;
+
+pub fn encode(avro: &Avro, of: &Type, value: &Json) -> Result<Vec<u8>> {
+    let mut encoder = Encoder {
+        avro,
+        attempts: 0,
+        depth: 0,
+    };
+    let mut out = Vec::new();
+    encoder.write(of, value, &mut out)?;
+    Ok(out)
+}
+
+pub fn number<T: FromStr>(value: &Json) -> Result<T> {
+    let parsed = match value {
+        Json::Number(digits) => digits.parse().ok(),
+        _ => None,
+    };
+    parsed.ok_or_else(|| format!("{value} is not a number of the right type"))
+}
+
+struct Encoder<'a> {
+    avro: &'a Avro,
+    attempts: usize,
+    /// The default of a field may lead back to its own record.
+    depth: usize,
+}
+
+impl Encoder<'_> {
+    fn write(&mut self, of: &Type, value: &Json, out: &mut Vec<u8>) -> Result<()> {
+        self.attempts += 1;
+        if self.attempts > ATTEMPTS_MAX || self.depth > MAX_DEPTH {
+            return Err("an option is too large".to_owned());
+        }
+
+        self.depth += 1;
+        let written = self.write_kind(of, value, out);
+        self.depth -= 1;
+        written
+    }
+
+    fn write_kind(&mut self, of: &Type, value: &Json, out: &mut Vec<u8>) -> Result<()> {
+        let avro = self.avro;
+        let mismatch = || format!("the option {value} does not fit the type {}", of.label());
+        match (&of.kind, value) {
+            (Kind::Null, Json::Null) => {}
+            (Kind::Boolean, Json::Boolean(flag)) => out.push((*flag).into()),
+            (Kind::Int, _) => put_long(number::<i32>(value)?.into(), out),
+            (Kind::Long, _) => put_long(number(value)?, out),
+            (Kind::Float, _) => out.extend(number::<f32>(value)?.to_le_bytes()),
+            (Kind::Double, _) => out.extend(number::<f64>(value)?.to_le_bytes()),
+            (Kind::String, Json::String(text)) => put_bytes(text.as_bytes(), out),
+            (Kind::Bytes, Json::String(text)) => {
+                put_bytes(&latin_1(text).ok_or_else(mismatch)?, out);
+            }
+            (Kind::Fixed(size), Json::String(text)) => {
+                let bytes = latin_1(text).filter(|bytes| bytes.len() == *size);
+                out.extend(bytes.ok_or_else(mismatch)?);
+            }
+            (Kind::Enum { symbols, .. }, Json::String(text)) => {
+                let place = symbols.iter().position(|symbol| symbol == text);
+                put_long(place.ok_or_else(mismatch)? as i64, out);
+            }
+            (Kind::Array(items), Json::Array(values)) => {
+                put_block(values.iter(), out, |value, out| {
+                    self.write(&avro[*items], value, out)
+                })?;
+            }
+            (Kind::Map(values), Json::Object(members)) => {
+                put_block(members.iter(), out, |(key, value), out| {
+                    put_bytes(key.as_bytes(), out);
+                    self.write(&avro[*values], value, out)
+                })?;
+            }
+            (Kind::Record { fields, .. }, Json::Object(_)) => {
+                for field in fields {
+                    let given = value.get(&field.name).cloned();
+                    let member = given.or_else(|| field.default_value());
+                    self.write(&avro[field.of], &member.unwrap_or(Json::Null), out)?;
+                }
+            }
+            (Kind::Union(branches), _) => {
+                let start = out.len();
+                for (place, branch) in branches.iter().enumerate() {
+                    put_long(place as i64, out);
+                    if self.write(&avro[*branch], value, out).is_ok() {
+                        return Ok(());
+                    }
+                    out.truncate(start);
+                }
+                return Err(mismatch());
+            }
+            _ => return Err(mismatch()),
+        }
+        Ok(())
+    }
+}
+
+/// Avro's JSON has one character for each byte.
+fn latin_1(text: &str) -> Option<Vec<u8>> {
+    text.chars().map(|byte| u8::try_from(byte).ok()).collect()
+}
