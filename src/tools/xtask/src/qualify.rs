@@ -183,6 +183,18 @@ const SECTIONS: &[Section] = &[
         command: &["tests/connect/debezium.py"],
     },
     Section {
+        name: "search",
+        shows: "the OpenSearch sink loses and overwrites nothing after kills and late requests, \
+                and reports rejected documents",
+        command: &["tests/connect/search.py"],
+    },
+    Section {
+        name: "datagen",
+        shows: "Datagen writes each record once after kills; a Java worker runs a class that is \
+                not built in",
+        command: &["tests/connect/datagen.py"],
+    },
+    Section {
         name: "connect-golden",
         shows: "the recorded answers of converters and transforms are those of Kafka's and \
                 Debezium's classes",

@@ -1,0 +1,95 @@
+#!/usr/bin/env python3
+"""Datagen writes each of 200,000 records once while the worker and the broker are killed.
+
+It also checks its schema file, and that a stock Java worker runs a class that Milena refuses.
+"""
+
+import json
+import subprocess
+from pathlib import Path
+from typing import Any
+
+from support import JSON, PEER, Broker, Worker, expect, scratch, until
+
+DATAGEN = "io.confluent.kafka.connect.datagen.DatagenConnector"
+HEARTBEAT = "org.apache.kafka.connect.mirror.MirrorHeartbeatConnector"
+PLAIN_JSON = {"value.converter": JSON, "value.converter.schemas.enable": "false", "key.converter": JSON, "key.converter.schemas.enable": "false"}
+RECORDS = 200_000
+
+
+class JavaWorker(Worker):
+    name = "Apache Kafka"
+
+    def command(self, file: str) -> list[str]:
+        libs = subprocess.check_output([f"{PEER}/fetch"], text=True).strip()
+        logging = f"-Dlog4j2.configurationFile={PEER}/log4j2-tools.properties"
+        return ["java", "-Xmx512m", "-XX:TieredStopAtLevel=1", logging, "-cp", f"{libs}/*", "org.apache.kafka.connect.cli.ConnectDistributed", file]
+
+
+def schema_file(broker: Broker, worker: Worker, allowed: Path) -> None:
+    field = {"name": "n", "type": {"type": "int", "arg.properties": {"iteration": {"start": 5}}}}
+    schema = json.dumps({"type": "record", "name": "r", "fields": [field]})
+    inside, outside = allowed / "r.avsc", allowed.parent / "r.avsc"
+    for path in (inside, outside):
+        path.write_text(schema, encoding="utf-8")
+
+    config = {"connector.class": DATAGEN, "kafka.topic": "own", "iterations": "3", "max.interval": "10", **PLAIN_JSON}
+    status, body = worker.call("PUT", "/connectors/own/config", {**config, "schema.filename": str(outside)})
+    expect(f"a file outside the allowed paths: {body}", (status, "allowed.paths" in str(body)), (400, True))
+    _, body = worker.call("PUT", f"/connector-plugins/{DATAGEN}/config/validate", {**config, "name": "own", "schema.filename": str(allowed / "absent")})
+    expect("problems with a missing file", body["error_count"], 1)
+
+    worker.put("own", {**config, "schema.filename": str(inside)})
+    until("its records", lambda: worker.check("own") and [record["value"]["n"] for record in broker.read("own")] == [5, 6, 7])
+
+
+def kills(broker: Broker, worker: Worker) -> None:
+    config = {"connector.class": DATAGEN, "kafka.topic": "orders", "quickstart": "orders", "max.interval": "0", "iterations": RECORDS}
+    worker.put("orders", {**config, **PLAIN_JSON, "exactly.once.support": "required", "errors.retry.delay.max.ms": "1000"})
+
+    for victim in (worker, broker, worker, broker):
+        before = broker.end_offset("orders")
+        until("progress", lambda before=before: broker.end_offset("orders") > before + 10_000, 0.05)
+        end = broker.end_offset("orders")
+        expect("records are left", end < RECORDS, True)
+        victim.kill()
+        print(f"  killed {type(victim).__name__} at offset {end}", flush=True)
+        victim.start()
+
+    def keys() -> list[int]:
+        return [int(key) for key in broker.kcat("-Ce", "-t", "orders", "-f", "%k\n").stdout.split()]
+
+    until("all records", lambda: worker.check("orders") and len(keys()) >= RECORDS, 3)
+    expect("each record once and in order", keys() == list(range(RECORDS)), True)
+
+
+def java_worker(stack: Any, broker: Broker, worker: Worker) -> None:
+    """The setup of docs/use/connect-java.md."""
+    aliases = {"source.cluster.alias": "a", "target.cluster.alias": "b", "target.cluster.bootstrap.servers": broker.address}
+    config = {"connector.class": HEARTBEAT, **aliases, "heartbeats.topic.replication.factor": "1"}
+    status, body = worker.call("PUT", "/connectors/beats/config", config)
+    expect(f"Milena's answer {body}", (status >= 400, DATAGEN in str(body), "connect-java.md" in str(body)), (True, True, True))
+
+    topics = {f"{what}_storage_topic": f"java-connect-{what}" for what in ("config", "offset", "status")}
+    java = JavaWorker(stack, broker, group_id="java-connect", plugin_discovery="service_load", **topics)
+    java.put("beats", config)
+    until("heartbeats", lambda: java.check("beats") and broker.end_offset("heartbeats") > 2)
+
+
+def main(stack: Any) -> None:
+    allowed = Path(stack.folder) / "schemas"
+    allowed.mkdir()
+    broker = Broker(stack)
+    worker = Worker(stack, broker, session_timeout_ms=6000, heartbeat_interval_ms=1000, milena_connect_allowed_paths=allowed)
+    until("the worker starts", lambda: worker.call("GET", "/connectors")[0] == 200)
+
+    schema_file(broker, worker, allowed)
+    print("ok: schema file", flush=True)
+    kills(broker, worker)
+    print(f"ok: {RECORDS} records, each once", flush=True)
+    java_worker(stack, broker, worker)
+    print("ok: a Java worker beside Milena's")
+
+
+with scratch() as processes:
+    main(processes)
