@@ -159,6 +159,12 @@ const SECTIONS: &[Section] = &[
         command: &["tests/connect/postgres.py"],
     },
     Section {
+        name: "jdbc",
+        shows: "the JDBC source and the sinks for MySQL keep all types, and lose none of 200,000 \
+                rows while databases, worker and broker are killed",
+        command: &["tests/connect/jdbc.py"],
+    },
+    Section {
         name: "postgres-faults",
         shows: "Postgres to topics to Postgres stays equal for ten minutes while workers and \
                 servers are killed",
