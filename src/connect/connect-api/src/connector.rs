@@ -3,7 +3,7 @@
 use milena_runtime::{BoxFuture, Runtime};
 use serde_json::Value as Json;
 
-use crate::{Config, Key, Monitor, Problem, Record, Result, SinkRecord};
+use crate::{Config, Key, Monitor, Problem, Record, Result, SinkRecord, StagedSink};
 
 /// The position in one partition of a source, such as a file. Both parts are flat JSON objects.
 #[derive(Clone, PartialEq, Debug)]
@@ -68,6 +68,11 @@ pub trait Sink: Send {
 
     /// Makes all taken records durable. The runtime then commits their offsets.
     fn flush(&mut self) -> BoxFuture<'_, Result<()>>;
+
+    /// The sink itself, if it decides when to write. The answer must never change.
+    fn staged(&mut self) -> Option<&mut dyn StagedSink> {
+        None
+    }
 
     /// What measures the task's own metrics, if it has any. The runtime asks once, when the task
     /// has opened.

@@ -62,6 +62,7 @@ mod error;
 mod monitor;
 mod record;
 mod schema;
+mod staged;
 mod validator;
 mod value;
 
@@ -73,6 +74,7 @@ pub use error::{Error, Result};
 pub use monitor::{Measurement, Monitor};
 pub use record::{Header, Headers, Origin, Record, SinkRecord};
 pub use schema::{DATE, DECIMAL, Field, Schema, TIME, TIMESTAMP, Type};
+pub use staged::{PlannedWrite, SinkPartition, StagedSink};
 pub use validator::Validator;
 pub use value::{Data, Value};
 

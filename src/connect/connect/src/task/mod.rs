@@ -7,6 +7,7 @@ mod monitoring;
 mod ownership;
 mod sink;
 mod source;
+mod stages;
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -19,6 +19,7 @@ use milena_types::Instant;
 use super::codec::{Codec, Rejection};
 use super::dead_letters::DeadLetters;
 use super::ownership::OwnedPartition;
+use super::stages::Stages;
 use super::{Task, sink_group};
 use crate::failure::{Failure, unavailable};
 use crate::security::Role;
@@ -27,6 +28,8 @@ use crate::topic_pattern::Undecided;
 
 /// A sink is flushed when no record has come for this long.
 const IDLE: Duration = Duration::from_millis(50);
+/// How often a sink that decides itself when to write is asked, while no records come.
+const STAGED_TICK: Duration = Duration::from_secs(1);
 /// A few bytes can decode to a large value, so the size of a fetch does not limit this.
 const PUT_BYTES_MAX: usize = 32 << 20;
 /// The size of the parts in which a refused batch is passed again.
@@ -44,6 +47,8 @@ struct Running<'t> {
     uncommitted_since: Option<Instant>,
     /// The offset of the first such record in each partition.
     first_uncommitted: BTreeMap<TopicPartition, Offset>,
+    /// Empty unless the sink decides itself when to write.
+    stages: Stages,
 }
 
 pub(super) async fn run(
@@ -58,9 +63,13 @@ pub(super) async fn run(
     };
 
     let mut running = opened?;
-    task.started("at least once");
+    task.started(match running.sink.staged() {
+        Some(_) => "exactly once",
+        None => "at least once",
+    });
+
     running.work(&undecided).await?;
-    running.commit().await?;
+    running.drain(&running.stages.partitions()).await?;
     running.consumer.close().await.map_err(Failure::into_error)
 }
 
@@ -109,6 +118,7 @@ impl<'t> Running<'t> {
             dead_letters,
             uncommitted_since: None,
             first_uncommitted: BTreeMap::new(),
+            stages: Stages::default(),
         })
     }
 
@@ -119,9 +129,12 @@ impl<'t> Running<'t> {
 
         loop {
             let has_uncommitted = self.uncommitted_since.is_some();
+            let has_stages = !self.stages.is_empty();
             let idle = async {
                 if has_uncommitted {
                     runtime.sleep(IDLE).await
+                } else if has_stages {
+                    runtime.sleep(STAGED_TICK).await
                 } else {
                     pending().await
                 }
@@ -139,12 +152,20 @@ impl<'t> Running<'t> {
                 Some(Ok(ConsumerEvent::Records(batch))) => {
                     let since = *self.uncommitted_since.get_or_insert(runtime.clock.now());
                     self.put(batch).await?;
+                    self.write_due().await?;
                     if runtime.clock.now().since(since) >= task.worker.config.flush_interval {
                         self.commit().await?;
                     }
                     runtime.tasks.yield_now().await;
                 }
-                None | Some(Ok(ConsumerEvent::Revoked(_))) => self.commit().await?,
+                None => {
+                    self.write_due().await?;
+                    self.commit().await?;
+                }
+                Some(Ok(ConsumerEvent::Revoked(partitions))) => {
+                    self.drain(&partitions).await?;
+                    self.release(&partitions)?;
+                }
                 // A flush now could overwrite newer records of the next owner.
                 Some(Ok(ConsumerEvent::Lost(_))) if has_uncommitted => {
                     reachable!("connect: a sink lost partitions with uncommitted records");
@@ -152,6 +173,7 @@ impl<'t> Running<'t> {
                         "the group has given the partitions to other tasks",
                     ));
                 }
+                Some(Ok(ConsumerEvent::Lost(partitions))) => self.release(&partitions)?,
                 Some(Ok(_)) => {}
                 Some(Err(error)) => return Err(error.into_error()),
             }
@@ -164,9 +186,15 @@ impl<'t> Running<'t> {
             partition,
             records: raws,
         } = batch;
-        let Some(first) = raws.first() else {
+        let (Some(first), Some(last)) = (raws.first(), raws.last()) else {
             return Ok(());
         };
+
+        if let Some(sink) = self.sink.staged() {
+            self.stages
+                .begin(sink, &self.consumer, &partition, first.offset)
+                .await?;
+        }
 
         let first_uncommitted = *self
             .first_uncommitted
@@ -213,7 +241,12 @@ impl<'t> Running<'t> {
                 bytes = 0;
             }
         }
-        self.hand_over(records, sources, &owned).await
+        self.hand_over(records, sources, &owned).await?;
+
+        if let Some(sink) = self.sink.staged() {
+            self.stages.advance(sink, &partition, last.offset);
+        }
+        Ok(())
     }
 
     /// Passes `records` to the sink. If it refuses one, that one is found and rejected, and the
@@ -285,9 +318,46 @@ impl<'t> Running<'t> {
         self.codec.tolerate(rejection, &what)
     }
 
+    /// Lets a sink that decides itself when to write do so.
+    async fn write_due(&mut self) -> Result<()> {
+        let Some(sink) = self.sink.staged() else {
+            return Ok(());
+        };
+
+        // A write commits past the rejected records before its end.
+        if let Some(dead_letters) = &mut self.dead_letters {
+            dead_letters.flush().await?;
+        }
+        if self.stages.write_due(sink, &self.consumer).await? {
+            self.task.progressed();
+        }
+        Ok(())
+    }
+
+    /// Writes and commits what the task has read, before it gives up `partitions`.
+    async fn drain(&mut self, partitions: &[TopicPartition]) -> Result<()> {
+        if let Some(sink) = self.sink.staged() {
+            self.stages.drain(sink, partitions);
+        }
+        self.write_due().await?;
+        self.commit().await
+    }
+
+    fn release(&mut self, partitions: &[TopicPartition]) -> Result<()> {
+        match self.sink.staged() {
+            Some(sink) => self.stages.release(sink, partitions),
+            None => Ok(()),
+        }
+    }
+
     async fn commit(&mut self) -> Result<()> {
         if self.uncommitted_since.take().is_none() {
             return Ok(());
+        }
+
+        // Such a sink's records are committed by `write_due`, which has flushed the dead letters.
+        if let Some(sink) = self.sink.staged() {
+            return self.stages.commit_skipped(sink, &self.consumer).await;
         }
 
         // The offsets come last, so a crash in between repeats records and loses none.
