@@ -201,6 +201,12 @@ const SECTIONS: &[Section] = &[
         command: &["tests/connect/datagen.py"],
     },
     Section {
+        name: "s3",
+        shows: "the S3 sink writes each record exactly once while MinIO, workers and the broker \
+                are killed, and other libraries read its Avro and Parquet",
+        command: &["tests/connect/objects.py"],
+    },
+    Section {
         name: "connect-golden",
         shows: "the recorded answers of converters and transforms are those of Kafka's and \
                 Debezium's classes",

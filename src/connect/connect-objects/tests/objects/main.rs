@@ -1,0 +1,7 @@
+//! Tests of the S3 sink on a bucket in memory. `tests/connect/objects.py` uses a real one.
+
+mod crashes;
+mod formats;
+mod harness;
+mod keys;
+mod objects;
