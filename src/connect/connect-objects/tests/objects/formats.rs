@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use flate2::read::GzDecoder;
 use milena_connect_api::{Data, Error, Field, Schema, Type, Value};
-use parquet::file::reader::SerializedFileReader;
+use parquet::file::reader::{FileReader, SerializedFileReader};
 
 use crate::harness::{json, objects_of};
 
@@ -87,7 +87,8 @@ fn parquet_keeps_nulls_and_empty_lists_apart_at_each_depth() {
     let (extension, content) = only_object(PARQUET, rows);
     let reader = SerializedFileReader::new(content).unwrap();
     let read: Vec<String> = reader
-        .into_iter()
+        .get_row_iter(None)
+        .unwrap()
         .map(|row| row.unwrap().to_string())
         .collect();
     assert_eq!(extension, ".snappy.parquet");
