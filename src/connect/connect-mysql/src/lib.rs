@@ -1,6 +1,12 @@
 //! A connector that reads changes from MySQL.
+//!
+//! It has the class name, keys and events of Debezium's MySQL connector. The JDBC connectors build on
+//! its [`connection`].
 
+mod binlog;
 pub mod connection;
+mod definition;
+mod source;
 
 use std::sync::Arc;
 
@@ -8,10 +14,10 @@ use milena_connect_api::{Plugin, Validator};
 
 /// The connectors of this crate.
 pub fn plugins() -> Vec<Plugin> {
-    Vec::new()
+    vec![source::plugin()]
 }
 
 /// The further checks of [`plugins`].
 pub fn validators() -> Vec<Arc<dyn Validator>> {
-    Vec::new()
+    vec![Arc::new(source::SourceValidator)]
 }

@@ -20,9 +20,10 @@ use mysql_common::proto::MySerialize;
 pub use self::failure::{Failure, Result};
 pub(crate) use self::fields::Fields;
 pub use self::login::Login;
-pub(crate) use self::packets::Packets;
 use self::packets::{END, OK, unreachable};
+pub(crate) use self::packets::{MAX_MESSAGE_BYTES, Packets};
 pub use self::rows::Column;
+pub(crate) use self::rows::{integer, to_text};
 pub use self::tls::{TLS_PARAMETERS, Tls};
 
 /// The most rows that a call returns at once. Larger results are read with `next_row`.

@@ -161,7 +161,8 @@ fn with_zeros<const N: usize>(sent: &[u8]) -> [u8; N] {
 pub fn to_text(value: Value) -> String {
     match value {
         Value::NULL => String::new(),
-        Value::Bytes(bytes) => String::from_utf8_lossy(&bytes).into_owned(),
+        Value::Bytes(bytes) => String::from_utf8(bytes)
+            .unwrap_or_else(|invalid| String::from_utf8_lossy(invalid.as_bytes()).into_owned()),
         Value::Int(number) => number.to_string(),
         Value::UInt(number) => number.to_string(),
         Value::Float(number) => number.to_string(),

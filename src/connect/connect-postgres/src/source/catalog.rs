@@ -18,7 +18,7 @@ pub async fn tables(connection: &mut Connection, settings: &Settings) -> Result<
                WHERE relkind IN ('r', 'p') AND relpersistence <> 't'";
     let mut tables = Vec::new();
     for [oid, schema, name] in connection.rows(sql).await? {
-        if settings.selection.captures(&schema, &name)? {
+        if settings.captures(&schema, &name)? {
             tables.push(Relation {
                 oid: number(&oid)?,
                 schema,
@@ -29,16 +29,8 @@ pub async fn tables(connection: &mut Connection, settings: &Settings) -> Result<
         }
     }
 
-    let include = &settings.selection.tables.include;
-    tables.sort_by_cached_key(|table| {
-        let id = format!("{}.{}", table.schema, table.name);
-        // `captures` has decided on every pattern up to the first that matches.
-        let rank = include
-            .iter()
-            .position(|pattern| pattern.matches(&id) == Ok(true));
-        (rank, id)
-    });
-
+    let selection = &settings.capture.selection;
+    tables.sort_by_cached_key(|table| selection.rank(format!("{}.{}", table.schema, table.name)));
     Ok(tables)
 }
 

@@ -3,14 +3,15 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use milena_connect_api::{Data, Error, Header, Record, Result, Value};
+use milena_connect_api::{Error, Record, Result, Value};
+use milena_connect_changes::events::{Counts, Event, RowChange};
 use milena_probe::reachable;
 
-use super::events::{Event, Events, Place};
+use super::events::{Events, Place};
 use super::pgoutput::{Cell, Lsn, Message, Operation, Tuple};
 use super::position::{Anchor, Change, Phase, Position};
 use super::settings::Settings;
-use super::table::{Image, Table};
+use super::table::Table;
 
 pub struct Changes {
     /// By oid; `None` for those that are not captured.
@@ -28,8 +29,7 @@ pub struct Output {
     pub events: Events,
     pub place: Place,
     pub records: Vec<Record>,
-    counts: BTreeMap<String, i64>,
-    total: i64,
+    counts: Counts,
 }
 
 impl Changes {
@@ -47,8 +47,7 @@ impl Changes {
             events,
             place,
             records: Vec::new(),
-            counts: BTreeMap::new(),
-            total: 0,
+            counts: Counts::default(),
         };
 
         let stream_start = Anchor {
@@ -98,7 +97,7 @@ impl Changes {
     }
 
     pub fn apply(&mut self, lsn: Lsn, message: Message) -> Result<()> {
-        let has_transactions = self.output.settings.has_transactions;
+        let has_transactions = self.output.settings.capture.has_transactions;
         let output = &mut self.output;
 
         match message {
@@ -120,8 +119,7 @@ impl Changes {
                     ..output.place
                 };
 
-                output.counts = BTreeMap::new();
-                output.total = 0;
+                output.counts = Counts::default();
                 let begin = Change {
                     xid,
                     lsn,
@@ -131,7 +129,7 @@ impl Changes {
                 self.current = Some(begin);
 
                 if has_transactions && !self.position.covers(&begin) {
-                    let boundary = output.events.boundary(&output.place, None);
+                    let boundary = output.boundary(None);
                     output.records.push(boundary);
                     self.position.change = Some(begin);
                 }
@@ -140,7 +138,7 @@ impl Changes {
                 output.place.lsn = end;
                 output.place.last_commit = Some(end);
                 if has_transactions {
-                    let boundary = output.events.boundary(&output.place, Some(&output.counts));
+                    let boundary = output.boundary(Some(&output.counts));
                     output.records.push(boundary);
                 }
 
@@ -172,14 +170,7 @@ impl Changes {
             Message::Truncate(oids) => {
                 for oid in oids {
                     self.change_of_table(lsn, "TRUNCATE", oid, |output, table| {
-                        let event = Event {
-                            operation: "t",
-                            key: Data::default(),
-                            before: Value::Null,
-                            after: Value::Null,
-                            headers: Vec::new(),
-                        };
-                        output.event(table, event);
+                        output.event(table, Event::truncate());
                         Ok(())
                     })?;
                 }
@@ -265,22 +256,6 @@ impl Output {
         mut old: Option<Tuple<'a>>,
         new: Option<Tuple<'a>>,
     ) -> Result<()> {
-        let created = |image: Image, header: Option<Header>| Event {
-            operation: "c",
-            key: image.key,
-            before: Value::Null,
-            after: image.value,
-            headers: header.into_iter().chain(image.headers).collect(),
-        };
-
-        let deleted = |image: Image, header: Option<Header>| Event {
-            operation: "d",
-            key: image.key,
-            before: image.value,
-            after: Value::Null,
-            headers: header.into_iter().collect(),
-        };
-
         let new = new.map(|new| with_unchanged(new, old.as_ref()));
         let has_new_key = match (&old, &new) {
             (Some(old), Some(new)) => table.has_new_key(old, new),
@@ -289,60 +264,42 @@ impl Output {
 
         let before = old.as_mut().map(|old| table.image(old)).transpose()?;
         let after = new.map(|mut new| table.image(&mut new)).transpose()?;
-        match (before, after) {
-            // An update of the key becomes a delete and a create, each of which names the other
-            // key.
-            (Some(before), Some(after)) if has_new_key => {
-                let header = |name: &str, image: &Image| {
-                    Some(Header {
-                        name: name.to_owned(),
-                        value: image.key.clone(),
-                    })
-                };
-                let new_key = header("__debezium.newkey", &after);
-                let old_key = header("__debezium.oldkey", &before);
-                self.event(table, deleted(before, new_key));
-                self.event(table, created(after, old_key));
-            }
-            (Some(before), Some(after))
-                if self.settings.skips_unchanged && before.value == after.value => {}
+        let change = match (before, after) {
+            (Some(before), Some(after)) if has_new_key => RowChange::UpdateKey(before, after),
             (before, Some(after)) if operation == Operation::Update => {
-                let event = Event {
-                    operation: "u",
-                    key: after.key,
-                    before: before.map_or(Value::Null, |image| image.value),
-                    after: after.value,
-                    headers: after.headers,
-                };
-                self.event(table, event);
+                RowChange::Update(before, after)
             }
-            (_, Some(after)) => self.event(table, created(after, None)),
-            (Some(before), None) => self.event(table, deleted(before, None)),
-            (None, None) => {}
-        }
+            (_, Some(after)) => RowChange::Insert(after),
+            (Some(before), None) => RowChange::Delete(before),
+            (None, None) => return Ok(()),
+        };
 
+        let capture = self.settings.capture.clone();
+        Event::of_row(change, &capture, |event| self.event(table, event));
         Ok(())
     }
 
     fn event(&mut self, table: &Table, event: Event) {
-        if self.settings.skipped.contains(event.operation) {
+        let operation = event.operation;
+        if self.settings.capture.skipped.contains(operation) {
             return;
         }
 
-        let has_tombstone = event.operation == "d" && self.settings.has_tombstones;
-        let transaction = self.count(|| table.definition.id());
+        let transaction = self.count(&table.layout.id);
         let record = self.events.change(table, event, &self.place, transaction);
-        let tombstone = has_tombstone.then(|| Record {
-            headers: record.headers.clone(),
-            ..Record::new(record.topic.clone(), record.key.clone(), Data::default())
-        });
+        let tombstone = self.events.common.tombstone(operation, &record);
         self.records.push(record);
         self.records.extend(tombstone);
     }
 
+    fn boundary(&self, counts: Option<&Counts>) -> Record {
+        let id = self.place.transaction_id();
+        self.events.common.boundary(id, self.place.micros, counts)
+    }
+
     fn message(&mut self, prefix: &str, content: &[u8]) -> Result<()> {
-        if self.settings.selection.messages.accepts(prefix)? {
-            let transaction = self.count(|| "LOGICAL_DECODING_MESSAGE".to_owned());
+        if self.settings.messages.accepts(prefix)? {
+            let transaction = self.count("LOGICAL_DECODING_MESSAGE");
             let record = self
                 .events
                 .message(prefix, content, &self.place, transaction);
@@ -353,19 +310,12 @@ impl Output {
     }
 
     /// The field `transaction` of the next event.
-    fn count(&mut self, table: impl FnOnce() -> String) -> Value {
-        if !self.settings.has_transactions || self.place.xid.is_none() {
+    fn count(&mut self, table: &str) -> Value {
+        if !self.settings.capture.has_transactions || self.place.xid.is_none() {
             return Value::Null;
         }
 
-        let count = self.counts.entry(table()).or_default();
-        *count += 1;
-        self.total += 1;
-        Value::Struct(vec![
-            self.place.transaction_id(),
-            Value::Int64(self.total),
-            Value::Int64(*count),
-        ])
+        self.counts.add(self.place.transaction_id(), table)
     }
 }
 

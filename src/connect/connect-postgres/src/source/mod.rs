@@ -8,7 +8,6 @@ mod fuzz;
 mod history;
 mod keys;
 mod monitor;
-mod names;
 mod partitions;
 mod pgoutput;
 mod position;
@@ -33,6 +32,7 @@ pub use fuzz::decode_untrusted;
 use milena_connect_api::{
     Batch, BoxFuture, Context, Error, Monitor, Offsets, Open, Plugin, Result, Source, SourceOffset,
 };
+use milena_connect_changes::events::{now_micros, run_id};
 use milena_probe::reachable;
 use milena_runtime::Runtime;
 use serde_json::{Value as Json, json};
@@ -63,30 +63,8 @@ pub fn plugin() -> Plugin {
     Plugin {
         check: |config| Settings::read(config).err().unwrap_or_default(),
         exactly_once: true,
-        ..Plugin::new(CLASS, keys::KEYS.to_vec(), open)
+        ..Plugin::new(CLASS, keys::all(), open)
     }
-}
-
-fn now_micros(runtime: &Runtime) -> i64 {
-    runtime.clock.wall().get().saturating_mul(1000)
-}
-
-/// A random UUID.
-fn run_id(runtime: &Runtime) -> String {
-    let hex = format!(
-        "{:016x}{:016x}",
-        runtime.entropy.next_u64(),
-        runtime.entropy.next_u64()
-    );
-
-    format!(
-        "{}-{}-4{}-8{}-{}",
-        &hex[..8],
-        &hex[8..12],
-        &hex[13..16],
-        &hex[17..20],
-        &hex[20..]
-    )
 }
 
 enum Stage {
@@ -114,7 +92,7 @@ struct Task {
 impl Task {
     async fn open(context: Context) -> Result<Task> {
         let mut settings = Settings::read(&context.config).map_err(crate::invalid)?;
-        let partition = json!({ "server": settings.naming.prefix });
+        let partition = json!({ "server": settings.capture.naming.prefix });
         let stored = match context.offset(&partition) {
             Some(offset) if !offset.is_null() => {
                 let Some(stored) = Stored::from_offset(offset, &settings.slot.publication) else {
@@ -156,7 +134,7 @@ impl Task {
         let runtime = &self.runtime;
         let settings = &self.settings;
         let connection = &mut self.connection;
-        let streams = settings.snapshot.then_streams;
+        let streams = settings.capture.snapshot.then_streams;
 
         let mut slot = None;
         let mut replication = None;
@@ -308,7 +286,7 @@ impl Task {
 
                 (records, Some(self.position))
             }
-            Stage::BeforeStream(left) if self.settings.snapshot.then_streams => {
+            Stage::BeforeStream(left) if self.settings.capture.snapshot.then_streams => {
                 let replication = match left.take() {
                     Some(replication) => *replication,
                     None => session::for_replication(&self.runtime, &self.settings).await?,
@@ -374,7 +352,7 @@ impl Source for Task {
     }
 
     fn monitor(&self) -> Option<Box<dyn Monitor>> {
-        if !self.settings.snapshot.then_streams {
+        if !self.settings.capture.snapshot.then_streams {
             return None;
         }
         Some(Box::new(SlotMonitor::new(&self.runtime, &self.settings)))

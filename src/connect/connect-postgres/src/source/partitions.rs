@@ -65,8 +65,7 @@ pub async fn check_uncaptured(
     let sql = format!("SELECT FROM pg_class WHERE oid = {oid} AND relkind = 'p'");
     let is_partitioned = !connection.query(&sql).await?.is_empty();
     let mut ancestors = ancestors.iter().map(|(_, ancestor)| ancestor);
-    if is_partitioned || ancestors.any(|(schema, name)| settings.selection.has_table(schema, name))
-    {
+    if is_partitioned || ancestors.any(|(schema, name)| settings.has_table(schema, name)) {
         check(connection, settings).await?;
     }
 
@@ -79,7 +78,7 @@ fn captured<'a>(
 ) -> Result<BTreeSet<&'a Name>> {
     let mut captured = BTreeSet::new();
     for table @ (schema, name) in tables {
-        if settings.selection.captures(schema, name)? {
+        if settings.captures(schema, name)? {
             captured.insert(table);
         }
     }

@@ -27,7 +27,7 @@ pub async fn for_queries(runtime: &Runtime, settings: &Settings) -> Result<Conne
     let [level] = connection
         .row("SELECT current_setting('wal_level')")
         .await?;
-    if settings.snapshot.then_streams && level != "logical" {
+    if settings.capture.snapshot.then_streams && level != "logical" {
         return Err(Error::Fatal(format!(
             "Postgres has wal_level={level}, but reading changes needs wal_level=logical"
         )));

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use milena_connect_api::{Error, Result};
+use milena_connect_changes::names;
 use postgres_protocol::escape::{escape_identifier, escape_literal};
 
 use super::catalog;
@@ -236,7 +237,7 @@ pub async fn set_identities(connection: &mut Connection, settings: &Settings) ->
         let id = format!("{}.{}", table.schema, table.name);
         let mut matching = Vec::new();
         for identity in &settings.slot.identities {
-            if super::names::matches(&identity.tables, &id)? {
+            if names::matches(&identity.tables, &id)? {
                 matching.push(identity);
             }
         }

@@ -5,10 +5,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use milena_connect_api::{Error, Record, Result, Value};
+use milena_connect_changes::events::Event;
+use milena_connect_changes::marks::Marks;
+use milena_connect_changes::names::matches_any;
 use postgres_protocol::escape::{escape_identifier, escape_literal};
 
-use super::events::{Event, Events, Place, mark_snapshot};
-use super::names::matches_any;
+use super::events::{Events, Place};
 use super::pgoutput::{Cell, Relation, Tuple};
 use super::publication::Publication;
 use super::settings::Settings;
@@ -23,8 +25,7 @@ pub struct Snapshot {
     publication: Publication,
     waiting: VecDeque<Relation>,
     reading: Option<Reading>,
-    /// The last row. Its mark depends on what follows it.
-    held: Option<Held>,
+    marks: Marks,
     pub place: Place,
     pub is_complete: bool,
 }
@@ -34,12 +35,6 @@ struct Reading {
     /// For each column of the query, its position in the table.
     columns: Vec<Option<usize>>,
     has_rows: bool,
-}
-
-struct Held {
-    record: Record,
-    is_first: bool,
-    starts_table: bool,
 }
 
 /// A table was dropped or altered after the snapshot began, so a new snapshot will succeed.
@@ -77,7 +72,7 @@ impl Snapshot {
         let [xid] = connection.row(&sql).await?;
         place.xid = xid.parse().ok();
 
-        let only = &settings.snapshot.tables;
+        let only = &settings.capture.snapshot.tables;
         let mut tables = Vec::new();
         for table in catalog::tables(connection, settings).await? {
             if only.is_empty() || matches_any(only, &format!("{}.{}", table.schema, table.name))? {
@@ -85,7 +80,7 @@ impl Snapshot {
             }
         }
 
-        if settings.snapshot.locks_all {
+        if settings.locks_all {
             // A query holds its lock on the table until the transaction ends.
             for table in &tables {
                 let name = qualified(&table.schema, &table.name);
@@ -99,7 +94,7 @@ impl Snapshot {
             publication: Publication::read(connection, settings).await?,
             waiting: tables.into(),
             reading: None,
-            held: None,
+            marks: Marks::default(),
             place,
             is_complete: false,
         })
@@ -114,7 +109,7 @@ impl Snapshot {
     ) -> Result<Vec<Record>> {
         let mut records = Vec::new();
         let mut bytes = 0;
-        while records.len() < self.settings.batch_records && bytes < BATCH_BYTES {
+        while records.len() < self.settings.capture.batch_records && bytes < BATCH_BYTES {
             let Some(reading) = &mut self.reading else {
                 if let Some(relation) = self.waiting.pop_front() {
                     self.reading = Some(self.start_table(connection, relation).await?);
@@ -122,9 +117,7 @@ impl Snapshot {
                 }
 
                 connection.query("COMMIT").await?;
-                if let Some(last) = self.held.take() {
-                    records.push(last.release("last"));
-                }
+                records.extend(self.marks.finish());
                 self.is_complete = true;
                 break;
             };
@@ -150,15 +143,7 @@ impl Snapshot {
                     let record = reading.record(&body, events, &self.place)?;
                     let starts_table = !reading.has_rows;
                     reading.has_rows = true;
-
-                    let held = Held {
-                        record,
-                        is_first: self.held.is_none(),
-                        starts_table,
-                    };
-                    if let Some(previous) = self.held.replace(held) {
-                        records.push(previous.release_before_row(starts_table));
-                    }
+                    records.extend(self.marks.push(record, starts_table));
                 }
                 Frame { tag: b'Z', .. } => self.reading = None,
                 _ => {}
@@ -205,7 +190,12 @@ impl Snapshot {
             )));
         }
 
-        let user_query = self.settings.snapshot.queries.get(&table.definition.id());
+        let user_query = self
+            .settings
+            .capture
+            .snapshot
+            .queries
+            .get(&table.definition.id());
         let query = match (user_query, readable.filter) {
             (None, _) => select,
             (Some(own), None) => own.clone(),
@@ -238,34 +228,6 @@ impl Reading {
             is_whole: true,
         })?;
 
-        let event = Event {
-            operation: "r",
-            key: image.key,
-            before: Value::Null,
-            after: image.value,
-            headers: Vec::new(),
-        };
-        Ok(events.change(&self.table, event, place, Value::Null))
-    }
-}
-
-impl Held {
-    /// The record with its mark, now that another row follows it.
-    fn release_before_row(self, is_of_other_table: bool) -> Record {
-        let mark = if self.is_first {
-            "first"
-        } else if is_of_other_table {
-            "last_in_data_collection"
-        } else if self.starts_table {
-            "first_in_data_collection"
-        } else {
-            "true"
-        };
-        self.release(mark)
-    }
-
-    fn release(mut self, mark: &str) -> Record {
-        mark_snapshot(&mut self.record, mark);
-        self.record
+        Ok(events.change(&self.table, Event::read(image), place, Value::Null))
     }
 }

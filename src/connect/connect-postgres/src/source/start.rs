@@ -25,7 +25,7 @@ pub fn decide(
     slot: Option<SlotState>,
     loss: Option<Loss>,
 ) -> Result<Start> {
-    let mode = &settings.snapshot;
+    let mode = &settings.capture.snapshot;
     let name = &settings.slot.name;
     let checks = settings.slot.checks_offset;
     let is_unfinished = stored.is_none_or(|stored| stored.position.phase == Phase::InSnapshot);

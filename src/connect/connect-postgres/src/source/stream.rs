@@ -143,16 +143,16 @@ impl Stream {
         self.collect(catalog, start).await?;
 
         let now = (self.elapsed)();
-        if let Some(interval) = self.settings.heartbeat
+        if let Some(interval) = self.settings.capture.heartbeat
             && now >= self.next_heartbeat
         {
             self.next_heartbeat = now.saturating_add(interval);
-            if let Some(sql) = &self.settings.heartbeat_query {
+            if let Some(sql) = &self.settings.capture.heartbeat_query {
                 catalog.query(sql).await?;
             }
 
             let output = &mut self.changes.output;
-            let heartbeat = output.events.heartbeat(now_micros(&self.runtime));
+            let heartbeat = output.events.common.heartbeat(now_micros(&self.runtime));
             output.records.push(heartbeat);
         }
 
@@ -174,7 +174,7 @@ impl Stream {
     /// Handles messages until the batch is full or its time is up.
     async fn collect(&mut self, catalog: &mut Connection, start: Duration) -> Streamed<()> {
         let mut end = start + POLL_TIME;
-        if self.settings.heartbeat.is_some() {
+        if self.settings.capture.heartbeat.is_some() {
             end = self.next_heartbeat.clamp(start + PAUSE, end);
         }
 
@@ -185,7 +185,7 @@ impl Stream {
                 bytes += frame.body.len();
                 self.handle(catalog, &frame.body).await?;
                 let record_count = self.changes.output.records.len();
-                if record_count >= self.settings.batch_records || bytes >= BATCH_BYTES {
+                if record_count >= self.settings.capture.batch_records || bytes >= BATCH_BYTES {
                     return Ok(());
                 }
             }
@@ -286,10 +286,7 @@ impl Stream {
     async fn define_table(&mut self, catalog: &mut Connection, relation: Relation) -> Streamed<()> {
         let settings = &self.settings;
         let oid = relation.oid;
-        let table = if settings
-            .selection
-            .captures(&relation.schema, &relation.name)?
-        {
+        let table = if settings.captures(&relation.schema, &relation.name)? {
             let definition = catalog::definition(catalog, relation, &settings.modes).await?;
             Some(Table::new(definition, settings)?)
         } else {

@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
-use milena_connect_api::{Data, Error, Field, Header, Result, Schema, Type, Value};
+use milena_connect_api::{Data, Error, Header, Result, Schema, Value};
+use milena_connect_changes::events::Image;
+use milena_connect_changes::layout::{ColumnOutline, Layout, Outline, Slot};
 
-use super::envelope::envelope_schema;
-use super::names;
+use super::envelope::source_field;
 use super::pgoutput::{Cell, Tuple};
-use super::settings::{Mask, Settings};
+use super::settings::Settings;
 use super::types::Kind;
 use crate::unavailable::{HEADER_PREFIX, is_placeholder};
 
@@ -38,113 +39,63 @@ impl Definition {
     }
 }
 
-/// How a column becomes a field.
-struct Reading {
-    column: usize,
-    field: String,
-    kind: Kind,
-    mask: Option<Mask>,
-    /// For a required field, its value if the server has not sent the column.
-    required: Option<Value>,
-}
-
 pub struct Table {
     pub definition: Definition,
-    pub topic: Arc<str>,
-    pub envelope: Arc<Schema>,
+    pub layout: Layout,
     settings: Arc<Settings>,
-    key_schema: Option<Arc<Schema>>,
-    key: Vec<Reading>,
-    value: Vec<Reading>,
+    /// For each column whose field is required, its value if the server has not sent it.
+    required: Vec<Option<Value>>,
     has_warned: bool,
     has_warned_of_unchanged: bool,
 }
 
-/// A row of an event.
-pub struct Image {
-    pub key: Data,
-    pub value: Value,
-    /// One for each field that is unavailable, if its value does not show that.
-    pub headers: Vec<Header>,
-}
-
 impl Table {
     pub fn new(definition: Definition, settings: &Arc<Settings>) -> Result<Table> {
-        let naming = &settings.naming;
-        let selection = &settings.selection;
-        let id = definition.id();
-        let topic_parts = [naming.prefix.as_str(), &definition.schema, &definition.name];
-        let topic = names::topic(&topic_parts.join(&naming.delimiter));
-        let name = |part: &str| naming.schemas.apply(&format!("{topic}.{part}"), true);
-        let ids: Vec<String> = definition
-            .columns
-            .iter()
-            .map(|column| format!("{id}.{}", column.name))
-            .collect();
+        let modes = &settings.modes;
+        let mut columns = Vec::new();
+        let mut required = Vec::new();
+        for column in &definition.columns {
+            let mut outline = ColumnOutline {
+                name: &column.name,
+                schema: None,
+                is_binary: column.kind == Some(Kind::Bytea),
+            };
+            let mut absent = None;
 
-        // The columns that `message.key.columns` names replace the key of the table.
-        let mut key_columns = Vec::new();
-        for pattern in &selection.keys {
-            for (index, id) in ids.iter().enumerate() {
-                if names::matches(pattern, id)? && !key_columns.contains(&index) {
-                    key_columns.push(index);
+            if let Some(kind) = &column.kind {
+                let default = column
+                    .default
+                    .as_ref()
+                    .and_then(|sql| kind.default(sql, modes));
+                if !column.is_optional {
+                    absent = Some(default.clone().unwrap_or_else(|| kind.zero(modes)));
                 }
+
+                let schema = kind.schema(modes);
+                outline.schema = Some(Schema {
+                    optional: schema.optional || column.is_optional,
+                    default,
+                    ..schema
+                });
             }
-        }
-        if key_columns.is_empty() {
-            key_columns.clone_from(&definition.key);
+
+            columns.push(outline);
+            required.push(absent);
         }
 
-        let mut key = Vec::new();
-        let mut key_fields = Vec::new();
-        for index in key_columns {
-            if let Some((reading, field)) = reading(&definition, index, None, settings) {
-                key.push(reading);
-                key_fields.push(field);
-            }
-        }
-
-        let mut value = Vec::new();
-        let mut fields = Vec::new();
-        for (index, id) in ids.iter().enumerate() {
-            if !selection.columns.accepts(id)? {
-                continue;
-            }
-            let mask = selection.mask_of(id)?;
-            if let Some((reading, field)) = reading(&definition, index, mask, settings) {
-                value.push(reading);
-                fields.push(field);
-            }
-        }
-
-        let mut sorted: Vec<&str> = fields.iter().map(|field| field.name.as_str()).collect();
-        sorted.sort_unstable();
-        if let Some(pair) = sorted.windows(2).find(|pair| pair[0] == pair[1]) {
-            return Err(Error::Fatal(format!(
-                "Two columns of {id} get the field name {}; use the adjustment mode avro_unicode",
-                pair[0]
-            )));
-        }
-
-        let row = Schema::new(Type::Struct(fields))
-            .named(name("Value"))
-            .or_null();
-        let envelope = Arc::new(envelope_schema(row).named(name("Envelope")));
-        let key_schema = if key.is_empty() {
-            None
-        } else {
-            let schema = Schema::new(Type::Struct(key_fields)).named(name("Key"));
-            Some(Arc::new(schema))
+        let outline = Outline {
+            namespace: &definition.schema,
+            name: &definition.name,
+            columns,
+            key: &definition.key,
         };
+        let layout = Layout::new(&outline, &settings.capture, source_field())?;
 
         Ok(Table {
             definition,
-            topic: topic.into(),
-            envelope,
+            layout,
             settings: settings.clone(),
-            key_schema,
-            key,
-            value,
+            required,
             has_warned: false,
             has_warned_of_unchanged: false,
         })
@@ -152,15 +103,12 @@ impl Table {
 
     /// Whether the column is in the key or the value.
     pub fn reads(&self, column: usize) -> bool {
-        self.key
-            .iter()
-            .chain(&self.value)
-            .any(|reading| reading.column == column)
+        self.layout.reads(column)
     }
 
     /// The positions of the columns of the key.
     pub fn key_columns(&self) -> impl Iterator<Item = usize> {
-        self.key.iter().map(|reading| reading.column)
+        self.layout.key.iter().map(|slot| slot.column)
     }
 
     /// Whether an update has changed the key. A replica identity without the key does not tell.
@@ -201,11 +149,11 @@ impl Table {
 
     /// Fails with the first column that does not fit its field.
     fn key_and_value(&self, tuple: &Tuple) -> std::result::Result<(Data, Value), usize> {
-        let key = match &self.key_schema {
-            Some(schema) => Data::new(schema, self.fields(&self.key, tuple)?),
+        let key = match &self.layout.key_schema {
+            Some(schema) => Data::new(schema, self.fields(&self.layout.key, tuple)?),
             None => Data::default(),
         };
-        Ok((key, self.fields(&self.value, tuple)?))
+        Ok((key, self.fields(&self.layout.value, tuple)?))
     }
 
     /// The headers that name the fields whose large values the server has not sent.
@@ -215,15 +163,15 @@ impl Table {
         };
 
         let mut headers = Vec::new();
-        for (reading, value) in self.value.iter().zip(values) {
-            if tuple.cells[reading.column] != Cell::Unchanged || is_placeholder(value) {
+        for (slot, value) in self.layout.value.iter().zip(values) {
+            if tuple.cells[slot.column] != Cell::Unchanged || is_placeholder(value) {
                 continue;
             }
 
-            let name = format!("{HEADER_PREFIX}{}", reading.field);
-            if reading.kind.unavailable(&self.settings.modes).is_none()
-                && !self.has_warned_of_unchanged
-            {
+            let name = format!("{HEADER_PREFIX}{}", slot.field);
+            let kind = self.definition.columns[slot.column].kind.as_ref();
+            let placeholder = kind.and_then(|kind| kind.unavailable(&self.settings.modes));
+            if placeholder.is_none() && !self.has_warned_of_unchanged {
                 self.has_warned_of_unchanged = true;
                 tracing::warn!(
                     "An update of {} has left a large value unchanged, whose field cannot hold a \
@@ -243,24 +191,28 @@ impl Table {
     }
 
     /// Fails with the first column that does not fit its field.
-    fn fields(&self, readings: &[Reading], tuple: &Tuple) -> std::result::Result<Value, usize> {
+    fn fields(&self, slots: &[Slot], tuple: &Tuple) -> std::result::Result<Value, usize> {
         let modes = &self.settings.modes;
-        let mut values = Vec::with_capacity(readings.len());
-        for reading in readings {
-            let absent = || reading.required.clone().unwrap_or_default();
-            let value = match tuple.cells[reading.column] {
-                Cell::Text(text) => reading.kind.value(text, modes).ok_or(reading.column)?,
-                Cell::Null if tuple.is_whole && reading.required.is_some() => {
-                    return Err(reading.column);
+        let mut values = Vec::with_capacity(slots.len());
+        for slot in slots {
+            let column = &self.definition.columns[slot.column];
+            let kind = column
+                .kind
+                .as_ref()
+                .expect("a column with a field has a type");
+            let required = &self.required[slot.column];
+
+            let absent = || required.clone().unwrap_or_default();
+            let value = match tuple.cells[slot.column] {
+                Cell::Text(text) => kind.value(text, modes).ok_or(slot.column)?,
+                Cell::Null if tuple.is_whole && required.is_some() => {
+                    return Err(slot.column);
                 }
                 Cell::Null => absent(),
-                Cell::Unchanged => reading.kind.unavailable(modes).unwrap_or_else(absent),
+                Cell::Unchanged => kind.unavailable(modes).unwrap_or_else(absent),
             };
 
-            values.push(match reading.mask {
-                None => value,
-                Some(mask) => masked(value, mask),
-            });
+            values.push(slot.masked(value));
         }
 
         Ok(Value::Struct(values))
@@ -278,7 +230,7 @@ impl Table {
                     "A value of {}.{name} does not fit its field with these handling modes",
                     self.definition.id()
                 );
-                if self.settings.is_strict {
+                if self.settings.capture.is_strict {
                     return Err(Error::Fatal(problem));
                 }
 
@@ -298,63 +250,5 @@ impl Table {
             ..Table::new(self.definition.clone(), &self.settings)?
         };
         Ok(())
-    }
-}
-
-/// `None` if the type of the column is left out.
-fn reading(
-    definition: &Definition,
-    index: usize,
-    mask: Option<Mask>,
-    settings: &Settings,
-) -> Option<(Reading, Field)> {
-    let column = definition.columns.get(index)?;
-    let modes = &settings.modes;
-    let kind = column.kind.clone()?;
-    let default = column
-        .default
-        .as_ref()
-        .and_then(|sql| kind.default(sql, modes));
-    let required =
-        (!column.is_optional).then(|| default.clone().unwrap_or_else(|| kind.zero(modes)));
-
-    let schema = kind.schema(modes);
-    let schema = Schema {
-        optional: schema.optional || column.is_optional,
-        default,
-        ..schema
-    };
-
-    let mask = mask.filter(|mask| match mask {
-        Mask::Stars(_) => schema.kind == Type::String,
-        Mask::Truncate(_) => schema.kind == Type::String || kind == Kind::Bytea,
-    });
-    let schema = match mask {
-        Some(Mask::Stars(_)) => schema.with_parameter("masked", "true"),
-        Some(Mask::Truncate(length)) => schema.with_parameter("truncateLength", length.to_string()),
-        None => schema,
-    };
-
-    let field = Field::new(settings.naming.fields.apply(&column.name, false), schema);
-    let reading = Reading {
-        column: index,
-        field: field.name.clone(),
-        kind,
-        mask,
-        required,
-    };
-    Some((reading, field))
-}
-
-fn masked(value: Value, mask: Mask) -> Value {
-    match (mask, value) {
-        (Mask::Stars(count), _) => Value::String("*".repeat(count)),
-        (Mask::Truncate(length), Value::String(text)) => {
-            Value::String(text.chars().take(length).collect())
-        }
-        (Mask::Truncate(length), Value::Bytes(bytes)) => {
-            Value::Bytes(bytes.slice(..length.min(bytes.len())))
-        }
-        (_, other) => other,
     }
 }

@@ -5,13 +5,14 @@ use std::sync::Arc;
 
 use bytes::BytesMut;
 use milena_connect_api::{Config, Error, Record, Value};
+use milena_connect_changes::names::{self, Adjustment};
+use milena_connect_changes::settings::Mask;
 use proptest::prelude::*;
 use serde_json::json;
 
 use super::catalog::key_positions;
 use super::changes::Changes;
 use super::events::Events;
-use super::names::{self, Adjustment};
 use super::pgoutput::{self, Cell, Lsn, Message, Operation, Relation, RelationColumn, Tuple};
 use super::position::{Phase, Position, Stored};
 use super::settings::Settings;
@@ -580,6 +581,7 @@ fn what_is_not_supported_is_refused_by_its_key() {
 fn lists_cover_names_that_are_not_ascii() {
     let shows = |list: &str, column: &str| {
         settings(&format!("column.exclude.list={list}"))
+            .capture
             .selection
             .columns
             .accepts(column)
@@ -600,15 +602,12 @@ fn lists_cover_names_that_are_not_ascii() {
 
     let masked = settings(r"column.mask.with.3.chars=.*\.ПАРОЛЬ\d");
     assert_eq!(
-        masked.selection.mask_of("public.t.пароль٣").ok(),
-        Some(Some(super::settings::Mask::Stars(3)))
+        masked.capture.selection.mask_of("public.t.пароль٣").ok(),
+        Some(Some(Mask::Stars(3)))
     );
 
     let included = settings(r"table.include.list=public\.\w+");
-    assert_eq!(
-        included.selection.captures("public", "注文").ok(),
-        Some(true)
-    );
+    assert_eq!(included.captures("public", "注文").ok(), Some(true));
 }
 
 #[test]
@@ -617,29 +616,32 @@ fn quoted_text_is_plain_in_every_pattern() {
 
     let cases: [(&str, Matches); 8] = [
         (r"schema.include.list=\Qa.b\E", |all, name| {
-            all.selection.captures(name, "t")
+            all.captures(name, "t")
         }),
         (r"table.include.list=\Qa.b\E", |all, name| {
-            all.selection.tables.accepts(name)
+            Ok(all.capture.selection.tables.accepts(name)?)
         }),
         (r"column.exclude.list=\Qa.b\E", |all, name| {
-            Ok(!all.selection.columns.accepts(name)?)
+            Ok(!all.capture.selection.columns.accepts(name)?)
         }),
         (r"message.prefix.include.list=\Qa.b\E", |all, name| {
-            all.selection.messages.accepts(name)
+            Ok(all.messages.accepts(name)?)
         }),
         (r"column.mask.with.3.chars=\Qa.b\E", |all, name| {
-            Ok(all.selection.mask_of(name)?.is_some())
+            Ok(all.capture.selection.mask_of(name)?.is_some())
         }),
         (r"snapshot.include.collection.list=\Qa.b\E", |all, name| {
-            names::matches_any(&all.snapshot.tables, name)
+            Ok(names::matches_any(&all.capture.snapshot.tables, name)?)
         }),
         (r"message.key.columns=\Qa.b\E:id", |all, name| {
-            names::matches_any(&all.selection.keys, &format!("{name}.id"))
+            Ok(names::matches_any(
+                &all.capture.selection.keys,
+                &format!("{name}.id"),
+            )?)
         }),
         (
             r"replica.identity.autoset.values=\Qa.b\E:FULL",
-            |all, name| names::matches(&all.slot.identities[0].tables, name),
+            |all, name| Ok(names::matches(&all.slot.identities[0].tables, name)?),
         ),
     ];
 
@@ -655,14 +657,14 @@ fn quoted_text_is_plain_in_every_pattern() {
 
 #[test]
 fn patterns_match_whole_names_and_names_are_adjusted() {
-    let selection = &settings(r"table.include.list=public\.a{1,2},.*\.B").selection;
+    let selection = &settings(r"table.include.list=public\.a{1,2},.*\.B");
     assert_eq!(
         ["aa", "aaa", "b", "ab"].map(|name| selection.captures("public", name).ok().unwrap()),
         [true, false, true, false]
     );
 
     let list = r"table.include.list=public\.(?!tmp_)\w+,\Qpublic.a,(b\E,.*(?=x)(x+x+)+y";
-    let selection = &settings(list).selection;
+    let selection = &settings(list);
     let endless = format!("-{}", "x".repeat(60));
     assert_eq!(
         ["Orders", "tmp_orders", "a,(b", &endless]

@@ -39,7 +39,7 @@ impl Validator for SourceValidator {
 
 async fn log_in(runtime: &Runtime, settings: &Settings) -> Result<()> {
     session::for_queries(runtime, settings).await?;
-    if settings.snapshot.then_streams {
+    if settings.capture.snapshot.then_streams {
         session::for_replication(runtime, settings).await?;
     }
     Ok(())

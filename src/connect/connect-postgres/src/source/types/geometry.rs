@@ -1,8 +1,7 @@
 //! The geometric types of Postgres and PostGIS, with their well-known binary form (WKB).
 
-use std::sync::Arc;
-
 use milena_connect_api::{Field, Schema, Type, Value};
+use milena_connect_changes::geometry;
 
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub enum Shape {
@@ -70,47 +69,19 @@ impl Shape {
 
     pub fn schema(self) -> Schema {
         let number = |name| Field::new(name, Schema::new(Type::Float64));
-        let wkb = Schema::new(Type::Bytes);
-        let srid = Field::new("srid", Schema::new(Type::Int32).or_null());
-        let (name, doc, version) = match self {
-            Shape::Point => ("Point", "Geometry (POINT)", 1),
-            Shape::Line => ("Line", "Geometry (LINE)", 1),
-            Shape::Circle => ("Circle", "Geometry (CIRCLE)", 1),
-            Shape::Geography => ("Geography", "Geography", 1),
-            _ => ("Geometry", "Geometry", 2),
-        };
-        let fields = match self {
-            Shape::Point => vec![
-                number("x"),
-                number("y"),
-                Field::new("wkb", wkb.or_null()),
-                srid,
-            ],
-            Shape::Line => vec![number("a"), number("b"), number("c")],
-            Shape::Circle => vec![
-                Field::new("center", Shape::Point.schema()),
-                number("radius"),
-            ],
-            Shape::Geography => vec![Field::new("wkb", wkb), srid],
-            _ => {
-                let text = Arc::new(Schema::new(Type::String));
-                let extensions = Field::new(
-                    "extensions",
-                    Schema::new(Type::Map(text.clone(), text)).or_null(),
-                );
-                vec![Field::new("wkb", wkb), srid, extensions]
+        match self {
+            Shape::Point => geometry::point_schema(),
+            Shape::Line => {
+                let fields = vec![number("a"), number("b"), number("c")];
+                geometry::schema("Line", "Geometry (LINE)", fields).or_null()
             }
-        };
-        let schema =
-            Schema::new(Type::Struct(fields)).named(format!("io.debezium.data.geometry.{name}"));
-
-        // Debezium makes these optional even for a column that is NOT NULL.
-        let optional = !matches!(self, Shape::Point | Shape::Geography);
-        Schema {
-            doc: Some(doc.to_owned()),
-            version: Some(version),
-            optional,
-            ..schema
+            Shape::Circle => {
+                let center = Field::new("center", geometry::point_schema());
+                let fields = vec![center, number("radius")];
+                geometry::schema("Circle", "Geometry (CIRCLE)", fields).or_null()
+            }
+            Shape::Geography => geometry::schema("Geography", "Geography", geometry::wkb_fields()),
+            _ => geometry::any_schema(),
         }
     }
 

@@ -11,39 +11,13 @@ mod time;
 
 use std::sync::Arc;
 
-use base64::Engine;
-use base64::engine::general_purpose::{STANDARD, URL_SAFE};
 use milena_connect_api::{Schema, Type, Value};
+use milena_connect_changes::decimal::{numeric, numeric_schema};
+pub use milena_connect_changes::forms::{Binary, Decimals, Unit};
 
 pub use geometry::Shape;
 pub use resolve::{TypeInfo, Types};
 pub use text::from_hex;
-
-#[derive(Clone, Copy, PartialEq, Debug)]
-pub enum Decimals {
-    Precise,
-    Double,
-    Text,
-}
-
-#[derive(Clone, Copy, PartialEq, Debug)]
-pub enum Binary {
-    Bytes,
-    Base64,
-    Base64Url,
-    Hex,
-}
-
-/// The form of a date, time or timestamp. Dates are days in all but `Iso`.
-#[derive(Clone, Copy, PartialEq, Debug)]
-pub enum Unit {
-    /// Milliseconds, as Connect's own logical types.
-    Connect,
-    Millis,
-    Micros,
-    Nanos,
-    Iso,
-}
 
 /// The settings that decide on the form of values.
 #[derive(Clone, Debug)]
@@ -98,24 +72,6 @@ pub enum Kind {
     },
 }
 
-impl Binary {
-    pub fn schema(self) -> Schema {
-        match self {
-            Binary::Bytes => Schema::new(Type::Bytes),
-            _ => Schema::new(Type::String),
-        }
-    }
-
-    pub fn value(self, bytes: Vec<u8>) -> Value {
-        match self {
-            Binary::Bytes => Value::Bytes(bytes.into()),
-            Binary::Base64 => Value::String(STANDARD.encode(bytes)),
-            Binary::Base64Url => Value::String(URL_SAFE.encode(bytes)),
-            Binary::Hex => Value::String(crate::to_hex(&bytes).collect()),
-        }
-    }
-}
-
 impl Kind {
     /// The schema of a required field.
     pub fn schema(&self, modes: &Modes) -> Schema {
@@ -130,17 +86,17 @@ impl Kind {
             Kind::Text(Some(name)) => Schema::logical(Type::String, name),
             Kind::Enum(labels) => Schema::logical(Type::String, "io.debezium.data.Enum")
                 .with_parameter("allowed", labels.join(",")),
-            Kind::Numeric(size) => number::numeric_schema(*size, modes.decimals),
+            Kind::Numeric(size) => numeric_schema(*size, modes.decimals),
             Kind::Money if modes.decimals == Decimals::Precise => {
                 Schema::decimal(modes.money_places)
             }
-            Kind::Money => number::numeric_schema(None, modes.decimals),
+            Kind::Money => numeric_schema(None, modes.decimals),
             Kind::Bytea | Kind::Unknown => modes.binary.schema(),
             Kind::Bits(length) => Schema::logical(Type::Bytes, "io.debezium.data.Bits")
                 .with_parameter("length", length.to_string()),
-            Kind::Date(unit) => time::date_schema(*unit),
-            Kind::Time(unit) => time::schema(*unit, "Time", Type::Int32),
-            Kind::Timestamp(unit) => time::schema(*unit, "Timestamp", Type::Int64),
+            Kind::Date(unit) => unit.date_schema(),
+            Kind::Time(unit) => unit.time_schema(),
+            Kind::Timestamp(unit) => unit.timestamp_schema(),
             Kind::ZonedTime => Schema::logical(Type::String, "io.debezium.time.ZonedTime"),
             Kind::ZonedTimestamp(_) => {
                 Schema::logical(Type::String, "io.debezium.time.ZonedTimestamp")
@@ -184,9 +140,7 @@ impl Kind {
             Kind::Float64 => Value::Float64(text.parse().ok()?),
             Kind::Enum(labels) if !labels.iter().any(|label| label == text) => return None,
             Kind::Text(_) | Kind::Enum(_) => Value::String(text.to_owned()),
-            Kind::Numeric(size) => {
-                number::numeric(text, size.map(|(_, scale)| scale), modes.decimals)?
-            }
+            Kind::Numeric(size) => numeric(text, size.map(|(_, scale)| scale), modes.decimals)?,
             Kind::Money => number::money(text, modes)?,
             Kind::Bytea => modes.binary.value(from_hex(text.strip_prefix("\\x")?)?),
             Kind::Unknown => modes.binary.value(text.into()),

@@ -233,7 +233,7 @@ proptest! {
     #[test]
     fn decimals_have_the_bytes_of_a_big_integer(digits in "-?[0-9]{1,45}", fraction in "[0-9]{3}") {
         let bytes = format!("{digits}{fraction}").parse::<num_bigint::BigInt>().unwrap().to_signed_bytes_be();
-        let value = super::number::numeric(&format!("{digits}.{fraction}"), Some(3), super::Decimals::Precise);
+        let value = super::numeric(&format!("{digits}.{fraction}"), Some(3), super::Decimals::Precise);
         prop_assert_eq!(value, Some(Value::Bytes(bytes.into())));
     }
 }

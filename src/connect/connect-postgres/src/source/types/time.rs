@@ -1,34 +1,14 @@
 //! Dates, times and intervals, from the styles `ISO` and `postgres`.
 
-use milena_connect_api::{DATE, Schema, Type, Value};
+use milena_connect_api::Value;
+use milena_connect_changes::forms::iso;
 use milena_text::date::Calendar;
-use milena_text::date::iso::{format_date, push_time};
 
 use super::Unit;
 use crate::calendar::{DAY, FIRST_DAY, FIRST_MILLISECOND, LAST_DAY, LAST_MILLISECOND, SECOND};
 
 /// A twelfth of 365.25 days.
 const MONTH: i64 = 2_629_800 * SECOND;
-
-pub fn date_schema(unit: Unit) -> Schema {
-    match unit {
-        Unit::Connect => Schema::logical(Type::Int32, DATE),
-        Unit::Iso => Schema::logical(Type::String, "io.debezium.time.IsoDate"),
-        _ => Schema::logical(Type::Int32, "io.debezium.time.Date"),
-    }
-}
-
-/// The schema of `Time` or `Timestamp`, whose milliseconds have the type `millis`.
-pub fn schema(unit: Unit, what: &str, millis: Type) -> Schema {
-    let (kind, prefix) = match unit {
-        Unit::Connect => (millis, "org.apache.kafka.connect.data."),
-        Unit::Millis => (millis, "io.debezium.time."),
-        Unit::Micros => (Type::Int64, "io.debezium.time.Micro"),
-        Unit::Nanos => (Type::Int64, "io.debezium.time.Nano"),
-        Unit::Iso => (Type::String, "io.debezium.time.Iso"),
-    };
-    Schema::logical(kind, &format!("{prefix}{what}"))
-}
 
 /// Reads the parts of a value in their order.
 struct Parts<'a>(&'a [u8]);
@@ -120,43 +100,20 @@ impl Parts<'_> {
     }
 }
 
-/// ISO 8601 in UTC, with a date, a time or both.
-fn iso(days: Option<i64>, micros: Option<i64>, places: usize) -> Value {
-    let mut text = days.map_or_else(|| String::with_capacity(16), format_date);
-    if let Some(micros) = micros {
-        if days.is_some() {
-            text.push('T');
-        }
-        push_time(&mut text, micros, places);
-    }
-
-    text.push('Z');
-    Value::String(text)
-}
-
 pub fn date(text: &str, unit: Unit) -> Option<Value> {
     let days = match text {
         "infinity" => LAST_DAY,
         "-infinity" => FIRST_DAY,
         _ => Parts(text.as_bytes()).date()?,
     };
-    Some(if unit == Unit::Iso {
-        iso(Some(days), None, 0)
-    } else {
-        Value::Int32(days.try_into().ok()?)
-    })
+    unit.date(days)
 }
 
 pub fn time(text: &str, unit: Unit) -> Option<Value> {
     let micros = Parts(text.as_bytes())
         .time()
         .filter(|&micros| micros <= DAY)?;
-    Some(match unit {
-        Unit::Connect | Unit::Millis => Value::Int32((micros / 1000) as i32),
-        Unit::Micros => Value::Int64(micros),
-        Unit::Nanos => Value::Int64(micros * 1000),
-        Unit::Iso => iso(None, Some(micros % DAY), 0),
-    })
+    unit.time(micros)
 }
 
 pub fn timestamp(text: &str, unit: Unit) -> Option<Value> {
@@ -175,15 +132,7 @@ pub fn timestamp(text: &str, unit: Unit) -> Option<Value> {
         _ => Parts(text.as_bytes()).timestamp()?,
     };
 
-    let number = match unit {
-        Unit::Connect | Unit::Millis => {
-            i128::from(days) * i128::from(DAY / 1000) + i128::from(micros / 1000)
-        }
-        Unit::Micros => i128::from(days) * i128::from(DAY) + i128::from(micros),
-        Unit::Nanos => (i128::from(days) * i128::from(DAY) + i128::from(micros)) * 1000,
-        Unit::Iso => return Some(iso(Some(days), Some(micros), 0)),
-    };
-    number.try_into().ok().map(Value::Int64)
+    unit.timestamp(days, micros)
 }
 
 pub fn zoned_time(text: &str) -> Option<Value> {

@@ -1,8 +1,7 @@
 //! Patterns that select tables and columns, and the names of topics, schemas and fields. Pure.
 
+use milena_connect_api::Error;
 use milena_text::pattern::{self, Pattern, expand_quotes};
-
-use crate::frame::Failure;
 
 const MAX_TOPIC_NAME_BYTES: usize = 249;
 
@@ -42,12 +41,21 @@ pub fn patterns(list: &str) -> Result<Vec<Pattern>, String> {
 
 /// A name that a pattern cannot decide on stops the task: either guess could lose rows or show a
 /// masked column.
-pub fn matches_any(patterns: &[Pattern], name: &str) -> Result<bool, Failure> {
-    pattern::matches_any(patterns, name)
-        .map_err(|error| Failure::Unusable(format!("In the settings, {error}")))
+#[derive(Debug)]
+pub struct Undecided(pub String);
+
+impl From<Undecided> for Error {
+    fn from(undecided: Undecided) -> Error {
+        Error::Fatal(undecided.0)
+    }
 }
 
-pub fn matches(pattern: &Pattern, name: &str) -> Result<bool, Failure> {
+pub fn matches_any(patterns: &[Pattern], name: &str) -> Result<bool, Undecided> {
+    pattern::matches_any(patterns, name)
+        .map_err(|error| Undecided(format!("In the settings, {error}")))
+}
+
+pub fn matches(pattern: &Pattern, name: &str) -> Result<bool, Undecided> {
     matches_any(std::slice::from_ref(pattern), name)
 }
 
@@ -59,7 +67,7 @@ pub struct Filter {
 }
 
 impl Filter {
-    pub fn accepts(&self, name: &str) -> Result<bool, Failure> {
+    pub fn accepts(&self, name: &str) -> Result<bool, Undecided> {
         let is_included = self.include.is_empty() || matches_any(&self.include, name)?;
         Ok(is_included && !matches_any(&self.exclude, name)?)
     }

@@ -1,0 +1,158 @@
+//! The configuration of the source as typed values. Pure.
+
+use std::time::Duration;
+
+use milena_connect_api::{Config, Problem, Result};
+use milena_connect_changes::forms::Unit;
+use milena_connect_changes::settings::{Capture, Reader};
+
+use super::keys;
+use super::types::Modes;
+use crate::connection::{Login, Tls};
+
+pub const BUILTIN_DATABASES: [&str; 4] =
+    ["mysql", "sys", "information_schema", "performance_schema"];
+
+/// How long a snapshot blocks writes.
+#[derive(Clone, Copy, PartialEq, Debug)]
+pub enum Locking {
+    None,
+    Minimal,
+    Extended,
+}
+
+pub struct Settings {
+    pub login: Login,
+    pub server_id: u32,
+    pub initial_statements: Vec<String>,
+    pub capture: Capture,
+    pub modes: Modes,
+    pub locking: Locking,
+    pub lock_timeout: Duration,
+    /// Whether a new connector starts at the oldest change that the log has.
+    pub starts_at_oldest: bool,
+    pub has_schema_changes: bool,
+    pub has_queries: bool,
+    /// Whether a change that the log has only as SQL is skipped.
+    pub skips_statements: bool,
+}
+
+impl Settings {
+    /// The problems that single keys can show, such as a missing value, are left to `Key::check`.
+    pub fn read(config: &Config) -> std::result::Result<Settings, Vec<Problem>> {
+        let config = keys::complete(config);
+        let reader = &mut Reader {
+            problems: keys::refusals(&config),
+            config,
+        };
+
+        let settings = Settings {
+            login: login(reader),
+            server_id: server_id(reader),
+            initial_statements: statements(&reader.text("database.initial.statements")),
+            capture: reader.capture("database"),
+            modes: modes(reader),
+            locking: locking(reader),
+            lock_timeout: reader
+                .duration("snapshot.lock.timeout.ms")
+                .unwrap_or_default(),
+            starts_at_oldest: reader.choice("snapshot.mode") == "never",
+            has_schema_changes: reader.config.flag("include.schema.changes"),
+            has_queries: reader.config.flag("include.query"),
+            skips_statements: reader.choice("event.processing.failure.handling.mode") != "fail",
+        };
+        reader.finish(settings)
+    }
+
+    pub fn captures_database(&self, database: &str) -> Result<bool> {
+        let databases = &self.capture.selection.namespaces;
+        Ok(!BUILTIN_DATABASES.contains(&database) && databases.accepts(database)?)
+    }
+
+    pub fn captures(&self, database: &str, table: &str) -> Result<bool> {
+        let selection = &self.capture.selection;
+        Ok(!BUILTIN_DATABASES.contains(&database) && selection.captures(database, table)?)
+    }
+}
+
+fn login(reader: &mut Reader) -> Login {
+    Login {
+        host: reader.text("database.hostname"),
+        port: reader.port(),
+        database: String::new(),
+        user: reader.text("database.user"),
+        password: reader.password(),
+        tls: tls(reader),
+        timeout: reader.query_timeout(),
+        connect_timeout: reader.duration("connect.timeout.ms").unwrap_or_default(),
+    }
+}
+
+/// Debezium has keys of its own for some parameters of the driver, and passes the others on.
+fn tls(reader: &mut Reader) -> Tls {
+    let key_of = |parameter: &str| {
+        let own = match parameter {
+            "sslMode" => "database.ssl.mode",
+            "trustCertificateKeyStoreUrl" => "database.ssl.truststore",
+            "trustCertificateKeyStorePassword" => "database.ssl.truststore.password",
+            "clientCertificateKeyStoreUrl" => "database.ssl.keystore",
+            "clientCertificateKeyStorePassword" => "database.ssl.keystore.password",
+            _ => "",
+        };
+        match reader.given(own) {
+            Some(_) => own.to_owned(),
+            None => reader.driver_key(parameter),
+        }
+    };
+
+    match Tls::read(|parameter| reader.given(&key_of(parameter))) {
+        Ok(tls) => tls,
+        Err((parameter, reason)) => {
+            let key = key_of(parameter);
+            reader.refuse(&key, reason);
+            Tls::default()
+        }
+    }
+}
+
+fn server_id(reader: &mut Reader) -> u32 {
+    let id: u64 = reader.config.parse("database.server.id").unwrap_or(0);
+    u32::try_from(id).unwrap_or_else(|_| {
+        reader.refuse("database.server.id", format!("it is at most {}", u32::MAX));
+        0
+    })
+}
+
+/// A semicolon ends a statement, and two stand for one within a statement.
+fn statements(list: &str) -> Vec<String> {
+    let marked = list.replace(";;", "\0");
+    let statements = marked.split(';').filter(|sql| !sql.trim().is_empty());
+    statements.map(|sql| sql.replace('\0', ";")).collect()
+}
+
+fn modes(reader: &Reader) -> Modes {
+    let (time, timestamp) = reader.time_units();
+    Modes {
+        decimals: reader.decimals(),
+        binary: reader.binary(),
+        time: time.unwrap_or(Unit::Micros),
+        timestamp,
+        is_bigint_precise: reader.choice("bigint.unsigned.handling.mode") == "precise",
+    }
+}
+
+fn locking(reader: &mut Reader) -> Locking {
+    let key = "snapshot.locking.mode";
+    let locking = match reader.choice(key).as_str() {
+        "none" => Locking::None,
+        "extended" => Locking::Extended,
+        _ => Locking::Minimal,
+    };
+
+    if locking == Locking::None && reader.choice("exactly.once.support") == "required" {
+        let reason = "without a lock, a change can be in both the snapshot and the stream, which \
+                      exactly.once.support=required rules out";
+        reader.refuse(key, reason);
+    }
+    locking
+}

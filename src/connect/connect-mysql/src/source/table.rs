@@ -1,0 +1,155 @@
+//! A captured table, and the keys and values of its rows. Pure.
+
+use milena_connect_api::{Data, Error, Record, Result, Schema, Value};
+use milena_connect_changes::events::{Event, Image};
+use milena_connect_changes::layout::{ColumnOutline, Layout, Outline};
+
+use super::events::{Events, Place, source_field};
+use super::settings::Settings;
+use super::types::Modes;
+use crate::connection::Value as Cell;
+use crate::definition::{Definition, Kind};
+
+pub struct Table {
+    pub definition: Definition,
+    pub layout: Layout,
+    modes: Modes,
+    is_strict: bool,
+    /// For each column, what its field has for null.
+    absent: Vec<Value>,
+    has_warned: bool,
+}
+
+impl Table {
+    pub fn new(definition: Definition, settings: &Settings) -> Result<Table> {
+        let modes = settings.modes;
+        let mut columns = Vec::new();
+        let mut absent = Vec::new();
+        for column in &definition.columns {
+            let default = column
+                .default
+                .clone()
+                .and_then(|cell| modes.value(&column.kind, cell));
+            let default = default.filter(|value| *value != Value::Null);
+            if column.is_optional {
+                absent.push(Value::Null);
+            } else {
+                absent.push(default.clone().unwrap_or_else(|| modes.zero(&column.kind)));
+            }
+
+            let schema = modes.schema(&column.kind);
+            columns.push(ColumnOutline {
+                name: &column.name,
+                schema: Some(Schema {
+                    optional: schema.optional || column.is_optional,
+                    default,
+                    ..schema
+                }),
+                is_binary: column.kind == Kind::Binary,
+            });
+        }
+
+        let outline = Outline {
+            namespace: &definition.database,
+            name: &definition.name,
+            columns,
+            key: &definition.key,
+        };
+        let layout = Layout::new(&outline, &settings.capture, source_field())?;
+
+        for slot in layout.key.iter().chain(&layout.value) {
+            let column = &definition.columns[slot.column];
+            if let Kind::Unsupported(what) = &column.kind {
+                return Err(Error::Fatal(format!(
+                    "{}.{} has {what}, which is not supported; leave it out",
+                    layout.id, column.name
+                )));
+            }
+        }
+
+        Ok(Table {
+            definition,
+            layout,
+            modes,
+            is_strict: settings.capture.is_strict,
+            absent,
+            has_warned: false,
+        })
+    }
+
+    /// The key and value of a row that has a cell for each column.
+    pub fn image(&mut self, mut row: Vec<Cell>) -> Result<Image> {
+        let mut unfit = None;
+
+        let mut key = Data::default();
+        if let Some(schema) = &self.layout.key_schema {
+            let mut fields = Vec::with_capacity(self.layout.key.len());
+            for slot in &self.layout.key {
+                fields.push(self.field(slot.column, row[slot.column].clone(), &mut unfit));
+            }
+            key = Data::new(schema, Value::Struct(fields));
+        }
+
+        let mut fields = Vec::with_capacity(self.layout.value.len());
+        for slot in &self.layout.value {
+            let cell = std::mem::replace(&mut row[slot.column], Cell::NULL);
+            fields.push(slot.masked(self.field(slot.column, cell, &mut unfit)));
+        }
+
+        if let Some(column) = unfit {
+            self.report_unfit(column)?;
+        }
+        Ok(Image {
+            key,
+            value: Value::Struct(fields),
+            headers: Vec::new(),
+        })
+    }
+
+    pub fn record(
+        &self,
+        events: &Events,
+        event: Event,
+        place: &Place,
+        transaction: Value,
+    ) -> Record {
+        let Definition { database, name, .. } = &self.definition;
+        let source = events.source(place, database, Some(name));
+        events
+            .common
+            .change(&self.layout, event, source, transaction, place.now)
+    }
+
+    /// Sets `unfit` to the column if its field cannot hold the cell.
+    fn field(&self, column: usize, cell: Cell, unfit: &mut Option<usize>) -> Value {
+        match self
+            .modes
+            .value(&self.definition.columns[column].kind, cell)
+        {
+            Some(Value::Null) => self.absent[column].clone(),
+            Some(value) => value,
+            None => {
+                *unfit = Some(column);
+                self.absent[column].clone()
+            }
+        }
+    }
+
+    fn report_unfit(&mut self, column: usize) -> Result<()> {
+        let problem = format!(
+            "A value of {}.{} does not fit its field with these handling modes",
+            self.layout.id, self.definition.columns[column].name
+        );
+        if self.is_strict {
+            return Err(Error::Fatal(problem));
+        }
+
+        if !self.has_warned {
+            self.has_warned = true;
+            tracing::warn!(
+                "{problem}. Such values are written as null, or as the default of a required field."
+            );
+        }
+        Ok(())
+    }
+}
