@@ -3,6 +3,8 @@
 //! and Debezium.
 
 mod confinement;
+#[cfg(feature = "connect-objects")]
+mod objects;
 mod validation;
 
 use std::fs;

@@ -351,13 +351,14 @@ impl<'t> Running<'t> {
     }
 
     async fn commit(&mut self) -> Result<()> {
-        if self.uncommitted_since.take().is_none() {
-            return Ok(());
-        }
+        let has_uncommitted = self.uncommitted_since.take().is_some();
 
         // Such a sink's records are committed by `write_due`, which has flushed the dead letters.
         if let Some(sink) = self.sink.staged() {
             return self.stages.commit_skipped(sink, &self.consumer).await;
+        }
+        if !has_uncommitted {
+            return Ok(());
         }
 
         // The offsets come last, so a crash in between repeats records and loses none.
