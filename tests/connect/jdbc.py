@@ -20,13 +20,13 @@ from pathlib import Path
 from typing import Any
 
 from mysql_server import MySql
-from support import (
+from support import (  # type: ignore[attr-defined]
     Broker,
     Postgres,
     Process,
     Worker,
     expect,
-    free_ports,  # type: ignore[attr-defined]
+    free_ports,
     milena,
     scratch,
     until,
@@ -94,7 +94,8 @@ def produce(topic: str, rows: list[Row]) -> None:
 
 def problems(config: Config) -> str:
     path = f"/connector-plugins/{config['connector.class']}/config/validate"
-    _, answer = worker.call("PUT", path, {**config, "name": "tried"})
+    status, answer = worker.call("PUT", path, {**config, "name": "tried"})
+    expect(f"the status with {answer}"[:300], status, 200)
     return " ".join(error for entry in answer["configs"] for error in entry["value"]["errors"])
 
 
@@ -141,6 +142,23 @@ def modes() -> None:
             expect(prefix + topic, [row["n"] for row in rows_of(prefix + name, prefix + topic, len(numbers))], numbers)
 
         stop(prefix + "both", prefix + "query", prefix + "aiven")
+
+
+def start_at_present() -> None:
+    """The server is five hours behind UTC. A row that is written while the connector is stopped still counts as new."""
+    sql(mysql, """SET GLOBAL time_zone = '-05:00'; CREATE TABLE late (n int, at datetime NOT NULL DEFAULT CURRENT_TIMESTAMP);
+        INSERT INTO late VALUES (1, '2020-01-01')""")
+    keys = {"table_whitelist": "late", "timestamp_column_name": "at", "timestamp_initial": "-1", "db_timezone": "-05:00"}
+    worker.put("late", source(mysql, "timestamp", "s-", **keys))
+    until("the start is stored", lambda: worker.check("late") and worker.call("GET", "/connectors/late/offsets")[1].get("offsets"))
+    worker.call("PUT", "/connectors/late/stop")
+    until("the task stops", lambda: not worker.call("GET", "/connectors/late/status")[1]["tasks"])
+
+    written = sql(mysql, "INSERT INTO late (n) VALUES (2); DO SLEEP(2); SELECT UNIX_TIMESTAMP(at) FROM late WHERE n = 2")
+    worker.call("PUT", "/connectors/late/resume")
+    expect("the rows", rows_of("late", "s-late", 1), [{"n": 2, "at": int(written) * 1000}])
+    stop("late")
+    sql(mysql, "SET GLOBAL time_zone = '+00:00'")
 
 
 def encoded(data: bytes) -> str:
@@ -351,17 +369,18 @@ class Database(MySql):
         return [*super().client(), f"--user={self.user}"]
 
 
-CHECKS = [validation, modes, types, sink_modes, frozen_sink, kills]
+CHECKS = [validation, modes, start_at_present, types, sink_modes, frozen_sink, kills]
 SETTINGS = {"exactly_once_source_support": "enabled", "session_timeout_ms": 6000, "heartbeat_interval_ms": 1000, "consumer_session_timeout_ms": 6000}
 
 with scratch() as stack:
     postgres = Postgres(stack)
     mysql = Database(stack, "--skip-log-bin", "--mysql-native-password=ON", "--default-time-zone=+00:00")
-    mysql.sql("""CREATE DATABASE test; CREATE USER app IDENTIFIED BY 'hunter'; GRANT ALL ON test.* TO app;
+    mysql.sql("""CREATE DATABASE test CHARACTER SET utf8mb4; CREATE USER app IDENTIFIED BY 'hunter'; GRANT ALL ON test.* TO app;
         CREATE USER checks; GRANT ALL ON *.* TO checks WITH GRANT OPTION""")
     mysql.user = "checks"
     broker = Broker(stack)
     worker = Worker(stack, broker, **SETTINGS)
+    until("the worker starts", lambda: worker.call("GET", "/connectors")[0] == 200)
 
     for check in CHECKS:
         if check.__name__ in sys.argv[1:] or len(sys.argv) == 1:

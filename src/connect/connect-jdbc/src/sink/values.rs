@@ -83,6 +83,11 @@ pub fn literal(schema: &Schema, value: &Value, target: &str) -> Option<String> {
             let micros = time::time(text.trim_end_matches('Z'))?;
             string(&temporal(Logical::Duration, micros, target)?)
         }
+        // The JDBC source gives a year as its first day.
+        (Some(Logical::Date), Value::Int32(days)) if target == "year" => {
+            let (year, ..) = Calendar::Iso.date_of((*days).into());
+            year.to_string()
+        }
         // A column that was created for the physical type gets the physical value.
         (Some(logical), Value::Int32(_) | Value::Int64(_)) if is_temporal || is_string => {
             string(&temporal(logical, integer(value)?, target)?)

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use milena_connect_api::{Batch, BoxFuture, Context, Error, Json, Result, Source, SourceOffset};
+use milena_connect_postgres::calendar::SECOND;
 use milena_types::Instant;
 
 use super::column::{Column, Kind};
@@ -13,6 +14,7 @@ use super::scan::{Part, Scan};
 use super::session::Session;
 use super::settings::Settings;
 use super::tables::Table;
+use crate::time::Moment;
 
 /// The longest that a poll waits for the next query to be due.
 const MAX_WAIT: Duration = Duration::from_secs(1);
@@ -160,7 +162,11 @@ impl Task {
 
         let Some(position) = input.position else {
             let time = match settings.initial_time {
-                Some(-1) => now,
+                // A column without fractions gives later rows of this second an earlier time.
+                Some(-1) => now.map(|now| Moment {
+                    micros: now.micros - now.micros % SECOND - 1,
+                    ..now
+                }),
                 Some(millis) => now.and(Some(zone.at(millis.saturating_mul(1000)))),
                 None => None,
             };
