@@ -104,8 +104,12 @@ fn parquet_keeps_nulls_and_empty_lists_apart_at_each_depth() {
 #[test]
 fn parquet_refuses_what_it_cannot_hold() {
     let two_digits = Schema::decimal(0).with_parameter("connect.decimal.precision", "2");
+    let column = |number| Field::new(format!("c{number}"), Schema::new(Type::Int32));
+    let wide = Schema::new(Type::Struct((0..5000).map(column).collect())).or_null();
+    let many_nulls = Value::Array(vec![Value::Null; 100_000]);
     let values = [
         json("{}"),
+        single_field(Schema::new(Type::Array(Arc::new(wide))), many_nulls),
         single_field(Schema::new(Type::Int32), Value::Null),
         single_field(Schema::new(Type::Int32), Value::Int64(1)),
         single_field(

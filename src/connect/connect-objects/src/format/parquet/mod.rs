@@ -92,12 +92,15 @@ impl Table {
     /// Fails with `Error::Data` if `value` cannot be a row.
     pub fn check(&self, value: &Value) -> Result<()> {
         let mut cells = 0;
-        shred::row(&self.schema, value, &mut |_, _| cells += 1)?;
-        if cells > ROW_CELLS_MAX {
-            let message = format!("the value takes more than {ROW_CELLS_MAX} cells in Parquet");
-            return Err(Error::Data(message));
-        }
-        Ok(())
+        let mut count = |_: Place, _: &Value| {
+            cells += 1;
+            if cells > ROW_CELLS_MAX {
+                let message = format!("the value takes more than {ROW_CELLS_MAX} cells in Parquet");
+                return Err(Error::Data(message));
+            }
+            Ok(())
+        };
+        shred::row(&self.schema, value, &mut count)
     }
 
     /// A file with `rows`, which have passed `check`.
@@ -120,6 +123,7 @@ impl Table {
                 let mut emit = |place: Place, value: &Value| {
                     columns[place.column].push(place, value);
                     cells += 1;
+                    Ok(())
                 };
                 let shredded = shred::row(&self.schema, row, &mut emit);
                 shredded.map_err(|error| ParquetError::General(error.to_string()))?;

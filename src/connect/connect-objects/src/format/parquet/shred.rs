@@ -20,7 +20,7 @@ pub struct Place {
 }
 
 /// Takes cells. `Value::Null` stands for one without a value.
-pub type Emit<'e> = dyn FnMut(Place, &Value) + 'e;
+pub type Emit<'e> = dyn FnMut(Place, &Value) -> Result<()> + 'e;
 
 /// Passes the cells of the struct `value` to `emit`. Fails if the value does not fit its schema.
 pub fn row(schema: &Schema, value: &Value, emit: &mut Emit) -> Result<()> {
@@ -35,8 +35,7 @@ fn any(schema: &Schema, value: &Value, mut place: Place, emit: &mut Emit) -> Res
 
     if schema.optional {
         if matches!(value, Value::Null) {
-            absent(width(schema), place, emit);
-            return Ok(());
+            return absent(width(schema), place, emit);
         }
         place.definition += 1;
     }
@@ -53,10 +52,10 @@ fn present(schema: &Schema, value: &Value, mut place: Place, emit: &mut Emit) ->
             }
         }
         (Type::Array(_), Value::Array(items)) if items.is_empty() => {
-            absent(width(schema), place, emit)
+            absent(width(schema), place, emit)?
         }
         (Type::Map(..), Value::Map(entries)) if entries.is_empty() => {
-            absent(width(schema), place, emit)
+            absent(width(schema), place, emit)?
         }
         (Type::Array(item_schema), Value::Array(items)) => {
             for (index, item) in items.iter().enumerate() {
@@ -72,8 +71,8 @@ fn present(schema: &Schema, value: &Value, mut place: Place, emit: &mut Emit) ->
             }
         }
         (Type::Bytes, Value::Bytes(bytes)) => match decimal(schema) {
-            Some((precision, _)) => emit(place, &unscaled(bytes, precision)?),
-            None => emit(place, value),
+            Some((precision, _)) => emit(place, &unscaled(bytes, precision)?)?,
+            None => emit(place, value)?,
         },
         (Type::Int8, Value::Int8(_))
         | (Type::Int16, Value::Int16(_))
@@ -82,7 +81,7 @@ fn present(schema: &Schema, value: &Value, mut place: Place, emit: &mut Emit) ->
         | (Type::Float32, Value::Float32(_))
         | (Type::Float64, Value::Float64(_))
         | (Type::Boolean, Value::Boolean(_))
-        | (Type::String, Value::String(_)) => emit(place, value),
+        | (Type::String, Value::String(_)) => emit(place, value)?,
         (_, Value::Null) => return Err(Error::Data("a required value is null".to_owned())),
         _ => return Err(Error::Data("the value does not fit its schema".to_owned())),
     }
@@ -103,10 +102,11 @@ impl Place {
 }
 
 /// A null or an empty list takes one cell in each column below it.
-fn absent(columns: usize, place: Place, emit: &mut Emit) {
+fn absent(columns: usize, place: Place, emit: &mut Emit) -> Result<()> {
     for column in place.column..place.column + columns {
-        emit(Place { column, ..place }, &Value::Null);
+        emit(Place { column, ..place }, &Value::Null)?;
     }
+    Ok(())
 }
 
 /// The number of columns of `schema`.
