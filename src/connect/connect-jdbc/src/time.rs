@@ -1,6 +1,5 @@
 //! Dates and times as both databases print them, and the zone of those that have none. Pure.
 
-use jiff::tz::{AmbiguousOffset, Offset, TimeZone};
 use milena_connect_postgres::calendar::{DAY, SECOND};
 use milena_text::date::Calendar;
 use milena_text::date::iso::{parse_digits, parse_offset, push_date, push_time};
@@ -32,45 +31,34 @@ impl Moment {
     }
 }
 
-pub struct Zone(TimeZone);
-
-pub static UTC: Zone = Zone(TimeZone::UTC);
+/// The value of `db.timezone`.
+pub struct Zone(milena_zone::Zone);
 
 impl Zone {
-    /// Reads `Europe/Paris`, `UTC`, `+02:00` or `GMT+2`.
+    pub fn utc() -> Zone {
+        Zone(milena_zone::Zone::utc())
+    }
+
     pub fn parse(id: &str) -> Option<Zone> {
-        let offset = id
-            .strip_prefix("GMT")
-            .or(id.strip_prefix("UTC"))
-            .unwrap_or(id);
-        match parse_offset(offset) {
-            Some(millis) => Some(Zone(
-                Offset::from_seconds((millis / 1000) as i32)
-                    .ok()?
-                    .to_time_zone(),
-            )),
-            None => TimeZone::get(id).ok().map(Zone),
-        }
+        milena_zone::Zone::parse(id).map(Zone)
     }
 
     /// An instant with the offset that the zone has then.
     pub fn at(&self, micros: i64) -> Moment {
+        let offset_ms = self.0.offset_at(micros.div_euclid(1000));
         Moment {
             micros,
-            offset: self.0.to_offset(within_rules(micros)).seconds(),
+            offset: (offset_ms / 1000) as i32,
         }
     }
 
     /// The instant at which the wall clock shows `micros`; the first, if it does so twice.
     fn at_wall_clock(&self, micros: i64) -> Moment {
-        let wall_clock = Offset::UTC.to_datetime(within_rules(micros));
-        let offset = match self.0.to_ambiguous_timestamp(wall_clock).offset() {
-            AmbiguousOffset::Unambiguous { offset } => offset,
-            AmbiguousOffset::Gap { before, .. } | AmbiguousOffset::Fold { before, .. } => before,
-        };
+        let millis = micros.div_euclid(1000);
+        let offset_ms = millis - self.0.instant_of(millis);
         Moment {
-            micros: micros - i64::from(offset.seconds()) * SECOND,
-            offset: offset.seconds(),
+            micros: micros - offset_ms * 1000,
+            offset: (offset_ms / 1000) as i32,
         }
     }
 
@@ -86,17 +74,6 @@ impl Zone {
             None => self.at_wall_clock(wall_clock),
         })
     }
-}
-
-/// The rules of zones are known from year -9999 to 9999.
-fn within_rules(micros: i64) -> jiff::Timestamp {
-    let seconds = micros.div_euclid(SECOND);
-    let end = if seconds < 0 {
-        jiff::Timestamp::MIN
-    } else {
-        jiff::Timestamp::MAX
-    };
-    jiff::Timestamp::from_second(seconds).unwrap_or(end)
 }
 
 /// The days since 1970 of `2026-03-31` or `0044-03-15 BC`.

@@ -12,11 +12,12 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use milena_connect_api::{Config, Error, Result};
+use milena_zone::Zone;
 
 use crate::format::{Row, Shape};
 use crate::keys::{is, limit, positive};
 use crate::partitioner::Partitioner;
-use crate::time::Zone;
+use crate::time::next_rotation;
 
 /// Marks a plan among other metadata of offsets.
 const PLAN_PREFIX: &str = "milena-objects:";
@@ -208,7 +209,7 @@ impl Backlog {
         }
 
         let group = self.open.get_or_insert_with(|| {
-            let next = |interval| rotation.zone.next_rotation(now, interval);
+            let next = |interval| next_rotation(&rotation.zone, now, interval);
             Group::new(&entry, rotation.schedule_ms.map(next))
         });
         group.push(entry);

@@ -3,10 +3,11 @@
 use milena_connect_api::{Config, Data, Error, Problem, Result, Schema, SinkRecord, Value};
 use milena_text::date::DAY_MS;
 use milena_text::date::iso::parse_timestamp;
+use milena_zone::Zone;
 
 use crate::keys::{invalid, positive, text};
 use crate::names::escape;
-use crate::time::{PathFormat, Zone};
+use crate::time::PathFormat;
 
 const PACKAGE: &str = "io.confluent.connect.storage.partitioner.";
 const HOUR_MS: i64 = 3_600_000;

@@ -1,13 +1,13 @@
 //! The configuration of the sink, read and checked.
 
 use milena_connect_api::{Config, Problem};
+use milena_zone::Zone;
 
 use crate::backlog::Rotation;
 use crate::format::Format;
 use crate::keys::{self, invalid, is, limit, text};
 use crate::names::Names;
 use crate::partitioner::Partitioner;
-use crate::time::Zone;
 
 /// All but the bucket.
 pub struct Settings {
@@ -22,8 +22,10 @@ pub struct Settings {
 impl Settings {
     /// `config` has its defaults, and its values have the types of their keys.
     pub fn read(config: &Config) -> Result<Settings, Problem> {
-        let Some(zone) = Zone::parse(text(config, "timezone")) else {
-            return Err(invalid(config, "timezone", "No time zone has this name"));
+        let zone = match text(config, "timezone") {
+            "" => Zone::utc(),
+            id => Zone::parse(id)
+                .ok_or_else(|| invalid(config, "timezone", "No time zone has this name"))?,
         };
         let format = Format::read(config)?;
         let names = Names::read(config, format.extension())?;

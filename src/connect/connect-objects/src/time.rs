@@ -1,54 +1,18 @@
-//! Local times: the zone, the patterns of `path.format`, and the schedule of rotations.
+//! Local times: the patterns of `path.format`, and the schedule of rotations.
 
-use jiff::Timestamp;
-use jiff::tz::TimeZone;
-use milena_text::date::iso::parse_offset;
 use milena_text::date::letters::{self, MONTHS, Token, WEEKDAYS};
 use milena_text::date::{Calendar, DAY_MS, weekday};
+use milena_zone::Zone;
 
-/// The value of `timezone`.
-#[derive(Clone, Debug)]
-pub enum Zone {
-    /// Milliseconds ahead of UTC.
-    Fixed(i64),
-    Region(TimeZone),
-}
-
-impl Zone {
-    /// Reads `Europe/Paris` or `+02:00`. The empty string is UTC.
-    pub fn parse(id: &str) -> Option<Zone> {
-        if id.is_empty() {
-            return Some(Zone::Fixed(0));
-        }
-        if let Some(offset) = parse_offset(id) {
-            return Some(Zone::Fixed(offset));
-        }
-
-        let region = TimeZone::get(id).ok()?;
-        (!region.is_unknown()).then_some(Zone::Region(region))
+/// The first instant after `now` that is a multiple of `interval` after midnight. Each day counts
+/// from its own midnight, unless the interval is longer than a day.
+pub fn next_rotation(zone: &Zone, now: i64, interval: i64) -> i64 {
+    let since_midnight = zone.local(now).rem_euclid(DAY_MS);
+    let wait = interval - since_midnight % interval;
+    if interval > DAY_MS {
+        return now.saturating_add(wait);
     }
-
-    /// What the zone's clocks show at an instant, as milliseconds since their 1970.
-    pub fn local(&self, millis: i64) -> i64 {
-        match self {
-            Zone::Fixed(offset) => millis + offset,
-            Zone::Region(region) => {
-                let instant = Timestamp::from_millisecond(millis).unwrap_or(Timestamp::MAX);
-                millis + i64::from(region.to_offset(instant).seconds()) * 1000
-            }
-        }
-    }
-
-    /// The first instant after `now` that is a multiple of `interval` after midnight. Each day
-    /// counts from its own midnight, unless the interval is longer than a day.
-    pub fn next_rotation(&self, now: i64, interval: i64) -> i64 {
-        let since_midnight = self.local(now).rem_euclid(DAY_MS);
-        let wait = interval - since_midnight % interval;
-        if interval > DAY_MS {
-            return now.saturating_add(wait);
-        }
-        now + wait.min(DAY_MS - since_midnight)
-    }
+    now + wait.min(DAY_MS - since_midnight)
 }
 
 /// A pattern of Joda-Time. Unlike in Java's own patterns, `Y` is the year of the calendar, and
@@ -151,7 +115,7 @@ mod tests {
     fn rotations_count_from_local_midnight() {
         let zurich = Zone::parse("Europe/Zurich").unwrap();
         let seven_hours = 7 * 3_600_000;
-        let next = |now| zurich.next_rotation(at(now), seven_hours);
+        let next = |now| next_rotation(&zurich, at(now), seven_hours);
 
         assert_eq!(next("2025-07-01T06:59+02"), at("2025-07-01T07:00+02"));
         assert_eq!(next("2025-01-01T07:00+01"), at("2025-01-01T14:00+01"));

@@ -12,7 +12,7 @@ use milena_text::date::Calendar;
 use milena_text::date::iso::{push_date, push_time};
 use milena_text::decimal::Decimal;
 
-use crate::time::{self, UTC};
+use crate::time::{self, Zone};
 
 /// The most digits of a `DECIMAL` after its point.
 const MAX_SCALE: i32 = 30;
@@ -76,7 +76,7 @@ pub fn literal(schema: &Schema, value: &Value, target: &str) -> Option<String> {
         }
         (Some(Logical::Iso(_)), Value::String(text)) if is_temporal => {
             let text = text.replace('T', " ");
-            let micros = UTC.timestamp(text.trim_end_matches('Z'))?.micros;
+            let micros = Zone::utc().timestamp(text.trim_end_matches('Z'))?.micros;
             string(&temporal(Logical::Timestamp(1_000_000), micros, target)?)
         }
         (Some(Logical::Text("time" | "timetz")), Value::String(text)) if is_temporal => {

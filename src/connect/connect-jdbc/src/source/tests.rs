@@ -12,7 +12,7 @@ use super::scan::{Part, Scan};
 use super::session::Row;
 use super::settings::Settings;
 use super::tables::Table;
-use crate::time::{UTC, Zone};
+use crate::time::Zone;
 
 const BOTH: &str = "mode=timestamp+incrementing timestamp.column.name=AT";
 const TIMESTAMP: Kind = Kind::Timestamp { has_zone: false };
@@ -93,10 +93,10 @@ fn a_query_continues_after_the_position_and_ends_before_the_present_second() {
 #[test]
 fn offsets_are_confluents_and_keep_a_time_that_the_zone_skips() {
     let stored = json!({"incrementing": 7, "timestamp": 1_500, "timestamp_nanos": 500_123_000});
-    let position = Position::from_offset(&stored, &UTC).unwrap();
+    let position = Position::from_offset(&stored, &Zone::utc()).unwrap();
     assert_eq!(position.time.unwrap().micros, 1_500_123);
-    assert_eq!(position.to_offset(&UTC), stored);
-    assert!(Position::from_offset(&json!({"incrementing": "7"}), &UTC).is_err());
+    assert_eq!(position.to_offset(&Zone::utc()), stored);
+    assert!(Position::from_offset(&json!({"incrementing": "7"}), &Zone::utc()).is_err());
 
     let paris = Zone::parse("Europe/Paris").unwrap();
     let skipped = Position {

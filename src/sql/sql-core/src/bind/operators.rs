@@ -8,7 +8,7 @@ use crate::eval::compare::holds_untyped;
 use crate::eval::like::Like;
 use crate::eval::{Kernel, Node, Nulls, arithmetic, kernel};
 use crate::function::call::Prepared;
-use crate::time::{DAY, Zone};
+use crate::time::{DAY, parse_zone};
 use crate::{EvalError, MAX_PRECISION, Position, SqlError, SqlType, Value};
 
 fn arithmetic_kernel(op: Arithmetic, ty: &SqlType) -> Kernel {
@@ -182,7 +182,7 @@ impl Binder<'_> {
 
     pub(super) fn at_time_zone(&mut self, value: &Expr, zone: &str, at: Position) -> Result<Typed> {
         let value = self.expect(value, &SqlType::Timestamp)?;
-        let zone = Zone::parse(zone).map_err(|error| SqlError::new(at, error.0))?;
+        let zone = parse_zone(zone).map_err(|error| SqlError::new(at, error.0))?;
         let local = kernel(move |args| {
             let utc = args.int(0);
             Ok(Value::Timestamp(utc.saturating_add(zone.offset_at(utc))))

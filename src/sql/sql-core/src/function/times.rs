@@ -2,7 +2,7 @@
 
 use super::call::{Call, Prepared};
 use crate::eval::{Args, Kernel, Outcome, kernel};
-use crate::time::{DAY, Leniency, Unit, Zone};
+use crate::time::{DAY, Leniency, Unit, Zone, parse_zone};
 use crate::{EvalError, SqlError, TimePattern, Value};
 
 catalogue! { "DATE / TIME":
@@ -124,8 +124,8 @@ fn shift(args: &Args<'_>, direction: i64) -> Outcome {
 }
 
 fn convert_zone(call: &mut Call) -> Result<Kernel, SqlError> {
-    let from = Prepared::new(&call.arguments, 1, Zone::parse)?;
-    let to = Prepared::new(&call.arguments, 2, Zone::parse)?;
+    let from = Prepared::new(&call.arguments, 1, parse_zone)?;
+    let to = Prepared::new(&call.arguments, 2, parse_zone)?;
     let convert = |time: i64, from: &Zone, to: &Zone| {
         time.checked_add(to.offset_at(time) - from.offset_at(time))
             .map(Value::Timestamp)
@@ -145,7 +145,7 @@ fn with_pattern(
 ) -> Result<Kernel, SqlError> {
     let pattern = Prepared::new(&call.arguments, 1, TimePattern::new)?;
     let zone = match call.arguments.len() {
-        3 => Prepared::new(&call.arguments, 2, Zone::parse)?,
+        3 => Prepared::new(&call.arguments, 2, parse_zone)?,
         _ => Prepared::Once(Zone::utc()),
     };
     Ok(kernel(move |args| {

@@ -97,7 +97,7 @@ fn write(
                 out.push_str(cut(words[field(*letter, local) as usize - 1], *length));
             }
             Item::Offset(letter, count) => out.push_str(&offset(*letter, *count, local - millis)),
-            Item::Zone('V') => out.push_str(&zone.id),
+            Item::Zone('V') => out.push_str(zone.id()),
             Item::Zone(_) => out.push_str(&zone.abbreviation(millis)),
             Item::Optional(items) => {
                 let start = out.len();

@@ -8,7 +8,8 @@ mod read;
 mod zone;
 
 pub(crate) use milena_text::date::DAY_MS as DAY;
+pub(crate) use milena_zone::Zone;
 pub use pattern::TimePattern;
 pub(crate) use pattern::Unit;
 pub(crate) use read::Leniency;
-pub(crate) use zone::Zone;
+pub(crate) use zone::parse_zone;

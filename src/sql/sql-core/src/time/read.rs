@@ -184,7 +184,7 @@ impl Reader<'_> {
             let region = ABBREVIATIONS
                 .iter()
                 .find(|(names, _)| names.contains(&id.to_ascii_uppercase().as_str()));
-            if let Ok(zone) = Zone::parse(region.map_or(id, |(_, region)| region)) {
+            if let Some(zone) = Zone::parse(region.map_or(id, |(_, region)| region)) {
                 self.rest = rest;
                 return Some(zone);
             }
