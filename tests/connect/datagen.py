@@ -1,18 +1,20 @@
 #!/usr/bin/env python3
 """Datagen writes each of 200,000 records once while the worker and the broker are killed.
 
-It also checks its schema file, and that a stock Java worker runs a class that Milena refuses.
+It also checks its schema file, and that a stock Java worker runs a class that Milena refuses. Arguments select checks.
 """
 
 import json
 import subprocess
+import sys
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from support import JSON, PEER, Broker, Worker, expect, scratch, until
+from support import JSON, PEER, Broker, Worker, expect, milena, scratch, until
 
 DATAGEN = "io.confluent.kafka.connect.datagen.DatagenConnector"
-HEARTBEAT = "org.apache.kafka.connect.mirror.MirrorHeartbeatConnector"
+FILE_SOURCE = "org.apache.kafka.connect.file.FileStreamSourceConnector"
 PLAIN_JSON = {"value.converter": JSON, "value.converter.schemas.enable": "false", "key.converter": JSON, "key.converter.schemas.enable": "false"}
 RECORDS = 200_000
 
@@ -64,31 +66,43 @@ def kills(broker: Broker, worker: Worker) -> None:
 
 
 def java_worker(stack: Any, broker: Broker, worker: Worker) -> None:
-    """The setup of docs/use/connect-java.md."""
-    aliases = {"source.cluster.alias": "a", "target.cluster.alias": "b", "target.cluster.bootstrap.servers": broker.address}
-    config = {"connector.class": HEARTBEAT, **aliases, "heartbeats.topic.replication.factor": "1"}
-    status, body = worker.call("PUT", "/connectors/beats/config", config)
-    expect(f"Milena's answer {body}", (status >= 400, DATAGEN in str(body), "connect-java.md" in str(body)), (True, True, True))
+    """The setup of docs/use/connect-java.md, with a class that is switched off in Milena's worker."""
+    lines, file = Path(stack.folder) / "lines.txt", Path(stack.folder) / "connector.json"
+    lines.write_text("a\nb\n", encoding="utf-8")
+    config = {"connector.class": FILE_SOURCE, "file": str(lines), "topic": "lines", **PLAIN_JSON}
+    file.write_text(json.dumps({"name": "lines", "config": config}), encoding="utf-8")
+
+    def command(target: Worker, *arguments: str) -> tuple[bool, str]:
+        done = subprocess.run([milena(), "connector", *arguments, "--connect", target.url], capture_output=True, text=True, check=False)
+        return done.returncode == 0, done.stdout + done.stderr
+
+    is_created, answer = command(worker, "create", str(file))
+    expect(f"Milena's answer {answer}", (is_created, DATAGEN in answer, "connect-java.md" in answer), (False, True, True))
 
     topics = {f"{what}_storage_topic": f"java-connect-{what}" for what in ("config", "offset", "status")}
     java = JavaWorker(stack, broker, group_id="java-connect", plugin_discovery="service_load", **topics)
-    java.put("beats", config)
-    until("heartbeats", lambda: java.check("beats") and broker.end_offset("heartbeats") > 2)
+    until("the Java worker starts", lambda: java.call("GET", "/health")[0] == 200)
+    expect("create", command(java, "create", str(file)), (True, "created lines\n"))
+    until("its records", lambda: java.check("lines") and [record["value"] for record in broker.read("lines")] == ["a", "b"])
+    until("the list shows it", lambda: "RUNNING" in command(java, "list")[1])
 
 
 def main(stack: Any) -> None:
     allowed = Path(stack.folder) / "schemas"
     allowed.mkdir()
     broker = Broker(stack)
-    worker = Worker(stack, broker, session_timeout_ms=6000, heartbeat_interval_ms=1000, milena_connect_allowed_paths=allowed)
+    limits = {"milena_connect_allowed_paths": allowed, "milena_disabled_connectors": FILE_SOURCE}
+    worker = Worker(stack, broker, session_timeout_ms=6000, heartbeat_interval_ms=1000, **limits)
     until("the worker starts", lambda: worker.call("GET", "/connectors")[0] == 200)
 
-    schema_file(broker, worker, allowed)
-    print("ok: schema file", flush=True)
-    kills(broker, worker)
-    print(f"ok: {RECORDS} records, each once", flush=True)
-    java_worker(stack, broker, worker)
-    print("ok: a Java worker beside Milena's")
+    checks: dict[str, Callable[[], None]] = {
+        "schema_file": lambda: schema_file(broker, worker, allowed),
+        "kills": lambda: kills(broker, worker),
+        "java_worker": lambda: java_worker(stack, broker, worker),
+    }
+    for name in sys.argv[1:] or checks:
+        checks[name]()
+        print(f"ok: {name}", flush=True)
 
 
 with scratch() as processes:
