@@ -227,6 +227,20 @@ def sink_modes() -> None:
     stop("keyed", "changes")
 
 
+def server_defaults() -> None:
+    """A key of 0 is not replaced by a new number, and the server's limit on results cuts nothing."""
+    sql(mysql, "CREATE TABLE zero (id int AUTO_INCREMENT PRIMARY KEY, n int)")
+    produce("zero", [{"id": 0, "n": 1}, {"id": 0, "n": 2}, {"id": 5, "n": 3}])
+    worker.put("zero", sink("zero"))
+    wait_for("zero", "SELECT id, n FROM zero", "0\t2\n5\t3")
+
+    sql(mysql, "SET GLOBAL sql_select_limit = 1")
+    worker.put("limited", source(mysql, "bulk", "l-", table_whitelist="zero"))
+    expect("the first poll", [row["id"] for row in rows_of("limited", "l-zero", 2)[:2]], [0, 5])
+    sql(mysql, "SET GLOBAL sql_select_limit = DEFAULT")
+    stop("zero", "limited")
+
+
 def frozen_sink() -> None:
     """A task is frozen inside its transaction. The next owner ends that session, and its rows stay."""
     sql(mysql, "CREATE TABLE frozen (id int PRIMARY KEY, n int)")
@@ -369,7 +383,7 @@ class Database(MySql):
         return [*super().client(), f"--user={self.user}"]
 
 
-CHECKS = [validation, modes, start_at_present, types, sink_modes, frozen_sink, kills]
+CHECKS = [validation, modes, start_at_present, types, sink_modes, server_defaults, frozen_sink, kills]
 SETTINGS = {"exactly_once_source_support": "enabled", "session_timeout_ms": 6000, "heartbeat_interval_ms": 1000, "consumer_session_timeout_ms": 6000}
 
 with scratch() as stack:

@@ -16,9 +16,10 @@ use crate::mysql_url::configured_login;
 /// The most tables whose columns are remembered.
 const MAX_TABLES: usize = 10_000;
 
-/// As with the JDBC driver, a value that does not fit is an error, and is not cut.
+/// As with the JDBC driver, a value that does not fit is an error, and is not cut. And a key of 0
+/// must stay 0 in an `AUTO_INCREMENT` column, or each upsert would add a row.
 const SESSION: &str = "SET autocommit = 1, \
-    sql_mode = CONCAT_WS(',', NULLIF(@@sql_mode, ''), 'STRICT_TRANS_TABLES')";
+    sql_mode = CONCAT_WS(',', NULLIF(@@sql_mode, ''), 'STRICT_TRANS_TABLES,NO_AUTO_VALUE_ON_ZERO')";
 /// Only the newer collation tells keys apart that differ in spaces at their end.
 const SERVER_FACTS: &str = "SELECT @@max_allowed_packet, MIN(collation_name) \
     FROM information_schema.collations WHERE collation_name IN ('utf8mb4_0900_bin', 'utf8mb4_bin')";
