@@ -189,6 +189,17 @@ const SECTIONS: &[Section] = &[
         command: &["tests/connect/debezium.py"],
     },
     Section {
+        name: "mysql",
+        shows: "the MySQL source writes 200,000 rows once while MySQL, worker and broker are \
+                killed, and stops at a purged log or a restored server",
+        command: &["tests/connect/mysql.py"],
+    },
+    Section {
+        name: "mysql-debezium",
+        shows: "the MySQL source gives Debezium's events for every type; their speed and memory",
+        command: &["tests/connect/mysql_debezium.py"],
+    },
+    Section {
         name: "search",
         shows: "the OpenSearch sink loses and overwrites nothing after kills and late requests, \
                 and reports rejected documents",

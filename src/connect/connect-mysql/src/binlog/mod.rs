@@ -9,7 +9,7 @@ mod packed;
 mod statement;
 mod table_map;
 #[cfg(test)]
-mod tests;
+pub mod tests;
 
 pub use self::dump::{Dump, Reader};
 pub use self::event::{Body, Event, LogFile, Operation, Rows};

@@ -1,7 +1,7 @@
-//! What a statement in the log does, as far as its first words tell. Pure.
+//! What a statement in the log does, as far as its words tell. Pure.
 
-/// More than the longest start that `Statement::classify` looks at.
-const MAX_TOKENS: usize = 24;
+/// Enough for a CREATE TABLE with the 4,096 columns that MySQL allows.
+const MAX_TOKENS: usize = 100_000;
 
 /// A table, or a whole database.
 #[derive(Clone, PartialEq, Debug)]
@@ -56,7 +56,11 @@ impl Statement {
                 words.skip(&["TABLE"]);
                 Statement::Truncate(words.table())
             }
-            "CREATE" | "ALTER" | "DROP" | "RENAME" => words.schema_change(),
+            "RENAME" if words.is_at("TABLE") || words.is_at("TABLES") => {
+                words.skip_past("TO");
+                Statement::Schema(words.table())
+            }
+            "CREATE" | "ALTER" | "DROP" => words.schema_change(),
             _ => Statement::Other,
         }
     }
@@ -93,8 +97,14 @@ impl Words<'_> {
         }
     }
 
-    fn skip_past(&mut self, keyword: &str) {
-        while !self.tokens.is_empty() && self.keyword() != keyword {}
+    /// Returns whether the keyword was found.
+    fn skip_past(&mut self, keyword: &str) -> bool {
+        while !self.tokens.is_empty() {
+            if self.keyword() == keyword {
+                return true;
+            }
+        }
+        false
     }
 
     fn name(&mut self) -> String {
@@ -124,10 +134,25 @@ impl Words<'_> {
 
         self.skip(&["OR", "REPLACE", "UNIQUE", "FULLTEXT", "SPATIAL"]);
         match self.keyword().as_str() {
-            "TABLE" | "TABLES" | "VIEW" => self.skip(CONDITION),
-            "INDEX" => self.skip_past("ON"),
+            "TABLE" | "TABLES" => {
+                self.skip(CONDITION);
+                let name = self.table();
+
+                // A session that logs rows has a CREATE TABLE ... SELECT logged without its query.
+                return if self.skip_past("SELECT") {
+                    Statement::Write(name)
+                } else {
+                    Statement::Schema(name)
+                };
+            }
+            "VIEW" => self.skip(CONDITION),
+            "INDEX" => {
+                self.skip_past("ON");
+            }
             // The server logs a view with its algorithm and its definer first.
-            "ALGORITHM" => self.skip_past("VIEW"),
+            "ALGORITHM" => {
+                self.skip_past("VIEW");
+            }
             "DATABASE" | "SCHEMA" => {
                 self.skip(CONDITION);
                 let options = ["DEFAULT", "CHARACTER", "CHARSET", "COLLATE", "READ"];
@@ -148,7 +173,7 @@ impl Words<'_> {
     }
 }
 
-/// The first tokens, without comments.
+/// The first tokens, without comments and strings.
 fn tokens(mut text: &str) -> Vec<Token> {
     let is_word = |c: char| c.is_ascii_alphanumeric() || matches!(c, '_' | '$') || !c.is_ascii();
 
@@ -169,6 +194,8 @@ fn tokens(mut text: &str) -> Vec<Token> {
             let (name, rest) = unquote(text, first);
             tokens.push(Token::Quoted(name));
             text = rest;
+        } else if first == '\'' {
+            text = after_string(&text[1..]);
         } else if is_word(first) {
             let (word, rest) = text.split_at(text.find(|c| !is_word(c)).unwrap_or(text.len()));
             tokens.push(Token::Word(word.to_owned()));
@@ -182,6 +209,21 @@ fn tokens(mut text: &str) -> Vec<Token> {
     }
 
     tokens
+}
+
+/// What follows the quote that ends a string.
+fn after_string(inside: &str) -> &str {
+    let mut characters = inside.chars();
+    while let Some(c) = characters.next() {
+        match c {
+            '\'' => break,
+            '\\' => {
+                characters.next();
+            }
+            _ => {}
+        }
+    }
+    characters.as_str()
 }
 
 /// Splits `text` after the name at its start. Two quotes within the name stand for one.

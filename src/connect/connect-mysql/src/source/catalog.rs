@@ -70,7 +70,7 @@ pub async fn definition(
         let kind = declared::kind(&declared);
         let default = match lacks_default.as_str() {
             "1" => None,
-            _ => declared::default(&kind, &default, extra.contains("DEFAULT_GENERATED")),
+            _ => declared::default(&declared, &default, extra.contains("DEFAULT_GENERATED")),
         };
         columns.push(Column {
             name,

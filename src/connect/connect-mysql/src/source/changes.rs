@@ -194,7 +194,14 @@ impl Changes {
 
     fn statement(&mut self, thread: u32, database: &str, text: &str) -> Result<()> {
         let output = &mut self.output;
-        match Statement::classify(text, database) {
+        let statement = Statement::classify(text, database);
+
+        // Debezium has only milliseconds for these.
+        if matches!(statement, Statement::Truncate(_) | Statement::Schema(_)) {
+            output.place.micros -= output.place.micros % 1000;
+        }
+
+        match statement {
             Statement::Begin => output.begin(thread),
             Statement::Commit => output.commit(),
             Statement::Rollback { is_end } => {
@@ -329,8 +336,16 @@ impl Output {
     }
 
     fn schema_change(&mut self, name: &Name, sql: &str) -> Result<()> {
-        if self.settings.has_schema_changes && self.settings.captures_database(&name.database)? {
-            let table = name.table.as_deref();
+        let settings = &self.settings;
+        let table = name.table.as_deref();
+        let is_captured = match table {
+            Some(table) if settings.hides_other_tables => {
+                settings.captures(&name.database, table)?
+            }
+            _ => settings.captures_database(&name.database)?,
+        };
+
+        if settings.has_schema_changes && is_captured {
             let record = self
                 .events
                 .schema_change(&name.database, table, sql, &self.place);

@@ -79,13 +79,13 @@ fn unescaped(letter: char) -> char {
 
 /// From a `COLUMN_DEFAULT` that is not NULL. Of the expressions only the current time counts, and
 /// as in Debezium it stands as 1970.
-pub fn default(kind: &Kind, text: &str, is_expression: bool) -> Option<Cell> {
+pub fn default(declared: &str, text: &str, is_expression: bool) -> Option<Cell> {
     if is_expression {
         let is_now = text.starts_with("CURRENT_TIMESTAMP");
         return is_now.then_some(Cell::Date(1970, 1, 1, 0, 0, 0, 0));
     }
 
-    match kind {
+    match kind(declared) {
         Kind::Integer { .. } | Kind::Year => text
             .parse()
             .map(Cell::Int)
@@ -126,7 +126,14 @@ pub fn default(kind: &Kind, text: &str, is_expression: bool) -> Option<Cell> {
         Kind::Binary => {
             let pairs = text.trim_start_matches("0x").as_bytes().chunks(2);
             let bytes = pairs.map(|pair| u8::from_str_radix(str::from_utf8(pair).ok()?, 16).ok());
-            bytes.collect::<Option<_>>().map(Cell::Bytes)
+            let mut bytes: Vec<u8> = bytes.collect::<Option<_>>()?;
+
+            // The catalog leaves out the zeros that fill a BINARY.
+            if let Some(size) = declared.strip_prefix("binary(") {
+                let length: u8 = size.trim_end_matches(')').parse().ok()?;
+                bytes.resize(length.into(), 0);
+            }
+            Some(Cell::Bytes(bytes))
         }
         _ => Some(Cell::from(text)),
     }

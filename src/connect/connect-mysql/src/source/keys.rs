@@ -110,6 +110,12 @@ const OWN_KEYS: &[Key] = &[
     )
     .or("true"),
     Key::optional(
+        "schema.history.internal.store.only.captured.tables.ddl",
+        Boolean,
+        "Leaves out the schema changes of tables that are not captured.",
+    )
+    .or("false"),
+    Key::optional(
         "include.query",
         Boolean,
         "Adds the statement to each event, if the log has it. Masks do not apply to it.",
@@ -151,7 +157,7 @@ const UNSUPPORTED: &[(&str, &str)] = &[
     ("table.ignore.builtin", "true"),
     ("binlog.buffer.size", "0"),
     ("connector.adapter", "mysql"),
-    ("geometry.handling.mode", ""),
+    ("sanitize.field.names", "false"),
     (
         "topic.naming.strategy",
         "io.debezium.schema.DefaultTopicNamingStrategy",

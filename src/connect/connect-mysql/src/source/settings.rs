@@ -32,6 +32,8 @@ pub struct Settings {
     /// Whether a new connector starts at the oldest change that the log has.
     pub starts_at_oldest: bool,
     pub has_schema_changes: bool,
+    /// Whether schema changes of tables that are not captured are left out.
+    pub hides_other_tables: bool,
     pub has_queries: bool,
     /// Whether a change that the log has only as SQL is skipped.
     pub skips_statements: bool,
@@ -58,6 +60,9 @@ impl Settings {
                 .unwrap_or_default(),
             starts_at_oldest: reader.choice("snapshot.mode") == "never",
             has_schema_changes: reader.config.flag("include.schema.changes"),
+            hides_other_tables: reader
+                .config
+                .flag("schema.history.internal.store.only.captured.tables.ddl"),
             has_queries: reader.config.flag("include.query"),
             skips_statements: reader.choice("event.processing.failure.handling.mode") != "fail",
         };

@@ -26,7 +26,7 @@ const BATCH_BYTES: usize = 1 << 20;
 const COMMIT_TIME: Duration = Duration::from_secs(2);
 
 /// The errors for a missing privilege. Hosted servers often grant no global lock.
-const DENIED: &[u16] = &[1045, 1227];
+const DENIED: &[u16] = &[1045, 1227, 1401];
 /// The errors for a database, column or table that does not exist.
 const MISSING: &[u16] = &[1049, 1054, 1146];
 
@@ -91,6 +91,21 @@ fn without_lock(failure: Failure) -> Error {
     }
 }
 
+/// The log has the rows of an XA transaction where it was prepared. If that is before the position
+/// and its commit after it, the rows are in neither the snapshot nor the stream.
+async fn check_nothing_prepared(connection: &mut Connection) -> Result<()> {
+    match connection.query("XA RECOVER").await {
+        Ok(prepared) if prepared.is_empty() => Ok(()),
+        Ok(_) => {
+            let message = "The snapshot waits for the prepared transactions that XA RECOVER lists";
+            Err(Error::Retriable(message.to_owned()))
+        }
+        // Few servers have such transactions, so the privilege to list them is not demanded.
+        Err(failure) if failure.is_one_of(DENIED) => Ok(()),
+        Err(failure) => Err(failure.into()),
+    }
+}
+
 impl Snapshot {
     /// Begins the transaction. Returns the position in the log at which it sees the tables.
     pub async fn begin(
@@ -107,6 +122,8 @@ impl Snapshot {
         let position = server.end_position().await?;
         if lock.is_none() {
             runtime.sleep(COMMIT_TIME).await;
+        } else {
+            check_nothing_prepared(&mut server.connection).await?;
         }
 
         let connection = &mut server.connection;
