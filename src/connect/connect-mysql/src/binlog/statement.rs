@@ -66,7 +66,6 @@ impl Statement {
     }
 }
 
-#[derive(PartialEq)]
 enum Token {
     Word(String),
     Quoted(String),
@@ -116,7 +115,8 @@ impl Words<'_> {
 
     fn table(&mut self) -> Name {
         let first = self.name();
-        if self.tokens.split_off_first() == Some(&Token::Sign('.')) {
+        if let [Token::Sign('.'), rest @ ..] = self.tokens {
+            self.tokens = rest;
             return Name {
                 database: first,
                 table: Some(self.name()),
