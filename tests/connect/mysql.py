@@ -4,6 +4,7 @@
 logins   both login methods with and without TLS, and what validate says about wrong settings
 log      compressed, large, tagged and XA transactions; changes that the log has only in part
 losses   a purged log, a reset log, a restored server and another server stop the task
+starts   the snapshot modes, and offsets that a user stores
 kills    200,000 rows arrive once and in order while MySQL, the worker and the broker are killed
 snapshot a snapshot that is cut off starts again, and loses no delete
 """
@@ -269,6 +270,43 @@ def losses(stack: Any) -> None:
     setup.await_failure("replaced", "another MySQL server")
 
 
+def starts(stack: Any) -> None:
+    setup = Setup(stack, *GTIDS)
+    mysql = setup.mysql
+
+    def operations(name: str) -> list[str]:
+        return [f"{value['op']}{value['after']['id']}" for value in setup.values(name)]
+
+    def store(name: str, offset: dict[str, Any]) -> None:
+        setup.stop(name)
+        body = {"offsets": [{"partition": {"server": name}, "offset": offset}]}
+        expect("the offset is stored", setup.worker.call("PATCH", f"/connectors/{name}/offsets", body)[0], 200)
+        setup.resume(name)
+
+    mysql.sql("INSERT INTO shop.t VALUES (1, '')")
+    file, position, *_, gtids = mysql.sql("SHOW BINARY LOG STATUS").split()
+    mysql.sql("INSERT INTO shop.t VALUES (2, '')")
+    for mode in ("never", "no_data", "always", "initial_only"):
+        setup.run(mode, {"snapshot.mode": mode})
+
+    mysql.sql("INSERT INTO shop.t VALUES (3, '')")
+    for mode in ("never", "no_data", "always"):
+        setup.await_row(mode, 3)
+    expect("never", operations("never"), ["c1", "c2", "c3"])
+    expect("initial_only", operations("initial_only"), ["r1", "r2"])
+
+    setup.stop("always")
+    setup.resume("always")
+    until("always reads again", lambda: operations("always") == ["r1", "r2", "c3", "r1", "r2", "r3"])
+
+    # These offsets have the form of Debezium's.
+    offset = {"file": file, "pos": int(position), "gtids": gtids, "row": 1, "event": 2}
+    store("no_data", offset)
+    until("the stored offset counts", lambda: operations("no_data") == ["c3", "c2", "c3"])
+    store("no_data", {**offset, "gtids": "11111111-1111-1111-1111-111111111111:1-5"})
+    setup.await_failure("no_data", "another MySQL server")
+
+
 def insert_range(first: int, last: int) -> str:
     numbers = f"WITH RECURSIVE r (n) AS (SELECT {first} UNION ALL SELECT n + 1 FROM r WHERE n < {last})"
     return f"INSERT INTO shop.t (id, note) {numbers} SELECT n, md5(n) FROM r;"
@@ -395,7 +433,7 @@ def run_public(mysql: MySql, broker: Broker, worker: Worker, name: str, table: s
     mysql.sql(f"DROP DATABASE {table.split('.')[0]}")
 
 
-PARTS = {"logins": logins, "log": log, "losses": losses, "kills": kills, "snapshot": snapshot}
+PARTS = {"logins": logins, "log": log, "losses": losses, "starts": starts, "kills": kills, "snapshot": snapshot}
 
 if __name__ == "__main__":
     arguments = sys.argv[1:] or list(PARTS)
