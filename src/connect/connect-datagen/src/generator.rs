@@ -7,16 +7,20 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use milena_connect_api::{Data, Schema, Value};
-use milena_connect_convert::AvroDecoder;
+use milena_connect_convert::{AvroDecoder, value_weight};
 use milena_machine::{Choose, Rng, SplitMix64};
 use milena_schema::avro::{Avro, Kind, TypeId, put_block, put_bytes, put_long};
 use milena_schema::{Format, MAX_DEPTH};
 use milena_text::decimal::Decimal;
+use milena_text::pattern::Pattern;
 
+use crate::literal::Encoder;
 use crate::rule::{Length, Middle, Result, Rule, Text};
 
-/// The most bytes of a record. Each value counts as one more.
+/// The most bytes of a record. Each value counts as one more, and so does each step in a `regex`.
 const RECORD_BYTES_MAX: usize = 1 << 20;
+/// How often `*`, `+` and `{n,}` repeat at most beyond their minimum, unless a `length` is given.
+const OPEN_REPEATS_MAX: u32 = 8;
 
 pub struct Generator {
     avro: Arc<Avro>,
@@ -30,8 +34,8 @@ pub struct Generator {
 pub struct Generated {
     pub key: Data,
     pub value: Data,
-    /// Its size in Avro's encoding.
-    pub bytes: usize,
+    /// The bytes that it takes in memory, plus the steps that it has taken to make.
+    pub cost: usize,
 }
 
 impl Generator {
@@ -43,7 +47,8 @@ impl Generator {
             return Err("it is not a record".to_owned());
         }
 
-        let rules = avro.types().iter().map(|of| Rule::of(&avro, of));
+        let mut encoder = Encoder::new(&avro);
+        let rules = avro.types().iter().map(|of| Rule::of(of, &mut encoder));
         let rules = rules.collect::<Result<_>>()?;
         let decoder = AvroDecoder::new(&schema).map_err(|error| error.to_string())?;
         let place_of = |name| {
@@ -65,18 +70,19 @@ impl Generator {
             generator: self,
             count,
             random,
-            values: 0,
+            steps_left: RECORD_BYTES_MAX,
         };
         let mut bytes = Vec::new();
         writer.value(self.avro.root(), 0, &mut bytes)?;
+        let steps = RECORD_BYTES_MAX - writer.steps_left;
 
         let schema = self.decoder.schema();
         let decoded = self.decoder.decode(&bytes);
         let value = decoded.map_err(|error| error.to_string())?;
         Ok(Generated {
             key: self.key(schema, &value),
+            cost: value_weight(&value) + steps,
             value: Data::new(schema, value),
-            bytes: bytes.len(),
         })
     }
 
@@ -95,13 +101,13 @@ struct Writer<'a> {
     count: u64,
     random: &'a mut SplitMix64,
     /// Nulls and empty records have no bytes, but take time.
-    values: usize,
+    steps_left: usize,
 }
 
 impl Writer<'_> {
     fn value(&mut self, id: TypeId, depth: usize, out: &mut Vec<u8>) -> Result<()> {
-        self.values += 1;
-        if depth > MAX_DEPTH || self.values + out.len() > RECORD_BYTES_MAX {
+        self.spend(1)?;
+        if depth > MAX_DEPTH || out.len() > self.steps_left {
             return Err(too_large());
         }
 
@@ -155,7 +161,9 @@ impl Writer<'_> {
                 self.value(branches[place], depth + 1, out)?;
             }
             (_, Kind::Enum { symbols, .. }) => {
-                put_long(self.random.index(symbols.len()) as i64, out);
+                let place = self.random.index(symbols.len());
+                self.spend(symbols[place].len())?;
+                put_long(place as i64, out);
             }
             (_, Kind::Fixed(size)) if *size > RECORD_BYTES_MAX => return Err(too_large()),
             (_, Kind::Fixed(size)) => {
@@ -176,11 +184,27 @@ impl Writer<'_> {
             Middle::Letters(length) => (0..self.length(*length))
                 .map(|_| char::from(b'a' + self.random.below(26) as u8))
                 .collect(),
-            Middle::Matching(pattern) => pattern
-                .example(&mut |bound| self.random.below(bound))
-                .map_err(|error| format!("a `regex` gives no text: {error}"))?,
+            Middle::Matching(pattern, None) => self.example(pattern, OPEN_REPEATS_MAX)?,
+            Middle::Matching(pattern, Some(length)) => self.example_of_length(pattern, *length)?,
         };
         Ok(format!("{}{middle}{}", text.prefix, text.suffix))
+    }
+
+    fn example(&mut self, pattern: &Pattern, open_repeats_max: u32) -> Result<String> {
+        let mut below = |bound| self.random.below(bound);
+        let example = pattern.example(open_repeats_max, &mut self.steps_left, &mut below);
+        example
+            .map_err(|error| format!("the `regex` `{}` gives no text: {error}", pattern.as_str()))
+    }
+
+    /// Draws texts until one has the length, or the steps are used up.
+    fn example_of_length(&mut self, pattern: &Pattern, length: Length) -> Result<String> {
+        loop {
+            let text = self.example(pattern, length.end as u32)?;
+            if (length.min..length.end).contains(&(text.chars().count() as u64)) {
+                return Ok(text);
+            }
+        }
     }
 
     /// The keys of a map. It is shorter than `length` if some are drawn twice.
@@ -188,13 +212,15 @@ impl Writer<'_> {
         let mut texts = BTreeSet::new();
         for _ in 0..self.length(length) {
             let text = self.text(rule)?;
-            self.values += text.len();
-            if self.values > RECORD_BYTES_MAX {
-                return Err(too_large());
-            }
+            self.spend(1 + text.len())?;
             texts.insert(text);
         }
         Ok(texts)
+    }
+
+    fn spend(&mut self, steps: usize) -> Result<()> {
+        self.steps_left = self.steps_left.checked_sub(steps).ok_or_else(too_large)?;
+        Ok(())
     }
 
     fn choose<'t, T>(&mut self, options: &'t [T]) -> &'t T {

@@ -6,21 +6,11 @@ use milena_schema::MAX_DEPTH;
 use milena_schema::avro::{Avro, Kind, Type, put_block, put_bytes, put_long};
 use milena_text::json::Json;
 
-/// The most types that one value may try. Unions of records multiply the attempts.
-const ATTEMPTS_MAX: usize = 100_000;
+/// The most JSON that is read for all options of a schema. A value counts again for each level and
+/// for each type that is tried, since unions and defaults multiply the work.
+const READ_BYTES_MAX: usize = 8 << 20;
 
 type Result<T> = std::result::Result<T, String>;
-
-pub fn encode(avro: &Avro, of: &Type, value: &Json) -> Result<Vec<u8>> {
-    let mut encoder = Encoder {
-        avro,
-        attempts: 0,
-        depth: 0,
-    };
-    let mut out = Vec::new();
-    encoder.write(of, value, &mut out)?;
-    Ok(out)
-}
 
 pub fn number<T: FromStr>(value: &Json) -> Result<T> {
     let parsed = match value {
@@ -30,18 +20,33 @@ pub fn number<T: FromStr>(value: &Json) -> Result<T> {
     parsed.ok_or_else(|| format!("{value} is not a number of the right type"))
 }
 
-struct Encoder<'a> {
+/// Encodes the options of one schema.
+pub struct Encoder<'a> {
     avro: &'a Avro,
-    attempts: usize,
+    read_bytes: usize,
     /// The default of a field may lead back to its own record.
     depth: usize,
 }
 
-impl Encoder<'_> {
+impl<'a> Encoder<'a> {
+    pub fn new(avro: &'a Avro) -> Encoder<'a> {
+        Encoder {
+            avro,
+            read_bytes: 0,
+            depth: 0,
+        }
+    }
+
+    pub fn encode(&mut self, of: &Type, value: &Json) -> Result<Vec<u8>> {
+        let mut out = Vec::new();
+        self.write(of, value, &mut out)?;
+        Ok(out)
+    }
+
     fn write(&mut self, of: &Type, value: &Json, out: &mut Vec<u8>) -> Result<()> {
-        self.attempts += 1;
-        if self.attempts > ATTEMPTS_MAX || self.depth > MAX_DEPTH {
-            return Err("an option is too large".to_owned());
+        self.read_bytes += value.to_string().len();
+        if self.read_bytes > READ_BYTES_MAX || self.depth > MAX_DEPTH {
+            return Err("the options are too large".to_owned());
         }
 
         self.depth += 1;
@@ -94,8 +99,9 @@ impl Encoder<'_> {
                 let start = out.len();
                 for (place, branch) in branches.iter().enumerate() {
                     put_long(place as i64, out);
-                    if self.write(&avro[*branch], value, out).is_ok() {
-                        return Ok(());
+                    let written = self.write(&avro[*branch], value, out);
+                    if written.is_ok() || self.read_bytes > READ_BYTES_MAX {
+                        return written;
                     }
                     out.truncate(start);
                 }

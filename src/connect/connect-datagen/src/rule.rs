@@ -1,10 +1,10 @@
 //! The annotation `arg.properties` of an Avro type, which says what values it gets. Pure.
 
-use milena_schema::avro::{Avro, Kind, Type};
+use milena_schema::avro::{Kind, Type};
 use milena_text::json::Json;
 use milena_text::pattern::Pattern;
 
-use crate::literal;
+use crate::literal::{self, Encoder};
 
 /// The most items, characters or bytes of one value.
 const LENGTH_MAX: u64 = 1 << 16;
@@ -55,7 +55,7 @@ pub struct Text {
 
 pub enum Middle {
     Letters(Length),
-    Matching(Pattern),
+    Matching(Pattern, Option<Length>),
     Counted(Iteration<i128>),
     Options(Vec<String>),
 }
@@ -76,7 +76,7 @@ pub struct Iteration<T> {
 }
 
 impl Rule {
-    pub fn of(avro: &Avro, of: &Type) -> Result<Rule> {
+    pub fn of(of: &Type, encoder: &mut Encoder) -> Result<Rule> {
         let properties = of.property("arg.properties").unwrap_or(Json::Null);
         let allowed: &[&str] = match of.kind {
             _ if is_decimal(of) => &["range"],
@@ -89,7 +89,7 @@ impl Rule {
         };
         if let Some(options) = properties.get("options") {
             check_names(&properties, &["options"])?;
-            let encode = |option| literal::encode(avro, of, option);
+            let encode = |option| encoder.encode(of, option);
             let encoded = list(options)?.iter().map(encode);
             return Ok(Rule::Options(encoded.collect::<Result<_>>()?));
         }
@@ -276,22 +276,26 @@ fn length(properties: &Json) -> Result<Length> {
 }
 
 fn text(properties: &Json) -> Result<Text> {
-    let (name, middle) = if let Some(options) = properties.get("options") {
+    let (names, middle): (&[&str], _) = if let Some(options) = properties.get("options") {
         let texts = list(options)?.iter().map(|option| {
             let text = option.as_str().ok_or(format!("{option} is not a string"))?;
             Ok(text.to_owned())
         });
-        ("options", Middle::Options(texts.collect::<Result<_>>()?))
+        (&["options"], Middle::Options(texts.collect::<Result<_>>()?))
     } else if let Some(regex) = properties.text("regex") {
         let pattern = Pattern::new(regex).map_err(|error| format!("`{regex}`: {error}"))?;
-        ("regex", Middle::Matching(pattern))
+        let length = properties.get("length").map(|_| length(properties));
+        (
+            &["regex", "length"],
+            Middle::Matching(pattern, length.transpose()?),
+        )
     } else if let Some(iteration) = properties.get("iteration") {
         let counted = counted_integer(iteration, i64::MIN.into(), i64::MAX.into())?;
-        ("iteration", Middle::Counted(counted))
+        (&["iteration"], Middle::Counted(counted))
     } else {
-        ("length", Middle::Letters(length(properties)?))
+        (&["length"], Middle::Letters(length(properties)?))
     };
-    check_names(properties, &[name, "prefix", "suffix"])?;
+    check_names(properties, &[names, &["prefix", "suffix"]].concat())?;
 
     Ok(Text {
         prefix: properties.text("prefix").unwrap_or_default().to_owned(),

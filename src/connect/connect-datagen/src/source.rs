@@ -21,7 +21,8 @@ const SEED: &str = "random.seed";
 
 const POLL_MAX: Duration = Duration::from_secs(1);
 const BATCH_RECORDS_MAX: usize = 500;
-const BATCH_BYTES_MAX: usize = 1 << 20;
+/// See `Generated::cost`.
+const BATCH_COST_MAX: usize = 1 << 20;
 
 struct Datagen {
     runtime: Runtime,
@@ -130,16 +131,16 @@ impl Datagen {
     /// The records up to the next pause.
     fn due_records(&mut self) -> Result<Batch> {
         let mut batch = Batch::default();
-        let mut bytes = 0;
+        let mut cost = 0;
         while self.pause.is_zero()
             && self.position.count < self.count_max
             && batch.records.len() < BATCH_RECORDS_MAX
-            && bytes < BATCH_BYTES_MAX
+            && cost < BATCH_COST_MAX
         {
             let mut random = SplitMix64::new(self.position.seed);
             let generated = self.generator.record(self.position.count, &mut random);
             let generated = generated.map_err(Error::Fatal)?;
-            bytes += generated.bytes;
+            cost += generated.cost;
             batch.records.push(Record {
                 headers: self.headers(),
                 ..Record::new(self.topic.clone(), generated.key, generated.value)

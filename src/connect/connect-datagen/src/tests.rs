@@ -92,8 +92,6 @@ fn random_values_are_exactly_those_that_the_annotation_allows() {
 
 #[test]
 fn an_unusable_annotation_is_refused_with_its_reason() {
-    let nested =
-        |items| json!({ "type": "array", "items": items, "arg.properties": {"length": 60000} });
     let cases = [
         (annotated("string", json!({ "kind": "email" })), "`kind`"),
         (
@@ -112,13 +110,71 @@ fn an_unusable_annotation_is_refused_with_its_reason() {
             annotated("int", json!({ "range": { "max": 1_i64 << 40 } })),
             "too wide",
         ),
-        (nested(nested(json!("int"))), "a record would have over"),
+        (
+            long_array(long_array(json!("int"))),
+            "a record would have over",
+        ),
     ];
 
     for (of, words) in cases {
         let reason = values(&of, 1).unwrap_err();
         assert!(reason.contains(words), "{of}: {reason}");
     }
+}
+
+#[test]
+fn a_regex_with_a_length_gives_texts_of_that_length() {
+    let exact = json!({ "regex": "a*", "length": 12 });
+    assert_eq!(distinct(&annotated("string", exact)), r#""aaaaaaaaaaaa""#);
+
+    let range = json!({ "regex": "a{0,9}", "length": { "min": 2, "max": 4 } });
+    assert_eq!(distinct(&annotated("string", range)), r#""aa" "aaa""#);
+
+    let impossible = annotated("string", json!({ "regex": "a", "length": 2 }));
+    assert!(
+        values(&impossible, 1)
+            .unwrap_err()
+            .contains("gives no text")
+    );
+}
+
+fn long_array(items: Json) -> Json {
+    json!({ "type": "array", "items": items, "arg.properties": { "length": 60000 } })
+}
+
+#[test]
+fn a_small_schema_cannot_ask_for_endless_work() {
+    let empty_text = annotated("string", json!({ "regex": "(){60000}" }));
+    let empty_keys = json!({
+        "type": "map", "values": "int",
+        "arg.properties": { "length": 60000, "keys": { "length": 0 } },
+    });
+    let long_symbol = json!({ "type": "enum", "name": "e", "symbols": ["a".repeat(1000)] });
+    let long_defaults = json!({
+        "type": "record", "name": "d",
+        "fields": [{ "name": "f", "type": "string", "default": "a".repeat(10_000) }],
+        "arg.properties": { "options": vec![json!({}); 1000] },
+    });
+
+    let cases = [
+        (long_array(empty_text), "too many steps"),
+        (long_array(empty_keys), "a record would have over"),
+        (long_array(long_symbol), "a record would have over"),
+        (long_defaults, "the options are too large"),
+    ];
+    for (of, words) in cases {
+        let reason = values(&of, 1).unwrap_err();
+        assert!(reason.contains(words), "{words}: {reason}");
+    }
+}
+
+#[test]
+fn values_without_bytes_count_for_the_size_of_a_batch() {
+    let empty = json!({ "type": "record", "name": "empty", "fields": [] });
+    let generator = Generator::new(&schema_with(&long_array(empty)), None).unwrap();
+
+    let generated = generator.record(0, &mut SplitMix64::new(1)).unwrap();
+    assert!(generated.cost > 60000 * size_of::<Value>());
 }
 
 #[test]

@@ -2,55 +2,57 @@
 
 use super::tree::{GroupKind, Node};
 
-/// How often `*`, `+` and `{n,}` repeat at most, beyond their minimum.
-const OPEN_REPEATS_MAX: u32 = 8;
-/// The most parts of a pattern that one text may visit.
-const STEPS_MAX: usize = 1 << 16;
-
 /// Why a pattern gives no text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NoExample {
     /// It has a look-around, a back reference or an empty class.
     #[error("it has a look-around, a back reference or an empty class")]
     Unsupported,
-    /// The text would be too long.
-    #[error("its texts are too long")]
-    TooLong,
+    /// The steps are used up.
+    #[error("it takes too many steps")]
+    TooManySteps,
 }
 
-pub(super) fn example(root: &Node, below: &mut dyn FnMut(u64) -> u64) -> Result<String, NoExample> {
+pub(super) fn example(
+    root: &Node,
+    open_repeats_max: u32,
+    steps_left: &mut usize,
+    below: &mut dyn FnMut(u64) -> u64,
+) -> Result<String, NoExample> {
     let mut writer = Writer {
+        open_repeats_max,
+        steps_left,
         below,
         text: String::new(),
-        steps: 0,
     };
     writer.write(root)?;
     Ok(writer.text)
 }
 
 struct Writer<'a> {
+    open_repeats_max: u32,
+    steps_left: &'a mut usize,
     below: &'a mut dyn FnMut(u64) -> u64,
     text: String,
-    steps: usize,
 }
 
 impl Writer<'_> {
     fn write(&mut self, node: &Node) -> Result<(), NoExample> {
-        self.steps += 1;
-        if self.steps > STEPS_MAX {
-            return Err(NoExample::TooLong);
+        if *self.steps_left == 0 {
+            return Err(NoExample::TooManySteps);
         }
+        *self.steps_left -= 1;
 
         match node {
             Node::Class(class) => {
                 let ranges = class.ranges();
-                let is_member = |character: &char| {
-                    let mut ranges = ranges.iter();
-                    ranges.any(|range| (range.start()..=range.end()).contains(character))
-                };
 
                 // Nearly all members of `.` or `[^a]` are unreadable, so ASCII is preferred.
-                let mut members: Vec<char> = (' '..='~').filter(is_member).collect();
+                let mut members: Vec<char> = ranges
+                    .iter()
+                    .take_while(|range| range.start() <= '~')
+                    .flat_map(|range| range.start().max(' ')..=range.end().min('~'))
+                    .collect();
                 if members.is_empty() {
                     let all = ranges.iter().flat_map(|range| range.start()..=range.end());
                     members.extend(all.take(256));
@@ -71,7 +73,7 @@ impl Writer<'_> {
                 self.write(body)?;
             }
             Node::Repeat { body, min, max, .. } => {
-                let optional = max.map_or(OPEN_REPEATS_MAX, |max| max.saturating_sub(*min));
+                let optional = max.map_or(self.open_repeats_max, |max| max.saturating_sub(*min));
                 let count = u64::from(*min) + (self.below)(u64::from(optional) + 1);
                 for _ in 0..count {
                     self.write(body)?;

@@ -134,13 +134,21 @@ impl Pattern {
         })))
     }
 
-    /// Makes up a text that the pattern matches, if its anchors are at its ends. `below(n)` returns
-    /// a random number below `n`.
+    /// Makes up a text that the pattern matches, if its anchors are at its ends.
+    ///
+    /// `*`, `+` and `{n,}` repeat at most `open_repeats_max` times beyond their minimum. Each part of
+    /// the pattern that is visited takes one of `steps_left`. `below(n)` returns a random number
+    /// below `n`.
     ///
     /// # Errors
-    /// If the text would be too long, or depends on a look-around or a back reference.
-    pub fn example(&self, below: &mut dyn FnMut(u64) -> u64) -> Result<String, NoExample> {
-        example::example(&self.0.tree.root, below)
+    /// If the steps are used up, or the text depends on a look-around or a back reference.
+    pub fn example(
+        &self,
+        open_repeats_max: u32,
+        steps_left: &mut usize,
+        below: &mut dyn FnMut(u64) -> u64,
+    ) -> Result<String, NoExample> {
+        example::example(&self.0.tree.root, open_repeats_max, steps_left, below)
     }
 
     /// The pattern as it was written.
