@@ -8,7 +8,7 @@ use serde_json::json;
 use crate::action::{Action, Mode};
 use crate::bulk::{self, Outcome, Revision, Revisions};
 use crate::queue::{Queue, Step};
-use crate::service::{Retries, Service};
+use crate::service::{Reply, Retries, Service};
 use crate::settings::Settings;
 
 /// Leaves out most of a reply.
@@ -149,10 +149,9 @@ impl Writer<'_> {
         let body = bulk::request(actions, revisions);
         let reply = self.service.post_lines(&path, body).await?;
 
-        // The body is over the limit of the service or of a proxy.
-        if reply.status == 413 {
+        if let Some(reason) = spoiled_by_document(&reply) {
             return Ok(match actions.len() {
-                1 => vec![Outcome::Malformed("413: it is too large".to_owned())],
+                1 => vec![Outcome::Malformed(reason)],
                 count => vec![Outcome::Unclear; count],
             });
         }
@@ -187,6 +186,17 @@ impl Writer<'_> {
             ownership.confirm().await?;
         }
         Ok(revisions)
+    }
+}
+
+/// The reason, if a single document can have made the service refuse the whole request.
+fn spoiled_by_document(reply: &Reply) -> Option<String> {
+    match (reply.status, reply.error_type()) {
+        // The body is over the limit of the service or of a proxy.
+        (413, _) => Some("413: it is too large".to_owned()),
+        // The documents of updates are parsed with the request. A very long field name fails that.
+        (400, "x_content_parse_exception") => Some(reply.reason()),
+        _ => None,
     }
 }
 

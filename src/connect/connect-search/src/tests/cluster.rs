@@ -112,6 +112,11 @@ impl State {
                         self.delayed.push(body.to_owned());
                         (504, Json::Null)
                     }
+                    // The service parses the documents of updates with the request.
+                    None if body.contains(r#""doc":{"unparsable""#) => {
+                        let error = json!({ "type": "x_content_parse_exception", "reason": "no" });
+                        (400, json!({ "error": error }))
+                    }
                     fault => (200, self.bulk(body, fault.is_some())),
                 }
             }

@@ -138,6 +138,24 @@ fn the_rejected_record_is_found_among_items_in_any_order_and_no_other_is_written
 }
 
 #[test]
+fn an_update_that_spoils_its_whole_request_is_rejected_alone() {
+    Cluster::run(async |cluster| {
+        let skips = ("behavior.on.malformed.documents", "warn");
+        let mut task = cluster.task(&[UPSERT, skips]).await;
+        task.put(&[record(0, "b", json!({}))]).await.unwrap();
+
+        let records = [
+            record(1, "a", json!({ "n": 1 })),
+            record(2, "b", json!({ "unparsable": 1 })),
+            record(3, "c", json!({ "n": 3 })),
+        ];
+        task.put(&records).await.unwrap();
+        let expected = json!({ "a": { "n": 1 }, "b": {}, "c": { "n": 3 } });
+        assert_eq!(cluster.documents(), expected);
+    });
+}
+
+#[test]
 fn a_busy_service_is_retried_and_a_refusing_one_fails_the_task() {
     Cluster::run(async |cluster| {
         let mut task = cluster.task(&[("max.retries", "2")]).await;
