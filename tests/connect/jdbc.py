@@ -228,7 +228,7 @@ def sink_modes() -> None:
 
 
 def server_defaults() -> None:
-    """A key of 0 is not replaced by a new number, and the server's limit on results cuts nothing."""
+    """A key of 0 is not replaced by a new number, and the server's limits on results and time cut nothing."""
     sql(mysql, "CREATE TABLE zero (id int AUTO_INCREMENT PRIMARY KEY, n int)")
     produce("zero", [{"id": 0, "n": 1}, {"id": 0, "n": 2}, {"id": 5, "n": 3}])
     worker.put("zero", sink("zero"))
@@ -238,7 +238,12 @@ def server_defaults() -> None:
     worker.put("limited", source(mysql, "bulk", "l-", table_whitelist="zero"))
     expect("the first poll", [row["id"] for row in rows_of("limited", "l-zero", 2)[:2]], [0, 5])
     sql(mysql, "SET GLOBAL sql_select_limit = DEFAULT")
-    stop("zero", "limited")
+
+    sql(mysql, "SET GLOBAL max_execution_time = 200")
+    worker.put("slow", source(mysql, "bulk", "slow", query="SELECT id, SLEEP(0.3) AS slept FROM zero"))
+    expect("the slow poll", [row["slept"] for row in rows_of("slow", "slow", 2)[:2]], [0, 0])
+    sql(mysql, "SET GLOBAL max_execution_time = DEFAULT")
+    stop("zero", "limited", "slow")
 
 
 def frozen_sink() -> None:

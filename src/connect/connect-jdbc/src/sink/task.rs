@@ -70,7 +70,10 @@ pub struct Server {
 
 /// Decides whether a failure is the fault of a record, is worth a retry, or is fatal.
 fn classify(failure: Failure) -> Error {
-    let has_data_state = matches!(&failure, Failure::Refused { state, .. } if DATA_STATES.iter().any(|class| state.starts_with(class)));
+    let has_data_state = match &failure {
+        Failure::Refused { state, .. } => DATA_STATES.iter().any(|class| state.starts_with(class)),
+        _ => false,
+    };
     let is_data = has_data_state || failure.is_one_of(DATA_CODES);
     // The table or the column was dropped. The next task reads the columns again.
     let is_stale = failure.is_one_of(&[NO_SUCH_TABLE, UNKNOWN_COLUMN]);

@@ -14,9 +14,9 @@ const TABLES: &str = "SELECT DATABASE(), table_schema, table_name, \
 
 /// The session has the server's time zone, as that of the JDBC driver does: the defaults of
 /// `DATETIME` columns are in it. And the server must wait while Kafka takes no records, and
-/// must not cut a result at a limit of its own.
+/// must not cut a result at a limit of its own. Its limit of time would count that wait.
 const SESSION: &str = "SET time_zone = DEFAULT, autocommit = 1, net_write_timeout = 3600, \
-    sql_select_limit = 18446744073709551615";
+    max_execution_time = 0, sql_select_limit = 18446744073709551615";
 
 const NO_SUCH_TABLE: u16 = 1146;
 

@@ -79,16 +79,13 @@ impl Postgres {
         }
 
         let mut wanted = Vec::new();
-        for (
-            index,
-            Described {
+        for (index, column) in described.iter().enumerate() {
+            let Described {
                 table,
                 number,
                 type_id,
                 ..
-            },
-        ) in described.iter().enumerate()
-        {
+            } = column;
             wanted.push(format!("({index}, {table}::oid, {number}, {type_id}::oid)"));
         }
         let sql = format!(
