@@ -27,8 +27,8 @@ pub use milena_connect_api::{
     Config, Data, Error, Key, Origin, Problem, Record, Result, Schema, Value,
 };
 pub use milena_runtime::Runtime;
-pub use registry::PlainAvro;
 pub use registry::AvroDecoder;
+pub use registry::PlainAvro;
 pub use transform::{TransformError, Transforms};
 
 /// The deepest nesting of a value or schema that is parsed.
