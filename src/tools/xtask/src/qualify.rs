@@ -167,6 +167,12 @@ const SECTIONS: &[Section] = &[
         command: &["tests/connect/postgres.py"],
     },
     Section {
+        name: "jdbc",
+        shows: "the JDBC source and the sinks for MySQL keep all types, and lose none of 200,000 \
+                rows while databases, worker and broker are killed",
+        command: &["tests/connect/jdbc.py"],
+    },
+    Section {
         name: "postgres-faults",
         shows: "Postgres to topics to Postgres stays equal for ten minutes while workers and \
                 servers are killed",
@@ -189,6 +195,35 @@ const SECTIONS: &[Section] = &[
         shows: "the Postgres source gives Debezium's events and continues from its offsets; their \
                 speed and memory",
         command: &["tests/connect/debezium.py"],
+    },
+    Section {
+        name: "mysql",
+        shows: "the MySQL source writes 200,000 rows once while MySQL, worker and broker are \
+                killed, and stops at a purged log or a restored server",
+        command: &["tests/connect/mysql.py"],
+    },
+    Section {
+        name: "mysql-debezium",
+        shows: "the MySQL source gives Debezium's events for every type; their speed and memory",
+        command: &["tests/connect/mysql_debezium.py"],
+    },
+    Section {
+        name: "search",
+        shows: "the OpenSearch sink loses and overwrites nothing after kills and late requests, \
+                and reports rejected documents",
+        command: &["tests/connect/search.py"],
+    },
+    Section {
+        name: "datagen",
+        shows: "Datagen writes each record once after kills; a Java worker runs a class that is \
+                not built in",
+        command: &["tests/connect/datagen.py"],
+    },
+    Section {
+        name: "s3",
+        shows: "the S3 sink writes each record exactly once while MinIO, workers and the broker \
+                are killed, and other libraries read its Avro and Parquet",
+        command: &["tests/connect/objects.py"],
     },
     Section {
         name: "connect-golden",
