@@ -15,6 +15,9 @@ const PLAIN_LOCKS: &[&str] = &[
     "src/protocol/schema/src/json/mod.rs",
     "src/base/text/src/pattern/automaton.rs",
     "src/base/text/src/pattern/backtracker.rs",
+    "src/storage/tier/src/index.rs",
+    // a result that is written once, before the signal that its readers wait for
+    "src/storage/tier/src/cache.rs",
     // the first failure, which is only reported
     "src/connect/connect/src/topic_pattern.rs",
     // a flag that cancels a computation
@@ -23,6 +26,7 @@ const PLAIN_LOCKS: &[&str] = &[
     "src/server/broker/src/metadata_view.rs",
     // counts that are only reported
     "src/base/metrics/src/latency.rs",
+    "src/storage/tier/src/reader.rs",
     // used by one task only
     "src/net/rpc/src/service.rs",
     // they only write logs

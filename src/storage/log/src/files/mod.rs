@@ -4,4 +4,3 @@ pub mod checkpoint;
 pub mod copied;
 pub mod meta_properties;
 pub mod partition_metadata;
-pub(crate) mod remote_part;

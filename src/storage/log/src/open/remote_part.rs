@@ -8,9 +8,9 @@ use milena_types::{Offset, Timestamp};
 
 use crate::LogError;
 use crate::error::failed;
-use crate::files::remote_part::RemotePart;
 use crate::names::{REMOTE_PART_NEXT, SegmentFile, join, segment_file};
 use crate::producers::Producers;
+use crate::remote_part::RemotePart;
 use crate::write::snapshots;
 use crate::write::tiered::put_next_in_place;
 
