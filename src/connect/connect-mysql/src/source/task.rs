@@ -8,6 +8,7 @@ use milena_connect_tables::keys::invalid;
 use milena_runtime::Runtime;
 use serde_json::{Value as Json, json};
 
+use super::catalog;
 use super::events::{Events, Place};
 use super::position::{Loss, Position};
 use super::server::Server;
@@ -44,6 +45,14 @@ impl Task {
         let mut server = Server::open(runtime, &settings).await?;
         for sql in &settings.initial_statements {
             server.connection.execute(sql).await?;
+        }
+
+        // It is no error, since the tables may be created later.
+        if catalog::tables(&mut server.connection, &settings)
+            .await?
+            .is_empty()
+        {
+            tracing::warn!("MySQL has no table that the lists of databases and tables capture");
         }
 
         let stored = match context.offset(&partition) {
