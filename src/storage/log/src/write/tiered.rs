@@ -208,8 +208,14 @@ impl Log {
 
         let mut epochs = part.epochs.clone();
         epochs.truncate_from_end(self.start);
+
+        // The checkpoint may date from before a restart from the store. Its last epoch then seems to
+        // begin at the local start, and would replace all newer epochs of the remote part.
+        let newest_remote = epochs.entries().last().map(|entry| entry.epoch);
         for local in self.epochs.entries() {
-            epochs.assign(local.epoch, local.start);
+            if Some(local.epoch) >= newest_remote {
+                epochs.assign(local.epoch, local.start);
+            }
         }
 
         self.epochs = Arc::new(epochs);
