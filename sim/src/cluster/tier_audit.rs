@@ -110,7 +110,8 @@ impl TierAudit {
             if change.is_late {
                 cluster.did("store: a write arrived after its timeout");
             }
-            if key.suffix == "log" && leader_of(cluster, key.tp) != Some(change.node) {
+            let has_successor = leader_of(cluster, key.tp).is_some_and(|now| now != change.node);
+            if key.suffix == "log" && has_successor {
                 cluster.did("store: a deposed leader uploaded");
             }
             known.add(&key, content, is_stray);
