@@ -166,6 +166,9 @@ fn a_restart_from_the_tier_happens_completely_or_not_at_all() {
         let mut log = create(&mounted, DIR).unwrap();
         block_on(log.append(vec![batch(0, 2, 20, 0)], LeaderEpoch(1), WRITTEN)).unwrap();
         commit(&mut log, &mounted);
+
+        // This checkpoint survives the restart, and must not replace the epochs from the store.
+        disk.plant(&format!("{DIR}/leader-epoch-checkpoint"), b"0\n1\n1 0\n");
         log
     };
 
