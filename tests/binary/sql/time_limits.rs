@@ -174,7 +174,11 @@ fn the_time_limit_holds_inside_every_kind_of_function() {
 #[test]
 fn a_pattern_that_needs_too_much_work_is_reported() {
     let sql = SqlNode::with_a_long_record("sql-pattern-work");
-    let reply = reply(sql.query(&format!("SELECT {PATTERN} FROM t;"), 50_000));
+
+    // The limit on work must end this query, however slow the machine is.
+    let stream = sql.query(&format!("SELECT {PATTERN} FROM t;"), 600_000);
+    stream.set_read_timeout(Some(10 * PATIENCE)).unwrap();
+    let reply = reply(stream);
 
     assert!(reply.contains(r#"{"row":{"columns":[null]}}"#), "{reply}");
     assert!(
