@@ -17,9 +17,6 @@ const RECORDS: u64 = 160;
 /// The largest value and batch. They fit into the smallest segment.
 const VALUE_BYTES: u64 = 200;
 const BATCH_BYTES: u64 = 300;
-/// The smallest cache that a broker accepts.
-const SMALL_CACHE: u64 = 65_536;
-const FETCH_WAIT: &str = "remote.fetch.max.wait.ms";
 
 pub(super) const SUBJECT: Subject = Subject {
     usual_nodes: 3,
@@ -106,10 +103,10 @@ fn add_outage(plan: &mut Plan, work: &mut Work<'_>) {
 /// The settings of tiering, equal on all nodes.
 fn brokers(plan: &mut Plan, work: &mut Work<'_>) {
     let choices: [(&str, &[u64]); 10] = [
-        (CACHE_BYTES, &[SMALL_CACHE, SMALL_CACHE, 67_108_864]),
+        (CACHE_BYTES, &[65_536, 65_536, 67_108_864]),
         ("remote.log.manager.task.interval.ms", &[100, 300, 1_000]),
         ("remote.log.manager.copier.thread.pool.size", &[1, 10]),
-        (FETCH_WAIT, &[20, 500]),
+        ("remote.fetch.max.wait.ms", &[20, 500]),
         ("log.retention.check.interval.ms", &[200, 500, 1_000]),
         ("log.initial.task.delay.ms", &[0, 50, 500]),
         ("replica.lag.time.max.ms", &[2_000, 5_000]),
@@ -132,12 +129,6 @@ fn brokers(plan: &mut Plan, work: &mut Work<'_>) {
         );
     for (key, values) in choices {
         settings = settings.with(key, work.pick(values));
-    }
-
-    // A read that needs more indexes than the cache holds must end within one fetch (see the page
-    // of limits).
-    if settings.get(CACHE_BYTES) == Ok(SMALL_CACHE) {
-        settings = settings.with(FETCH_WAIT, 500);
     }
 
     calm_knobs(plan);

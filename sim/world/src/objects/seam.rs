@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use milena_runtime::{
-    BoxFuture, ObjectInfo, ObjectStore, ObjectStores, StoreError, StoreErrorKind, StoreLocation,
-    StoreResult, Upload,
+    BoxFuture, ObjectBody, ObjectInfo, ObjectStore, ObjectStores, StoreError, StoreErrorKind,
+    StoreLocation, StoreResult, Upload,
 };
 
 use super::bucket::Bucket;
@@ -177,7 +177,8 @@ impl Store {
         Ok(())
     }
 
-    async fn read(&self, key: &str, range: Option<Range<u64>>) -> StoreResult<Bytes> {
+    /// Asks for an object. Its bytes have yet to travel.
+    async fn request(&self, key: &str, range: Option<Range<u64>>) -> StoreResult<Bytes> {
         let key = self.full_key(key)?;
         self.reach("store get", &key).await?;
 
@@ -192,7 +193,10 @@ impl Store {
             }
             content = content.slice(range.start as usize..end as usize);
         }
+        Ok(content)
+    }
 
+    async fn download(&self, content: Bytes) -> StoreResult<Bytes> {
         let bytes = content.len();
         let content = self.receive(content, bytes).await?;
         self.bucket.with(|bucket| {
@@ -247,7 +251,21 @@ impl ObjectStore for Store {
         key: &'a str,
         range: Option<Range<u64>>,
     ) -> BoxFuture<'a, StoreResult<Bytes>> {
-        Box::pin(self.read(key, range))
+        Box::pin(async move { self.download(self.request(key, range).await?).await })
+    }
+
+    fn get_in_steps<'a>(
+        &'a self,
+        key: &'a str,
+        range: Range<u64>,
+    ) -> BoxFuture<'a, StoreResult<Box<dyn ObjectBody>>> {
+        Box::pin(async move {
+            let body: Box<dyn ObjectBody> = Box::new(Body {
+                store: self.clone(),
+                unread: self.request(key, Some(range)).await?,
+            });
+            Ok(body)
+        })
     }
 
     fn list<'a>(&'a self, directory: &'a str) -> BoxFuture<'a, StoreResult<Vec<ObjectInfo>>> {
@@ -269,6 +287,26 @@ impl ObjectStore for Store {
 
     fn delete<'a>(&'a self, key: &'a str) -> BoxFuture<'a, StoreResult<()>> {
         Box::pin(async move { self.change(self.full_key(key)?, None).await })
+    }
+}
+
+/// A response whose steps travel one by one. Each of them can be cut.
+struct Body {
+    store: Store,
+    unread: Bytes,
+}
+
+impl ObjectBody for Body {
+    fn read(&mut self, len: usize) -> BoxFuture<'_, StoreResult<Bytes>> {
+        Box::pin(async move {
+            if self.store.faults().is_away {
+                self.store.wait(STORE_TIMEOUT).await;
+                return Err(unavailable("the response timed out"));
+            }
+
+            let step = self.unread.read(len).await?;
+            self.store.download(step).await
+        })
     }
 }
 

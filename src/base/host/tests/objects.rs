@@ -154,3 +154,29 @@ fn a_body_that_is_cut_short_is_an_error() {
         assert_eq!(error.kind, StoreErrorKind::Unavailable, "{error}");
     }
 }
+
+#[test]
+fn a_range_is_read_in_steps_up_to_the_end_of_its_object() {
+    let host = host();
+    let directory = TempDir::new();
+    let local = open(&host, &format!("file://{}", directory.at("a")), &[]).unwrap();
+    host.block_on(local.put("key", Bytes::from("abcdefg")))
+        .unwrap();
+
+    let partial = "206 Partial Content\r\nContent-Range: bytes 2-6/7";
+    for store in clouds(&host, &mock(partial, "cdefg", 0))
+        .into_iter()
+        .chain([local])
+    {
+        let mut body = host.block_on(store.get_in_steps("key", 2..99)).unwrap();
+        for expected in ["cde", "fg", ""] {
+            assert_eq!(host.block_on(body.read(3)).unwrap(), expected);
+        }
+    }
+
+    for store in clouds(&host, &mock(partial, "cd", 0)) {
+        let mut body = host.block_on(store.get_in_steps("key", 2..7)).unwrap();
+        let error = host.block_on(body.read(3)).unwrap_err();
+        assert_eq!(error.kind, StoreErrorKind::Unavailable, "{error}");
+    }
+}

@@ -30,12 +30,38 @@ pub trait ObjectStore: Send + Sync + 'static {
         key: &'a str,
         range: Option<Range<u64>>,
     ) -> BoxFuture<'a, StoreResult<Bytes>>;
+    /// Begins to read a range that is not empty. A store that cannot hold its bytes back until they
+    /// are wanted reads them all at once.
+    fn get_in_steps<'a>(
+        &'a self,
+        key: &'a str,
+        range: Range<u64>,
+    ) -> BoxFuture<'a, StoreResult<Box<dyn ObjectBody>>> {
+        Box::pin(async move {
+            let body: Box<dyn ObjectBody> = Box::new(self.get(key, Some(range)).await?);
+            Ok(body)
+        })
+    }
     /// All objects below `directory` at any depth, sorted by key. The empty string lists the store.
     fn list<'a>(&'a self, directory: &'a str) -> BoxFuture<'a, StoreResult<Vec<ObjectInfo>>>;
     /// The names of the directories directly below `directory`, sorted.
     fn directories<'a>(&'a self, directory: &'a str) -> BoxFuture<'a, StoreResult<Vec<String>>>;
     /// Deletes an object. One that does not exist is no error.
     fn delete<'a>(&'a self, key: &'a str) -> BoxFuture<'a, StoreResult<()>>;
+}
+
+/// A range of an object that is being read. Dropping it ends the request.
+pub trait ObjectBody: Send + 'static {
+    /// The next `len` bytes; fewer only at the end of the range or of the object. After an error, or
+    /// if the future is dropped, the body is of no further use.
+    fn read(&mut self, len: usize) -> BoxFuture<'_, StoreResult<Bytes>>;
+}
+
+impl ObjectBody for Bytes {
+    fn read(&mut self, len: usize) -> BoxFuture<'_, StoreResult<Bytes>> {
+        let step = self.split_to(len.min(self.len()));
+        Box::pin(std::future::ready(Ok(step)))
+    }
 }
 
 /// An object that is being written. Nobody sees it before it is finished.

@@ -2,7 +2,6 @@
 
 use bytes::Bytes;
 use milena_batch::{BatchHeader, parse_stored_header};
-use milena_runtime::ObjectStore;
 
 use crate::batches::BatchChain;
 use crate::error::TierError;
@@ -17,28 +16,21 @@ pub(crate) struct Block {
 }
 
 impl Block {
-    /// Downloads and checks the block with this number.
-    pub(crate) async fn download(
-        store: &dyn ObjectStore,
-        index: &SegmentIndex,
-        number: usize,
-    ) -> Result<Block, TierError> {
-        let place = &index.blocks[number];
-        let object = index.manifest.segment.key.object(ObjectKind::Log);
-        let mut bytes = store.get(&object, Some(place.range.clone())).await?;
-
+    /// Checks the `bytes` that were downloaded for the block with this number.
+    pub(crate) fn checked(index: &SegmentIndex, number: usize, mut bytes: Bytes) -> Block {
         let mut intact_len = 0;
         let checked = check(index, number, bytes.clone(), &mut intact_len);
         let damage = checked.err().map(|reason| {
-            let position = place.range.start + intact_len as u64;
+            let object = index.manifest.segment.key.object(ObjectKind::Log);
+            let position = index.blocks[number].range.start + intact_len as u64;
             TierError::damaged(&object, format!("at position {position}, {reason}"))
         });
 
         bytes.truncate(intact_len);
-        Ok(Block {
+        Block {
             intact: bytes,
             damage,
-        })
+        }
     }
 
     /// The position and the header of each intact batch.

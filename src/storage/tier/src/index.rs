@@ -1,8 +1,7 @@
 //! What readers keep in memory about a segment: its blocks and its aborted transactions.
 //!
 //! A block is a run of whole batches between two entries of the offset index. It is the unit of
-//! downloads, checks and caching. All blocks are known in advance, so that several can be
-//! downloaded at the same time.
+//! checks and caching. All blocks are known in advance, so that one request can ask for several.
 
 use std::ops::Range;
 use std::sync::OnceLock;
@@ -21,12 +20,15 @@ use crate::objects::{read_index, read_manifest};
 /// index has almost no entries.
 pub(crate) const BLOCK_BYTES_MAX: usize = 128 << 20;
 
+/// A segment, and the number of a block in it.
+pub(crate) type BlockKey = (SegmentKey, usize);
+
 pub(crate) struct SegmentIndex {
     pub manifest: Manifest,
     /// At least one.
     pub blocks: Vec<BlockPlace>,
     /// In the order of their markers.
-    pub aborted: Vec<AbortedTxn>,
+    aborted: Vec<AbortedTxn>,
 }
 
 pub(crate) struct BlockPlace {
@@ -38,6 +40,25 @@ pub(crate) struct BlockPlace {
     /// The offset after the block, once it was read. Without it, a reader at the first offset of
     /// the next block would have to download this one again to learn that it ends there.
     pub end: OnceLock<Offset>,
+}
+
+/// The aborted transactions that the store knows for a range of offsets.
+#[derive(Clone, Default, PartialEq, Eq, Debug)]
+pub struct RemoteAborted {
+    /// Those with a marker in the segments that were searched, in the order of their markers.
+    pub found: Vec<AbortedTxn>,
+    /// Whether no later marker can abort a record of the range.
+    pub is_complete: bool,
+}
+
+/// Asks one segment for its aborted transactions.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct AbortedSearch {
+    pub segment: SegmentKey,
+    pub markers_from: Offset,
+    pub markers_below: Offset,
+    /// Transactions that begin at or after this offset do not count.
+    pub records_below: Offset,
 }
 
 impl SegmentIndex {
@@ -68,6 +89,28 @@ impl SegmentIndex {
             blocks,
             aborted,
         })
+    }
+
+    pub(crate) fn block_key(&self, number: usize) -> BlockKey {
+        (self.manifest.segment.key.clone(), number)
+    }
+
+    pub(crate) fn find_aborted(&self, search: &AbortedSearch) -> RemoteAborted {
+        let entries = &self.aborted;
+        let first = entries.partition_point(|entry| entry.last_offset < search.markers_from);
+        let last = entries.partition_point(|entry| entry.last_offset < search.markers_below);
+
+        let mut aborted = RemoteAborted::default();
+        for entry in &entries[first..last] {
+            if entry.first_offset < search.records_below {
+                aborted.found.push(*entry);
+            }
+            if entry.last_stable_offset >= search.records_below {
+                aborted.is_complete = true;
+                break;
+            }
+        }
+        aborted
     }
 
     /// The number of the first block that may have a batch which ends at or after `offset`.

@@ -18,18 +18,20 @@ mod objects;
 mod reader;
 mod remote_log;
 mod remote_segment;
+mod requests;
 mod restore;
 mod timestamps;
 mod upload;
 
 pub use error::TierError;
+pub use index::RemoteAborted;
 pub use keys::{
     ObjectKind, SegmentKey, parse_topic_directory, partition_directory, topic_directory,
 };
 pub use manifest::{Manifest, SegmentInfo};
 pub use objects::{EndState, delete, list_segments, read_end_state, read_manifest};
 pub use reader::{Reader, ReaderStats};
-pub use remote_log::{LogSegment, RemoteAborted, RemoteBatches, RemoteLog, Segments};
+pub use remote_log::{LogSegment, RemoteBatches, RemoteLog, Segments};
 pub use restore::restorable;
 pub use timestamps::FoundRecord;
 pub use upload::{SegmentFiles, upload};

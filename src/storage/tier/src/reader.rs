@@ -9,8 +9,9 @@ use milena_runtime::{ObjectStore, Runtime};
 use crate::block::Block;
 use crate::cache::{Cache, Cached, Download};
 use crate::error::TierError;
-use crate::index::SegmentIndex;
+use crate::index::{AbortedSearch, BlockKey, RemoteAborted, SegmentIndex};
 use crate::keys::SegmentKey;
+use crate::requests::BlockRequests;
 
 /// The size of a block: what a consumer fetches of a partition by default.
 const BLOCK_BYTES: usize = 1 << 20;
@@ -24,12 +25,18 @@ const INDEX_SHARE: usize = 16;
 const INDEX_BYTES_GUESS: usize = 16 << 10;
 /// An offset index is much larger than what is kept of it, so only a few are downloaded at a time.
 const INDEX_DOWNLOADS_MAX: usize = 8;
+/// The room for the results of searches for aborted transactions. It does not shrink with the cache,
+/// because a small cache needs them most.
+const SEARCH_BYTES: usize = 1 << 20;
 
-/// Reads segments from a store through one bounded cache.
+/// Reads segments from a store through one bounded cache. Clones share it.
+#[derive(Clone)]
 pub struct Reader {
     pub(crate) store: Arc<dyn ObjectStore>,
-    indexes: Cache<SegmentKey, SegmentIndex>,
-    blocks: Cache<(SegmentKey, usize), Block>,
+    indexes: Arc<Cache<SegmentKey, SegmentIndex>>,
+    blocks: Arc<Cache<BlockKey, Block>>,
+    searches: Arc<Cache<AbortedSearch, RemoteAborted>>,
+    requests: BlockRequests,
     index_downloads: Arc<Semaphore>,
     counters: Arc<Counters>,
 }
@@ -59,9 +66,11 @@ impl Reader {
     pub fn new(runtime: &Runtime, store: Arc<dyn ObjectStore>, cache_bytes: usize) -> Reader {
         let index_bytes = cache_bytes / INDEX_SHARE;
         Reader {
-            store,
-            indexes: Cache::new(runtime, index_bytes),
-            blocks: Cache::new(runtime, cache_bytes - index_bytes),
+            store: store.clone(),
+            indexes: Arc::new(Cache::new(runtime, index_bytes)),
+            blocks: Arc::new(Cache::new(runtime, cache_bytes - index_bytes)),
+            searches: Arc::new(Cache::new(runtime, SEARCH_BYTES)),
+            requests: BlockRequests::new(runtime, store),
             index_downloads: Arc::new(Semaphore::new(INDEX_DOWNLOADS_MAX)),
             counters: Arc::default(),
         }
@@ -90,6 +99,23 @@ impl Reader {
         index
     }
 
+    /// A fetch may need more indexes than the cache holds, and may time out before it has seen them
+    /// all. If the next fetch had to download them again, the consumer would never move. So the
+    /// result of a search that needed a download is kept apart from the index.
+    pub(crate) async fn aborted(
+        &self,
+        search: &AbortedSearch,
+    ) -> Result<Arc<RemoteAborted>, TierError> {
+        if let Some(index) = self.indexes.peek(&search.segment) {
+            return Ok(Arc::new(index.find_aborted(search)));
+        }
+
+        let download = || self.download_aborted(search);
+        let aborted = self.searches.get(search, 0, download).await;
+        self.searches.release(search);
+        aborted
+    }
+
     /// The block stays in the cache until it is [released](Reader::release).
     pub(crate) async fn block(
         &self,
@@ -98,16 +124,16 @@ impl Reader {
     ) -> Result<Arc<Block>, TierError> {
         let bytes = index.blocks[number].len();
         let download = || self.download_block(index, number);
-        let key = block_key(index, number);
+        let key = index.block_key(number);
         self.blocks.get(&key, bytes, download).await
     }
 
     pub(crate) fn cached_block(&self, index: &SegmentIndex, number: usize) -> Option<Arc<Block>> {
-        self.blocks.peek(&block_key(index, number))
+        self.blocks.peek(&index.block_key(number))
     }
 
     pub(crate) fn release(&self, index: &SegmentIndex, number: usize) {
-        self.blocks.release(&block_key(index, number));
+        self.blocks.release(&index.block_key(number));
     }
 
     /// Starts to download the blocks from `first` on. Near the end of the segment it continues in
@@ -143,7 +169,7 @@ impl Reader {
         for number in numbers.clone() {
             let bytes = index.blocks[number].len();
             let download = || self.download_block(index, number);
-            let key = block_key(index, number);
+            let key = index.block_key(number);
             if !self.blocks.prefetch(&key, bytes, download) {
                 return 0;
             }
@@ -165,14 +191,25 @@ impl Reader {
         })
     }
 
+    fn download_aborted(&self, search: &AbortedSearch) -> Download<RemoteAborted> {
+        let reader = self.clone();
+        let search = search.clone();
+
+        Box::pin(async move {
+            let index = reader.index(&search.segment).await?;
+            Ok(index.find_aborted(&search))
+        })
+    }
+
     fn download_block(&self, index: &Arc<SegmentIndex>, number: usize) -> Download<Block> {
-        let store = self.store.clone();
+        let read = self.requests.read(index, number);
         let index = index.clone();
         let counters = self.counters.clone();
 
         Box::pin(async move {
-            let block = Block::download(&*store, &index, number).await;
-            let block = block.inspect_err(|error| counters.failed(error))?;
+            let read = read.await.map_err(TierError::from);
+            let unchecked = read.inspect_err(|error| counters.failed(error))?;
+            let block = Block::checked(&index, number, unchecked);
             if let Some(damage) = &block.damage {
                 counters.failed(damage);
             }
@@ -184,10 +221,6 @@ impl Reader {
             Ok(block)
         })
     }
-}
-
-fn block_key(index: &SegmentIndex, number: usize) -> (SegmentKey, usize) {
-    (index.manifest.segment.key.clone(), number)
 }
 
 impl Counters {
@@ -203,6 +236,16 @@ impl Counters {
 impl Cached for SegmentIndex {
     fn bytes(&self) -> Option<usize> {
         Some(SegmentIndex::bytes(self))
+    }
+
+    fn is_faulty(&self) -> bool {
+        false
+    }
+}
+
+impl Cached for RemoteAborted {
+    fn bytes(&self) -> Option<usize> {
+        Some(size_of_val(&*self.found))
     }
 
     fn is_faulty(&self) -> bool {

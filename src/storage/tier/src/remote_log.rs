@@ -4,13 +4,12 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use milena_batch::{HEADER_LEN, MAGIC, parse_stored_header};
-use milena_log::txn_index::AbortedTxn;
 use milena_probe::reachable;
 use milena_types::{LeaderEpoch, Offset, Timestamp};
 
 use crate::block::Block;
 use crate::error::TierError;
-use crate::index::SegmentIndex;
+use crate::index::{AbortedSearch, RemoteAborted, SegmentIndex};
 use crate::keys::SegmentKey;
 use crate::reader::Reader;
 
@@ -64,15 +63,6 @@ pub struct RemoteBatches {
     pub continues_at: Option<Offset>,
 }
 
-/// The aborted transactions that the store knows for a range of offsets.
-#[derive(Clone, Default, PartialEq, Eq, Debug)]
-pub struct RemoteAborted {
-    /// Those with a marker below [`RemoteLog::end`], in the order of their markers.
-    pub found: Vec<AbortedTxn>,
-    /// Whether no later marker can abort a record of the range.
-    pub is_complete: bool,
-}
-
 impl RemoteBatches {
     /// The size of all batches in bytes.
     pub fn bytes(&self) -> usize {
@@ -115,7 +105,7 @@ impl RemoteLog<'_> {
     ) -> Result<RemoteAborted, TierError> {
         let mut aborted = RemoteAborted::default();
         let mut position = from;
-        while position < self.end {
+        while position < self.end && !aborted.is_complete {
             // Segments overlap, so each one counts only for the markers that come next.
             let segment = self.segment_at(position)?;
             let markers = position..segment.end.min(self.end);
@@ -124,19 +114,15 @@ impl RemoteLog<'_> {
                 continue;
             }
 
-            let index = self.reader.index(&segment.key).await?;
-            let entries = &index.aborted;
-            let first = entries.partition_point(|entry| entry.last_offset < markers.start);
-            let last = entries.partition_point(|entry| entry.last_offset < markers.end);
-            for entry in &entries[first..last] {
-                if entry.first_offset < upto {
-                    aborted.found.push(*entry);
-                }
-                if entry.last_stable_offset >= upto {
-                    aborted.is_complete = true;
-                    return Ok(aborted);
-                }
-            }
+            let search = AbortedSearch {
+                segment: segment.key,
+                markers_from: markers.start,
+                markers_below: markers.end,
+                records_below: upto,
+            };
+            let of_segment = self.reader.aborted(&search).await?;
+            aborted.found.extend(&of_segment.found);
+            aborted.is_complete = of_segment.is_complete;
         }
         Ok(aborted)
     }

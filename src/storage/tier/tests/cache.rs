@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use futures_util::future::join_all;
-use milena_types::{ErrorCode, Offset};
+use milena_log::txn_index::AbortedTxn;
+use milena_types::{ErrorCode, Offset, ProducerId};
 
 use crate::support::{Fixture, NO_BOUND, batches, read_all};
 
@@ -89,4 +90,68 @@ fn a_failure_is_retriable_and_is_forgotten() {
     fixture.bucket.heal();
     fixture.world.advance(Duration::from_secs(1));
     assert_eq!(read().unwrap().next_offset, Some(Offset(1)));
+}
+
+#[test]
+fn consecutive_blocks_share_a_request_until_their_reader_pauses() {
+    let mut fixture = Fixture::new();
+    let written = batches(0..20, 8_000);
+    fixture.add(&written);
+
+    let requests_with_pause = |pause| {
+        let calls_before = fixture.bucket.stats().calls;
+        let reader = fixture.reader(320_000);
+        let log = fixture.chain.log(&reader);
+        fixture.world.run(log.read(Offset(0), NO_BOUND, 1)).unwrap();
+        for _ in 0..pause {
+            fixture.world.advance(Duration::from_secs(1));
+        }
+
+        let read = fixture.world.run(read_all(&log, Offset(0), 10_000));
+        assert_eq!(read, (written.concat(), None));
+        fixture.bucket.stats().calls - calls_before
+    };
+
+    // The first two are for the manifest and the offset index.
+    assert_eq!(requests_with_pause(0), 3);
+    assert_eq!(requests_with_pause(5), 4);
+}
+
+#[test]
+fn short_fetches_get_through_more_indexes_than_the_cache_holds() {
+    const SEGMENTS: i64 = 10;
+
+    // A transaction stays open from offset 0 on, so that every segment must be searched.
+    let mut fixture = Fixture::new();
+    for number in 0..SEGMENTS {
+        let start = number * 5;
+        let aborted = AbortedTxn {
+            producer_id: ProducerId(number),
+            first_offset: Offset(1),
+            last_offset: Offset(start + 4),
+            last_stable_offset: Offset(0),
+        };
+        fixture
+            .try_add(&batches(start..start + 5, 10), &[aborted])
+            .unwrap();
+    }
+
+    let reader = fixture.reader(65_536);
+    let log = fixture.chain.log(&reader);
+    let fetch = async || {
+        log.read(Offset(0), NO_BOUND, 1_000).await.unwrap();
+        log.aborted_transactions(Offset(0), Offset(5))
+            .await
+            .unwrap()
+    };
+
+    let answer = (0..500).find_map(|_| {
+        // Each fetch gives up at its first wait for the store.
+        fixture.world.advance(Duration::from_millis(100));
+        fixture.world.run(async { fetch().now_or_never() })
+    });
+    assert_eq!(
+        answer.expect("no fetch ended").found.len(),
+        SEGMENTS as usize
+    );
 }

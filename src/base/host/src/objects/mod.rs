@@ -2,6 +2,8 @@
 //! feature `cloud`.
 
 #[cfg(feature = "cloud")]
+mod body;
+#[cfg(feature = "cloud")]
 mod connect;
 #[cfg(feature = "cloud")]
 mod errors;

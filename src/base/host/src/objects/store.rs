@@ -6,11 +6,13 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures_util::TryStreamExt;
 use milena_runtime::{
-    BoxFuture, ObjectInfo, ObjectStore, StoreErrorKind, StoreLocation, StoreResult, Upload,
+    BoxFuture, ObjectBody, ObjectInfo, ObjectStore, StoreErrorKind, StoreLocation, StoreResult,
+    Upload,
 };
 use object_store::path::Path;
-use object_store::{MultipartUpload, ObjectStoreExt};
+use object_store::{GetOptions, MultipartUpload, ObjectStoreExt};
 
+use super::body::body_of;
 use super::connect::connect;
 use super::errors::ErrorContext;
 
@@ -86,6 +88,21 @@ impl ObjectStore for Store {
             let path = self.object(key)?;
             let read = self.read(&path, range).await;
             read.map_err(|error| self.errors.of_object(&error))
+        })
+    }
+
+    fn get_in_steps<'a>(
+        &'a self,
+        key: &'a str,
+        range: Range<u64>,
+    ) -> BoxFuture<'a, StoreResult<Box<dyn ObjectBody>>> {
+        Box::pin(async move {
+            let path = self.object(key)?;
+            let options = GetOptions::new().with_range(Some(range));
+            match self.client.get_opts(&path, options).await {
+                Ok(response) => Ok(body_of(response, Arc::clone(&self.errors))),
+                Err(error) => Err(self.errors.of_object(&error)),
+            }
         })
     }
 
