@@ -10,7 +10,7 @@ use milena_client::{Client, ClientConfig, ClientError};
 use milena_http::Credentials;
 use milena_rpc::RpcClient;
 use milena_runtime::sync::Semaphore;
-use milena_runtime::{Runtime, Shared};
+use milena_runtime::{BoxFuture, Runtime, Shared};
 use milena_security::sasl::{Mechanism, SaslClient, expiry_of_jwt};
 use milena_types::{ErrorCode, Instant, TopicName};
 use milena_wire::Str;
@@ -88,47 +88,49 @@ impl Logins {
     }
 
     /// A connection on which the user, whose request came from `address`, is logged in.
-    pub async fn connection(
-        &self,
-        credentials: &Credentials,
+    pub fn connection<'a>(
+        &'a self,
+        credentials: &'a Credentials,
         address: IpAddr,
-    ) -> Result<RpcClient, LoginError> {
-        let key = digest(&SHA256, credentials.header().as_bytes())
-            .as_ref()
-            .to_vec();
-        if let Some(connection) = self.kept(&key) {
-            return Ok(connection);
-        }
-
-        let own_turns = self.turns_of(address);
-        let _own_turn = own_turns.acquire().await;
-        let _turn = self.turns.acquire().await;
-
-        // Another request of the same user may have logged in while this one waited.
-        if let Some(connection) = self.kept(&key) {
-            return Ok(connection);
-        }
-
-        let now = self.runtime.clock.now();
-        let until = now.after(self.lifetime_of(credentials));
-        let connection = self.log_in(credentials).await?;
-
-        let now = self.runtime.clock.now();
-        self.sessions.with_now(|sessions| {
-            sessions.retain(|_, session| session.until > now);
-            if sessions.len() >= SESSIONS_MAX {
-                let oldest = sessions
-                    .iter()
-                    .min_by_key(|(_, session)| session.until)
-                    .map(|(key, _)| key.clone());
-                sessions.remove(&oldest.unwrap_or_default());
+    ) -> BoxFuture<'a, Result<RpcClient, LoginError>> {
+        Box::pin(async move {
+            let key = digest(&SHA256, credentials.header().as_bytes())
+                .as_ref()
+                .to_vec();
+            if let Some(connection) = self.kept(&key) {
+                return Ok(connection);
             }
 
-            let connection = connection.clone();
-            sessions.insert(key, Session { connection, until });
-        });
+            let own_turns = self.turns_of(address);
+            let _own_turn = own_turns.acquire().await;
+            let _turn = self.turns.acquire().await;
 
-        Ok(connection)
+            // Another request of the same user may have logged in while this one waited.
+            if let Some(connection) = self.kept(&key) {
+                return Ok(connection);
+            }
+
+            let now = self.runtime.clock.now();
+            let until = now.after(self.lifetime_of(credentials));
+            let connection = self.log_in(credentials).await?;
+
+            let now = self.runtime.clock.now();
+            self.sessions.with_now(|sessions| {
+                sessions.retain(|_, session| session.until > now);
+                if sessions.len() >= SESSIONS_MAX {
+                    let oldest = sessions
+                        .iter()
+                        .min_by_key(|(_, session)| session.until)
+                        .map(|(key, _)| key.clone());
+                    sessions.remove(&oldest.unwrap_or_default());
+                }
+
+                let connection = connection.clone();
+                sessions.insert(key, Session { connection, until });
+            });
+
+            Ok(connection)
+        })
     }
 
     /// The connection of an earlier login, unless it has expired or is broken.
@@ -213,57 +215,59 @@ impl Logins {
     }
 }
 
-async fn ask_once(
-    connection: &RpcClient,
-    resources: &BTreeSet<Option<TopicName>>,
-    grants: &mut Grants,
-) -> Result<(), ClientError> {
-    if resources.contains(&None) {
-        let request = DescribeClusterRequest {
-            include_cluster_authorized_operations: true,
-            ..Default::default()
-        };
+fn ask_once<'a>(
+    connection: &'a RpcClient,
+    resources: &'a BTreeSet<Option<TopicName>>,
+    grants: &'a mut Grants,
+) -> BoxFuture<'a, Result<(), ClientError>> {
+    Box::pin(async move {
+        if resources.contains(&None) {
+            let request = DescribeClusterRequest {
+                include_cluster_authorized_operations: true,
+                ..Default::default()
+            };
 
-        let reply = connection.call(&request).await?;
-        if let Some(code) = ErrorCode::from_wire(reply.error_code)
-            && code.is_retriable()
-        {
-            return Err(ClientError::Api {
-                what: "describing the cluster".to_owned(),
-                code,
-                message: None,
-            });
+            let reply = connection.call(&request).await?;
+            if let Some(code) = ErrorCode::from_wire(reply.error_code)
+                && code.is_retriable()
+            {
+                return Err(ClientError::Api {
+                    what: "describing the cluster".to_owned(),
+                    code,
+                    message: None,
+                });
+            }
+
+            grants.learn(None, reply.cluster_authorized_operations);
         }
 
-        grants.learn(None, reply.cluster_authorized_operations);
-    }
+        let all_topics: Vec<&TopicName> = resources.iter().flatten().collect();
+        for topics in all_topics.chunks(TOPICS_PER_REQUEST) {
+            let requested = topics.iter().map(|name| MetadataRequestTopic {
+                name: Some(Str::from(*name)),
+                ..Default::default()
+            });
+            let request = MetadataRequest {
+                topics: Some(requested.collect()),
+                allow_auto_topic_creation: false,
+                include_topic_authorized_operations: true,
+                ..MetadataRequest::default()
+            };
+            let reply = connection.call(&request).await?;
 
-    let all_topics: Vec<&TopicName> = resources.iter().flatten().collect();
-    for topics in all_topics.chunks(TOPICS_PER_REQUEST) {
-        let requested = topics.iter().map(|name| MetadataRequestTopic {
-            name: Some(Str::from(*name)),
-            ..Default::default()
-        });
-        let request = MetadataRequest {
-            topics: Some(requested.collect()),
-            allow_auto_topic_creation: false,
-            include_topic_authorized_operations: true,
-            ..MetadataRequest::default()
-        };
-        let reply = connection.call(&request).await?;
+            let mut operations_by_topic = BTreeMap::<&str, i32>::new();
+            for topic in &reply.topics {
+                if let Some(name) = topic.name.as_deref() {
+                    operations_by_topic.insert(name, topic.topic_authorized_operations);
+                }
+            }
 
-        let mut operations_by_topic = BTreeMap::<&str, i32>::new();
-        for topic in &reply.topics {
-            if let Some(name) = topic.name.as_deref() {
-                operations_by_topic.insert(name, topic.topic_authorized_operations);
+            for &topic in topics {
+                let operations = operations_by_topic.get(topic.as_str()).copied();
+                grants.learn(Some(topic.clone()), operations.unwrap_or(0));
             }
         }
 
-        for &topic in topics {
-            let operations = operations_by_topic.get(topic.as_str()).copied();
-            grants.learn(Some(topic.clone()), operations.unwrap_or(0));
-        }
-    }
-
-    Ok(())
+        Ok(())
+    })
 }

@@ -185,136 +185,143 @@ impl Client {
 
     /// Like [`Client::any_connection`], but the broker that got this `question` the last time comes
     /// last. Each answer of a broker with old metadata can cost a request timeout.
-    pub(crate) async fn connection_to_ask(
+    pub(crate) fn connection_to_ask(
         &self,
         question: Question,
-    ) -> Result<RpcClient, ClientError> {
-        let last = self
-            .known
-            .with_now(|known| known.last_broker.get(&question).cloned());
-        let (address, connection) = self.reach_any(last).await?;
+    ) -> BoxFuture<'_, Result<RpcClient, ClientError>> {
+        Box::pin(async move {
+            let last = self
+                .known
+                .with_now(|known| known.last_broker.get(&question).cloned());
+            let (address, connection) = self.reach_any(last).await?;
 
-        self.known.with_now(|known| {
-            if known.last_broker.len() >= QUESTIONS_MAX {
-                known.last_broker.clear();
-            }
-            known.last_broker.insert(question, address);
-        });
-        Ok(connection)
+            self.known.with_now(|known| {
+                if known.last_broker.len() >= QUESTIONS_MAX {
+                    known.last_broker.clear();
+                }
+                known.last_broker.insert(question, address);
+            });
+            Ok(connection)
+        })
     }
 
     /// Connects to the first broker that answers. `avoided` is tried after the other known brokers.
-    async fn reach_any(
+    fn reach_any(
         &self,
         avoided: Option<HostPort>,
-    ) -> Result<(HostPort, RpcClient), ClientError> {
-        let brokers = self.known.with(|known| known.broker_addresses()).await;
-        let mut candidates = brokers;
-        let mut last_choice = Vec::new();
-        if candidates.len() > 1 {
-            last_choice
-                .extend(candidates.extract_if(.., |address| avoided.as_ref() == Some(address)));
-        }
-
-        // Start at a random known broker, or else at the bootstrap server whose turn it is.
-        let first = if candidates.is_empty() {
-            candidates.extend_from_slice(&self.bootstrap);
-            self.known
-                .with_now(|known| known.next_turn(candidates.len()))
-        } else {
-            self.runtime.random_below(candidates.len() as u64) as usize
-        };
-        candidates.rotate_left(first);
-
-        for address in last_choice.iter().chain(self.bootstrap.iter()) {
-            if !candidates.contains(address) {
-                candidates.push(address.clone());
+    ) -> BoxFuture<'_, Result<(HostPort, RpcClient), ClientError>> {
+        Box::pin(async move {
+            let brokers = self.known.with(|known| known.broker_addresses()).await;
+            let mut candidates = brokers;
+            let mut last_choice = Vec::new();
+            if candidates.len() > 1 {
+                last_choice
+                    .extend(candidates.extract_if(.., |address| avoided.as_ref() == Some(address)));
             }
-        }
 
-        // A refused login ends the search like a success, because other brokers have the same
-        // users. So it is the inner error, and a failure to connect is the outer one.
-        let mut attempts: Vec<BoxFuture<'_, Result<_, RpcError>>> = Vec::new();
-        for address in &candidates {
-            attempts.push(Box::pin(async move {
-                match self.pool.get(address, Purpose::General).await {
-                    Ok(connection) => Ok(Ok((address.clone(), connection))),
-                    Err(error) if error.is_authentication() => Ok(Err(error)),
-                    Err(error) => Err(error),
+            // Start at a random known broker, or else at the bootstrap server whose turn it is.
+            let first = if candidates.is_empty() {
+                candidates.extend_from_slice(&self.bootstrap);
+                self.known
+                    .with_now(|known| known.next_turn(candidates.len()))
+            } else {
+                self.runtime.random_below(candidates.len() as u64) as usize
+            };
+            candidates.rotate_left(first);
+
+            for address in last_choice.iter().chain(self.bootstrap.iter()) {
+                if !candidates.contains(address) {
+                    candidates.push(address.clone());
                 }
-            }));
-        }
+            }
 
-        let last = match first_to_succeed(&self.runtime, attempts, CONNECT_STAGGER).await {
-            Some(Ok(decided)) => return Ok(decided?),
-            Some(Err(error)) => error.to_string(),
-            None => "no bootstrap address was given".to_owned(),
-        };
-        let tried: Vec<String> = candidates.iter().map(HostPort::to_string).collect();
-        Err(ClientError::NoBroker {
-            tried: tried.join(", "),
-            last,
+            // A refused login ends the search like a success, because other brokers have the same
+            // users. So it is the inner error, and a failure to connect is the outer one.
+            let mut attempts: Vec<BoxFuture<'_, Result<_, RpcError>>> = Vec::new();
+            for address in &candidates {
+                attempts.push(Box::pin(async move {
+                    match self.pool.get(address, Purpose::General).await {
+                        Ok(connection) => Ok(Ok((address.clone(), connection))),
+                        Err(error) if error.is_authentication() => Ok(Err(error)),
+                        Err(error) => Err(error),
+                    }
+                }));
+            }
+
+            let last = match first_to_succeed(&self.runtime, attempts, CONNECT_STAGGER).await {
+                Some(Ok(decided)) => return Ok(decided?),
+                Some(Err(error)) => error.to_string(),
+                None => "no bootstrap address was given".to_owned(),
+            };
+            let tried: Vec<String> = candidates.iter().map(HostPort::to_string).collect();
+            Err(ClientError::NoBroker {
+                tried: tried.join(", "),
+                last,
+            })
         })
     }
 
     /// Requests metadata of `topics` (`None`: all) once from any broker and stores it. With
     /// `create`, the broker may create missing topics.
-    pub(crate) async fn ask_metadata(
-        &self,
-        topics: Option<&[TopicName]>,
+    pub(crate) fn ask_metadata<'a>(
+        &'a self,
+        topics: Option<&'a [TopicName]>,
         create: bool,
-    ) -> Result<(MetadataResponse, BTreeMap<TopicName, ErrorCode>), ClientError> {
-        let first_topic = topics.and_then(|topics| topics.first()).cloned();
-        let connection = self
-            .connection_to_ask(Question::Metadata(first_topic))
-            .await?;
+    ) -> BoxFuture<'a, Result<(MetadataResponse, BTreeMap<TopicName, ErrorCode>), ClientError>>
+    {
+        Box::pin(async move {
+            let first_topic = topics.and_then(|topics| topics.first()).cloned();
+            let connection = self
+                .connection_to_ask(Question::Metadata(first_topic))
+                .await?;
 
-        let named = |name: &TopicName| MetadataRequestTopic {
-            name: Some(Str::from(name)),
-            ..Default::default()
-        };
-        let request = MetadataRequest {
-            topics: topics.map(|topics| topics.iter().map(named).collect()),
-            allow_auto_topic_creation: create,
-            ..MetadataRequest::default()
-        };
+            let named = |name: &TopicName| MetadataRequestTopic {
+                name: Some(Str::from(name)),
+                ..Default::default()
+            };
+            let request = MetadataRequest {
+                topics: topics.map(|topics| topics.iter().map(named).collect()),
+                allow_auto_topic_creation: create,
+                ..MetadataRequest::default()
+            };
 
-        let reply = connection.call(&request).await?;
-        if reply.error_code == ErrorCode::RebootstrapRequired.code() {
-            self.rebootstrap().await;
-        }
-        if reply.error_code != 0 {
-            return Err(ClientError::api("asking for metadata", reply.error_code));
-        }
+            let reply = connection.call(&request).await?;
+            if reply.error_code == ErrorCode::RebootstrapRequired.code() {
+                self.rebootstrap().await;
+            }
+            if reply.error_code != 0 {
+                return Err(ClientError::api("asking for metadata", reply.error_code));
+            }
 
-        let now = self.runtime.clock.now();
-        let errors = self
-            .known
-            .with(|known| {
-                let errors = known.cluster.learn(&reply);
+            let now = self.runtime.clock.now();
+            let errors = self
+                .known
+                .with(|known| {
+                    let errors = known.cluster.learn(&reply);
 
-                // A broker with old metadata may not know a new topic, so the next use asks again.
-                for topic in errors.keys() {
-                    known.fetched.remove(topic);
-                }
-
-                // The reply has refreshed the requested topics, or all of them if none were named.
-                for topic in known.cluster.topics.keys() {
-                    if topics.is_none_or(|requested| requested.contains(topic)) {
-                        known.fetched.insert(topic.clone(), now);
-                        known.stale.remove(topic);
+                    // A broker with old metadata may not know a new topic, so the next use asks again.
+                    for topic in errors.keys() {
+                        known.fetched.remove(topic);
                     }
-                }
 
-                errors
-            })
-            .await;
+                    // The reply has refreshed the requested topics, or all of them if none were named.
+                    for topic in known.cluster.topics.keys() {
+                        if topics.is_none_or(|requested| requested.contains(topic)) {
+                            known.fetched.insert(topic.clone(), now);
+                            known.stale.remove(topic);
+                        }
+                    }
 
-        let mut keep = self.known.with(|known| known.broker_addresses()).await;
-        keep.extend_from_slice(&self.bootstrap);
-        self.pool.keep(&keep).await;
+                    errors
+                })
+                .await;
 
-        Ok((reply, errors))
+            let mut keep = self.known.with(|known| known.broker_addresses()).await;
+            keep.extend_from_slice(&self.bootstrap);
+            self.pool.keep(&keep).await;
+
+            Ok((reply, errors))
+        })
     }
 
     /// Forgets all brokers, so that the next request goes to a bootstrap server (KIP-1102). A proxy
@@ -443,34 +450,36 @@ impl Client {
 
     /// The leaders of `partitions` according to the current metadata, and the topics whose metadata
     /// must be requested. Leaders from outdated metadata are left out.
-    pub(crate) async fn known_leaders(
-        &self,
-        partitions: &[TopicPartition],
-    ) -> (BTreeMap<TopicPartition, Leader>, BTreeSet<TopicName>) {
-        let now = self.runtime.clock.now();
-        let max_age = self.config.metadata_max_age;
-        self.known
-            .with(|known| {
-                let mut leaders = BTreeMap::new();
-                let mut outdated = BTreeSet::new();
-                for partition in partitions {
-                    let topic = &partition.topic;
-                    match known.cluster.leader(partition) {
-                        Ok(leader) if !known.stale.contains(topic) => {
-                            leaders.insert(partition.clone(), leader);
-                            if known.is_expired(topic, now, max_age) {
+    pub(crate) fn known_leaders<'a>(
+        &'a self,
+        partitions: &'a [TopicPartition],
+    ) -> BoxFuture<'a, (BTreeMap<TopicPartition, Leader>, BTreeSet<TopicName>)> {
+        Box::pin(async move {
+            let now = self.runtime.clock.now();
+            let max_age = self.config.metadata_max_age;
+            self.known
+                .with(|known| {
+                    let mut leaders = BTreeMap::new();
+                    let mut outdated = BTreeSet::new();
+                    for partition in partitions {
+                        let topic = &partition.topic;
+                        match known.cluster.leader(partition) {
+                            Ok(leader) if !known.stale.contains(topic) => {
+                                leaders.insert(partition.clone(), leader);
+                                if known.is_expired(topic, now, max_age) {
+                                    outdated.insert(topic.clone());
+                                }
+                            }
+                            _ => {
                                 outdated.insert(topic.clone());
                             }
                         }
-                        _ => {
-                            outdated.insert(topic.clone());
-                        }
                     }
-                }
 
-                (leaders, outdated)
-            })
-            .await
+                    (leaders, outdated)
+                })
+                .await
+        })
     }
 
     /// Requests the metadata of `topic` if it is missing or outdated.

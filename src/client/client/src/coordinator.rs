@@ -19,6 +19,7 @@
 use std::collections::BTreeMap;
 
 use milena_rpc::RpcClient;
+use milena_runtime::BoxFuture;
 use milena_types::{ErrorCode, NodeId};
 use milena_wire::Str;
 use milena_wire::messages::find_coordinator_request::FindCoordinatorRequest;
@@ -65,31 +66,33 @@ impl Client {
     /// The coordinators of `groups`, with one request for all unknown ones if the broker supports
     /// that. Each group gets an answer; the outer error concerns the whole request. Asks at most
     /// once.
-    pub(crate) async fn find_coordinators(
-        &self,
-        groups: &[String],
-    ) -> Result<FoundCoordinators, ClientError> {
-        let (mut found, unknown) = self.coordinators.with(|known| known.look_up(groups)).await;
-        if unknown.is_empty() {
-            return Ok(found);
-        }
+    pub(crate) fn find_coordinators<'a>(
+        &'a self,
+        groups: &'a [String],
+    ) -> BoxFuture<'a, Result<FoundCoordinators, ClientError>> {
+        Box::pin(async move {
+            let (mut found, unknown) = self.coordinators.with(|known| known.look_up(groups)).await;
+            if unknown.is_empty() {
+                return Ok(found);
+            }
 
-        let connection = self.connection_to_ask(Question::GroupCoordinator).await?;
-        let version = connection.versions().pick::<FindCoordinatorRequest>()?;
-        let answers = if version >= SEVERAL_KEYS_SINCE {
-            ask_together(&connection, version, &unknown).await?
-        } else {
-            ask_separately(&connection, version, &unknown).await?
-        };
-        self.coordinators.with(|known| known.learn(&answers)).await;
-        found.extend(answers);
+            let connection = self.connection_to_ask(Question::GroupCoordinator).await?;
+            let version = connection.versions().pick::<FindCoordinatorRequest>()?;
+            let answers = if version >= SEVERAL_KEYS_SINCE {
+                ask_together(&connection, version, &unknown).await?
+            } else {
+                ask_separately(&connection, version, &unknown).await?
+            };
+            self.coordinators.with(|known| known.learn(&answers)).await;
+            found.extend(answers);
 
-        for group in unknown {
-            let missing = || Err(ClientError::Incomplete(what(&group)));
-            found.entry(group.clone()).or_insert_with(missing);
-        }
+            for group in unknown {
+                let missing = || Err(ClientError::Incomplete(what(&group)));
+                found.entry(group.clone()).or_insert_with(missing);
+            }
 
-        Ok(found)
+            Ok(found)
+        })
     }
 
     /// Asks a broker once for the coordinator of a transactional id. The caller remembers the

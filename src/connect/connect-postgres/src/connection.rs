@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bytes::{Buf, BytesMut};
 use milena_runtime::io::{AsyncReadExt, AsyncWriteExt};
-use milena_runtime::{Runtime, select};
+use milena_runtime::{BoxFuture, Runtime, select};
 use milena_tls::HandshakeError;
 use postgres_protocol::authentication::md5_hash;
 use postgres_protocol::authentication::sasl::{ChannelBinding, SCRAM_SHA_256, ScramSha256};
@@ -140,27 +140,33 @@ impl Connection {
         }
     }
 
-    async fn attempt(runtime: &Runtime, login: &Login, asks_tls: bool) -> Result<Connection> {
-        let address = format!("{}:{}", login.host, login.port);
-        let connecting = connect(runtime, login, &address, asks_tls);
-        let Ok(connected) = runtime.timeout(LOGIN_TIMEOUT, connecting).await else {
-            return Err(unreachable(&address, "the connection timed out"));
-        };
+    fn attempt<'a>(
+        runtime: &'a Runtime,
+        login: &'a Login,
+        asks_tls: bool,
+    ) -> BoxFuture<'a, Result<Connection>> {
+        Box::pin(async move {
+            let address = format!("{}:{}", login.host, login.port);
+            let connecting = connect(runtime, login, &address, asks_tls);
+            let Ok(connected) = runtime.timeout(LOGIN_TIMEOUT, connecting).await else {
+                return Err(unreachable(&address, "the connection timed out"));
+            };
 
-        let mut connection = Connection {
-            runtime: runtime.clone(),
-            socket: connected?,
-            address,
-            timeout: LOGIN_TIMEOUT,
-            input: BytesMut::new(),
-            output: BytesMut::new(),
-            version: 0,
-            returns_notices: false,
-        };
-        connection.log_in(login).await?;
-        connection.query(FORMATS).await?;
-        connection.timeout = login.timeout;
-        Ok(connection)
+            let mut connection = Connection {
+                runtime: runtime.clone(),
+                socket: connected?,
+                address,
+                timeout: LOGIN_TIMEOUT,
+                input: BytesMut::new(),
+                output: BytesMut::new(),
+                version: 0,
+                returns_notices: false,
+            };
+            connection.log_in(login).await?;
+            connection.query(FORMATS).await?;
+            connection.timeout = login.timeout;
+            Ok(connection)
+        })
     }
 
     async fn log_in(&mut self, login: &Login) -> Result<()> {

@@ -1,7 +1,7 @@
 //! Reads the files that settings name, through the seam.
 
 use milena_config::TlsSettings;
-use milena_runtime::{Open, Runtime, io};
+use milena_runtime::{BoxFuture, Open, Runtime, io};
 
 use crate::TlsError;
 
@@ -16,27 +16,29 @@ const SYSTEM_CAS: [&str; 4] = [
 ];
 
 /// The content of the file at `path`. A file of more than 16 MiB is an error.
-pub async fn read_file(runtime: &Runtime, path: &str) -> io::Result<Vec<u8>> {
-    let (directory, name) = match path.rsplit_once('/') {
-        Some(("", name)) => ("/", name),
-        Some(parts) => parts,
-        None => (".", path),
-    };
-    let directory = runtime.storage.attach(directory, false).await?;
-    let file = directory.open(name, Open::Read).await?;
+pub fn read_file<'a>(runtime: &'a Runtime, path: &'a str) -> BoxFuture<'a, io::Result<Vec<u8>>> {
+    Box::pin(async move {
+        let (directory, name) = match path.rsplit_once('/') {
+            Some(("", name)) => ("/", name),
+            Some(parts) => parts,
+            None => (".", path),
+        };
+        let directory = runtime.storage.attach(directory, false).await?;
+        let file = directory.open(name, Open::Read).await?;
 
-    let len = file.len().await?;
-    if len > FILE_MAX {
-        return Err(io::Error::new(
-            io::ErrorKind::FileTooLarge,
-            format!("{path} is larger than 16 MiB"),
-        ));
-    }
+        let len = file.len().await?;
+        if len > FILE_MAX {
+            return Err(io::Error::new(
+                io::ErrorKind::FileTooLarge,
+                format!("{path} is larger than 16 MiB"),
+            ));
+        }
 
-    let mut bytes = vec![0; len as usize];
-    let read = file.read_up_to_at(0, &mut bytes).await?;
-    bytes.truncate(read);
-    Ok(bytes)
+        let mut bytes = vec![0; len as usize];
+        let read = file.read_up_to_at(0, &mut bytes).await?;
+        bytes.truncate(read);
+        Ok(bytes)
+    })
 }
 
 /// The bytes of the stores, from files or from the settings themselves.
@@ -81,16 +83,22 @@ impl Contents {
 }
 
 /// The content of the file at `path`, which is the value of the setting `key`.
-async fn named_by(key: &str, runtime: &Runtime, path: &str) -> Result<Vec<u8>, TlsError> {
-    if path.contains("-----BEGIN") {
-        return Err(TlsError(format!(
-            "{key} must be the path of a file, not PEM text"
-        )));
-    }
+fn named_by<'a>(
+    key: &'a str,
+    runtime: &'a Runtime,
+    path: &'a str,
+) -> BoxFuture<'a, Result<Vec<u8>, TlsError>> {
+    Box::pin(async move {
+        if path.contains("-----BEGIN") {
+            return Err(TlsError(format!(
+                "{key} must be the path of a file, not PEM text"
+            )));
+        }
 
-    read_file(runtime, path)
-        .await
-        .map_err(|error| TlsError(format!("{key}: {error}")))
+        read_file(runtime, path)
+            .await
+            .map_err(|error| TlsError(format!("{key}: {error}")))
+    })
 }
 
 async fn system_cas(runtime: &Runtime) -> Result<Vec<u8>, TlsError> {

@@ -153,88 +153,97 @@ impl ControllerService {
 
     /// Answers `request`, whose API and version must be supported, and which must not be an
     /// Envelope. `client` is its sender if a broker has forwarded it.
-    pub(crate) async fn outcome(&self, request: Request, client: Option<Requester>) -> Outcome {
-        // These requests need no permission.
-        match request.key {
-            ApiKey::ApiVersions => {
-                let reply = handler::api_versions::answer(
-                    &self.config,
-                    &self.controller,
-                    &self.metalog,
-                    &request,
-                );
-                return Outcome::Reply(reply.await);
+    pub(crate) fn outcome(
+        &self,
+        request: Request,
+        client: Option<Requester>,
+    ) -> BoxFuture<'_, Outcome> {
+        Box::pin(async move {
+            // These requests need no permission.
+            match request.key {
+                ApiKey::ApiVersions => {
+                    let reply = handler::api_versions::answer(
+                        &self.config,
+                        &self.controller,
+                        &self.metalog,
+                        &request,
+                    );
+                    return Outcome::Reply(reply.await);
+                }
+                ApiKey::SaslHandshake | ApiKey::SaslAuthenticate => {
+                    return Outcome::Reply(handler::sasl::answer(&request));
+                }
+                _ => {}
             }
-            ApiKey::SaslHandshake | ApiKey::SaslAuthenticate => {
-                return Outcome::Reply(handler::sasl::answer(&request));
-            }
-            _ => {}
-        }
 
-        let access = match self.admit(&request, client.as_ref()).await {
-            Ok(access) => access,
-            Err(refused) => return refused,
-        };
-
-        if let Some(subject) = handler::history::subject_of(&request) {
-            let reply = handler::history::answer(
-                &self.controller,
-                self.config.node_id,
-                self.runtime.clock.wall(),
-                &access,
-                &request,
-                &subject,
-            );
-
-            // Only the active controller knows the reasons of its decisions.
-            return if self.leads() {
-                Outcome::Reply(reply)
-            } else {
-                Outcome::NotController(reply)
+            let access = match self.admit(&request, client.as_ref()).await {
+                Ok(access) => access,
+                Err(refused) => return refused,
             };
-        }
 
-        match request.key {
-            ApiKey::DescribeCluster => {
-                let active = self.metalog.leadership().leader;
-                let reply = handler::describe_cluster::answer(
-                    &self.config,
+            if let Some(subject) = handler::history::subject_of(&request) {
+                let reply = handler::history::answer(
                     &self.controller,
-                    &access,
-                    active,
-                    &request,
-                );
-                Outcome::Reply(reply.await)
-            }
-            ApiKey::DescribeConfigs => {
-                let reply = handler::describe_configs::answer(
-                    &self.config,
-                    &self.controller,
+                    self.config.node_id,
+                    self.runtime.clock.wall(),
                     &access,
                     &request,
+                    &subject,
                 );
-                Outcome::Reply(reply.await)
-            }
-            ApiKey::DescribeAcls | ApiKey::DescribeUserScramCredentials => {
-                let reply =
-                    handler::describe_security::answer(&self.config, &self.controller, &request);
-                Outcome::Reply(reply.await)
-            }
-            ApiKey::IncrementalAlterConfigs if client.is_none() => match request.decode() {
-                Ok(body) => self.alter_configs(&request, &access, body).await,
-                Err(error) => Outcome::Reply(handler::undecodable(error)),
-            },
-            key if Decision::KEYS.contains(&key) => self.decide(&request, client).await,
-            key => {
-                let is_misdirected = apis::is_leaders(key) && !self.leads();
-                let reply = milena_metalog::serve(&self.metalog, &self.port, request).await;
-                if is_misdirected {
-                    Outcome::NotController(reply)
-                } else {
+
+                // Only the active controller knows the reasons of its decisions.
+                return if self.leads() {
                     Outcome::Reply(reply)
+                } else {
+                    Outcome::NotController(reply)
+                };
+            }
+
+            match request.key {
+                ApiKey::DescribeCluster => {
+                    let active = self.metalog.leadership().leader;
+                    let reply = handler::describe_cluster::answer(
+                        &self.config,
+                        &self.controller,
+                        &access,
+                        active,
+                        &request,
+                    );
+                    Outcome::Reply(reply.await)
+                }
+                ApiKey::DescribeConfigs => {
+                    let reply = handler::describe_configs::answer(
+                        &self.config,
+                        &self.controller,
+                        &access,
+                        &request,
+                    );
+                    Outcome::Reply(reply.await)
+                }
+                ApiKey::DescribeAcls | ApiKey::DescribeUserScramCredentials => {
+                    let reply = handler::describe_security::answer(
+                        &self.config,
+                        &self.controller,
+                        &request,
+                    );
+                    Outcome::Reply(reply.await)
+                }
+                ApiKey::IncrementalAlterConfigs if client.is_none() => match request.decode() {
+                    Ok(body) => self.alter_configs(&request, &access, body).await,
+                    Err(error) => Outcome::Reply(handler::undecodable(error)),
+                },
+                key if Decision::KEYS.contains(&key) => self.decide(&request, client).await,
+                key => {
+                    let is_misdirected = apis::is_leaders(key) && !self.leads();
+                    let reply = milena_metalog::serve(&self.metalog, &self.port, request).await;
+                    if is_misdirected {
+                        Outcome::NotController(reply)
+                    } else {
+                        Outcome::Reply(reply)
+                    }
                 }
             }
-        }
+        })
     }
 
     /// Changes the log levels of this node, which needs no active controller, and requests a

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use milena_runtime::BoxFuture;
 use milena_types::internal_topics::CLUSTER_METADATA;
 use milena_types::{ErrorCode, NodeId, PartitionIndex, TopicName, TopicPartition};
 use milena_wire::Str;
@@ -53,55 +54,59 @@ pub struct LogDir {
 
 impl Client {
     /// All registered brokers, including fenced ones (KIP-1073). It needs Kafka 4.0 or newer.
-    pub async fn registered_brokers(&self) -> Result<Vec<RegisteredBroker>, ClientError> {
-        const WHAT: &str = "listing brokers";
+    pub fn registered_brokers(&self) -> BoxFuture<'_, Result<Vec<RegisteredBroker>, ClientError>> {
+        Box::pin(async move {
+            const WHAT: &str = "listing brokers";
 
-        let request = DescribeClusterRequest {
-            include_fenced_brokers: true,
-            ..Default::default()
-        };
+            let request = DescribeClusterRequest {
+                include_fenced_brokers: true,
+                ..Default::default()
+            };
 
-        self.ask_any(self.retry(WHAT), &request, |reply| {
-            check(WHAT, reply.error_code, reply.error_message.as_ref())?;
+            self.ask_any(self.retry(WHAT), &request, |reply| {
+                check(WHAT, reply.error_code, reply.error_message.as_ref())?;
 
-            let mut brokers = Vec::new();
-            for broker in &reply.brokers {
-                let Ok(port) = u16::try_from(broker.port) else {
-                    continue;
-                };
-                let host = broker.host.to_string();
-                brokers.push(RegisteredBroker {
-                    id: NodeId(broker.broker_id),
-                    address: HostPort { host, port },
-                    rack: broker.rack.as_ref().map(Str::to_string),
-                    is_fenced: broker.is_fenced,
-                });
-            }
+                let mut brokers = Vec::new();
+                for broker in &reply.brokers {
+                    let Ok(port) = u16::try_from(broker.port) else {
+                        continue;
+                    };
+                    let host = broker.host.to_string();
+                    brokers.push(RegisteredBroker {
+                        id: NodeId(broker.broker_id),
+                        address: HostPort { host, port },
+                        rack: broker.rack.as_ref().map(Str::to_string),
+                        is_fenced: broker.is_fenced,
+                    });
+                }
 
-            brokers.sort_by_key(|broker| broker.id);
-            Ok(brokers)
+                brokers.sort_by_key(|broker| broker.id);
+                Ok(brokers)
+            })
+            .await
         })
-        .await
     }
 
     /// The log directories of `broker`, with its replicas of `partitions` (`None`: of all). The
     /// broker is asked once.
-    pub async fn log_dirs(
-        &self,
+    pub fn log_dirs<'a>(
+        &'a self,
         broker: NodeId,
-        partitions: Option<&[TopicPartition]>,
-    ) -> Result<Vec<LogDir>, ClientError> {
-        let request = DescribeLogDirsRequest {
-            topics: partitions.map(by_topic),
-            ..Default::default()
-        };
+        partitions: Option<&'a [TopicPartition]>,
+    ) -> BoxFuture<'a, Result<Vec<LogDir>, ClientError>> {
+        Box::pin(async move {
+            let request = DescribeLogDirsRequest {
+                topics: partitions.map(by_topic),
+                ..Default::default()
+            };
 
-        self.describe_cluster().await?;
-        let reply = self.connection(broker).await?.call(&request).await?;
-        let what = format!("describing the log directories of broker {broker}");
-        check(&what, reply.error_code, None)?;
+            self.describe_cluster().await?;
+            let reply = self.connection(broker).await?.call(&request).await?;
+            let what = format!("describing the log directories of broker {broker}");
+            check(&what, reply.error_code, None)?;
 
-        Ok(reply.results.iter().map(log_dir).collect())
+            Ok(reply.results.iter().map(log_dir).collect())
+        })
     }
 
     /// The state of the controllers' quorum, as any broker answers it. The broker is asked once,

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use milena_runtime::BoxFuture;
 use milena_types::{ErrorCode, NodeId, TopicName};
 use milena_wire::Str;
 use milena_wire::messages::describe_configs_request::{
@@ -275,9 +276,14 @@ impl Client {
 
     /// All values in effect, by key. For [`Configured::Brokers`], the values that were set as
     /// defaults. A broker is asked directly.
-    pub async fn settings(&self, of: Configured<'_>) -> Result<Vec<ConfigSetting>, ClientError> {
-        let all = self.settings_with_sources(of).await?;
-        Ok(all.into_iter().map(|(setting, _)| setting).collect())
+    pub fn settings<'a>(
+        &'a self,
+        of: Configured<'a>,
+    ) -> BoxFuture<'a, Result<Vec<ConfigSetting>, ClientError>> {
+        Box::pin(async move {
+            let all = self.settings_with_sources(of).await?;
+            Ok(all.into_iter().map(|(setting, _)| setting).collect())
+        })
     }
 
     /// As [`Client::settings`], with the source of each value.

@@ -31,56 +31,58 @@ impl Client {
     /// Looks up the offset that `spec` selects in each partition. Each partition has its own
     /// result, so the offsets of the others are known even if some topic does not exist or some
     /// leader is down.
-    pub async fn partition_offsets(
-        &self,
-        partitions: &BTreeSet<TopicPartition>,
+    pub fn partition_offsets<'a>(
+        &'a self,
+        partitions: &'a BTreeSet<TopicPartition>,
         spec: OffsetSpec,
         isolation: Isolation,
-    ) -> Result<PerPartition<OffsetAt>, ClientError> {
-        let election_deadline = self.runtime.clock.now().after(ELECTION_MAX);
-        let mut retry = self.retry("listing offsets");
-        let mut remaining: Vec<TopicPartition> = partitions.iter().cloned().collect();
-        let mut found = PerPartition::new();
-        while !remaining.is_empty() {
-            let mut last_error = None;
-            match self
-                .partition_offsets_once(&remaining, spec, isolation)
-                .await
-            {
-                Err(error) => last_error = Some(error),
-                Ok(answers) => {
-                    remaining.clear();
-                    let may_elect = self.runtime.clock.now() < election_deadline;
+    ) -> BoxFuture<'a, Result<PerPartition<OffsetAt>, ClientError>> {
+        Box::pin(async move {
+            let election_deadline = self.runtime.clock.now().after(ELECTION_MAX);
+            let mut retry = self.retry("listing offsets");
+            let mut remaining: Vec<TopicPartition> = partitions.iter().cloned().collect();
+            let mut found = PerPartition::new();
+            while !remaining.is_empty() {
+                let mut last_error = None;
+                match self
+                    .partition_offsets_once(&remaining, spec, isolation)
+                    .await
+                {
+                    Err(error) => last_error = Some(error),
+                    Ok(answers) => {
+                        remaining.clear();
+                        let may_elect = self.runtime.clock.now() < election_deadline;
 
-                    for (partition, answer) in answers {
-                        match answer {
-                            Err(error) if is_transient(&error, may_elect) => {
-                                self.mark_stale(&partition.topic).await;
-                                remaining.push(partition);
-                                last_error = Some(error);
-                            }
-                            answer => {
-                                found.insert(partition, answer);
+                        for (partition, answer) in answers {
+                            match answer {
+                                Err(error) if is_transient(&error, may_elect) => {
+                                    self.mark_stale(&partition.topic).await;
+                                    remaining.push(partition);
+                                    last_error = Some(error);
+                                }
+                                answer => {
+                                    found.insert(partition, answer);
+                                }
                             }
                         }
                     }
                 }
+
+                let Some(last_error) = last_error else { break };
+                if let Err(error) = retry.after(last_error, None).await {
+                    // The retries have ended. The partitions that have an answer keep it.
+                    if found.is_empty() {
+                        return Err(error);
+                    }
+                    for partition in remaining {
+                        found.insert(partition, Err(error.clone()));
+                    }
+                    break;
+                }
             }
 
-            let Some(last_error) = last_error else { break };
-            if let Err(error) = retry.after(last_error, None).await {
-                // The retries have ended. The partitions that have an answer keep it.
-                if found.is_empty() {
-                    return Err(error);
-                }
-                for partition in remaining {
-                    found.insert(partition, Err(error.clone()));
-                }
-                break;
-            }
-        }
-
-        Ok(found)
+            Ok(found)
+        })
     }
 
     /// Like [`Client::partition_offsets`], but asks each leader once. So a partition has the error
@@ -149,52 +151,54 @@ impl Client {
     }
 
     /// Asks a leader about its partitions. Each of them gets an answer.
-    async fn ask_leader(
-        &self,
+    fn ask_leader<'a>(
+        &'a self,
         node: NodeId,
-        partitions: &[(TopicPartition, Leader)],
+        partitions: &'a [(TopicPartition, Leader)],
         spec: OffsetSpec,
         isolation: Isolation,
-    ) -> Vec<(TopicPartition, Result<OffsetAt, ClientError>)> {
-        let request = request(partitions, spec, isolation, self.config.request_timeout);
-        let attempt =
-            async { Ok::<_, ClientError>(self.connection(node).await?.call(&request).await?) };
-        let reply = match attempt.await {
-            Ok(reply) => reply,
-            Err(error) => {
-                return partitions
-                    .iter()
-                    .map(|(partition, _)| (partition.clone(), Err(error.clone())))
-                    .collect();
-            }
-        };
-
-        let mut found: BTreeMap<(&str, i32), Result<OffsetAt, i16>> = BTreeMap::new();
-        for topic in &reply.topics {
-            for result in &topic.partitions {
-                let answer = match result.error_code {
-                    0 => Ok(OffsetAt {
-                        offset: Offset(result.offset),
-                        timestamp: Timestamp(result.timestamp),
-                        leader_epoch: LeaderEpoch(result.leader_epoch),
-                    }),
-                    code => Err(code),
-                };
-                found.insert((topic.name.as_str(), result.partition_index), answer);
-            }
-        }
-
-        let mut answers = Vec::with_capacity(partitions.len());
-        for (partition, _) in partitions {
-            let PartitionIndex(index) = partition.partition;
-            let answer = match found.get(&(partition.topic.as_str(), index)) {
-                Some(Ok(offset)) => Ok(*offset),
-                Some(Err(code)) => Err(ClientError::api(what(partition), *code)),
-                None => Err(ClientError::Incomplete(what(partition))),
+    ) -> BoxFuture<'a, Vec<(TopicPartition, Result<OffsetAt, ClientError>)>> {
+        Box::pin(async move {
+            let request = request(partitions, spec, isolation, self.config.request_timeout);
+            let attempt =
+                async { Ok::<_, ClientError>(self.connection(node).await?.call(&request).await?) };
+            let reply = match attempt.await {
+                Ok(reply) => reply,
+                Err(error) => {
+                    return partitions
+                        .iter()
+                        .map(|(partition, _)| (partition.clone(), Err(error.clone())))
+                        .collect();
+                }
             };
-            answers.push((partition.clone(), answer));
-        }
-        answers
+
+            let mut found: BTreeMap<(&str, i32), Result<OffsetAt, i16>> = BTreeMap::new();
+            for topic in &reply.topics {
+                for result in &topic.partitions {
+                    let answer = match result.error_code {
+                        0 => Ok(OffsetAt {
+                            offset: Offset(result.offset),
+                            timestamp: Timestamp(result.timestamp),
+                            leader_epoch: LeaderEpoch(result.leader_epoch),
+                        }),
+                        code => Err(code),
+                    };
+                    found.insert((topic.name.as_str(), result.partition_index), answer);
+                }
+            }
+
+            let mut answers = Vec::with_capacity(partitions.len());
+            for (partition, _) in partitions {
+                let PartitionIndex(index) = partition.partition;
+                let answer = match found.get(&(partition.topic.as_str(), index)) {
+                    Some(Ok(offset)) => Ok(*offset),
+                    Some(Err(code)) => Err(ClientError::api(what(partition), *code)),
+                    None => Err(ClientError::Incomplete(what(partition))),
+                };
+                answers.push((partition.clone(), answer));
+            }
+            answers
+        })
     }
 }
 

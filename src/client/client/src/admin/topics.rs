@@ -1,5 +1,6 @@
 //! Administration: creates, deletes and describes topics, and describes the cluster.
 
+use milena_runtime::BoxFuture;
 use milena_types::{ErrorCode, TopicId, TopicName};
 use milena_wire::Str;
 use milena_wire::messages::create_topics_request::{
@@ -92,47 +93,51 @@ impl Client {
 
     /// Deletes topics and returns one result per topic. If a connection breaks, the request is
     /// repeated. After an attempt that may have arrived, an unknown topic counts as deleted.
-    pub async fn delete_topics(
-        &self,
-        topics: &[TopicName],
-    ) -> Result<Vec<TopicDeleted>, ClientError> {
-        let timeout_ms = i32::try_from(self.config.request_timeout.as_millis()).unwrap_or(i32::MAX);
-        let states = topics.iter().map(|name| DeleteTopicState {
-            name: Some(Str::copy_from(name.as_str())),
-            ..DeleteTopicState::default()
-        });
+    pub fn delete_topics<'a>(
+        &'a self,
+        topics: &'a [TopicName],
+    ) -> BoxFuture<'a, Result<Vec<TopicDeleted>, ClientError>> {
+        Box::pin(async move {
+            let timeout_ms =
+                i32::try_from(self.config.request_timeout.as_millis()).unwrap_or(i32::MAX);
+            let states = topics.iter().map(|name| DeleteTopicState {
+                name: Some(Str::copy_from(name.as_str())),
+                ..DeleteTopicState::default()
+            });
 
-        // Older versions of the request carry `topic_names`, and newer ones `topics`.
-        let request = DeleteTopicsRequest {
-            topics: states.collect(),
-            topic_names: topics
-                .iter()
-                .map(|name| Str::copy_from(name.as_str()))
-                .collect(),
-            timeout_ms,
-            ..DeleteTopicsRequest::default()
-        };
-
-        let mut retry = self.retry_change("deleting topics");
-        let mut may_be_duplicate = false;
-        loop {
-            let error = match self.call_any(&request).await {
-                Ok(reply) => {
-                    let topics = &reply.responses;
-                    let transient = topics
-                        .iter()
-                        .find(|topic| is_transient_deletion(topic.error_code));
-                    let Some(failed) = transient else {
-                        let results = topics.iter().map(|topic| deleted(topic, may_be_duplicate));
-                        return Ok(results.collect());
-                    };
-                    ClientError::api("deleting topics", failed.error_code)
-                }
-                Err(error) => error,
+            // Older versions of the request carry `topic_names`, and newer ones `topics`.
+            let request = DeleteTopicsRequest {
+                topics: states.collect(),
+                topic_names: topics
+                    .iter()
+                    .map(|name| Str::copy_from(name.as_str()))
+                    .collect(),
+                timeout_ms,
+                ..DeleteTopicsRequest::default()
             };
-            may_be_duplicate |= may_have_arrived(&error);
-            retry.after(error, None).await?;
-        }
+
+            let mut retry = self.retry_change("deleting topics");
+            let mut may_be_duplicate = false;
+            loop {
+                let error = match self.call_any(&request).await {
+                    Ok(reply) => {
+                        let topics = &reply.responses;
+                        let transient = topics
+                            .iter()
+                            .find(|topic| is_transient_deletion(topic.error_code));
+                        let Some(failed) = transient else {
+                            let results =
+                                topics.iter().map(|topic| deleted(topic, may_be_duplicate));
+                            return Ok(results.collect());
+                        };
+                        ClientError::api("deleting topics", failed.error_code)
+                    }
+                    Err(error) => error,
+                };
+                may_be_duplicate |= may_have_arrived(&error);
+                retry.after(error, None).await?;
+            }
+        })
     }
 
     /// All topics of the cluster.
@@ -150,28 +155,34 @@ impl Client {
         self.describe(Some(&[])).await
     }
 
-    async fn describe(&self, topics: Option<&[TopicName]>) -> Result<Cluster, ClientError> {
-        let mut retry = self.retry("asking for metadata");
-        loop {
-            let error = match self.ask_metadata(topics, false).await {
-                Ok((reply, errors)) => {
-                    let Some((topic, code)) = errors.first_key_value() else {
-                        let mut cluster = Cluster::default();
-                        cluster.learn(&reply);
-                        return Ok(cluster);
-                    };
+    fn describe<'a>(
+        &'a self,
+        topics: Option<&'a [TopicName]>,
+    ) -> BoxFuture<'a, Result<Cluster, ClientError>> {
+        Box::pin(async move {
+            let mut retry = self.retry("asking for metadata");
+            loop {
+                let error = match self.ask_metadata(topics, false).await {
+                    Ok((reply, errors)) => {
+                        let Some((topic, code)) = errors.first_key_value() else {
+                            let mut cluster = Cluster::default();
+                            cluster.learn(&reply);
+                            return Ok(cluster);
+                        };
 
-                    // Kafka counts an unknown topic as retriable, but here it is the answer.
-                    let error = ClientError::api(format!("describing topic {topic}"), code.code());
-                    if *code == ErrorCode::UnknownTopicOrPartition {
-                        return Err(error);
+                        // Kafka counts an unknown topic as retriable, but here it is the answer.
+                        let error =
+                            ClientError::api(format!("describing topic {topic}"), code.code());
+                        if *code == ErrorCode::UnknownTopicOrPartition {
+                            return Err(error);
+                        }
+                        error
                     }
-                    error
-                }
-                Err(error) => error,
-            };
-            retry.after(error, None).await?;
-        }
+                    Err(error) => error,
+                };
+                retry.after(error, None).await?;
+            }
+        })
     }
 }
 

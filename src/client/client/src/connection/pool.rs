@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use milena_rpc::{RpcClient, RpcConfig, RpcError};
 use milena_runtime::sync::Mutex;
-use milena_runtime::{Runtime, Shared};
+use milena_runtime::{BoxFuture, Runtime, Shared};
 use milena_types::Instant;
 
 use super::backoff::backoff;
@@ -54,48 +54,50 @@ impl Pool {
     }
 
     /// The connection to `address` for `purpose`, which is opened if there is no working one.
-    pub(crate) async fn get(
-        &self,
-        address: &HostPort,
+    pub(crate) fn get<'a>(
+        &'a self,
+        address: &'a HostPort,
         purpose: Purpose,
-    ) -> Result<RpcClient, RpcError> {
-        let key = (address.clone(), purpose);
-        let slot = self
-            .slots
-            .with(|slots| slots.entry(key).or_default().clone())
-            .await;
+    ) -> BoxFuture<'a, Result<RpcClient, RpcError>> {
+        Box::pin(async move {
+            let key = (address.clone(), purpose);
+            let slot = self
+                .slots
+                .with(|slots| slots.entry(key).or_default().clone())
+                .await;
 
-        let mut slot = slot.lock().await;
-        if let Some(connection) = &slot.connection
-            && connection.broken().is_none()
-        {
-            return Ok(connection.clone());
-        }
-
-        // A connection that broke counts as a failure, so the next one waits for the backoff.
-        if slot.connection.take().is_some() {
-            self.failed(&mut slot);
-        }
-
-        self.runtime.sleep_until(slot.not_before).await;
-        let config = RpcConfig {
-            connect_timeout: self.config.connect_timeout,
-            request_timeout: self.config.request_timeout,
-            lane: self.config.lane,
-            ..RpcConfig::new(&self.config.client_id)
-        };
-
-        match self.security.connect(&self.runtime, address, config).await {
-            Ok(connection) => {
-                slot.failures = 0;
-                slot.connection = Some(connection.clone());
-                Ok(connection)
+            let mut slot = slot.lock().await;
+            if let Some(connection) = &slot.connection
+                && connection.broken().is_none()
+            {
+                return Ok(connection.clone());
             }
-            Err(error) => {
+
+            // A connection that broke counts as a failure, so the next one waits for the backoff.
+            if slot.connection.take().is_some() {
                 self.failed(&mut slot);
-                Err(error)
             }
-        }
+
+            self.runtime.sleep_until(slot.not_before).await;
+            let config = RpcConfig {
+                connect_timeout: self.config.connect_timeout,
+                request_timeout: self.config.request_timeout,
+                lane: self.config.lane,
+                ..RpcConfig::new(&self.config.client_id)
+            };
+
+            match self.security.connect(&self.runtime, address, config).await {
+                Ok(connection) => {
+                    slot.failures = 0;
+                    slot.connection = Some(connection.clone());
+                    Ok(connection)
+                }
+                Err(error) => {
+                    self.failed(&mut slot);
+                    Err(error)
+                }
+            }
+        })
     }
 
     fn failed(&self, slot: &mut Slot) {

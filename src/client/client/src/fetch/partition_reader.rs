@@ -7,6 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use milena_batch::{Batch, Codecs, Limits, Record, read_end_marker};
 use milena_probe::always;
+use milena_runtime::BoxFuture;
 use milena_types::{
     HighWatermark, Isolation, LastStableOffset, LeaderEpoch, LogStartOffset, NodeId, Offset,
     PartitionIndex, ProducerId, Timestamp, TopicName, TopicPartition,
@@ -97,28 +98,30 @@ pub struct OffsetAt {
 
 impl Client {
     /// Looks up the offset that `spec` selects.
-    pub async fn list_offsets(
-        &self,
-        topic: &TopicName,
+    pub fn list_offsets<'a>(
+        &'a self,
+        topic: &'a TopicName,
         partition: PartitionIndex,
         spec: OffsetSpec,
         isolation: Isolation,
-    ) -> Result<OffsetAt, ClientError> {
-        let topic_partition = TopicPartition {
-            topic: topic.clone(),
-            partition,
-        };
+    ) -> BoxFuture<'a, Result<OffsetAt, ClientError>> {
+        Box::pin(async move {
+            let topic_partition = TopicPartition {
+                topic: topic.clone(),
+                partition,
+            };
 
-        let mut retry = self.retry(format!("listing offsets of {topic_partition}"));
-        loop {
-            match self
-                .list_offsets_once(&topic_partition, spec, isolation)
-                .await
-            {
-                Ok(found) => return Ok(found),
-                Err(error) => retry.after(error, Some(topic)).await?,
+            let mut retry = self.retry(format!("listing offsets of {topic_partition}"));
+            loop {
+                match self
+                    .list_offsets_once(&topic_partition, spec, isolation)
+                    .await
+                {
+                    Ok(found) => return Ok(found),
+                    Err(error) => retry.after(error, Some(topic)).await?,
+                }
             }
-        }
+        })
     }
 
     async fn list_offsets_once(

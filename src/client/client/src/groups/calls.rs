@@ -55,13 +55,10 @@ impl Client {
     pub(crate) async fn ask_coordinators<T: Send>(
         &self,
         mut retry: Retry<'_>,
-        groups: &[impl AsRef<str>],
+        groups: &[String],
         ask: impl Fn(GroupBatch) -> PendingAnswers<T> + Send + Sync,
     ) -> Result<Answers<T>, ClientError> {
-        let mut remaining: BTreeSet<String> = groups
-            .iter()
-            .map(|group| group.as_ref().to_owned())
-            .collect();
+        let mut remaining: BTreeSet<String> = groups.iter().cloned().collect();
         let mut answers = Answers {
             by_group: BTreeMap::new(),
             repeated: BTreeSet::new(),
@@ -122,7 +119,7 @@ impl Client {
         what: &str,
         ask: impl Fn(RpcClient) -> BoxFuture<'static, Result<T, ClientError>> + Send + Sync,
     ) -> Result<T, ClientError> {
-        let groups = [group];
+        let groups = [group.to_owned()];
         let answers = self.ask_coordinators(self.retry_change(what), &groups, |batch| {
             let answer = ask(batch.connection);
             Box::pin(async move {
@@ -139,7 +136,7 @@ impl Client {
     async fn ask_batches<T: Send>(
         &self,
         coordinators: &Coordinators,
-        ask: &(impl Fn(GroupBatch) -> PendingAnswers<T> + Send + Sync),
+        ask: &(dyn Fn(GroupBatch) -> PendingAnswers<T> + Send + Sync),
     ) -> PerGroup<T> {
         let mut batches: Vec<BoxFuture<'_, PerGroup<T>>> = Vec::new();
         for (coordinator, groups) in coordinators.values() {
@@ -154,7 +151,7 @@ impl Client {
         &self,
         coordinator: &Coordinator,
         groups: &[String],
-        ask: &(impl Fn(GroupBatch) -> PendingAnswers<T> + Send + Sync),
+        ask: &(dyn Fn(GroupBatch) -> PendingAnswers<T> + Send + Sync),
     ) -> PerGroup<T> {
         let attempt = async {
             let connection = self.coordinator_connection(coordinator).await?;
@@ -182,6 +179,14 @@ impl Client {
 
         answers
     }
+}
+
+/// Lets a generic method hand its work to one that is compiled only once.
+pub(crate) fn owned_ids(groups: &[impl AsRef<str>]) -> Vec<String> {
+    groups
+        .iter()
+        .map(|group| group.as_ref().to_owned())
+        .collect()
 }
 
 /// The error for a group that a response leaves out.

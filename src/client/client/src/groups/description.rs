@@ -2,6 +2,7 @@
 
 use bytes::{Buf, Bytes};
 use milena_rpc::RpcError;
+use milena_runtime::BoxFuture;
 use milena_types::{ErrorCode, NodeId, PartitionIndex, TopicName, TopicPartition};
 use milena_wire::messages::consumer_group_describe_request::ConsumerGroupDescribeRequest;
 use milena_wire::messages::consumer_group_describe_response as consumer;
@@ -12,7 +13,7 @@ use milena_wire::messages::share_group_describe_request::ShareGroupDescribeReque
 use milena_wire::messages::share_group_describe_response as share;
 use milena_wire::{Message, Str, decode_prefix};
 
-use super::calls::PerGroup;
+use super::calls::{PerGroup, owned_ids};
 use super::{GroupState, GroupType, check};
 use crate::{Client, ClientError};
 
@@ -65,101 +66,114 @@ impl Client {
         &self,
         groups: &[impl AsRef<str>],
     ) -> Result<PerGroup<GroupDescription>, ClientError> {
-        let retry = self.retry("describing groups");
-        let answers = self.ask_coordinators(retry, groups, |batch| {
-            Box::pin(async move {
-                let request = DescribeGroupsRequest {
-                    groups: batch.ids(),
-                    ..Default::default()
-                };
-                let reply = batch.connection.call(&request).await?;
+        self.describe_groups_by_id(&owned_ids(groups)).await
+    }
 
-                let mut described = PerGroup::new();
-                for group in &reply.groups {
-                    described.insert(
-                        group.group_id.to_string(),
-                        of_classic(group, batch.coordinator),
-                    );
-                }
-                Ok(described)
-            })
-        });
-        let mut all = answers.await?.by_group;
+    fn describe_groups_by_id<'a>(
+        &'a self,
+        groups: &'a [String],
+    ) -> BoxFuture<'a, Result<PerGroup<GroupDescription>, ClientError>> {
+        Box::pin(async move {
+            let retry = self.retry("describing groups");
+            let answers = self.ask_coordinators(retry, groups, |batch| {
+                Box::pin(async move {
+                    let request = DescribeGroupsRequest {
+                        groups: batch.ids(),
+                        ..Default::default()
+                    };
+                    let reply = batch.connection.call(&request).await?;
 
-        // Each type of group has a request of its own, which reports the other types as missing.
-        let consumers = self.describe_consumer_groups(&missing(&all)).await?;
-        all.extend(consumers);
+                    let mut described = PerGroup::new();
+                    for group in &reply.groups {
+                        described.insert(
+                            group.group_id.to_string(),
+                            of_classic(group, batch.coordinator),
+                        );
+                    }
+                    Ok(described)
+                })
+            });
+            let mut all = answers.await?.by_group;
 
-        let streams = self.describe_streams_groups(&missing(&all)).await?;
-        for (id, description) in streams {
-            all.insert(id, description.map(|description| description.group));
-        }
+            // Each type of group has a request of its own, which reports the other types as missing.
+            let consumers = self.describe_consumer_groups(&missing(&all)).await?;
+            all.extend(consumers);
 
-        let shares = self.describe_share_groups(&missing(&all)).await?;
-        all.extend(shares);
+            let streams = self.describe_streams_groups(&missing(&all)).await?;
+            for (id, description) in streams {
+                all.insert(id, description.map(|description| description.group));
+            }
 
-        Ok(all)
+            let shares = self.describe_share_groups(&missing(&all)).await?;
+            all.extend(shares);
+
+            Ok(all)
+        })
     }
 
     /// Describes groups of the type `Consumer`, which DescribeGroups reports as missing.
-    async fn describe_consumer_groups(
-        &self,
-        groups: &[String],
-    ) -> Result<PerGroup<GroupDescription>, ClientError> {
-        let retry = self.retry("describing groups");
-        let answers = self.ask_coordinators(retry, groups, |batch| {
-            Box::pin(async move {
-                let request = ConsumerGroupDescribeRequest {
-                    group_ids: batch.ids(),
-                    ..Default::default()
-                };
+    fn describe_consumer_groups<'a>(
+        &'a self,
+        groups: &'a [String],
+    ) -> BoxFuture<'a, Result<PerGroup<GroupDescription>, ClientError>> {
+        Box::pin(async move {
+            let retry = self.retry("describing groups");
+            let answers = self.ask_coordinators(retry, groups, |batch| {
+                Box::pin(async move {
+                    let request = ConsumerGroupDescribeRequest {
+                        group_ids: batch.ids(),
+                        ..Default::default()
+                    };
 
-                let reply = match batch.connection.call(&request).await {
-                    Err(RpcError::Unsupported { .. }) => return Ok(none_found(&batch.groups)),
-                    reply => reply?,
-                };
+                    let reply = match batch.connection.call(&request).await {
+                        Err(RpcError::Unsupported { .. }) => return Ok(none_found(&batch.groups)),
+                        reply => reply?,
+                    };
 
-                let mut described = PerGroup::new();
-                for group in &reply.groups {
-                    described.insert(
-                        group.group_id.to_string(),
-                        of_consumer(group, batch.coordinator),
-                    );
-                }
-                Ok(described)
-            })
-        });
-        Ok(answers.await?.by_group)
+                    let mut described = PerGroup::new();
+                    for group in &reply.groups {
+                        described.insert(
+                            group.group_id.to_string(),
+                            of_consumer(group, batch.coordinator),
+                        );
+                    }
+                    Ok(described)
+                })
+            });
+            Ok(answers.await?.by_group)
+        })
     }
 
-    async fn describe_share_groups(
-        &self,
-        groups: &[String],
-    ) -> Result<PerGroup<GroupDescription>, ClientError> {
-        let retry = self.retry("describing groups");
-        let answers = self.ask_coordinators(retry, groups, |batch| {
-            Box::pin(async move {
-                let request = ShareGroupDescribeRequest {
-                    group_ids: batch.ids(),
-                    ..Default::default()
-                };
+    fn describe_share_groups<'a>(
+        &'a self,
+        groups: &'a [String],
+    ) -> BoxFuture<'a, Result<PerGroup<GroupDescription>, ClientError>> {
+        Box::pin(async move {
+            let retry = self.retry("describing groups");
+            let answers = self.ask_coordinators(retry, groups, |batch| {
+                Box::pin(async move {
+                    let request = ShareGroupDescribeRequest {
+                        group_ids: batch.ids(),
+                        ..Default::default()
+                    };
 
-                let reply = match batch.connection.call(&request).await {
-                    Err(RpcError::Unsupported { .. }) => return Ok(none_found(&batch.groups)),
-                    reply => reply?,
-                };
+                    let reply = match batch.connection.call(&request).await {
+                        Err(RpcError::Unsupported { .. }) => return Ok(none_found(&batch.groups)),
+                        reply => reply?,
+                    };
 
-                let mut described = PerGroup::new();
-                for group in &reply.groups {
-                    described.insert(
-                        group.group_id.to_string(),
-                        of_share(group, batch.coordinator),
-                    );
-                }
-                Ok(described)
-            })
-        });
-        Ok(answers.await?.by_group)
+                    let mut described = PerGroup::new();
+                    for group in &reply.groups {
+                        described.insert(
+                            group.group_id.to_string(),
+                            of_share(group, batch.coordinator),
+                        );
+                    }
+                    Ok(described)
+                })
+            });
+            Ok(answers.await?.by_group)
+        })
     }
 }
 

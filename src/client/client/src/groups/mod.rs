@@ -21,6 +21,7 @@ use milena_wire::messages::list_groups_request::ListGroupsRequest;
 use milena_wire::messages::list_groups_response::ListedGroup;
 
 use self::calls::{PerGroup, answer_for_only_group};
+use crate::groups::calls::owned_ids;
 use crate::{Client, ClientError};
 
 /// The first version of LeaveGroup with a reason (KIP-800).
@@ -164,31 +165,33 @@ pub enum MemberRef {
 
 impl Client {
     /// Lists the groups of all brokers, sorted by id.
-    pub async fn list_groups(
-        &self,
-        filter: &GroupFilter,
-    ) -> Result<Vec<GroupListing>, ClientError> {
-        let request = ListGroupsRequest {
-            states_filter: filter
-                .states
-                .iter()
-                .map(|state| Str::from(state.name()))
-                .collect(),
-            types_filter: filter
-                .types
-                .iter()
-                .map(|kind| Str::from(kind.name()))
-                .collect(),
-            ..ListGroupsRequest::default()
-        };
+    pub fn list_groups<'a>(
+        &'a self,
+        filter: &'a GroupFilter,
+    ) -> BoxFuture<'a, Result<Vec<GroupListing>, ClientError>> {
+        Box::pin(async move {
+            let request = ListGroupsRequest {
+                states_filter: filter
+                    .states
+                    .iter()
+                    .map(|state| Str::from(state.name()))
+                    .collect(),
+                types_filter: filter
+                    .types
+                    .iter()
+                    .map(|kind| Str::from(kind.name()))
+                    .collect(),
+                ..ListGroupsRequest::default()
+            };
 
-        let mut retry = self.retry("listing groups");
-        loop {
-            match self.list_groups_once(&request).await {
-                Ok(groups) => return Ok(groups),
-                Err(error) => retry.after(error, None).await?,
+            let mut retry = self.retry("listing groups");
+            loop {
+                match self.list_groups_once(&request).await {
+                    Ok(groups) => return Ok(groups),
+                    Err(error) => retry.after(error, None).await?,
+                }
             }
-        }
+        })
     }
 
     async fn list_groups_once(
@@ -231,35 +234,43 @@ impl Client {
         &self,
         groups: &[impl AsRef<str>],
     ) -> Result<PerGroup<()>, ClientError> {
-        let retry = self.retry_change("deleting groups");
-        let answers = self.ask_coordinators(retry, groups, |batch| {
-            Box::pin(async move {
-                let request = DeleteGroupsRequest {
-                    groups_names: batch.ids(),
-                    ..Default::default()
-                };
-                let reply = batch.connection.call(&request).await?;
+        self.delete_groups_by_id(&owned_ids(groups)).await
+    }
 
-                let mut results = PerGroup::new();
-                for result in &reply.results {
-                    let what = || format!("deleting group {:?}", &*result.group_id);
-                    let deleted = check(what, result.error_code, result.error_message.as_ref());
-                    results.insert(result.group_id.to_string(), deleted);
+    fn delete_groups_by_id<'a>(
+        &'a self,
+        groups: &'a [String],
+    ) -> BoxFuture<'a, Result<PerGroup<()>, ClientError>> {
+        Box::pin(async move {
+            let retry = self.retry_change("deleting groups");
+            let answers = self.ask_coordinators(retry, groups, |batch| {
+                Box::pin(async move {
+                    let request = DeleteGroupsRequest {
+                        groups_names: batch.ids(),
+                        ..Default::default()
+                    };
+                    let reply = batch.connection.call(&request).await?;
+
+                    let mut results = PerGroup::new();
+                    for result in &reply.results {
+                        let what = || format!("deleting group {:?}", &*result.group_id);
+                        let deleted = check(what, result.error_code, result.error_message.as_ref());
+                        results.insert(result.group_id.to_string(), deleted);
+                    }
+                    Ok(results)
+                })
+            });
+
+            let mut answers = answers.await?;
+            for (group, result) in &mut answers.by_group {
+                let is_missing = matches!(result, Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound));
+                if is_missing && answers.repeated.contains(group) {
+                    *result = Ok(());
                 }
-                Ok(results)
-            })
-        });
-
-        let mut answers = answers.await?;
-        for (group, result) in &mut answers.by_group {
-            let is_missing =
-                matches!(result, Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound));
-            if is_missing && answers.repeated.contains(group) {
-                *result = Ok(());
             }
-        }
 
-        Ok(answers.by_group)
+            Ok(answers.by_group)
+        })
     }
 
     /// Removes `members` from `group`, and returns those that were refused. A consumer that still

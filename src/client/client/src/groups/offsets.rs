@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use milena_runtime::BoxFuture;
 use milena_types::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, TopicName, TopicPartition};
 use milena_wire::Str;
 use milena_wire::messages::offset_commit_request::{
@@ -14,7 +15,7 @@ use milena_wire::messages::offset_delete_request::{
 use milena_wire::messages::offset_fetch_request::{OffsetFetchRequest, OffsetFetchRequestGroup};
 use milena_wire::messages::offset_fetch_response::{OffsetFetchResponse, OffsetFetchResponseGroup};
 
-use super::calls::{GroupBatch, PerGroup};
+use super::calls::{GroupBatch, PerGroup, owned_ids};
 use super::check;
 use crate::{Client, ClientError};
 
@@ -60,9 +61,19 @@ impl Client {
         &self,
         groups: &[impl AsRef<str>],
     ) -> Result<PerGroup<CommittedOffsets>, ClientError> {
-        let retry = self.retry("fetching committed offsets");
-        let answers = self.ask_coordinators(retry, groups, |batch| Box::pin(fetch_batch(batch)));
-        Ok(answers.await?.by_group)
+        self.committed_offsets_by_id(&owned_ids(groups)).await
+    }
+
+    fn committed_offsets_by_id<'a>(
+        &'a self,
+        groups: &'a [String],
+    ) -> BoxFuture<'a, Result<PerGroup<CommittedOffsets>, ClientError>> {
+        Box::pin(async move {
+            let retry = self.retry("fetching committed offsets");
+            let answers =
+                self.ask_coordinators(retry, groups, |batch| Box::pin(fetch_batch(batch)));
+            Ok(answers.await?.by_group)
+        })
     }
 
     /// Commits `offsets` for a group without members, which is created if it does not exist.
@@ -80,135 +91,143 @@ impl Client {
 
     /// Commits `offsets` as the member with this id and epoch. Returns the partitions that were
     /// refused.
-    pub(crate) async fn commit_as(
-        &self,
-        group: &str,
-        member: (&str, i32),
-        offsets: &CommittedOffsets,
-    ) -> Result<Vec<(TopicPartition, ClientError)>, ClientError> {
-        let offsets: Vec<(&TopicPartition, &CommittedOffset)> = offsets.iter().collect();
-        let mut refused = Vec::new();
-        for offsets in offsets.chunks(PARTITIONS_PER_REQUEST) {
-            let request = commit_request(group, member, offsets);
-            let what = format!("committing offsets of group {group:?}");
-            let answer = self.ask_coordinator(group, &what, |connection| {
-                let request = request.clone();
-                let what = what.clone();
-                Box::pin(async move {
-                    let version = connection
-                        .versions()
-                        .pick_up_to::<OffsetCommitRequest>(LAST_WITH_NAMES)?;
-                    let reply = connection.call_at(version, &request).await?;
+    pub(crate) fn commit_as<'a>(
+        &'a self,
+        group: &'a str,
+        member: (&'a str, i32),
+        offsets: &'a CommittedOffsets,
+    ) -> BoxFuture<'a, Result<Vec<(TopicPartition, ClientError)>, ClientError>> {
+        Box::pin(async move {
+            let offsets: Vec<(&TopicPartition, &CommittedOffset)> = offsets.iter().collect();
+            let mut refused = Vec::new();
+            for offsets in offsets.chunks(PARTITIONS_PER_REQUEST) {
+                let request = commit_request(group, member, offsets);
+                let what = format!("committing offsets of group {group:?}");
+                let answer = self.ask_coordinator(group, &what, |connection| {
+                    let request = request.clone();
+                    let what = what.clone();
+                    Box::pin(async move {
+                        let version = connection
+                            .versions()
+                            .pick_up_to::<OffsetCommitRequest>(LAST_WITH_NAMES)?;
+                        let reply = connection.call_at(version, &request).await?;
 
-                    let mut refused = Vec::new();
-                    for topic in &reply.topics {
-                        for result in &topic.partitions {
-                            let refusal = refusal(
-                                &what,
-                                &topic.name,
-                                result.partition_index,
-                                result.error_code,
-                            )?;
-                            refused.extend(refusal);
+                        let mut refused = Vec::new();
+                        for topic in &reply.topics {
+                            for result in &topic.partitions {
+                                let refusal = refusal(
+                                    &what,
+                                    &topic.name,
+                                    result.partition_index,
+                                    result.error_code,
+                                )?;
+                                refused.extend(refusal);
+                            }
                         }
-                    }
-                    Ok(refused)
-                })
-            });
-            refused.extend(answer.await?);
-        }
+                        Ok(refused)
+                    })
+                });
+                refused.extend(answer.await?);
+            }
 
-        Ok(refused)
+            Ok(refused)
+        })
     }
 
     /// Deletes the committed offsets of `partitions`. Returns those that were refused, with
     /// `GROUP_SUBSCRIBED_TO_TOPIC` if members of the group read the topic. It is no error if there
     /// is no committed offset. Needs Apache Kafka 2.4 or newer.
-    pub async fn delete_offsets(
-        &self,
-        group: &str,
-        partitions: &BTreeSet<TopicPartition>,
-    ) -> Result<Vec<(TopicPartition, ClientError)>, ClientError> {
-        let partitions: Vec<&TopicPartition> = partitions.iter().collect();
-        let mut refused = Vec::new();
-        for partitions in partitions.chunks(PARTITIONS_PER_REQUEST) {
-            let request = delete_request(group, partitions);
-            let what = format!("deleting offsets of group {group:?}");
-            let answer = self.ask_coordinator(group, &what, |connection| {
-                let request = request.clone();
-                let what = what.clone();
-                Box::pin(async move {
-                    let reply = connection.call(&request).await?;
-                    check(|| what.clone(), reply.error_code, None)?;
+    pub fn delete_offsets<'a>(
+        &'a self,
+        group: &'a str,
+        partitions: &'a BTreeSet<TopicPartition>,
+    ) -> BoxFuture<'a, Result<Vec<(TopicPartition, ClientError)>, ClientError>> {
+        Box::pin(async move {
+            let partitions: Vec<&TopicPartition> = partitions.iter().collect();
+            let mut refused = Vec::new();
+            for partitions in partitions.chunks(PARTITIONS_PER_REQUEST) {
+                let request = delete_request(group, partitions);
+                let what = format!("deleting offsets of group {group:?}");
+                let answer = self.ask_coordinator(group, &what, |connection| {
+                    let request = request.clone();
+                    let what = what.clone();
+                    Box::pin(async move {
+                        let reply = connection.call(&request).await?;
+                        check(|| what.clone(), reply.error_code, None)?;
 
-                    let mut refused = Vec::new();
-                    for topic in &reply.topics {
-                        for result in &topic.partitions {
-                            let refusal = refusal(
-                                &what,
-                                &topic.name,
-                                result.partition_index,
-                                result.error_code,
-                            )?;
-                            refused.extend(refusal);
+                        let mut refused = Vec::new();
+                        for topic in &reply.topics {
+                            for result in &topic.partitions {
+                                let refusal = refusal(
+                                    &what,
+                                    &topic.name,
+                                    result.partition_index,
+                                    result.error_code,
+                                )?;
+                                refused.extend(refusal);
+                            }
                         }
-                    }
-                    Ok(refused)
-                })
-            });
-            refused.extend(answer.await?);
-        }
+                        Ok(refused)
+                    })
+                });
+                refused.extend(answer.await?);
+            }
 
-        Ok(refused)
+            Ok(refused)
+        })
     }
 }
 
 /// Fetches all committed offsets of the groups in a batch, with one request if the broker supports
 /// that.
-async fn fetch_batch(batch: GroupBatch) -> Result<PerGroup<CommittedOffsets>, ClientError> {
-    let connection = &batch.connection;
-    let version = connection
-        .versions()
-        .pick_up_to::<OffsetFetchRequest>(LAST_WITH_NAMES)?;
+fn fetch_batch(
+    batch: GroupBatch,
+) -> BoxFuture<'static, Result<PerGroup<CommittedOffsets>, ClientError>> {
+    Box::pin(async move {
+        let connection = &batch.connection;
+        let version = connection
+            .versions()
+            .pick_up_to::<OffsetFetchRequest>(LAST_WITH_NAMES)?;
 
-    if version >= SEVERAL_GROUPS_SINCE {
-        let groups = batch
-            .ids()
-            .into_iter()
-            .map(|group_id| OffsetFetchRequestGroup {
-                group_id,
+        if version >= SEVERAL_GROUPS_SINCE {
+            let groups = batch
+                .ids()
+                .into_iter()
+                .map(|group_id| OffsetFetchRequestGroup {
+                    group_id,
+                    topics: None,
+                    ..Default::default()
+                });
+            let request = OffsetFetchRequest {
+                groups: groups.collect(),
+                ..Default::default()
+            };
+            let reply = connection.call_at(version, &request).await?;
+
+            let mut found = PerGroup::new();
+            for group in &reply.groups {
+                found.insert(group.group_id.to_string(), of_group(group));
+            }
+            return Ok(found);
+        }
+
+        let mut pending = Vec::with_capacity(batch.groups.len());
+        for group in &batch.groups {
+            let request = OffsetFetchRequest {
+                group_id: Str::copy_from(group),
                 topics: None,
                 ..Default::default()
-            });
-        let request = OffsetFetchRequest {
-            groups: groups.collect(),
-            ..Default::default()
-        };
-        let reply = connection.call_at(version, &request).await?;
+            };
+            pending.push((group, connection.start(version, &request).await?));
+        }
 
         let mut found = PerGroup::new();
-        for group in &reply.groups {
-            found.insert(group.group_id.to_string(), of_group(group));
+        for (group, reply) in pending {
+            found.insert(group.clone(), of_single_group(group, &reply.await?));
         }
-        return Ok(found);
-    }
 
-    let mut pending = Vec::with_capacity(batch.groups.len());
-    for group in &batch.groups {
-        let request = OffsetFetchRequest {
-            group_id: Str::copy_from(group),
-            topics: None,
-            ..Default::default()
-        };
-        pending.push((group, connection.start(version, &request).await?));
-    }
-
-    let mut found = PerGroup::new();
-    for (group, reply) in pending {
-        found.insert(group.clone(), of_single_group(group, &reply.await?));
-    }
-
-    Ok(found)
+        Ok(found)
+    })
 }
 
 fn of_group(group: &OffsetFetchResponseGroup) -> Result<CommittedOffsets, ClientError> {

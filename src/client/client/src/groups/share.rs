@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use milena_runtime::BoxFuture;
 use milena_types::{ErrorCode, Offset, PartitionIndex, TopicName, TopicPartition};
 use milena_wire::Str;
 use milena_wire::messages::alter_share_group_offsets_request::{
@@ -16,7 +17,7 @@ use milena_wire::messages::describe_share_group_offsets_request::{
 };
 use milena_wire::messages::describe_share_group_offsets_response::DescribeShareGroupOffsetsResponseGroup;
 
-use super::calls::PerGroup;
+use super::calls::{PerGroup, owned_ids};
 use super::check;
 use crate::{Client, ClientError};
 
@@ -39,64 +40,75 @@ impl Client {
         &self,
         groups: &[impl AsRef<str>],
     ) -> Result<PerGroup<ShareOffsets>, ClientError> {
-        let retry = self.retry("fetching the offsets of share groups");
-        let answers = self.ask_coordinators(retry, groups, |batch| {
-            Box::pin(async move {
-                let all_topics = |group_id| DescribeShareGroupOffsetsRequestGroup {
-                    group_id,
-                    topics: None,
-                    ..Default::default()
-                };
-                let request = DescribeShareGroupOffsetsRequest {
-                    groups: batch.ids().into_iter().map(all_topics).collect(),
-                    ..Default::default()
-                };
-                let reply = batch.connection.call(&request).await?;
+        self.share_offsets_by_id(&owned_ids(groups)).await
+    }
 
-                let mut found = PerGroup::new();
-                for group in &reply.groups {
-                    found.insert(group.group_id.to_string(), of_group(group));
-                }
-                Ok(found)
-            })
-        });
-        Ok(answers.await?.by_group)
+    fn share_offsets_by_id<'a>(
+        &'a self,
+        groups: &'a [String],
+    ) -> BoxFuture<'a, Result<PerGroup<ShareOffsets>, ClientError>> {
+        Box::pin(async move {
+            let retry = self.retry("fetching the offsets of share groups");
+            let answers = self.ask_coordinators(retry, groups, |batch| {
+                Box::pin(async move {
+                    let all_topics = |group_id| DescribeShareGroupOffsetsRequestGroup {
+                        group_id,
+                        topics: None,
+                        ..Default::default()
+                    };
+                    let request = DescribeShareGroupOffsetsRequest {
+                        groups: batch.ids().into_iter().map(all_topics).collect(),
+                        ..Default::default()
+                    };
+                    let reply = batch.connection.call(&request).await?;
+
+                    let mut found = PerGroup::new();
+                    for group in &reply.groups {
+                        found.insert(group.group_id.to_string(), of_group(group));
+                    }
+                    Ok(found)
+                })
+            });
+            Ok(answers.await?.by_group)
+        })
     }
 
     /// Sets the start offsets of a share group without members, which is created if it does not
     /// exist. All records from there on are delivered again. Returns the partitions that were
     /// refused. Fails with `NON_EMPTY_GROUP` if the group has members.
-    pub async fn alter_share_offsets(
-        &self,
-        group: &str,
-        offsets: &BTreeMap<TopicPartition, Offset>,
-    ) -> Result<Vec<(TopicPartition, ClientError)>, ClientError> {
-        let request = alter_request(group, offsets);
-        let what = format!("altering the offsets of share group {group:?}");
+    pub fn alter_share_offsets<'a>(
+        &'a self,
+        group: &'a str,
+        offsets: &'a BTreeMap<TopicPartition, Offset>,
+    ) -> BoxFuture<'a, Result<Vec<(TopicPartition, ClientError)>, ClientError>> {
+        Box::pin(async move {
+            let request = alter_request(group, offsets);
+            let what = format!("altering the offsets of share group {group:?}");
 
-        let answer = self.ask_coordinator(group, &what, |connection| {
-            let request = request.clone();
-            let what = what.clone();
-            Box::pin(async move {
-                let reply = connection.call(&request).await?;
-                let message = reply.error_message.as_ref();
-                check(|| what.clone(), reply.error_code, message)?;
+            let answer = self.ask_coordinator(group, &what, |connection| {
+                let request = request.clone();
+                let what = what.clone();
+                Box::pin(async move {
+                    let reply = connection.call(&request).await?;
+                    let message = reply.error_message.as_ref();
+                    check(|| what.clone(), reply.error_code, message)?;
 
-                let mut refused = Vec::new();
-                for topic in &reply.responses {
-                    for result in &topic.partitions {
-                        let message = result.error_message.as_ref();
-                        let checked = check(|| what.clone(), result.error_code, message);
-                        if let Some((topic, error)) = refusal(&topic.topic_name, checked)? {
-                            let partition = PartitionIndex(result.partition_index);
-                            refused.push((TopicPartition { topic, partition }, error));
+                    let mut refused = Vec::new();
+                    for topic in &reply.responses {
+                        for result in &topic.partitions {
+                            let message = result.error_message.as_ref();
+                            let checked = check(|| what.clone(), result.error_code, message);
+                            if let Some((topic, error)) = refusal(&topic.topic_name, checked)? {
+                                let partition = PartitionIndex(result.partition_index);
+                                refused.push((TopicPartition { topic, partition }, error));
+                            }
                         }
                     }
-                }
-                Ok(refused)
-            })
-        });
-        answer.await
+                    Ok(refused)
+                })
+            });
+            answer.await
+        })
     }
 
     /// Makes a share group without members forget `topics`. Returns those that were refused.

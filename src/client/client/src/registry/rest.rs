@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use milena_http::{HttpClient, Method, Url, encode};
-use milena_runtime::Runtime;
+use milena_runtime::{BoxFuture, Runtime};
 use milena_schema::{Dependency, MAX_DEPENDENCIES, MAX_TOTAL_BYTES};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -297,69 +297,71 @@ impl Registry {
     }
 
     /// Fetches what `source` refers to, in the context of `subject`, and parses it.
-    pub async fn parse(
-        &self,
-        subject: &str,
-        source: &SchemaSource,
-    ) -> Result<Schema, RegistryError> {
-        /// A schema whose references are being fetched.
-        struct Open {
-            subject: String,
-            /// The references that were not looked at yet.
-            references: std::vec::IntoIter<Reference>,
-            /// `None` for `source` itself.
-            dependency: Option<Dependency>,
-        }
-
-        let mut dependencies = Vec::new();
-        let mut seen = BTreeSet::new();
-        let mut bytes = 0;
-
-        // The search is depth-first, so that each dependency comes after those that it refers to.
-        let mut stack = vec![Open {
-            subject: subject.to_owned(),
-            references: source.references.clone().into_iter(),
-            dependency: None,
-        }];
-        while let Some(open) = stack.last_mut() {
-            // Each name is fetched once, even if several schemas refer to it.
-            let unseen = open
-                .references
-                .find(|reference| seen.insert(reference.name.clone()));
-            let Some(reference) = unseen else {
-                // All that this schema refers to is in `dependencies` now, so it follows them.
-                dependencies.extend(open.dependency.take());
-                stack.pop();
-                continue;
-            };
-
-            let subject = in_context_of(&open.subject, &reference.subject);
-            let target = format!(
-                "/subjects/{}/versions/{}?deleted=true",
-                encode(&subject),
-                reference.version
-            );
-            let found: SchemaSource = self.get(&target).await?;
-
-            bytes += found.text.len();
-            if seen.len() > MAX_DEPENDENCIES || bytes > MAX_TOTAL_BYTES {
-                let limit = format!("{MAX_DEPENDENCIES} schemas or {MAX_TOTAL_BYTES} bytes");
-                return Err(RegistryError::Schema(format!(
-                    "its references exceed the limit of {limit}"
-                )));
+    pub fn parse<'a>(
+        &'a self,
+        subject: &'a str,
+        source: &'a SchemaSource,
+    ) -> BoxFuture<'a, Result<Schema, RegistryError>> {
+        Box::pin(async move {
+            /// A schema whose references are being fetched.
+            struct Open {
+                subject: String,
+                /// The references that were not looked at yet.
+                references: std::vec::IntoIter<Reference>,
+                /// `None` for `source` itself.
+                dependency: Option<Dependency>,
             }
 
-            stack.push(Open {
-                subject,
-                references: found.references.into_iter(),
-                dependency: Some(Dependency {
-                    name: reference.name,
-                    text: found.text,
-                }),
-            });
-        }
+            let mut dependencies = Vec::new();
+            let mut seen = BTreeSet::new();
+            let mut bytes = 0;
 
-        Schema::parse(source.format, &source.text, &dependencies).map_err(RegistryError::schema)
+            // The search is depth-first, so that each dependency comes after those that it refers to.
+            let mut stack = vec![Open {
+                subject: subject.to_owned(),
+                references: source.references.clone().into_iter(),
+                dependency: None,
+            }];
+            while let Some(open) = stack.last_mut() {
+                // Each name is fetched once, even if several schemas refer to it.
+                let unseen = open
+                    .references
+                    .find(|reference| seen.insert(reference.name.clone()));
+                let Some(reference) = unseen else {
+                    // All that this schema refers to is in `dependencies` now, so it follows them.
+                    dependencies.extend(open.dependency.take());
+                    stack.pop();
+                    continue;
+                };
+
+                let subject = in_context_of(&open.subject, &reference.subject);
+                let target = format!(
+                    "/subjects/{}/versions/{}?deleted=true",
+                    encode(&subject),
+                    reference.version
+                );
+                let found: SchemaSource = self.get(&target).await?;
+
+                bytes += found.text.len();
+                if seen.len() > MAX_DEPENDENCIES || bytes > MAX_TOTAL_BYTES {
+                    let limit = format!("{MAX_DEPENDENCIES} schemas or {MAX_TOTAL_BYTES} bytes");
+                    return Err(RegistryError::Schema(format!(
+                        "its references exceed the limit of {limit}"
+                    )));
+                }
+
+                stack.push(Open {
+                    subject,
+                    references: found.references.into_iter(),
+                    dependency: Some(Dependency {
+                        name: reference.name,
+                        text: found.text,
+                    }),
+                });
+            }
+
+            Schema::parse(source.format, &source.text, &dependencies).map_err(RegistryError::schema)
+        })
     }
 
     async fn get<T: DeserializeOwned>(&self, target: &str) -> Result<T, RegistryError> {
@@ -400,28 +402,40 @@ impl Registry {
         target: &str,
         body: Option<Bytes>,
     ) -> Result<T, RegistryError> {
-        #[derive(Deserialize)]
-        struct Refusal {
-            error_code: i32,
-            message: String,
-        }
+        let answer = self.exchange(method, target, body).await?;
+        serde_json::from_slice(&answer).map_err(|error| RegistryError::Answer(error.to_string()))
+    }
 
-        let body = body.map(|body| (MEDIA_TYPE, body));
-        let response = self.http.send(method, target, body).await?;
-        if response.status().is_success() {
-            return serde_json::from_slice(response.body())
-                .map_err(|error| RegistryError::Answer(error.to_string()));
-        }
+    /// The body of a successful answer.
+    fn exchange<'a>(
+        &'a self,
+        method: Method,
+        target: &'a str,
+        body: Option<Bytes>,
+    ) -> BoxFuture<'a, Result<Bytes, RegistryError>> {
+        Box::pin(async move {
+            #[derive(Deserialize)]
+            struct Refusal {
+                error_code: i32,
+                message: String,
+            }
 
-        let status = response.status().as_u16();
-        let refusal = serde_json::from_slice(response.body()).unwrap_or_else(|_| Refusal {
-            error_code: status.into(),
-            message: format!("{} answers {}", self.http.url(), response.status()),
-        });
-        Err(RegistryError::Refused {
-            status,
-            code: refusal.error_code,
-            message: refusal.message,
+            let body = body.map(|body| (MEDIA_TYPE, body));
+            let response = self.http.send(method, target, body).await?;
+            if response.status().is_success() {
+                return Ok(response.into_body());
+            }
+
+            let status = response.status().as_u16();
+            let refusal = serde_json::from_slice(response.body()).unwrap_or_else(|_| Refusal {
+                error_code: status.into(),
+                message: format!("{} answers {}", self.http.url(), response.status()),
+            });
+            Err(RegistryError::Refused {
+                status,
+                code: refusal.error_code,
+                message: refusal.message,
+            })
         })
     }
 }

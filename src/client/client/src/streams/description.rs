@@ -3,11 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use milena_rpc::RpcError;
+use milena_runtime::BoxFuture;
 use milena_types::{ErrorCode, NodeId, TopicName, TopicPartition};
 use milena_wire::messages::streams_group_describe_request::StreamsGroupDescribeRequest;
 use milena_wire::messages::streams_group_describe_response::{self as described, DescribedGroup};
 
 use super::{InternalTopic, StreamsTopology, Subtopology, Tasks};
+use crate::groups::calls::owned_ids;
 use crate::groups::check;
 use crate::groups::description::{address, none_found, not_found, sorted, what};
 use crate::{
@@ -48,45 +50,55 @@ impl Client {
         &self,
         groups: &[impl AsRef<str>],
     ) -> Result<PerGroup<StreamsGroupDescription>, ClientError> {
-        let answers = self.ask_coordinators(self.retry("describing groups"), groups, |batch| {
-            Box::pin(async move {
-                let request = StreamsGroupDescribeRequest {
-                    group_ids: batch.ids(),
-                    ..Default::default()
-                };
+        self.describe_streams_groups_by_id(&owned_ids(groups)).await
+    }
 
-                let reply = match batch.connection.call(&request).await {
-                    Err(RpcError::Unsupported { .. }) => return Ok(none_found(&batch.groups)),
-                    reply => reply?,
-                };
+    fn describe_streams_groups_by_id<'a>(
+        &'a self,
+        groups: &'a [String],
+    ) -> BoxFuture<'a, Result<PerGroup<StreamsGroupDescription>, ClientError>> {
+        Box::pin(async move {
+            let answers = self.ask_coordinators(self.retry("describing groups"), groups, |batch| {
+                Box::pin(async move {
+                    let request = StreamsGroupDescribeRequest {
+                        group_ids: batch.ids(),
+                        ..Default::default()
+                    };
 
-                let mut described = PerGroup::new();
-                for group in &reply.groups {
-                    described.insert(group.group_id.to_string(), read(group, batch.coordinator));
-                }
-                Ok(described)
-            })
-        });
-        let mut all = answers.await?.by_group;
+                    let reply = match batch.connection.call(&request).await {
+                        Err(RpcError::Unsupported { .. }) => return Ok(none_found(&batch.groups)),
+                        reply => reply?,
+                    };
 
-        // Which partitions a task reads depends on how many its topics have.
-        let mut topics = BTreeSet::<TopicName>::new();
-        for group in all.values().flatten() {
-            topics.extend(group.topology.values().flat_map(inputs));
-        }
-        if !topics.is_empty() {
-            let mut retry = self.retry("describing groups");
-            let names = Vec::from_iter(topics.clone());
-            while let Err(error) = self.ask_metadata(Some(&names), false).await {
-                retry.after(error, None).await?;
+                    let mut described = PerGroup::new();
+                    for group in &reply.groups {
+                        described
+                            .insert(group.group_id.to_string(), read(group, batch.coordinator));
+                    }
+                    Ok(described)
+                })
+            });
+            let mut all = answers.await?.by_group;
+
+            // Which partitions a task reads depends on how many its topics have.
+            let mut topics = BTreeSet::<TopicName>::new();
+            for group in all.values().flatten() {
+                topics.extend(group.topology.values().flat_map(inputs));
             }
-        }
+            if !topics.is_empty() {
+                let mut retry = self.retry("describing groups");
+                let names = Vec::from_iter(topics.clone());
+                while let Err(error) = self.ask_metadata(Some(&names), false).await {
+                    retry.after(error, None).await?;
+                }
+            }
 
-        let (counts, _) = self.partition_counts(&topics).await;
-        for group in all.values_mut().flatten() {
-            group.add_partitions(&counts);
-        }
-        Ok(all)
+            let (counts, _) = self.partition_counts(&topics).await;
+            for group in all.values_mut().flatten() {
+                group.add_partitions(&counts);
+            }
+            Ok(all)
+        })
     }
 }
 

@@ -91,31 +91,33 @@ pub struct TransactionDescription {
 
 impl Client {
     /// Lists the transactional ids of all brokers, sorted.
-    pub async fn list_transactions(
-        &self,
-        filter: &TransactionFilter,
-    ) -> Result<Vec<TransactionListing>, ClientError> {
-        let request = ListTransactionsRequest {
-            state_filters: filter
-                .states
-                .iter()
-                .map(|state| Str::from(state.name()))
-                .collect(),
-            producer_id_filters: filter.producer_ids.iter().map(|id| id.get()).collect(),
-            duration_filter: filter
-                .older_than
-                .map_or(-1, |age| i64::try_from(age.as_millis()).unwrap_or(i64::MAX)),
-            transactional_id_pattern: filter.pattern.as_deref().map(Str::copy_from),
-            ..Default::default()
-        };
+    pub fn list_transactions<'a>(
+        &'a self,
+        filter: &'a TransactionFilter,
+    ) -> BoxFuture<'a, Result<Vec<TransactionListing>, ClientError>> {
+        Box::pin(async move {
+            let request = ListTransactionsRequest {
+                state_filters: filter
+                    .states
+                    .iter()
+                    .map(|state| Str::from(state.name()))
+                    .collect(),
+                producer_id_filters: filter.producer_ids.iter().map(|id| id.get()).collect(),
+                duration_filter: filter
+                    .older_than
+                    .map_or(-1, |age| i64::try_from(age.as_millis()).unwrap_or(i64::MAX)),
+                transactional_id_pattern: filter.pattern.as_deref().map(Str::copy_from),
+                ..Default::default()
+            };
 
-        let mut retry = self.retry("listing transactions");
-        loop {
-            match self.list_transactions_once(&request).await {
-                Ok(listed) => return Ok(listed),
-                Err(error) => retry.after(error, None).await?,
+            let mut retry = self.retry("listing transactions");
+            loop {
+                match self.list_transactions_once(&request).await {
+                    Ok(listed) => return Ok(listed),
+                    Err(error) => retry.after(error, None).await?,
+                }
             }
-        }
+        })
     }
 
     async fn list_transactions_once(
@@ -158,48 +160,50 @@ impl Client {
 
     /// Describes a transactional id. Fails with `TRANSACTIONAL_ID_NOT_FOUND` if it is unknown or
     /// has expired.
-    pub async fn describe_transaction(
-        &self,
-        id: &str,
-    ) -> Result<TransactionDescription, ClientError> {
-        let request = DescribeTransactionsRequest {
-            transactional_ids: vec![Str::copy_from(id)],
-            ..Default::default()
-        };
-
-        let mut link = Link::new(self, id);
-        let reply = link.call("describing the transaction", i16::MAX, &request, |reply| {
-            Some(reply.transaction_states.first()?.error_code)
-        });
-
-        // The call has succeeded only if the reply has a first entry.
-        let found = reply.await?.transaction_states.swap_remove(0);
-
-        let mut partitions = BTreeSet::new();
-        for described in &found.topics {
-            let Ok(topic) = TopicName::new(&described.topic) else {
-                continue;
+    pub fn describe_transaction<'a>(
+        &'a self,
+        id: &'a str,
+    ) -> BoxFuture<'a, Result<TransactionDescription, ClientError>> {
+        Box::pin(async move {
+            let request = DescribeTransactionsRequest {
+                transactional_ids: vec![Str::copy_from(id)],
+                ..Default::default()
             };
 
-            partitions.extend(described.partitions.iter().map(|index| TopicPartition {
-                topic: topic.clone(),
-                partition: PartitionIndex(*index),
-            }));
-        }
+            let mut link = Link::new(self, id);
+            let reply = link.call("describing the transaction", i16::MAX, &request, |reply| {
+                Some(reply.transaction_states.first()?.error_code)
+            });
 
-        let timeout_ms = u64::try_from(found.transaction_timeout_ms).unwrap_or_default();
-        let started_ms = found.transaction_start_time_ms;
-        Ok(TransactionDescription {
-            id: id.to_owned(),
-            state: TransactionState::from_wire(&found.transaction_state),
-            producer_id: ProducerId(found.producer_id),
-            producer_epoch: ProducerEpoch(found.producer_epoch),
-            coordinator: link
-                .coordinator
-                .map_or(NodeId::NONE, |coordinator| coordinator.node),
-            timeout: Duration::from_millis(timeout_ms),
-            started: (started_ms >= 0).then_some(Timestamp(started_ms)),
-            partitions,
+            // The call has succeeded only if the reply has a first entry.
+            let found = reply.await?.transaction_states.swap_remove(0);
+
+            let mut partitions = BTreeSet::new();
+            for described in &found.topics {
+                let Ok(topic) = TopicName::new(&described.topic) else {
+                    continue;
+                };
+
+                partitions.extend(described.partitions.iter().map(|index| TopicPartition {
+                    topic: topic.clone(),
+                    partition: PartitionIndex(*index),
+                }));
+            }
+
+            let timeout_ms = u64::try_from(found.transaction_timeout_ms).unwrap_or_default();
+            let started_ms = found.transaction_start_time_ms;
+            Ok(TransactionDescription {
+                id: id.to_owned(),
+                state: TransactionState::from_wire(&found.transaction_state),
+                producer_id: ProducerId(found.producer_id),
+                producer_epoch: ProducerEpoch(found.producer_epoch),
+                coordinator: link
+                    .coordinator
+                    .map_or(NodeId::NONE, |coordinator| coordinator.node),
+                timeout: Duration::from_millis(timeout_ms),
+                started: (started_ms >= 0).then_some(Timestamp(started_ms)),
+                partitions,
+            })
         })
     }
 

@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use milena_runtime::BoxFuture;
 use milena_types::internal_topics::TRANSACTION_STATE;
 use milena_types::{
     ErrorCode, NodeId, Offset, PartitionIndex, ProducerEpoch, ProducerId, Sequence, Timestamp,
@@ -58,19 +59,21 @@ type Producers = BTreeMap<TopicPartition, Vec<ProducerState>>;
 impl Client {
     /// The producers of each of `partitions`, according to its leader. Fails if one of them has no
     /// leader within the client's `api_timeout`.
-    pub async fn describe_producers(
-        &self,
-        partitions: &BTreeSet<TopicPartition>,
-    ) -> Result<BTreeMap<TopicPartition, Vec<ProducerState>>, ClientError> {
-        let mut found = Producers::new();
-        let all: Vec<&TopicPartition> = partitions.iter().collect();
-        for chunk in all.chunks(PARTITIONS_PER_REQUEST) {
-            let mut retry = self.retry("describing producers");
-            while let Err(error) = self.describe_producers_once(chunk, &mut found).await {
-                retry.after(error, None).await?;
+    pub fn describe_producers<'a>(
+        &'a self,
+        partitions: &'a BTreeSet<TopicPartition>,
+    ) -> BoxFuture<'a, Result<BTreeMap<TopicPartition, Vec<ProducerState>>, ClientError>> {
+        Box::pin(async move {
+            let mut found = Producers::new();
+            let all: Vec<&TopicPartition> = partitions.iter().collect();
+            for chunk in all.chunks(PARTITIONS_PER_REQUEST) {
+                let mut retry = self.retry("describing producers");
+                while let Err(error) = self.describe_producers_once(chunk, &mut found).await {
+                    retry.after(error, None).await?;
+                }
             }
-        }
-        Ok(found)
+            Ok(found)
+        })
     }
 
     async fn describe_producers_once(

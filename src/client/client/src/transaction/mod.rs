@@ -12,6 +12,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use milena_probe::reachable;
+use milena_runtime::BoxFuture;
 use milena_runtime::sync::Mutex;
 use milena_types::TopicPartition;
 
@@ -57,17 +58,19 @@ pub struct TransactionalProducer {
 impl TransactionalProducer {
     /// Takes over the transactional id: fences its earlier producer, and aborts that one's open
     /// transaction. Tries for the client's `api_timeout`.
-    pub async fn init(
+    pub fn init(
         client: &Client,
         config: TransactionConfig,
-    ) -> Result<TransactionalProducer, TransactionError> {
-        config.check()?;
-        let mut session = Session::new(client, config);
-        session.negotiate().await?;
-        session.prepare().await?;
-        Ok(TransactionalProducer {
-            client: client.clone(),
-            session: Arc::new(Mutex::new(session)),
+    ) -> BoxFuture<'_, Result<TransactionalProducer, TransactionError>> {
+        Box::pin(async move {
+            config.check()?;
+            let mut session = Session::new(client, config);
+            session.negotiate().await?;
+            session.prepare().await?;
+            Ok(TransactionalProducer {
+                client: client.clone(),
+                session: Arc::new(Mutex::new(session)),
+            })
         })
     }
 

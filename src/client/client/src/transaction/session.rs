@@ -6,6 +6,7 @@
 //! repeated, so every call may be cancelled.
 
 use milena_probe::{always, reachable};
+use milena_runtime::BoxFuture;
 use milena_types::{ErrorCode, ProducerEpoch, ProducerId, TopicPartition};
 use milena_wire::messages::add_offsets_to_txn_request::AddOffsetsToTxnRequest;
 use milena_wire::messages::add_partitions_to_txn_request::{
@@ -384,38 +385,40 @@ impl Session {
         Ok(())
     }
 
-    async fn end(&mut self, committed: bool) -> Result<(), ClientError> {
-        let (producer_id, producer_epoch) = self.identity;
-        let request = EndTxnRequest {
-            transactional_id: self.link.id.clone(),
-            producer_id: producer_id.get(),
-            producer_epoch: producer_epoch.get(),
-            committed,
-            ..Default::default()
-        };
+    fn end(&mut self, committed: bool) -> BoxFuture<'_, Result<(), ClientError>> {
+        Box::pin(async move {
+            let (producer_id, producer_epoch) = self.identity;
+            let request = EndTxnRequest {
+                transactional_id: self.link.id.clone(),
+                producer_id: producer_id.get(),
+                producer_epoch: producer_epoch.get(),
+                committed,
+                ..Default::default()
+            };
 
-        let doing = if committed {
-            "committing the transaction"
-        } else {
-            "aborting the transaction"
-        };
-        let reply = self
-            .link
-            .call(doing, self.protocol.end, &request, |reply| {
-                Some(reply.error_code)
-            })
-            .await?;
+            let doing = if committed {
+                "committing the transaction"
+            } else {
+                "aborting the transaction"
+            };
+            let reply = self
+                .link
+                .call(doing, self.protocol.end, &request, |reply| {
+                    Some(reply.error_code)
+                })
+                .await?;
 
-        // Only version 2 of the protocol returns the next epoch.
-        let next_id = ProducerId(reply.producer_id);
-        let next = (next_id, ProducerEpoch(reply.producer_epoch));
-        if next_id != ProducerId::NONE && next != self.identity {
-            self.identity = next;
-            self.stage = Stage::Unused;
-        } else {
-            self.stage = Stage::Spent;
-        }
+            // Only version 2 of the protocol returns the next epoch.
+            let next_id = ProducerId(reply.producer_id);
+            let next = (next_id, ProducerEpoch(reply.producer_epoch));
+            if next_id != ProducerId::NONE && next != self.identity {
+                self.identity = next;
+                self.stage = Stage::Unused;
+            } else {
+                self.stage = Stage::Spent;
+            }
 
-        Ok(())
+            Ok(())
+        })
     }
 }

@@ -120,61 +120,64 @@ impl RpcClient {
     }
 
     /// Connects to `host:port`, negotiates API versions, and authenticates.
-    pub async fn connect_with(
-        runtime: &Runtime,
-        host: &str,
+    pub fn connect_with<'a>(
+        runtime: &'a Runtime,
+        host: &'a str,
         port: u16,
-        config: &RpcConfig,
-    ) -> Result<RpcClient, RpcError> {
-        // Boxed, so that the future of every call that may connect does not contain a whole login.
-        let connecting: BoxFuture<'_, Result<RpcClient, RpcError>> = Box::pin(async {
-            let connected = runtime.network.connect(host, port).await;
-            let connection = connected.map_err(|error| RpcError::connect(host, port, &error))?;
-            let connection = config
-                .security
-                .encrypt(runtime, connection, host, port)
-                .await?;
+        config: &'a RpcConfig,
+    ) -> BoxFuture<'a, Result<RpcClient, RpcError>> {
+        Box::pin(async move {
+            // Boxed, so that the future of every call that may connect does not contain a whole login.
+            let connecting: BoxFuture<'_, Result<RpcClient, RpcError>> = Box::pin(async {
+                let connected = runtime.network.connect(host, port).await;
+                let connection =
+                    connected.map_err(|error| RpcError::connect(host, port, &error))?;
+                let connection = config
+                    .security
+                    .encrypt(runtime, connection, host, port)
+                    .await?;
 
-            let (queue, requests) = mpsc::channel(config.max_in_flight.max(1));
-            let state = runtime.shared(State {
-                next_correlation: 0,
-                broken: None,
-                is_established: false,
-                renewal: None,
-                throttle: Duration::ZERO,
+                let (queue, requests) = mpsc::channel(config.max_in_flight.max(1));
+                let state = runtime.shared(State {
+                    next_correlation: 0,
+                    broken: None,
+                    is_established: false,
+                    renewal: None,
+                    throttle: Duration::ZERO,
+                });
+                let task = connection_task::run(
+                    runtime.clone(),
+                    connection,
+                    requests,
+                    state.clone(),
+                    config.clone(),
+                );
+                runtime.spawn(config.lane, "rpc-client", task);
+
+                let mut client = RpcClient {
+                    queue,
+                    state,
+                    versions: Arc::new(Versions::default()),
+                    client_id: config.client_id.as_str().into(),
+                };
+                client.versions = Arc::new(client.negotiate().await?);
+
+                let renewal = config.security.log_in(runtime, &client).await?;
+                client.state.with_now(|state| {
+                    state.is_established = true;
+                    state.renewal = renewal;
+                });
+                Ok(client)
             });
-            let task = connection_task::run(
-                runtime.clone(),
-                connection,
-                requests,
-                state.clone(),
-                config.clone(),
-            );
-            runtime.spawn(config.lane, "rpc-client", task);
 
-            let mut client = RpcClient {
-                queue,
-                state,
-                versions: Arc::new(Versions::default()),
-                client_id: config.client_id.as_str().into(),
-            };
-            client.versions = Arc::new(client.negotiate().await?);
-
-            let renewal = config.security.log_in(runtime, &client).await?;
-            client.state.with_now(|state| {
-                state.is_established = true;
-                state.renewal = renewal;
-            });
-            Ok(client)
-        });
-
-        // A timeout drops only waits. The connection's task ends when `client` is dropped.
-        match runtime.timeout(config.connect_timeout, connecting).await {
-            Ok(connected) => connected,
-            Err(_) => Err(RpcError::TimedOut {
-                what: format!("connecting to {host}:{port}"),
-            }),
-        }
+            // A timeout drops only waits. The connection's task ends when `client` is dropped.
+            match runtime.timeout(config.connect_timeout, connecting).await {
+                Ok(connected) => connected,
+                Err(_) => Err(RpcError::TimedOut {
+                    what: format!("connecting to {host}:{port}"),
+                }),
+            }
+        })
     }
 
     /// The API versions that the server supports.

@@ -23,7 +23,7 @@ pub(crate) mod unexpected_files;
 use std::sync::Arc;
 
 use milena_probe::{always, reachable, sometimes};
-use milena_runtime::{Disk, Entry, EntryKind, Open, io};
+use milena_runtime::{BoxFuture, Disk, Entry, EntryKind, Open, io};
 use milena_types::{LogEndOffset, LogStartOffset, Offset, Timestamp, TopicId, Uuid};
 
 use crate::directory::submission::Writer;
@@ -128,35 +128,38 @@ impl Log {
     /// Like [`Log::open_with`], for a caller that has just read the log's `files`. A log that needs
     /// no repair is synced only before its first change. Its records are durable all the same, but
     /// other files that the caller keeps in `dir` may not be.
-    pub async fn open_lazily(
-        disk: &Arc<dyn Disk>,
-        points: &RecoveryPoints,
-        dir: &str,
+    pub fn open_lazily<'a>(
+        disk: &'a Arc<dyn Disk>,
+        points: &'a RecoveryPoints,
+        dir: &'a str,
         mut files: LogFiles,
         config: LogConfig,
         now: Timestamp,
-    ) -> Result<(Log, RecoveryReport), LogError> {
-        let config = with_holes(config, points, dir);
-        if clean::resume::resume(disk, dir, &files.entries, config.compacted).await? {
-            files.entries = list_entries(disk, dir).await?;
-        }
-
-        let local_start = points.log_starts().get(dir);
-        if remote_part::resume_restart(disk, dir, &files.entries, local_start).await? {
-            files.entries = list_entries(disk, dir).await?;
-        }
-
-        for _ in 0..READS_MAX {
-            if let Some(opened) = Log::open_once(disk, points, dir, &files, config, now).await? {
-                return Ok(opened);
+    ) -> BoxFuture<'a, Result<(Log, RecoveryReport), LogError>> {
+        Box::pin(async move {
+            let config = with_holes(config, points, dir);
+            if clean::resume::resume(disk, dir, &files.entries, config.compacted).await? {
+                files.entries = list_entries(disk, dir).await?;
             }
-            files.entries = list_entries(disk, dir).await?;
-        }
 
-        let error = io::Error::other(format!(
-            "its content changed between reads, {READS_MAX} times in a row"
-        ));
-        Err(failed(dir, "making its tail durable failed")(error))
+            let local_start = points.log_starts().get(dir);
+            if remote_part::resume_restart(disk, dir, &files.entries, local_start).await? {
+                files.entries = list_entries(disk, dir).await?;
+            }
+
+            for _ in 0..READS_MAX {
+                if let Some(opened) = Log::open_once(disk, points, dir, &files, config, now).await?
+                {
+                    return Ok(opened);
+                }
+                files.entries = list_entries(disk, dir).await?;
+            }
+
+            let error = io::Error::other(format!(
+                "its content changed between reads, {READS_MAX} times in a row"
+            ));
+            Err(failed(dir, "making its tail durable failed")(error))
+        })
     }
 
     /// One attempt of `open_lazily`. `None` if the disk lost data between two reads, because it was
