@@ -53,6 +53,10 @@ impl TierWatch {
         let _ = self.stop.send(());
         let mut audit = self.audit.await.expect("its machine never goes down");
 
+        // A `buggify!` site lets writes of the metadata time out. After a few in a row, a leader
+        // backs off for half a minute, so a long backlog would never be copied in time.
+        cluster.world.stop_buggify();
+
         let deadline = cluster.world.now() + TIMEOUT;
         let mut states = audit.look(cluster).await;
         while !states.iter().all(is_cleaned_up) && cluster.world.now() < deadline {
