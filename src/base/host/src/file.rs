@@ -1,5 +1,5 @@
 //! Open files. Operations that the page cache can serve at once run on the calling worker. Those
-//! that may wait for the disk run as blocking jobs, except for quick syncs.
+//! that may wait for the disk run as blocking jobs, except for the syncs of a task with its own thread.
 
 use std::any::Any;
 use std::fmt;
@@ -7,8 +7,8 @@ use std::fs;
 use std::io::{self, IoSlice, IoSliceMut};
 use std::os::fd::{AsFd, BorrowedFd};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::time::{Duration, Instant};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Instant;
 
 use bytes::{Buf, Bytes};
 use milena_probe::always;
@@ -17,7 +17,7 @@ use rustix::buffer::spare_capacity;
 use rustix::io::{Errno, ReadWriteFlags, pread, preadv2, pwritev, retry_on_intr};
 
 use crate::jobs::{DISK_JOBS_MAX, DiskJobs, REPEATED_SYNCS_MAX};
-use crate::quick_sync::{self, QUICK};
+use crate::own_thread;
 use crate::stalls::Stalls;
 
 /// The maximum size of a read as a blocking job, which needs an extra buffer.
@@ -29,13 +29,11 @@ const PIECES_A_WRITE_MAX: usize = 1024;
 const PROBE_STEP: usize = 64 << 10;
 /// The size of the reads that load a range into the page cache.
 const WARM_STEP: usize = 64 << 10;
-/// In place of the duration of a file's last sync: it has had none.
-const NEVER_SYNCED: u64 = u64::MAX;
 
 /// The shared state of all files of one disk.
 pub(crate) struct DiskTraits {
     pub(crate) jobs: DiskJobs,
-    /// Replies wait for the syncs of a file such as the journal, so these do not queue behind reads,
+    /// Replies wait for the syncs of a file such as the metadata log, so these do not queue behind reads,
     /// opens and large groups.
     repeated_syncs: DiskJobs,
     pub(crate) stalls: Stalls,
@@ -64,8 +62,8 @@ struct Opened {
     file: fs::File,
     path: String,
     disk: Arc<DiskTraits>,
-    /// How many microseconds the last [`HostFile::sync_alone`] took.
-    last_sync_micros: AtomicU64,
+    /// Whether [`HostFile::sync_alone`] has run as a job before.
+    was_synced_alone: AtomicBool,
 }
 
 /// The result of a non-blocking read.
@@ -81,7 +79,7 @@ impl HostFile {
             file,
             path,
             disk,
-            last_sync_micros: AtomicU64::new(NEVER_SYNCED),
+            was_synced_alone: AtomicBool::new(false),
         }))
     }
 
@@ -102,29 +100,19 @@ impl HostFile {
         rustix::fs::fdatasync(&self.0.file).map_err(|error| self.failed_to_sync(error.into()))
     }
 
-    /// Syncs this file when it is not part of a group, in the way that suits its last such sync.
+    /// Syncs this file when it is not part of a group.
     pub(crate) async fn sync_alone(&self) -> io::Result<()> {
-        let last_micros = self.0.last_sync_micros.load(Ordering::Relaxed);
-        if Duration::from_micros(last_micros) <= QUICK
-            && let Some(synced) = quick_sync::try_run(|| self.timed_sync()).await
-        {
-            return synced;
+        if own_thread::may_block() {
+            return self.sync();
         }
 
-        let jobs = match last_micros {
-            NEVER_SYNCED => &self.0.disk.jobs,
-            _ => &self.0.disk.repeated_syncs,
+        let jobs = if self.0.was_synced_alone.swap(true, Ordering::Relaxed) {
+            &self.0.disk.repeated_syncs
+        } else {
+            &self.0.disk.jobs
         };
         let file = self.clone();
-        jobs.run(move || file.timed_sync()).await
-    }
-
-    fn timed_sync(&self) -> io::Result<()> {
-        let began = Instant::now();
-        let synced = self.sync();
-        let micros = u64::try_from(began.elapsed().as_micros()).unwrap_or(NEVER_SYNCED);
-        self.0.last_sync_micros.store(micros, Ordering::Relaxed);
-        synced
+        jobs.run(move || file.sync()).await
     }
 
     /// Whether the range seems to be cached, so that sending it does not wait for the disk.
@@ -311,7 +299,7 @@ impl File for HostFile {
 
             let opened = &self.0;
             let now = Instant::now();
-            let written = if opened.disk.stalls.expected(now) {
+            let written = if opened.disk.stalls.expected(now) && !own_thread::may_block() {
                 let file = opened.clone();
                 let pieces = pieces.to_vec();
                 let job = move || file.write_all(offset, &pieces, Instant::now());
@@ -361,6 +349,8 @@ impl fmt::Debug for HostFile {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use super::*;
 
     #[test]

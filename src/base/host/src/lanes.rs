@@ -18,11 +18,10 @@ use crate::clock::SystemClock;
 use crate::entropy::SystemEntropy;
 use crate::network::TcpNetwork;
 use crate::objects::RealStores;
-use crate::quick_sync::QuickSyncs;
 use crate::signals::ShutdownSignals;
 use crate::storage::FileStorage;
 use crate::usage::UsageReader;
-use crate::{open_files, panics};
+use crate::{open_files, own_thread, panics};
 
 /// The number of blocking threads of the data lane, enough for several disks (see
 /// `jobs::DISK_JOBS_MAX`).
@@ -77,7 +76,6 @@ impl Host {
         open_files::raise_limit();
 
         let cores = || std::thread::available_parallelism().map_or(1, usize::from);
-        let quick_syncs = QuickSyncs::allow_on(data);
         let data = data
             .worker_threads(options.data_threads.unwrap_or_else(cores).max(1))
             .max_blocking_threads(DATA_BLOCKING_THREADS_MAX)
@@ -87,7 +85,6 @@ impl Host {
             .build()?;
 
         let (control, control_handle) = start_control_lane()?;
-        drop(control_handle.spawn(quick_syncs.watch(data.handle().clone())));
 
         let runtime = Runtime {
             clock: Arc::new(SystemClock::new()),
@@ -190,6 +187,11 @@ impl Tasks for Lanes {
             Lane::Control => &self.control,
         };
         Task(Box::new(Spawned(lane.spawn(Named { name, future }))))
+    }
+
+    fn spawn_for_syncs(&self, name: &'static str, future: BoxFuture<'static, ()>) -> Task {
+        let named = Box::pin(Named { name, future });
+        self.spawn(Lane::Data, name, Box::pin(own_thread::run(name, named)))
     }
 
     fn blocking(&self, job: Box<dyn FnOnce() + Send>) -> BoxFuture<'static, ()> {

@@ -18,6 +18,11 @@ pub enum Lane {
 pub trait Tasks: Send + Sync + 'static {
     /// Starts `future` on `lane`. `name` appears in messages and traces.
     fn spawn(&self, lane: Lane, name: &'static str, future: BoxFuture<'static, ()>) -> Task;
+    /// Starts a task of the data lane that mostly waits for syncs. It may get a thread of its own,
+    /// and then does nothing else while it syncs a single file.
+    fn spawn_for_syncs(&self, name: &'static str, future: BoxFuture<'static, ()>) -> Task {
+        self.spawn(Lane::Data, name, future)
+    }
     /// Runs a blocking or CPU-intensive job outside the lanes.
     fn blocking(&self, job: Box<dyn FnOnce() + Send>) -> BoxFuture<'static, ()>;
     /// Lets other ready tasks of the lane run first.

@@ -108,7 +108,12 @@ impl Committer {
             was_large: false,
             failed: None,
         };
-        drop(rt.spawn(lane, "log committer", task.run()));
+        let name = "log committer";
+        match lane {
+            Lane::Data => rt.tasks.spawn_for_syncs(name, Box::pin(task.run())),
+            Lane::Control => rt.spawn(lane, name, task.run()),
+        };
+
         Committer {
             sender,
             disk,

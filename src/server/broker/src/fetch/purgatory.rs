@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use milena_probe::{always, buggify, sometimes};
 use milena_runtime::sync::Notify;
-use milena_runtime::{Lane, Runtime, Shared, select};
+use milena_runtime::{Clock, Lane, Runtime, Shared, select};
 use milena_types::{Instant, TopicIdPartition};
 
 /// The deadline of requests that wait without one.
@@ -20,7 +20,6 @@ pub(crate) const FOREVER: Instant = Instant(u64::MAX);
 pub(crate) struct Purgatory {
     waiting: Shared<Waiting>,
     earlier_deadline: Arc<Notify>,
-    runtime: Runtime,
 }
 
 #[derive(Default)]
@@ -78,11 +77,11 @@ impl Purgatory {
         let purgatory = Purgatory {
             waiting: runtime.shared(Waiting::default()),
             earlier_deadline: Arc::new(Notify::new()),
-            runtime: runtime.clone(),
         };
         let watched = purgatory.clone();
+        let clock = runtime.clock.clone();
         runtime.spawn(Lane::Data, "purgatory", async move {
-            watched.watch_deadlines().await
+            watched.watch_deadlines(&*clock).await
         });
         purgatory
     }
@@ -146,18 +145,18 @@ impl Purgatory {
         self.waiting.with(Waiting::expire_fetches).await;
     }
 
-    async fn watch_deadlines(&self) {
+    async fn watch_deadlines(&self, clock: &dyn Clock) {
         loop {
             let Some(deadline) = self.waiting.with(|waiting| waiting.timer_at).await else {
                 self.earlier_deadline.notified().await;
                 continue;
             };
 
-            let due = self.runtime.sleep_until(deadline);
+            let due = clock.sleep_until(deadline);
             select! {
                 () = self.earlier_deadline.notified() => {}
                 () = due => {
-                    let now = self.runtime.clock.now();
+                    let now = clock.now();
                     self.waiting.with(|waiting| waiting.expire(now)).await;
                 }
             }

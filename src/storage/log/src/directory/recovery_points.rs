@@ -25,11 +25,13 @@ const NOTHING_IS_CLEAN: &str = "compacted logs are cleaned from their start agai
 
 /// The recovery points of one log directory. Clones share them; create only one per directory.
 #[derive(Clone)]
-pub struct RecoveryPoints {
+pub struct RecoveryPoints(Arc<Parts>);
+
+struct Parts {
     disk: Arc<dyn Disk>,
     state: Shared<State>,
     /// Held while the file is written.
-    writing: Arc<Mutex<()>>,
+    writing: Mutex<()>,
     log_starts: OffsetCheckpoint,
     cleaned: OffsetCheckpoint,
     deletion_queue: DeletionQueue,
@@ -70,7 +72,7 @@ pub(crate) struct PendingSyncs {
 
 impl fmt::Debug for RecoveryPoints {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "RecoveryPoints({})", self.disk.path())
+        write!(f, "RecoveryPoints({})", self.0.disk.path())
     }
 }
 
@@ -117,35 +119,35 @@ impl RecoveryPoints {
         };
 
         let otherwise = "logs start at their first segment, so deleted records may be served again";
-        Ok(RecoveryPoints {
+        Ok(RecoveryPoints(Arc::new(Parts {
             disk: disk.clone(),
             state: rt.shared(state),
-            writing: Arc::default(),
+            writing: Mutex::default(),
             log_starts: OffsetCheckpoint::load(rt, disk, LOG_STARTS, otherwise).await?,
             cleaned: OffsetCheckpoint::load(rt, disk, CLEANER_OFFSETS, NOTHING_IS_CLEAN).await?,
             deletion_queue: DeletionQueue::new(rt, disk),
             reserve: Reserve::new(rt, disk),
-        })
+        })))
     }
 
     /// The log start offsets of the directory's logs.
     pub fn log_starts(&self) -> &OffsetCheckpoint {
-        &self.log_starts
+        &self.0.log_starts
     }
 
     /// The offsets up to which the directory's compacted logs were cleaned.
     pub fn cleaned(&self) -> &OffsetCheckpoint {
-        &self.cleaned
+        &self.0.cleaned
     }
 
     /// The reserved disk space that keeps the metadata log working when the disk is full.
     pub fn reserve(&self) -> &Reserve {
-        &self.reserve
+        &self.0.reserve
     }
 
     /// The deleted files of the directory that are not removed yet.
     pub fn deletion_queue(&self) -> &DeletionQueue {
-        &self.deletion_queue
+        &self.0.deletion_queue
     }
 
     /// Call this if the previous process shut down cleanly: it wrote its marker after it had closed
@@ -179,7 +181,7 @@ impl RecoveryPoints {
         })?;
 
         // an older copy may be written at this moment
-        let _writing = self.writing.lock().await;
+        let _writing = self.0.writing.lock().await;
         let may_be_higher =
             self.enter(|state| state.written.get(dir).is_some_and(|point| *point > offset));
         if may_be_higher {
@@ -195,7 +197,7 @@ impl RecoveryPoints {
             .await
             .map_err(failed(dir, "lowering its recovery point failed"))?;
 
-        for checkpoint in [&self.log_starts, &self.cleaned] {
+        for checkpoint in [&self.0.log_starts, &self.0.cleaned] {
             checkpoint.forget(dir);
             checkpoint
                 .flush()
@@ -223,7 +225,7 @@ impl RecoveryPoints {
     /// `log.flush.offset.checkpoint.interval.ms`, and at shutdown. A failure because of a full disk
     /// is harmless, because lower values in the file are safe.
     pub async fn flush(&self) -> io::Result<()> {
-        let _writing = self.writing.lock().await;
+        let _writing = self.0.writing.lock().await;
         let is_up_to_date = self.enter(|state| {
             state.check_not_fenced()?;
             let is_written = state
@@ -253,7 +255,7 @@ impl RecoveryPoints {
     }
 
     pub(crate) fn enter<T>(&self, enter: impl FnOnce(&mut State) -> T) -> T {
-        self.state.with_now(enter)
+        self.0.state.with_now(enter)
     }
 
     /// Writes a copy of the recovery points. The caller holds `writing`.
@@ -276,7 +278,7 @@ impl RecoveryPoints {
         });
 
         let content = encode_offsets(&copy).into_bytes();
-        replace(&self.disk, RECOVERY_POINTS, content).await?;
+        replace(&self.0.disk, RECOVERY_POINTS, content).await?;
 
         self.enter(|state| {
             state.written = copy;
