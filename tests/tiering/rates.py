@@ -1,6 +1,6 @@
 """How fast readers catch up from MinIO and in how much memory, and what tiering costs producers.
 
-Usage: rates.py MILENA [reads] [writes]. It needs 10 GB of free disk.
+Usage: rates.py MILENA [reads] [writes]. It needs 10 GB of free disk, and 4 GB in /dev/shm.
 
 The readers here only count bytes and follow the offsets of batches. So they cost as little as the
 plain downloads that they are compared with.
@@ -14,9 +14,11 @@ import socket
 import statistics
 import struct
 import sys
+import tempfile
+import threading
 import time
 import urllib.parse
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
@@ -24,13 +26,18 @@ from pathlib import Path
 from stores import BUCKET, Minio, Process, Settings, TieredLab, sign, until
 
 MIB = 1 << 20
-ROUNDS = 3
+# Single rounds differ by a fifth on a virtual machine.
+ROUNDS = 9
 # A consumer's default for each partition.
 FETCH_BYTES = MIB
 # Far more than the cache, so that every round downloads all of it again.
 TOPIC_MEGABYTES = 1000
 MEMORY_MAX = 100 * MIB
-WRITE_SECONDS = 4
+WRITE_ROUNDS = 15
+WRITE_PARTITIONS = 2
+WRITE_SECONDS = 3
+# As `remote.log.manager.task.interval.ms` of the nodes.
+COPY_INTERVAL = 0.5
 # Over https no upload is hashed, and here none is either.
 SETTINGS: Settings = {"milena.remote.storage.option.aws_unsigned_payload": "true"}
 
@@ -166,37 +173,85 @@ def reads(lab: TieredLab, minio: Minio, readers: int) -> Verdicts:
     ]
 
 
+def put_file(minio: Minio, key: str, file: Path) -> None:
+    """Uploads with sendfile(2), so that nearly all the work is the store's."""
+    path = f"/{BUCKET}/{key}"
+    headers = sign("PUT", minio.address, path, "") | {"content-length": str(file.stat().st_size)}
+    with contextlib.closing(http.client.HTTPConnection(minio.address)) as connection, file.open("rb") as content:
+        connection.request("PUT", path, headers=headers)
+        connection.sock.sendfile(content)
+        if (status := connection.getresponse().status) != 200:
+            raise SystemExit(f"FAILED: PUT {path}: {status}")
+
+
+@contextlib.contextmanager
+def copied_from_outside(lab: TieredLab, minio: Minio, topic: str) -> Iterator[None]:
+    """Gives the store the work that it would have if `topic` were tiered."""
+    stop = threading.Event()
+    keys: set[str] = set()
+
+    def copy(partition: int) -> None:
+        while not stop.wait(COPY_INTERVAL):
+            closed = sorted(lab.folder.glob(f"*/{topic}-{partition}/*.log"))[:-1]
+            for segment in closed:
+                key = f"outside/{topic}-{partition}/{segment.name}"
+                if key not in keys:
+                    put_file(minio, key, segment)
+                    keys.add(key)
+
+    with ThreadPoolExecutor(WRITE_PARTITIONS) as pool:
+        copiers = [pool.submit(copy, partition) for partition in range(WRITE_PARTITIONS)]
+        try:
+            yield
+        finally:
+            stop.set()
+
+    for copier in copiers:
+        copier.result()
+    for key in keys:
+        minio.request("DELETE", key)
+
+
 def write(lab: TieredLab, minio: Minio, topic: str, is_tiered: bool) -> float:
-    """The rate of `milena bench`, in the time that the store leaves to the rest of the machine."""
+    """The rate of `milena bench`. The store shares the cores, so it gets the same uploads in both cases."""
     settings: Settings = {"remote.storage.enable": str(is_tiered).lower(), "segment.bytes": 16 * MIB}
-    lab.create_tiered(topic, 2, 1, settings)
+    lab.create_tiered(topic, WRITE_PARTITIONS, 1, settings)
 
     node_before = cpu_seconds(lab.nodes[1])
     store_before = cpu_seconds(minio.process)
-    rate = bench(lab, topic, f"--duration={WRITE_SECONDS}s")
-    node_cpu = (cpu_seconds(lab.nodes[1]) - node_before) / (rate * WRITE_SECONDS) * 1e9
-    store_share = (cpu_seconds(minio.process) - store_before) / WRITE_SECONDS / len(os.sched_getaffinity(0))
+    with contextlib.nullcontext() if is_tiered else copied_from_outside(lab, minio, topic):
+        rate = bench(lab, topic, f"--duration={WRITE_SECONDS}s")
+        node_cpu = (cpu_seconds(lab.nodes[1]) - node_before) / (rate * WRITE_SECONDS) * 1e9
+        store_share = (cpu_seconds(minio.process) - store_before) / WRITE_SECONDS / len(os.sched_getaffinity(0))
+        stored = sum(size for key, size in minio.objects().items() if f"/{topic}-" in key)
 
-    stored = sum(size for key, size in minio.objects().items() if f"/{topic}-" in key)
     copied = stored / lab.bytes_on_disk(1, topic)
     print(
         f"{topic}: {rate / 1e6:.0f} MB/s at {node_cpu:.2f} CPU s/GB; the store has used {store_share:.0%} of the "
         f"machine, and has {copied:.0%} of the log",
         flush=True,
     )
-    if is_tiered and copied < 0.5:
+    if copied < 0.5:
         raise SystemExit("FAILED: too little was copied meanwhile to tell what copies cost")
 
     lab.milena("topic", "delete", topic)
     until("its objects are deleted", lambda: not any(f"/{topic}-" in key for key in minio.objects()))
+    until("its segments are deleted", lambda: not any(lab.folder.glob(f"*/{topic}-*")))
+    os.sync()
+
+    # Its share still differs a little, since a broker uploads in parts.
     return rate / (1 - store_share)
 
 
 def writes(lab: TieredLab, minio: Minio) -> Verdicts:
     ratios = []
-    for number in range(ROUNDS):
-        plain = write(lab, minio, f"plain{number}", is_tiered=False)
-        ratios.append(write(lab, minio, f"tiered{number}", is_tiered=True) / plain)
+    for number in range(WRITE_ROUNDS):
+        order = [False, True] if number % 2 == 0 else [True, False]
+        rates = {}
+        for is_tiered in order:
+            topic = f"{'tiered' if is_tiered else 'plain'}{number}"
+            rates[is_tiered] = write(lab, minio, topic, is_tiered)
+        ratios.append(rates[True] / rates[False])
 
     ratio = statistics.median(ratios)
     return [(ratio >= 0.95, f"with tiering, producers keep {ratio:.0%} of their rate, apart from the store's CPU")]
@@ -205,12 +260,17 @@ def writes(lab: TieredLab, minio: Minio) -> Verdicts:
 def main() -> None:
     parts = sys.argv[2:] or ["reads", "writes"]
     verdicts: Verdicts = []
-    with TieredLab.temporary(sys.argv[1]) as lab:
-        minio = Minio(lab)
-        lab.one_node(minio.settings() | SETTINGS)
-        if "reads" in parts:
+    if "reads" in parts:
+        with TieredLab.temporary(sys.argv[1]) as lab:
+            minio = Minio(lab)
+            lab.one_node(minio.settings() | SETTINGS)
             verdicts += reads(lab, minio, 1) + reads(lab, minio, 50)
-        if "writes" in parts:
+
+    if "writes" in parts:
+        # A real store does not write to the broker's disk, which bounds the producers.
+        with tempfile.TemporaryDirectory(dir="/dev/shm") as objects, TieredLab.temporary(sys.argv[1]) as lab:
+            minio = Minio(lab, Path(objects))
+            lab.one_node(minio.settings() | SETTINGS)
             verdicts += writes(lab, minio)
 
     for is_met, sentence in verdicts:

@@ -65,8 +65,9 @@ def sign(method: str, host: str, path: str, query: str) -> dict[str, str]:
 class Minio:
     """A running server with the empty bucket BUCKET."""
 
-    def __init__(self, lab: Lab) -> None:
+    def __init__(self, lab: Lab, data: Path | None = None) -> None:
         self.lab = lab
+        self.data = data or lab.folder / "minio"
         self.address = lab.address("minio")
         self.start()
         self.request("PUT", "")
@@ -81,7 +82,7 @@ class Minio:
         ]
         folder = self.lab.folder
         options = ["--address", self.address, "--certs-dir", str(folder / "minio-certificates")]
-        command = ["env", *environment, minio_program(), "server", *options, str(folder / "minio")]
+        command = ["env", *environment, minio_program(), "server", *options, str(self.data)]
         self.process = self.lab.spawn("minio", command)
         until("MinIO starts", self.is_ready)
 

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use bytes::{Bytes, BytesMut};
 use milena_batch::crc32c;
 use milena_log::index::{BatchShape, IndexBuilder, encode_offsets, encode_times};
-use milena_runtime::{File, ObjectStore, Upload};
+use milena_runtime::{File, ObjectStore, Runtime, Upload};
 
 use crate::batches::BatchChain;
 use crate::error::TierError;
@@ -19,6 +19,9 @@ use crate::manifest::{Indexes, Manifest, Place, SegmentInfo};
 
 /// The size of a part. S3 requires at least 5 MiB.
 const PART_BYTES: usize = 8 << 20;
+/// Other tasks get their turn after so many bytes were read or checked. A whole part would keep the
+/// requests of producers waiting for milliseconds.
+const STEP_BYTES: usize = 256 << 10;
 /// The most bytes between two entries of the offset index. Readers load whole blocks, so a denser
 /// index would only take longer to download.
 const INDEX_INTERVAL_MAX: u32 = 32 << 10;
@@ -40,12 +43,13 @@ pub struct SegmentFiles {
 
 /// Uploads `segment`. After an error some of its objects may exist, or appear later.
 pub async fn upload(
+    runtime: &Runtime,
     store: &dyn ObjectStore,
     segment: &SegmentInfo,
     files: SegmentFiles,
 ) -> Result<(), TierError> {
     let key = &segment.key;
-    let mut parts = Parts::new(segment, files.log);
+    let mut parts = Parts::new(runtime, segment, files.log);
     upload_batches(store, &key.object(ObjectKind::Log), &mut parts).await?;
 
     parts.index.finish();
@@ -112,6 +116,7 @@ async fn write_parts(upload: &mut dyn Upload, parts: &mut Parts<'_>) -> Result<(
 
 /// Reads a segment's file in parts, and checks and indexes its batches.
 struct Parts<'a> {
+    runtime: &'a Runtime,
     file: Arc<dyn File>,
     unread: usize,
     chain: BatchChain<'a>,
@@ -123,10 +128,11 @@ struct Parts<'a> {
 }
 
 impl<'a> Parts<'a> {
-    fn new(segment: &'a SegmentInfo, file: Arc<dyn File>) -> Parts<'a> {
+    fn new(runtime: &'a Runtime, segment: &'a SegmentInfo, file: Arc<dyn File>) -> Parts<'a> {
         let start = segment.key.start;
         let interval = INDEX_INTERVAL_MAX.min(segment.size / INDEX_ENTRIES_MIN);
         Parts {
+            runtime,
             file,
             unread: segment.size as usize,
             chain: BatchChain::new(segment, Some(start)),
@@ -141,17 +147,14 @@ impl<'a> Parts<'a> {
         // is in one piece.
         let carried = self.unchecked.len();
         let part_len = self.unread.min(PART_BYTES);
-        let mut buffer = BytesMut::zeroed(carried + part_len);
-        buffer[..carried].copy_from_slice(&std::mem::take(&mut self.unchecked));
-
-        let position = u64::from(self.checked) + carried as u64;
-        let read = self.file.read_exact_at(position, &mut buffer[carried..]);
-        read.await
-            .map_err(|error| TierError::Local(error.to_string()))?;
+        let mut buffer = BytesMut::with_capacity(carried + part_len);
+        buffer.extend_from_slice(&std::mem::take(&mut self.unchecked));
+        self.fill(&mut buffer, carried + part_len).await?;
         self.unread -= part_len;
 
         let buffer = buffer.freeze();
         let mut rest = buffer.clone();
+        let mut step_start = self.checked;
         while let Some(header) = self.chain.next(&mut rest).map_err(TierError::Local)? {
             let len = header.total_len() as u32;
             self.index.batch(BatchShape {
@@ -161,6 +164,11 @@ impl<'a> Parts<'a> {
                 max_timestamp: header.max_timestamp,
             });
             self.checked += len;
+
+            if (self.checked - step_start) as usize >= STEP_BYTES {
+                step_start = self.checked;
+                self.runtime.tasks.yield_now().await;
+            }
         }
 
         let is_cut = self.unread == 0 && !rest.is_empty();
@@ -171,5 +179,20 @@ impl<'a> Parts<'a> {
 
         self.unchecked = Bytes::copy_from_slice(&rest);
         Ok(buffer.slice(carried..))
+    }
+
+    /// Reads until `buffer`, which starts at the first unchecked batch, has `len` bytes.
+    async fn fill(&self, buffer: &mut BytesMut, len: usize) -> Result<(), TierError> {
+        while buffer.len() < len {
+            let filled = buffer.len();
+            buffer.resize(len.min(filled + STEP_BYTES), 0);
+
+            let position = u64::from(self.checked) + filled as u64;
+            let read = self.file.read_exact_at(position, &mut buffer[filled..]);
+            read.await
+                .map_err(|error| TierError::Local(error.to_string()))?;
+            self.runtime.tasks.yield_now().await;
+        }
+        Ok(())
     }
 }

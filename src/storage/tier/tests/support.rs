@@ -125,7 +125,7 @@ impl Fixture {
                 leader_epochs: "0\n2\n1 0\n3 5\n".into(),
                 transactions: aborted.iter().flat_map(AbortedTxn::encode).collect(),
             };
-            upload(&*self.store, &segment, files).await
+            upload(&self.world.runtime(), &*self.store, &segment, files).await
         })?;
 
         self.chain.0.push(LogSegment {

@@ -300,7 +300,7 @@ pub(super) static KEYS: &[Key] = &[
     key(
         "milena.remote.storage.cache.bytes",
         Kind::Long,
-        Text("67108864"),
+        Text("33554432"),
         AtLeast(65536),
     )
     .supported("The most memory for what a broker has read from the object store, in bytes."),

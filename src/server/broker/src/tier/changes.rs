@@ -48,7 +48,13 @@ impl Changes {
 
         // If this leader is deposed, the next one may already have removed what it found of this
         // upload. Nobody else knows about objects that arrived after that.
-        let uploaded = milena_tier::upload(&**self.tier.store(), &info_of(segment), files).await;
+        let uploaded = milena_tier::upload(
+            &self.runtime,
+            &**self.tier.store(),
+            &info_of(segment),
+            files,
+        )
+        .await;
         if let Err(error) = uploaded {
             let sentence = self.failed(&error);
             let _ = self.delete_objects(segment).await;
@@ -68,7 +74,12 @@ impl Changes {
             return Err("another leader has given the upload up".to_owned());
         }
 
-        written?;
+        // A write that has timed out may be in the topic all the same.
+        if !is_in_state(&catalogue, segment, |state| {
+            state == SegmentState::CopyFinished
+        }) {
+            written?;
+        }
         reachable!("tier: a copy was finished");
         Ok(())
     }
