@@ -36,7 +36,6 @@ fn hook() -> Option<Rc<dyn Hook>> {
 }
 
 #[doc(hidden)]
-#[inline]
 pub fn mark(name: &'static str) {
     if let Some(hook) = hook() {
         hook.mark(name);
@@ -44,13 +43,11 @@ pub fn mark(name: &'static str) {
 }
 
 #[doc(hidden)]
-#[inline]
 pub fn fires(name: &'static str) -> bool {
     hook().is_some_and(|hook| hook.buggify(name))
 }
 
 #[doc(hidden)]
-#[inline]
 pub fn checks_expensive() -> bool {
     hook().is_some_and(|hook| hook.expensive())
 }

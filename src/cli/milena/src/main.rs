@@ -19,8 +19,8 @@ use milena_host::{Host, HostOptions};
 
 use command::{Cli, Command};
 
-/// musl's own allocator has one lock for all threads.
-#[cfg(target_env = "musl")]
+/// Much of what one thread allocates, another one frees. The allocators of glibc and musl take a lock
+/// for that.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 

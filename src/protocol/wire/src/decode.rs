@@ -77,13 +77,11 @@ impl<'a> Decoder<'a> {
     }
 
     /// The number of bytes read so far.
-    #[inline]
     pub fn position(&self) -> usize {
         self.rest.as_ptr().addr() - self.frame.as_ptr().addr()
     }
 
     /// The number of bytes left.
-    #[inline]
     pub fn remaining(&self) -> usize {
         self.rest.len()
     }
@@ -141,7 +139,6 @@ impl<'a> Decoder<'a> {
         self.error(field, DecodeProblem::Truncated { needs, has })
     }
 
-    #[inline]
     fn fixed<const N: usize>(&mut self, field: Field) -> Result<[u8; N], DecodeError> {
         match self.rest.split_first_chunk::<N>() {
             Some((bytes, rest)) => {
@@ -153,62 +150,52 @@ impl<'a> Decoder<'a> {
     }
 
     /// Decodes a `bool`. Every byte except zero is true.
-    #[inline]
     pub fn boolean(&mut self, field: Field) -> Result<bool, DecodeError> {
         Ok(self.fixed::<1>(field)?[0] != 0)
     }
 
     /// Decodes an `int8`.
-    #[inline]
     pub fn int8(&mut self, field: Field) -> Result<i8, DecodeError> {
         Ok(i8::from_be_bytes(self.fixed(field)?))
     }
 
     /// Decodes an `int16`.
-    #[inline]
     pub fn int16(&mut self, field: Field) -> Result<i16, DecodeError> {
         Ok(i16::from_be_bytes(self.fixed(field)?))
     }
 
     /// Decodes a `uint16`.
-    #[inline]
     pub fn uint16(&mut self, field: Field) -> Result<u16, DecodeError> {
         Ok(u16::from_be_bytes(self.fixed(field)?))
     }
 
     /// Decodes an `int32`.
-    #[inline]
     pub fn int32(&mut self, field: Field) -> Result<i32, DecodeError> {
         Ok(i32::from_be_bytes(self.fixed(field)?))
     }
 
     /// Decodes a `uint32`.
-    #[inline]
     pub fn uint32(&mut self, field: Field) -> Result<u32, DecodeError> {
         Ok(u32::from_be_bytes(self.fixed(field)?))
     }
 
     /// Decodes an `int64`.
-    #[inline]
     pub fn int64(&mut self, field: Field) -> Result<i64, DecodeError> {
         Ok(i64::from_be_bytes(self.fixed(field)?))
     }
 
     /// Decodes a `float64`.
-    #[inline]
     pub fn float64(&mut self, field: Field) -> Result<f64, DecodeError> {
         Ok(f64::from_be_bytes(self.fixed(field)?))
     }
 
     /// Decodes a `uuid`.
-    #[inline]
     pub fn uuid(&mut self, field: Field) -> Result<Uuid, DecodeError> {
         Ok(Uuid(self.fixed(field)?))
     }
 
     /// Decodes an unsigned varint of at most five bytes. Bits above the 32nd are dropped, as in
     /// Java.
-    #[inline(always)]
     pub fn unsigned_varint(&mut self, field: Field) -> Result<u32, DecodeError> {
         let low = |byte: u8| u32::from(byte & 0x7f);
 
@@ -265,7 +252,6 @@ impl<'a> Decoder<'a> {
     }
 
     /// Returns the next `length` bytes as a slice of the frame.
-    #[inline(always)]
     fn take(&mut self, length: usize, field: Field) -> Result<Bytes, DecodeError> {
         let Some((_, rest)) = self.rest.split_at_checked(length) else {
             return Err(self.truncated(length, field));
@@ -277,7 +263,6 @@ impl<'a> Decoder<'a> {
 
     /// Decodes the length of a string: 16 bits, or compact, which is a varint of the length plus
     /// one. `None` means null.
-    #[inline(always)]
     fn short_length(&mut self, compact: bool, field: Field) -> Result<Option<usize>, DecodeError> {
         if compact {
             return self.compact_length(field);
@@ -286,7 +271,6 @@ impl<'a> Decoder<'a> {
     }
 
     /// Decodes the length of bytes, records or an array: 32 bits, or compact. `None` means null.
-    #[inline(always)]
     fn long_length(&mut self, compact: bool, field: Field) -> Result<Option<usize>, DecodeError> {
         if compact {
             return self.compact_length(field);
@@ -294,7 +278,6 @@ impl<'a> Decoder<'a> {
         Ok(usize::try_from(self.int32(field)?).ok())
     }
 
-    #[inline(always)]
     fn compact_length(&mut self, field: Field) -> Result<Option<usize>, DecodeError> {
         Ok((self.unsigned_varint(field)? as usize).checked_sub(1))
     }
@@ -344,7 +327,6 @@ impl<'a> Decoder<'a> {
     }
 
     /// Decodes nullable `bytes`.
-    #[inline(always)]
     pub fn nullable_bytes(
         &mut self,
         compact: bool,
@@ -357,7 +339,6 @@ impl<'a> Decoder<'a> {
     }
 
     /// Decodes `bytes`.
-    #[inline(always)]
     pub fn bytes(&mut self, compact: bool, field: Field) -> Result<Bytes, DecodeError> {
         match self.long_length(compact, field)? {
             Some(length) => self.take(length, field),
@@ -366,7 +347,6 @@ impl<'a> Decoder<'a> {
     }
 
     /// Decodes nullable `records`.
-    #[inline(always)]
     pub fn nullable_records(
         &mut self,
         compact: bool,
@@ -376,7 +356,6 @@ impl<'a> Decoder<'a> {
     }
 
     /// Decodes `records`.
-    #[inline(always)]
     pub fn records(&mut self, compact: bool, field: Field) -> Result<Records, DecodeError> {
         Ok(Records::from(self.bytes(compact, field)?))
     }
@@ -408,7 +387,6 @@ impl<'a> Decoder<'a> {
     }
 
     /// Decodes a nullable array. `read` decodes one element.
-    #[inline]
     pub fn nullable_array<T>(
         &mut self,
         compact: bool,
@@ -422,7 +400,6 @@ impl<'a> Decoder<'a> {
     }
 
     /// Decodes an array. `read` decodes one element.
-    #[inline]
     pub fn array<T>(
         &mut self,
         compact: bool,
@@ -452,7 +429,6 @@ impl<'a> Decoder<'a> {
     }
 
     /// Decodes a nullable array of numbers with `N` bytes each. `read` converts the bytes of one.
-    #[inline]
     pub fn nullable_numbers<T, const N: usize>(
         &mut self,
         compact: bool,
@@ -466,7 +442,6 @@ impl<'a> Decoder<'a> {
     }
 
     /// Decodes an array of numbers with `N` bytes each. `read` converts the bytes of one.
-    #[inline]
     pub fn numbers<T, const N: usize>(
         &mut self,
         compact: bool,
@@ -479,7 +454,6 @@ impl<'a> Decoder<'a> {
         }
     }
 
-    #[inline]
     fn numbers_of<T, const N: usize>(
         &mut self,
         length: usize,
@@ -497,7 +471,6 @@ impl<'a> Decoder<'a> {
     }
 
     /// Checks the length of an array and charges its memory to the budget.
-    #[inline]
     fn check_array<T>(&mut self, length: usize, field: Field) -> Result<(), DecodeError> {
         let limit = self.remaining().min(ARRAY_LENGTH_MAX);
         if length > limit {
@@ -512,7 +485,6 @@ impl<'a> Decoder<'a> {
     }
 
     /// Charges `bytes` to the budget.
-    #[inline]
     fn charge(&mut self, bytes: usize, field: Field) -> Result<(), DecodeError> {
         let Some(left) = self.budget.checked_sub(bytes) else {
             let problem = DecodeProblem::Budget {
@@ -526,14 +498,12 @@ impl<'a> Decoder<'a> {
     }
 
     /// Decodes the tagged fields of a struct that defines none.
-    #[inline(always)]
     pub fn unknown_tags(&mut self, field: Field) -> Result<UnknownTags, DecodeError> {
         self.tags(field, |_, _| Ok(false))
     }
 
     /// Decodes the tagged fields of a struct. `known` decodes a field if it knows the tag and then
     /// returns true; otherwise it must read nothing. Unknown fields are returned in their order.
-    #[inline(always)]
     pub fn tags(
         &mut self,
         field: Field,

@@ -146,7 +146,6 @@ impl Encoder {
     }
 
     /// Notes the error code of a response or of one of its parts, for metrics. Encodes nothing.
-    #[inline]
     pub fn note_error(&mut self, code: i16) {
         if code != 0 {
             self.errors.push(code);
@@ -171,7 +170,6 @@ impl Encoder {
 
     /// Checks that a field that this version lacks has its default value, so that no information is
     /// lost.
-    #[inline]
     pub fn absent(&self, is_default: bool, field: Field) -> Result<(), EncodeError> {
         if is_default {
             Ok(())
@@ -181,7 +179,6 @@ impl Encoder {
     }
 
     /// Checks that there are no unknown tagged fields, because this version has no tags.
-    #[inline]
     pub fn no_tags(&self, unknown: &[TaggedField], field: Field) -> Result<(), EncodeError> {
         if unknown.is_empty() {
             Ok(())
@@ -191,7 +188,6 @@ impl Encoder {
     }
 
     /// Returns the value, or an error if it is null, which this version does not allow.
-    #[inline]
     pub fn not_null<'a, T>(
         &self,
         value: &'a Option<T>,
@@ -203,61 +199,51 @@ impl Encoder {
     }
 
     /// Encodes a `bool`.
-    #[inline]
     pub fn boolean(&mut self, value: bool) {
         self.buffer.push(u8::from(value));
     }
 
     /// Encodes an `int8`.
-    #[inline]
     pub fn int8(&mut self, value: i8) {
         self.buffer.extend_from_slice(&value.to_be_bytes());
     }
 
     /// Encodes an `int16`.
-    #[inline]
     pub fn int16(&mut self, value: i16) {
         self.buffer.extend_from_slice(&value.to_be_bytes());
     }
 
     /// Encodes a `uint16`.
-    #[inline]
     pub fn uint16(&mut self, value: u16) {
         self.buffer.extend_from_slice(&value.to_be_bytes());
     }
 
     /// Encodes an `int32`.
-    #[inline]
     pub fn int32(&mut self, value: i32) {
         self.buffer.extend_from_slice(&value.to_be_bytes());
     }
 
     /// Encodes a `uint32`.
-    #[inline]
     pub fn uint32(&mut self, value: u32) {
         self.buffer.extend_from_slice(&value.to_be_bytes());
     }
 
     /// Encodes an `int64`.
-    #[inline]
     pub fn int64(&mut self, value: i64) {
         self.buffer.extend_from_slice(&value.to_be_bytes());
     }
 
     /// Encodes a `float64`.
-    #[inline]
     pub fn float64(&mut self, value: f64) {
         self.buffer.extend_from_slice(&value.to_be_bytes());
     }
 
     /// Encodes a `uuid`.
-    #[inline]
     pub fn uuid(&mut self, value: Uuid) {
         self.buffer.extend_from_slice(&value.0);
     }
 
     /// Encodes an unsigned varint.
-    #[inline(always)]
     pub fn unsigned_varint(&mut self, value: u32) {
         // The seven bits at `shift`, with the flag that another byte follows.
         let more = |shift: u32| (value >> shift) as u8 | 0x80;
@@ -296,7 +282,6 @@ impl Encoder {
     }
 
     /// Encodes consecutive numbers with at most `MAX` bytes in total.
-    #[inline]
     pub fn fixed<const MAX: usize>(&mut self, write: impl FnOnce(&mut Fixed<'_, MAX>)) {
         let start = self.buffer.len();
         self.buffer.extend_from_slice(&[0; MAX]);
@@ -312,7 +297,6 @@ impl Encoder {
     }
 
     /// Encodes the length that stands for null: -1, or zero if lengths are compact.
-    #[inline]
     fn null_length(&mut self, compact: bool) {
         if compact {
             self.buffer.push(0)
@@ -323,7 +307,6 @@ impl Encoder {
 
     /// Encodes the length of bytes, records or an array: 32 bits, or compact, which is a varint of
     /// the length plus one.
-    #[inline(always)]
     fn long_length(
         &mut self,
         compact: bool,
@@ -364,7 +347,6 @@ impl Encoder {
     }
 
     /// Encodes a nullable `string`.
-    #[inline]
     pub fn nullable_string(
         &mut self,
         compact: bool,
@@ -380,7 +362,6 @@ impl Encoder {
     }
 
     /// Encodes a `string`.
-    #[inline]
     pub fn string(&mut self, compact: bool, value: &Str, field: Field) -> Result<(), EncodeError> {
         let bytes = value.as_bytes();
         if bytes.len() > STRING_BYTES_MAX {
@@ -398,7 +379,6 @@ impl Encoder {
     }
 
     /// Encodes nullable `bytes`.
-    #[inline]
     pub fn nullable_bytes(
         &mut self,
         compact: bool,
@@ -415,7 +395,6 @@ impl Encoder {
     }
 
     /// Encodes `bytes`.
-    #[inline]
     pub fn bytes(&mut self, compact: bool, value: &Bytes, field: Field) -> Result<(), EncodeError> {
         self.long_length(compact, value.len(), field)?;
         self.buffer.extend_from_slice(value);
@@ -423,7 +402,6 @@ impl Encoder {
     }
 
     /// Encodes nullable `records`.
-    #[inline(always)]
     pub fn nullable_records(
         &mut self,
         compact: bool,
@@ -440,7 +418,6 @@ impl Encoder {
     }
 
     /// Encodes `records`: the length, then the pieces by reference.
-    #[inline(always)]
     pub fn records(
         &mut self,
         compact: bool,
@@ -465,7 +442,6 @@ impl Encoder {
         Ok(())
     }
 
-    #[inline(always)]
     fn record_bytes(&mut self, bytes: &Bytes) {
         if bytes.len() <= COPIED_BYTES_MAX {
             self.buffer.extend_from_slice(bytes);
@@ -486,7 +462,6 @@ impl Encoder {
     }
 
     /// Inserts `piece` of `len` bytes at the current position.
-    #[inline(always)]
     fn insert_piece(&mut self, len: usize, piece: Piece) {
         if self.referenced.len() == self.referenced.capacity() {
             self.referenced.reserve(REFERENCED_INITIAL);
@@ -532,7 +507,6 @@ impl Encoder {
     }
 
     /// Encodes a nullable array. `write` encodes one element.
-    #[inline]
     pub fn nullable_array<T>(
         &mut self,
         compact: bool,
@@ -550,7 +524,6 @@ impl Encoder {
     }
 
     /// Encodes an array. `write` encodes one element.
-    #[inline]
     pub fn array<T>(
         &mut self,
         compact: bool,
@@ -573,7 +546,6 @@ impl Encoder {
     }
 
     /// Reserves space for expected bytes, so that the buffer does not grow in many steps.
-    #[inline]
     fn reserve(&mut self, bytes: usize) {
         if bytes > self.buffer.capacity() - self.buffer.len() {
             self.buffer.reserve(bytes.min(ROOM_BYTES_MAX));
@@ -581,7 +553,6 @@ impl Encoder {
     }
 
     /// Encodes a nullable array of numbers. `bytes_of` converts one.
-    #[inline]
     pub fn nullable_numbers<T: Copy, const N: usize>(
         &mut self,
         compact: bool,
@@ -599,7 +570,6 @@ impl Encoder {
     }
 
     /// Encodes an array of numbers. `bytes_of` converts one.
-    #[inline]
     pub fn numbers<T: Copy, const N: usize>(
         &mut self,
         compact: bool,
@@ -637,7 +607,6 @@ impl Encoder {
     }
 
     /// Encodes the tagged fields of a struct that defines none.
-    #[inline]
     pub fn unknown_tags(
         &mut self,
         unknown: &[TaggedField],
@@ -660,20 +629,17 @@ pub struct Fixed<'a, const MAX: usize> {
 }
 
 impl<const MAX: usize> Fixed<'_, MAX> {
-    #[inline]
     fn put<const N: usize>(&mut self, bytes: [u8; N]) {
         self.out[self.len..self.len + N].copy_from_slice(&bytes);
         self.len += N;
     }
 
     /// Encodes a `bool`.
-    #[inline]
     pub fn boolean(&mut self, value: bool) {
         self.put([u8::from(value)]);
     }
 
     /// Encodes a `uuid`.
-    #[inline]
     pub fn uuid(&mut self, value: Uuid) {
         self.put(value.0);
     }
@@ -684,7 +650,6 @@ macro_rules! fixed_numbers {
         impl<const MAX: usize> Fixed<'_, MAX> {
             $(
                 #[doc = $words]
-                #[inline]
                 pub fn $name(&mut self, value: $kind) {
                     self.put(value.to_be_bytes());
                 }
@@ -717,7 +682,6 @@ pub struct Tags<'a> {
 
 impl<'a> Tags<'a> {
     /// Starts the tagged fields.
-    #[inline]
     pub fn begin(e: &mut Encoder, unknown: &'a [TaggedField], field: Field) -> Tags<'a> {
         let start = e.buffer.len();
         e.buffer.push(0);
@@ -762,7 +726,6 @@ impl<'a> Tags<'a> {
     }
 
     /// Ends the tagged fields.
-    #[inline]
     pub fn finish(&mut self, e: &mut Encoder) -> Result<(), EncodeError> {
         // Most structs have no tagged fields, and the zero count is already there. `&mut self`
         // avoids a move, which costs time here.
@@ -824,7 +787,6 @@ fn put_varint_at(buffer: &mut Vec<u8>, position: usize, value: u32) {
 }
 
 /// The bytes of a varint, and how many of them are used.
-#[inline]
 fn varint_bytes(value: u32) -> ([u8; 8], usize) {
     // Move each group of seven bits into a byte of its own.
     let bits = u64::from(value);

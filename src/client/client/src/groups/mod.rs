@@ -289,7 +289,7 @@ impl Client {
             reason: reason.to_owned(),
         };
 
-        let groups = [group];
+        let groups = [group.to_owned()];
         let answers = self.ask_coordinators(self.retry_change(what.clone()), &groups, |batch| {
             let leave = leave.clone();
             let what = what.clone();
