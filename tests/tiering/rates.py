@@ -22,6 +22,7 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
+from typing import NamedTuple
 
 from stores import BUCKET, Minio, Process, Settings, TieredLab, sign, until
 
@@ -33,7 +34,7 @@ FETCH_BYTES = MIB
 # Far more than the cache, so that every round downloads all of it again.
 TOPIC_MEGABYTES = 1000
 MEMORY_MAX = 100 * MIB
-WRITE_ROUNDS = 15
+WRITE_ROUNDS = 25
 WRITE_PARTITIONS = 2
 WRITE_SECONDS = 3
 # As `remote.log.manager.task.interval.ms` of the nodes.
@@ -212,49 +213,58 @@ def copied_from_outside(lab: TieredLab, minio: Minio, topic: str) -> Iterator[No
         minio.request("DELETE", key)
 
 
-def write(lab: TieredLab, minio: Minio, topic: str, is_tiered: bool) -> float:
-    """The rate of `milena bench`. The store shares the cores, so it gets the same uploads in both cases."""
+class Written(NamedTuple):
+    rate: float
+    # The share of the machine that the store and this script have used.
+    foreign_share: float
+    # The share of the log that has reached the store.
+    copied: float
+
+    def own_rate(self) -> float:
+        return self.rate / (1 - self.foreign_share)
+
+
+def write(lab: TieredLab, minio: Minio, topic: str, is_tiered: bool) -> Written:
+    """Runs `milena bench`. The store shares the cores, so it gets the segments in both cases."""
     settings: Settings = {"remote.storage.enable": str(is_tiered).lower(), "segment.bytes": 16 * MIB}
     lab.create_tiered(topic, WRITE_PARTITIONS, 1, settings)
 
-    node_before = cpu_seconds(lab.nodes[1])
-    store_before = cpu_seconds(minio.process)
     with contextlib.nullcontext() if is_tiered else copied_from_outside(lab, minio, topic):
+        began = time.monotonic()
+        foreign_before = cpu_seconds(minio.process) + time.process_time()
         rate = bench(lab, topic, f"--duration={WRITE_SECONDS}s")
-        node_cpu = (cpu_seconds(lab.nodes[1]) - node_before) / (rate * WRITE_SECONDS) * 1e9
-        store_share = (cpu_seconds(minio.process) - store_before) / WRITE_SECONDS / len(os.sched_getaffinity(0))
+        foreign = cpu_seconds(minio.process) + time.process_time() - foreign_before
+        available = (time.monotonic() - began) * len(os.sched_getaffinity(0))
         stored = sum(size for key, size in minio.objects().items() if f"/{topic}-" in key)
 
-    copied = stored / lab.bytes_on_disk(1, topic)
+    written = Written(rate, foreign / available, stored / lab.bytes_on_disk(1, topic))
     print(
-        f"{topic}: {rate / 1e6:.0f} MB/s at {node_cpu:.2f} CPU s/GB; the store has used {store_share:.0%} of the "
-        f"machine, and has {copied:.0%} of the log",
+        f"{topic}: {rate / 1e6:.0f} MB/s; others have used {written.foreign_share:.0%} of the machine, "
+        f"and the store has {written.copied:.0%} of the log",
         flush=True,
     )
-    if copied < 0.5:
-        raise SystemExit("FAILED: too little was copied meanwhile to tell what copies cost")
 
     lab.milena("topic", "delete", topic)
     until("its objects are deleted", lambda: not any(f"/{topic}-" in key for key in minio.objects()))
     until("its segments are deleted", lambda: not any(lab.folder.glob(f"*/{topic}-*")))
     os.sync()
-
-    # Its share still differs a little, since a broker uploads in parts.
-    return rate / (1 - store_share)
+    return written
 
 
 def writes(lab: TieredLab, minio: Minio) -> Verdicts:
-    ratios = []
+    pairs = []
     for number in range(WRITE_ROUNDS):
-        order = [False, True] if number % 2 == 0 else [True, False]
-        rates = {}
-        for is_tiered in order:
-            topic = f"{'tiered' if is_tiered else 'plain'}{number}"
-            rates[is_tiered] = write(lab, minio, topic, is_tiered)
-        ratios.append(rates[True] / rates[False])
+        names = ["plain", "tiered"] if number % 2 == 0 else ["tiered", "plain"]
+        runs = {name: write(lab, minio, f"{name}{number}", name == "tiered") for name in names}
+        pairs.append((runs["tiered"], runs["plain"]))
 
-    ratio = statistics.median(ratios)
-    return [(ratio >= 0.95, f"with tiering, producers keep {ratio:.0%} of their rate, apart from the store's CPU")]
+    copied = statistics.median(tiered.copied / plain.copied for tiered, plain in pairs)
+    raw = statistics.median(tiered.rate / plain.rate for tiered, plain in pairs)
+    ratio = statistics.median(tiered.own_rate() / plain.own_rate() for tiered, plain in pairs)
+    return [
+        (copied >= 0.95, f"the node has uploaded {copied:.0%} of what this script does in its place"),
+        (ratio >= 0.95, f"producers keep {raw:.1%} of their rate, and {ratio:.1%} apart from the CPU time of others"),
+    ]
 
 
 def main() -> None:

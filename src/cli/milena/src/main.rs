@@ -6,6 +6,7 @@
     allow(dead_code, reason = "some shared parts serve only the companions")
 )]
 
+mod allocator;
 mod command;
 mod input;
 mod logging;
@@ -18,11 +19,6 @@ use clap::{CommandFactory, Parser};
 use milena_host::{Host, HostOptions};
 
 use command::{Cli, Command};
-
-/// Much of what one thread allocates, another one frees. The allocators of glibc and musl take a lock
-/// for that.
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// An error message for the user.
 type Problem = String;

@@ -20,6 +20,9 @@ use crate::connection::staggered::first_to_succeed;
 use crate::metadata::Leader;
 use crate::{ClientConfig, ClientError, Cluster, HostPort, Security};
 
+/// The topics for which a Metadata response has an error.
+type TopicErrors = BTreeMap<TopicName, ErrorCode>;
+
 /// When a broker has not answered for this long, another one is tried in parallel. The operating
 /// system accepts connections even for a frozen process.
 const CONNECT_STAGGER: Duration = Duration::from_secs(1);
@@ -267,8 +270,7 @@ impl Client {
         &'a self,
         topics: Option<&'a [TopicName]>,
         create: bool,
-    ) -> BoxFuture<'a, Result<(MetadataResponse, BTreeMap<TopicName, ErrorCode>), ClientError>>
-    {
+    ) -> BoxFuture<'a, Result<(MetadataResponse, TopicErrors), ClientError>> {
         Box::pin(async move {
             let first_topic = topics.and_then(|topics| topics.first()).cloned();
             let connection = self

@@ -225,7 +225,8 @@ impl Task {
         }
     }
 
-    /// Syncs `targets`. With a journal, the next round is collected and written in the meantime.
+    /// Syncs `targets`. With a journal, the next round is collected and written in the meantime,
+    /// unless the sync blocks this task's own thread.
     async fn sync_and_collect(&mut self, targets: Targets) -> io::Result<()> {
         let disk = self.disk.clone();
         let journal = self.journal.clone();

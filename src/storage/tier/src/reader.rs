@@ -4,19 +4,19 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use milena_runtime::sync::Semaphore;
-use milena_runtime::{ObjectStore, Runtime};
+use milena_runtime::{ObjectStore, Runtime, StoreError, StoreErrorKind};
 
 use crate::block::Block;
 use crate::cache::{Cache, Cached, Download};
 use crate::error::TierError;
 use crate::index::{AbortedSearch, BlockKey, RemoteAborted, SegmentIndex};
-use crate::keys::SegmentKey;
+use crate::keys::{ObjectKind, SegmentKey};
 use crate::requests::BlockRequests;
 
 /// The size of a block: what a consumer fetches of a partition by default.
 const BLOCK_BYTES: usize = 1 << 20;
 /// A small cache has smaller blocks, so that it holds at least this many.
-const BLOCKS_MIN: usize = 32;
+const BLOCKS_MIN: usize = 30;
 /// How many blocks are downloaded ahead of a reader, while the cache has room.
 const READ_AHEAD: usize = 8;
 /// Indexes get one in this many bytes of the cache.
@@ -207,7 +207,7 @@ impl Reader {
         let counters = self.counters.clone();
 
         Box::pin(async move {
-            let read = read.await.map_err(TierError::from);
+            let read = read.await.map_err(|error| block_error(&index, error));
             let unchecked = read.inspect_err(|error| counters.failed(error))?;
             let block = Block::checked(&index, number, unchecked);
             if let Some(damage) = &block.damage {
@@ -221,6 +221,15 @@ impl Reader {
             Ok(block)
         })
     }
+}
+
+fn block_error(index: &SegmentIndex, error: StoreError) -> TierError {
+    // The key is valid, so the store objects to the range.
+    if error.kind == StoreErrorKind::Invalid {
+        let object = index.manifest.segment.key.object(ObjectKind::Log);
+        return TierError::damaged(&object, "it is too short");
+    }
+    error.into()
 }
 
 impl Counters {

@@ -64,6 +64,19 @@ fn the_batches_before_a_cut_are_served() {
 }
 
 #[test]
+fn a_read_beyond_a_cut_reports_damage_and_no_outage() {
+    let mut fixture = Fixture::new();
+    let written = batches(0..20, 1_000);
+    let object = fixture.add(&written).object(ObjectKind::Log);
+    fixture.bucket.write(&object, written[0].clone());
+
+    let reader = fixture.reader(65_536);
+    let log = fixture.chain.log(&reader);
+    let read = fixture.world.run(log.read(Offset(15), NO_BOUND, 1));
+    assert_eq!(read.unwrap_err().code(), ErrorCode::CorruptMessage);
+}
+
+#[test]
 fn a_damaged_local_segment_is_not_uploaded() {
     let mut fixture = Fixture::new();
     let mut written = batches(0..6, 32);

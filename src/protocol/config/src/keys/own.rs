@@ -303,7 +303,7 @@ pub(super) static KEYS: &[Key] = &[
         Text("33554432"),
         AtLeast(65536),
     )
-    .supported("The most memory for what a broker has read from the object store, in bytes."),
+    .supported("The size of the cache for what a broker has read from the object store, in bytes."),
     key("milena.remote.storage.url", Kind::Text, Null, Any).supported(
         "The object store of tiered topics: `s3://bucket/prefix`, `gs://bucket/prefix`, \
          `az://container/prefix` or `file:///directory`. Its keys and endpoint are set with \

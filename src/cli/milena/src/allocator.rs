@@ -1,0 +1,84 @@
+//! The memory allocator of the binary.
+//!
+//! Much of what one thread allocates, another one frees. mimalloc does that without a lock, which
+//! saves a persistent query a fifth of its CPU time. But it is slow to give large buffers back: a
+//! cache of them took almost twice as much memory as with glibc. So glibc keeps those.
+
+#![expect(unsafe_code, reason = "an allocator has no safe interface")]
+
+use std::alloc::{GlobalAlloc, Layout, System};
+
+use mimalloc::MiMalloc;
+
+const LARGE_BYTES: usize = 256 << 10;
+
+#[global_allocator]
+static ALLOCATOR: BySize = BySize;
+
+struct BySize;
+
+fn is_for_system(size: usize) -> bool {
+    // musl would map and unmap each large buffer.
+    cfg!(target_env = "gnu") && size >= LARGE_BYTES
+}
+
+// SAFETY: callers name a block with the size that it has, so it always returns to the allocator that
+// it came from. Their other promises are passed on unchanged.
+unsafe impl GlobalAlloc for BySize {
+    unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
+        if is_for_system(layout.size()) {
+            unsafe { System.alloc(layout) }
+        } else {
+            unsafe { MiMalloc.alloc(layout) }
+        }
+    }
+
+    unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
+        if is_for_system(layout.size()) {
+            unsafe { System.alloc_zeroed(layout) }
+        } else {
+            unsafe { MiMalloc.alloc_zeroed(layout) }
+        }
+    }
+
+    unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
+        if is_for_system(layout.size()) {
+            unsafe { System.dealloc(block, layout) }
+        } else {
+            unsafe { MiMalloc.dealloc(block, layout) }
+        }
+    }
+
+    unsafe fn realloc(&self, block: *mut u8, layout: Layout, size: usize) -> *mut u8 {
+        match (is_for_system(layout.size()), is_for_system(size)) {
+            (true, true) => unsafe { System.realloc(block, layout, size) },
+            (false, false) => unsafe { MiMalloc.realloc(block, layout, size) },
+            // SAFETY: the caller promises that `size` is valid with this alignment. The new block is
+            // apart from the old one, and both have the bytes that are copied.
+            _ => unsafe {
+                let moved = self.alloc(Layout::from_size_align_unchecked(size, layout.align()));
+                if !moved.is_null() {
+                    moved.copy_from_nonoverlapping(block, layout.size().min(size));
+                    self.dealloc(block, layout);
+                }
+                moved
+            },
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_buffer_keeps_its_bytes_when_it_moves_between_the_allocators() {
+        let expected: Vec<u8> = (0..=250).cycle().take(LARGE_BYTES - 1).collect();
+        let mut buffer = expected.clone();
+
+        buffer.reserve_exact(1);
+        assert!(buffer == expected);
+        buffer.shrink_to_fit();
+        assert!(buffer == expected);
+    }
+}
