@@ -1,12 +1,13 @@
 //! The memory allocator of the binary.
 //!
-//! Much of what one thread allocates, another one frees. mimalloc does that without a lock, which
-//! saves a persistent query a fifth of its CPU time. But it is slow to give large buffers back: a
-//! cache of them took almost twice as much memory as with glibc. So glibc keeps those.
+//! Much of what one thread allocates, another one frees. mimalloc does that without a lock. But it is
+//! slow to give large buffers back: the cache of remote reads took almost twice as much memory as
+//! with glibc. So in a node, glibc keeps those. A persistent query would lose a fifth of its speed.
 
 #![expect(unsafe_code, reason = "an allocator has no safe interface")]
 
 use std::alloc::{GlobalAlloc, Layout, System};
+use std::sync::OnceLock;
 
 use mimalloc::MiMalloc;
 
@@ -15,11 +16,19 @@ const LARGE_BYTES: usize = 256 << 10;
 #[global_allocator]
 static ALLOCATOR: BySize = BySize;
 
+/// Settled at the first large allocation at the latest, and never changed. Tests use both allocators.
+static LARGE_TO_SYSTEM: OnceLock<bool> = OnceLock::new();
+
 struct BySize;
 
+/// Has an effect only before the first large allocation.
+pub fn leave_large_buffers_to_glibc() {
+    // musl would map and unmap each of them.
+    LARGE_TO_SYSTEM.get_or_init(|| cfg!(target_env = "gnu"));
+}
+
 fn is_for_system(size: usize) -> bool {
-    // musl would map and unmap each large buffer.
-    cfg!(target_env = "gnu") && size >= LARGE_BYTES
+    size >= LARGE_BYTES && *LARGE_TO_SYSTEM.get_or_init(|| cfg!(test))
 }
 
 // SAFETY: callers name a block with the size that it has, so it always returns to the allocator that

@@ -30,6 +30,10 @@ const SCHEMA_STACK_BYTES: usize = 16 << 20;
 fn main() -> ExitCode {
     let arguments = input::arguments::reorder(&Cli::command(), std::env::args_os().collect());
     let cli = Cli::parse_from(arguments);
+    if matches!(cli.command, Command::Serve(_)) {
+        allocator::leave_large_buffers_to_glibc();
+    }
+
     let result = logging::start().and_then(|()| run(cli));
     logging::flush();
 
