@@ -27,6 +27,8 @@ const PLAIN_LOCKS: &[&str] = &[
     // counts that are only reported
     "src/base/metrics/src/latency.rs",
     "src/storage/tier/src/reader.rs",
+    // the allocator works before there is a runtime, and is never simulated
+    "src/cli/milena/src/allocator.rs",
     // used by one task only
     "src/net/rpc/src/service.rs",
     // they only write logs
