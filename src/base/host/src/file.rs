@@ -5,7 +5,8 @@ use std::any::Any;
 use std::fmt;
 use std::fs;
 use std::io::{self, IoSlice, IoSliceMut};
-use std::os::fd::{AsFd, BorrowedFd};
+use std::ops::Range;
+use std::os::fd::{AsFd, AsRawFd, BorrowedFd};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
@@ -98,6 +99,17 @@ impl HostFile {
     /// success.
     pub(crate) fn sync(&self) -> io::Result<()> {
         rustix::fs::fdatasync(&self.0.file).map_err(|error| self.failed_to_sync(error.into()))
+    }
+
+    /// Calls sync_file_range(2). A `len` of 0 means up to the end of the file.
+    #[expect(unsafe_code, reason = "rustix does not support this system call")]
+    pub(crate) fn sync_range(&self, offset: u64, len: u64, flags: libc::c_uint) -> io::Result<()> {
+        let fd = self.0.file.as_raw_fd();
+        // SAFETY: the descriptor stays open while `self` is borrowed, and no memory is passed.
+        match unsafe { libc::sync_file_range(fd, offset.cast_signed(), len.cast_signed(), flags) } {
+            0 => Ok(()),
+            _ => Err(io::Error::last_os_error()),
+        }
     }
 
     /// Syncs this file when it is not part of a group.
@@ -326,6 +338,21 @@ impl File for HostFile {
             Err(error) => Err(self.0.failed("look at", error)),
         };
         Box::pin(std::future::ready(len))
+    }
+
+    fn start_write_back(&self, range: Range<u64>) {
+        // It waits if the disk's queue is full, so it counts as a write.
+        let stalls = &self.0.disk.stalls;
+        let now = Instant::now();
+        if range.is_empty() || stalls.expected(now) {
+            return;
+        }
+
+        // As with the kernel's own write-back, the next sync reports a failure. A flag that waits
+        // for the disk would take that error away from it.
+        let len = range.end - range.start;
+        let start = || self.sync_range(range.start, len, libc::SYNC_FILE_RANGE_WRITE);
+        let _ = stalls.observe(now, start);
     }
 
     fn fd(&self) -> Option<BorrowedFd<'_>> {

@@ -2,6 +2,11 @@
 //! (`docs/internals/decisions/0035-a-thread-for-commits.md`).
 
 use std::cell::Cell;
+use std::pin::pin;
+use std::sync::Arc;
+use std::task::{Context, Poll, Wake, Waker};
+use std::thread::{self, Thread};
+use std::time::Instant;
 
 use milena_runtime::sync::oneshot;
 use milena_runtime::{BoxFuture, select};
@@ -9,6 +14,8 @@ use tokio::runtime::Handle;
 
 thread_local! {
     static IS_OWNED: Cell<bool> = const { Cell::new(false) };
+    /// The earliest deadline that the task has named since its thread last woke up.
+    static WAKE_AT: Cell<Option<Instant>> = const { Cell::new(None) };
 }
 
 /// Whether the calling task is the only one on its thread.
@@ -22,7 +29,8 @@ pub(crate) async fn run(name: &'static str, task: BoxFuture<'static, ()>) {
     let lane = Handle::current();
     let work = move || {
         IS_OWNED.set(true);
-        lane.block_on(async {
+        let _lane = lane.enter();
+        block_on(async {
             select! {
                 () = finished.closed() => {}
                 () = task => {}
@@ -31,11 +39,47 @@ pub(crate) async fn run(name: &'static str, task: BoxFuture<'static, ()>) {
         let _ = finished.send(());
     };
 
-    let started = std::thread::Builder::new()
-        .name(name.to_owned())
-        .spawn(work);
+    let started = thread::Builder::new().name(name.to_owned()).spawn(work);
     started.expect("the system has no thread for a task");
     has_finished.await.expect("a task has panicked");
+}
+
+/// Waits for `deadline` in a task with its own thread. The lane's timers count in milliseconds,
+/// which is longer than a sync on a fast disk.
+///
+/// This does not use the waker, so the task must poll it whenever it is polled itself.
+pub(crate) async fn sleep_until(deadline: Instant) {
+    std::future::poll_fn(|_| {
+        if Instant::now() >= deadline {
+            return Poll::Ready(());
+        }
+
+        let earliest = WAKE_AT.get().map_or(deadline, |other| other.min(deadline));
+        WAKE_AT.set(Some(earliest));
+        Poll::Pending
+    })
+    .await;
+}
+
+fn block_on(task: impl Future<Output = ()>) {
+    let waker = Waker::from(Arc::new(Unpark(thread::current())));
+    let mut context = Context::from_waker(&waker);
+    let mut task = pin!(task);
+
+    while task.as_mut().poll(&mut context).is_pending() {
+        match WAKE_AT.take() {
+            Some(at) => thread::park_timeout(at.saturating_duration_since(Instant::now())),
+            None => thread::park(),
+        }
+    }
+}
+
+struct Unpark(Thread);
+
+impl Wake for Unpark {
+    fn wake(self: Arc<Self>) {
+        self.0.unpark();
+    }
 }
 
 #[cfg(test)]
@@ -50,6 +94,22 @@ mod tests {
 
     /// Only a test that fails waits this long.
     const LIMIT: Duration = Duration::from_secs(20);
+
+    #[test]
+    fn the_earliest_of_several_timers_wakes_the_thread() {
+        let host = Host::new(HostOptions::default()).unwrap();
+        let runtime = host.runtime();
+        let (report, reports) = mpsc::channel();
+
+        let task = async move {
+            let short = runtime.sleep(Duration::from_millis(10));
+            let _ = report.send(runtime.timeout(LIMIT * 2, short).await.is_ok());
+        };
+        host.runtime()
+            .tasks
+            .spawn_for_syncs("alone", Box::pin(task));
+        assert_eq!(reports.recv_timeout(LIMIT), Ok(true));
+    }
 
     #[test]
     fn a_blocked_task_leaves_the_only_worker_free_and_ends_with_its_host() {

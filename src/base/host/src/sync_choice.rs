@@ -2,8 +2,8 @@
 //! Both ways are equally durable (docs/internals/decisions/0006-group-commit.md). Pure.
 //!
 //! A few files are synced separately. Many files are synced together if the machine has little
-//! other dirty data and recent measurements show that this is faster. A way that was too slow is
-//! tried again after a while.
+//! other dirty data and recent measurements show that this is not much slower. A way that was too
+//! slow is tried again after a while.
 
 use std::time::{Duration, Instant};
 
@@ -14,8 +14,11 @@ pub(crate) const WHOLE_FILES_MIN: usize = 4;
 /// would wait for all of it: about one second for a disk that writes 256 MiB/s.
 pub(crate) const DIRTY_BYTES_MAX: u64 = 256 << 20;
 /// The assumed time per file for separate syncs until it is measured. It is the best measured
-/// value, so that separate syncs are tried as soon as the other way is slower.
+/// value, so that separate syncs are tried as soon as the other way is too slow.
 const EACH_GUESS: Duration = Duration::from_micros(20);
+/// How many times as long a sync of the file system may take. Under load it also writes the data of
+/// the next group. That makes it look slow, and separate syncs after it look fast.
+const WHOLE_ALLOWANCE: u32 = 4;
 /// How long a slow measurement of a file system sync is used.
 const EXPIRY: Duration = Duration::from_secs(5);
 /// The weight of a new measurement is 1/4.
@@ -61,7 +64,7 @@ impl SyncTimes {
         let guess = EACH_GUESS.saturating_mul(u32::try_from(files).unwrap_or(u32::MAX));
         let each = self.each[size_class(files)].unwrap_or(guess);
         let is_expired = now.saturating_duration_since(measured) > EXPIRY;
-        if whole <= each || is_expired {
+        if whole <= each.saturating_mul(WHOLE_ALLOWANCE) || is_expired {
             Way::FileSystem
         } else {
             Way::Separate

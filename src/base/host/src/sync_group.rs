@@ -9,7 +9,6 @@
 
 use std::fs;
 use std::io;
-use std::os::fd::{AsFd, AsRawFd};
 use std::os::linux::fs::MetadataExt;
 use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -130,7 +129,7 @@ impl Whole {
 
         for (file, result) in files.iter().zip(&mut results) {
             let ended = match whole {
-                Ok(()) => file_range(file, libc::SYNC_FILE_RANGE_WAIT_BEFORE),
+                Ok(()) => file.sync_range(0, 0, libc::SYNC_FILE_RANGE_WAIT_BEFORE),
                 Err(error) => Err(error.into()),
             };
             if result.is_ok() {
@@ -152,17 +151,8 @@ impl Whole {
             return file.sync();
         }
 
-        file_range(file, libc::SYNC_FILE_RANGE_WRITE).map_err(|error| file.failed_to_sync(error))
-    }
-}
-
-/// Calls sync_file_range(2) for the whole `file`.
-#[expect(unsafe_code, reason = "rustix does not support this system call")]
-fn file_range(file: &HostFile, flags: libc::c_uint) -> io::Result<()> {
-    // SAFETY: the descriptor stays open while `file` is borrowed, and no memory is passed.
-    match unsafe { libc::sync_file_range(file.file().as_fd().as_raw_fd(), 0, 0, flags) } {
-        0 => Ok(()),
-        _ => Err(io::Error::last_os_error()),
+        file.sync_range(0, 0, libc::SYNC_FILE_RANGE_WRITE)
+            .map_err(|error| file.failed_to_sync(error))
     }
 }
 

@@ -3,6 +3,7 @@
 
 use std::any::Any;
 use std::fmt;
+use std::ops::Range;
 use std::os::fd::BorrowedFd;
 use std::sync::Arc;
 
@@ -155,6 +156,9 @@ pub trait File: Send + Sync + Any + fmt::Debug {
     fn set_len<'a>(&'a self, len: u64) -> BoxFuture<'a, Result<()>>;
     /// The current length.
     fn len<'a>(&'a self) -> BoxFuture<'a, Result<u64>>;
+    /// A hint that `range` will not change again, so that the disk may write it now. Only a sync
+    /// makes it durable, or reports that it could not be written.
+    fn start_write_back(&self, _range: Range<u64>) {}
     /// The file descriptor, for sendfile(2) in `host`; `None` in `sim`.
     fn fd(&self) -> Option<BorrowedFd<'_>>;
     /// Another handle of this file, for a read that outlives the borrow, as TLS needs it in
