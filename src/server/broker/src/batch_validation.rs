@@ -25,9 +25,12 @@ const DECOMPRESSED_ON_LANE_MAX: usize = 64 * 1024;
 /// The most idle validators. Each holds up to a few MiB.
 const IDLE_MAX: usize = 16;
 
+/// A validator has 2 KiB, and the future of every produce would have room for several.
+type BoxedValidator = Box<Validator>;
+
 /// The idle validators, with the contexts of their codecs.
 pub(crate) struct Validators {
-    idle: Shared<Vec<Validator>>,
+    idle: Shared<Vec<BoxedValidator>>,
     off_lane: OffLane,
 }
 
@@ -87,11 +90,11 @@ impl Validators {
         verdict
     }
 
-    async fn take(&self) -> Validator {
+    async fn take(&self) -> BoxedValidator {
         self.idle.with(Vec::pop).await.unwrap_or_default()
     }
 
-    async fn keep(&self, validator: Validator) {
+    async fn keep(&self, validator: BoxedValidator) {
         self.idle
             .with(|idle| {
                 always!(idle.len() <= IDLE_MAX);

@@ -135,7 +135,7 @@ impl BrokerService {
 
         match request.key {
             ApiKey::Produce => Call::pipelined(produce::handle(broker, access, request).await),
-            ApiKey::Fetch => fetch::handle(broker, access, request).await,
+            ApiKey::Fetch => Box::pin(fetch::handle(broker, access, request)).await,
             // open to every client
             ApiKey::ApiVersions => handler::api_versions::handle(broker, SERVED, request)
                 .await
@@ -147,8 +147,8 @@ impl BrokerService {
                 let handled = Box::pin(handler::share_state::handle(broker, access, request));
                 Call::pipelined(handled.await)
             }
-            // Boxed, so that the future of a Produce or Fetch is not as large as that of the
-            // largest handler.
+            // Boxed, so that the future of a Produce is not as large as that of the largest
+            // handler.
             _ => Box::pin(self.answer_other(access, request)).await.into(),
         }
     }

@@ -4,7 +4,8 @@
 //! ([`Disk::sync_many`]). A group has no time limit and takes all pending tickets, up to
 //! `GROUP_MAX`, because larger groups cost less per ticket.
 //!
-//! With a [`Journal`], small tickets are written there, and one sync of it covers them all.
+//! With a [`Journal`], small tickets are written there, and one sync of it covers them all. Between
+//! two such syncs the task may wait briefly for more tickets (`commit_gathering`).
 //!
 //! After one failed sync the directory stays fenced: nothing is retried, and every later commit
 //! fails.
@@ -19,6 +20,7 @@ use milena_runtime::sync::{mpsc, oneshot};
 use milena_runtime::{Clock, Disk, Lane, Runtime, Shared, io, select};
 use milena_types::{Instant, LogEndOffset};
 
+use crate::commit_gathering::{Gathering, PendingTickets};
 use crate::commit_round::{Committed, Round, Targets, Work};
 use crate::journal::format::GroupBuilder;
 use crate::{Journal, SyncFailed, Unsynced};
@@ -49,6 +51,7 @@ pub struct Committer {
     sender: mpsc::UnboundedSender<Work>,
     disk: Arc<dyn Disk>,
     times: SyncTimes,
+    pending: PendingTickets,
 }
 
 /// How long syncs take. Clones share the times.
@@ -98,11 +101,13 @@ impl Committer {
             running_since: rt.shared(None),
         };
 
+        let pending = PendingTickets::new(rt);
         let task = Task {
             disk: disk.clone(),
             journal,
             queue: receiver,
             times: times.clone(),
+            gathering: Gathering::new(rt, pending.clone()),
             next: Round::default(),
             builder: GroupBuilder::default(),
             was_large: false,
@@ -118,6 +123,7 @@ impl Committer {
             sender,
             disk,
             times,
+            pending,
         }
     }
 
@@ -131,7 +137,8 @@ impl Committer {
     /// Syncs `work` with the next group, then calls `done` from the committer's task. The calls are
     /// in the order of submission, and must be short.
     pub fn submit(&self, work: Unsynced, done: Committed) {
-        if let Err(refused) = self.sender.send(Work::new(work, done)) {
+        let send = || self.sender.send(Work::new(work, done)).err();
+        if let Some(refused) = self.pending.add(send) {
             let cause = "the committer has stopped with its node".to_owned();
             (refused.0.done)(Err(SyncFailed {
                 directory: self.disk.path().to_owned(),
@@ -161,6 +168,7 @@ struct Task {
     journal: Option<Journal>,
     queue: mpsc::UnboundedReceiver<Work>,
     times: SyncTimes,
+    gathering: Gathering,
     /// The submissions for the next sync.
     next: Round,
     builder: GroupBuilder,
@@ -193,15 +201,30 @@ impl Task {
             }
 
             self.write_next().await;
-            let round = std::mem::take(&mut self.next);
-            self.was_large = self.is_too_large(&round);
+            self.commit_next().await;
+        }
+    }
 
-            if self.failed.is_none()
-                && let Err(error) = self.sync_and_collect(round.targets()).await
-            {
-                self.fail(&error);
-            }
-            self.end(round);
+    /// Syncs the next round and ends its tickets.
+    async fn commit_next(&mut self) {
+        let round = std::mem::take(&mut self.next);
+        self.was_large = self.is_too_large(&round);
+        let targets = round.targets();
+        let is_only_journal = targets.is_only_journal();
+
+        let began = self.times.clock.now();
+        if self.failed.is_none()
+            && let Err(error) = self.sync_and_collect(targets).await
+        {
+            self.fail(&error);
+        }
+        let sync_time = self.times.clock.now().since(began);
+
+        self.gathering.note_sync(round.len());
+        self.end(round);
+
+        if is_only_journal && self.failed.is_none() {
+            self.gathering.wait(sync_time).await;
         }
     }
 

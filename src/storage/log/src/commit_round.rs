@@ -19,8 +19,8 @@ pub type Committed = Box<dyn FnOnce(Result<LogEndOffset, SyncFailed>) + Send>;
 pub(crate) struct Work {
     unsynced: Unsynced,
     pub done: Committed,
-    /// The bytes that it has in the journal; `None` if its files must be synced.
-    journaled: Option<u64>,
+    /// Whether it is in the journal. If not, its files must be synced.
+    is_journaled: bool,
 }
 
 impl Work {
@@ -28,7 +28,7 @@ impl Work {
         Work {
             unsynced,
             done,
-            journaled: None,
+            is_journaled: false,
         }
     }
 }
@@ -47,9 +47,9 @@ pub(crate) struct Round {
 
 impl Round {
     pub fn add(&mut self, work: Work) {
-        if let Some(entry) = &work.unsynced.entry {
-            self.waiting_bytes += entry.bytes;
-            self.bytes += entry.bytes;
+        self.bytes += work.unsynced.kept_bytes;
+        if work.unsynced.entry.is_some() {
+            self.waiting_bytes += work.unsynced.kept_bytes;
         }
         self.work.push(work);
     }
@@ -62,7 +62,7 @@ impl Round {
         self.work.is_empty()
     }
 
-    /// The bytes of all entries that its tickets came with.
+    /// The bytes that it would have in the journal if all its logs had a marker.
     pub fn bytes(&self) -> u64 {
         self.bytes
     }
@@ -89,7 +89,7 @@ impl Round {
             sometimes!("journal: a sync had several groups", self.written.is_some());
             self.written = Some(end);
             for work in waiting {
-                work.journaled = work.unsynced.entry.as_ref().map(|entry| entry.bytes);
+                work.is_journaled = work.unsynced.entry.is_some();
             }
         }
 
@@ -113,7 +113,7 @@ impl Round {
         let mut seen = BTreeSet::new();
         let mut files = Vec::new();
         let mut dirs = BTreeSet::new();
-        for work in self.work.iter().filter(|work| work.journaled.is_none()) {
+        for work in self.work.iter().filter(|work| !work.is_journaled) {
             for file in &work.unsynced.files {
                 let address = Arc::as_ptr(file).cast::<()>() as usize;
                 if seen.insert(address) {
@@ -134,14 +134,15 @@ impl Round {
     pub fn succeed(mut self, journal: Option<&Journal>) {
         // first, because a log may leave the journal as soon as its tickets have ended
         if let Some(journal) = journal {
-            journal.committed(self.written, self.work.iter_mut().map(take_journaled));
+            let tickets = self.work.iter_mut().map(take_journaled);
+            journal.committed(self.written, self.bytes, tickets);
         }
 
         for work in self.work {
             let Unsynced {
                 submission, end, ..
             } = work.unsynced;
-            let synced_end = work.journaled.is_none().then_some(end.offset());
+            let synced_end = (!work.is_journaled).then_some(end.offset());
             submission.committed(synced_end);
             (work.done)(Ok(end));
         }
@@ -166,6 +167,10 @@ pub(crate) struct Targets {
 }
 
 impl Targets {
+    pub fn is_only_journal(&self) -> bool {
+        self.has_groups && self.files.is_empty()
+    }
+
     /// Syncs the journal, then the files, then the directories that contain them.
     pub async fn sync(self, disk: &Arc<dyn Disk>, journal: Option<&Journal>) -> io::Result<()> {
         sometimes!(
@@ -198,11 +203,11 @@ impl Targets {
 /// The writer of a ticket, and what the journal must sync for it later.
 fn take_journaled(work: &mut Work) -> (u64, Option<Journaled>) {
     let ticket = &mut work.unsynced;
-    let journaled = work.journaled.map(|bytes| Journaled {
+    let journaled = work.is_journaled.then(|| Journaled {
         dir: std::mem::take(&mut ticket.dir),
         segment: ticket.files.pop().expect("an entry is for one segment"),
         end: ticket.end.offset(),
-        bytes,
+        bytes: ticket.kept_bytes,
     });
     (ticket.submission.writer(), journaled)
 }

@@ -70,6 +70,7 @@
 
 pub mod clean;
 mod commit;
+mod commit_gathering;
 mod commit_round;
 mod config;
 pub mod damage;

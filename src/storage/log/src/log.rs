@@ -73,6 +73,8 @@ pub(crate) struct Journaling {
     pub small_commits: u32,
     /// All that was appended since the last ticket; `None` if that was not kept.
     pub tail: Option<Tail>,
+    /// The end of the zeroes that were last written behind the batches of the active segment.
+    pub padded_to: u64,
 }
 
 /// The newest bytes of a log.
@@ -88,7 +90,6 @@ pub(crate) struct Tail {
 pub(crate) struct PendingEntry {
     pub place: Place,
     pub pieces: Vec<Bytes>,
-    pub bytes: u64,
 }
 
 /// The state of the files of an open log.
@@ -123,6 +124,8 @@ pub struct Unsynced {
     pub(crate) submission: Submission,
     /// If this is synced in the journal, the files need no sync.
     pub(crate) entry: Option<PendingEntry>,
+    /// The bytes that the log had kept for an entry, whether or not it could make one.
+    pub(crate) kept_bytes: u64,
 }
 
 impl Log {
@@ -266,7 +269,13 @@ impl Log {
             return None;
         }
 
-        let entry = self.take_entry();
+        let tail = self
+            .journaling
+            .as_mut()
+            .and_then(|journaling| journaling.tail.take());
+        let kept_bytes = tail.as_ref().map_or(0, |tail| tail.bytes);
+        let entry = tail.and_then(|tail| self.entry_for(tail));
+
         let segments = std::mem::take(&mut self.unsynced);
         let other_files = std::mem::take(&mut self.unsynced_others);
         let dirs = std::mem::take(&mut self.unsynced_dirs);
@@ -277,14 +286,14 @@ impl Log {
             end: self.log_end_offset(),
             submission: self.writer.submit(),
             entry,
+            kept_bytes,
         })
     }
 
     /// The entry for the next ticket, if the journal can stand in for its sync: only bytes of the
     /// active segment are unsynced, and no other file or name.
-    fn take_entry(&mut self) -> Option<PendingEntry> {
+    fn entry_for(&mut self, tail: Tail) -> Option<PendingEntry> {
         let journaling = self.journaling.as_mut()?;
-        let tail = journaling.tail.take()?;
         let has_more = self.unsynced.len() > 1
             || !self.unsynced_others.is_empty()
             || !self.unsynced_dirs.is_empty();
@@ -312,7 +321,6 @@ impl Log {
         Some(PendingEntry {
             place,
             pieces: tail.pieces,
-            bytes: tail.bytes,
         })
     }
 

@@ -2,6 +2,7 @@
 
 use std::any::Any;
 use std::fmt;
+use std::ops::Range;
 use std::os::fd::BorrowedFd;
 use std::sync::Arc;
 
@@ -59,6 +60,13 @@ impl File for Handle {
             let access = self.access(Purpose::Read).await?;
             access.file.len().await
         })
+    }
+
+    fn start_write_back(&self, range: Range<u64>) {
+        // a file that was closed has been synced
+        if let Ok(access) = self.entry.access(Purpose::Read) {
+            access.file.start_write_back(range);
+        }
     }
 
     fn fd(&self) -> Option<BorrowedFd<'_>> {

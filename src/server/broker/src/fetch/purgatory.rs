@@ -1,7 +1,7 @@
 //! Requests that wait: produces for their high watermark, fetches for records (Kafka's purgatory).
 //!
 //! A request waits for some partitions. It checks its condition again whenever one of them changes,
-//! and when its deadline passes. One task watches all deadlines. The purgatory knows nothing about
+//! and when its deadline passes. One task watches all deadlines. The purgatory does not decide
 //! the conditions, and must never miss a change between a check and the wait.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,7 +10,7 @@ use std::sync::Arc;
 use milena_probe::{always, buggify, sometimes};
 use milena_runtime::sync::Notify;
 use milena_runtime::{Clock, Lane, Runtime, Shared, select};
-use milena_types::{Instant, TopicIdPartition};
+use milena_types::{Instant, Offset, TopicIdPartition};
 
 /// The deadline of requests that wait without one.
 pub(crate) const FOREVER: Instant = Instant(u64::MAX);
@@ -41,6 +41,8 @@ struct Request {
     deadline: Instant,
     is_expired: bool,
     kind: Kind,
+    /// A sync cannot complete it while its partition stays below this offset.
+    required: Offset,
     changed: Arc<Notify>,
 }
 
@@ -129,6 +131,29 @@ impl Purgatory {
         });
     }
 
+    /// As [`Purgatory::check`], or [`Purgatory::check_kind`] with `only`, after a sync that has brought
+    /// `partition` to `reached`. Produces that wait for a later sync are left alone.
+    pub(crate) fn check_synced(
+        &self,
+        partition: TopicIdPartition,
+        reached: Offset,
+        only: Option<Kind>,
+    ) {
+        let affected: Vec<Arc<Notify>> = self.waiting.with_now(|waiting| {
+            waiting
+                .for_partition(partition)
+                .filter(|request| request.required <= reached)
+                .filter(|request| only.is_none_or(|kind| request.kind == kind))
+                .map(|request| request.changed.clone())
+                .collect()
+        });
+
+        // outside the lock, which each of them needs as soon as it runs
+        for changed in affected {
+            changed.notify_one();
+        }
+    }
+
     /// The number of waiting requests of these kinds. A coordinator watches its partition without a
     /// deadline, and does not count.
     pub(crate) fn count(&self, kinds: &[Kind]) -> usize {
@@ -196,6 +221,7 @@ impl Waiting {
             deadline,
             is_expired,
             kind,
+            required: Offset::ZERO,
             changed: changed.clone(),
         };
 
@@ -292,6 +318,14 @@ impl Waiting {
 }
 
 impl WaitingRequest {
+    /// Spares the request the syncs that leave its partition below `required`.
+    pub(crate) fn ignore_syncs_below(&self, required: Offset) {
+        self.purgatory.waiting.with_now(|waiting| {
+            let request = waiting.requests.get_mut(&self.number);
+            request.expect("the request waits").required = required;
+        });
+    }
+
     /// Lets the request expire at `deadline`, unless it does so earlier.
     pub(crate) async fn expire_by(&self, deadline: Instant) {
         let waiting = &self.purgatory.waiting;

@@ -199,6 +199,7 @@ impl Partition {
         let waiting = purgatory
             .add(Kind::Replication, vec![self.id], deadline)
             .await;
+        waiting.ignore_syncs_below(wait.required.offset());
 
         loop {
             if let Acknowledgement::Done(code) = self.acknowledgement(wait).await {

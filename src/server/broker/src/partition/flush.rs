@@ -15,6 +15,7 @@ use milena_replica::Event;
 use milena_runtime::Lane;
 use milena_types::{Instant, LogEndOffset, Offset};
 
+use crate::fetch::purgatory::Kind;
 use crate::partition::Partition;
 
 /// The most unfinished submissions of one partition.
@@ -176,6 +177,7 @@ impl Partition {
         if let Some(at) = timer_at {
             self.sync_at(at);
         }
+        self.watch_padding(log);
     }
 
     /// Sets a timer that submits unsynced records. It does not keep a removed partition in memory.
@@ -212,12 +214,10 @@ impl Partition {
 
     /// Called by the group commit when a sync has ended.
     fn on_synced(self: Arc<Partition>, synced: Result<LogEndOffset, SyncFailed>) {
-        let is_due_again = self.state.with_now(|state| {
-            if let Ok(log_end) = synced {
-                self.react(state, Event::Durable { log_end });
-            }
-            state.flush.end()
-        });
+        if let Ok(log_end) = synced {
+            self.on_durable(log_end);
+        }
+        let is_due_again = self.state.with_now(|state| state.flush.end());
 
         if let Err(error) = synced {
             self.directory().fail(&format!("{}: {error}", self.name));
@@ -233,6 +233,21 @@ impl Partition {
                 }
             });
         }
+    }
+
+    /// Tells the core, and wakes requests only after the state is unlocked. They run on other threads
+    /// than the committer, and would block on that lock at once.
+    fn on_durable(&self, log_end: LogEndOffset) {
+        let (before, after) = self.state.with_now(|state| {
+            let before = state.replica.high_watermark().offset();
+            self.react_without_waking(state, Event::Durable { log_end });
+            (before, state.replica.high_watermark().offset())
+        });
+
+        // Only a new high watermark changes anything for a fetch.
+        let only = (after == before).then_some(Kind::Replication);
+        let reached = after.max(log_end.offset());
+        self.services.purgatory.check_synced(self.id, reached, only);
     }
 
     /// Syncs and closes the log: every later append is rejected. Fails if something could not be

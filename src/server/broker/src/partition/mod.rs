@@ -8,6 +8,7 @@ pub(crate) mod counters;
 pub(crate) mod deletion;
 pub(crate) mod flush;
 pub(crate) mod metadata_changes;
+mod padding;
 pub(crate) mod read;
 pub(crate) mod refused;
 pub(crate) mod report_queue;
@@ -93,6 +94,8 @@ pub(crate) struct State {
     pub(crate) replica: Replica,
     view: Arc<LogView>,
     pub(crate) flush: FlushState,
+    /// Whether a task will look at the padding of the log.
+    is_padding_watched: bool,
     /// Wakes the fetcher that fetches for this follower.
     pub(crate) fetcher: Option<Arc<Notify>>,
     /// Whether replication is throttled.
@@ -200,6 +203,7 @@ impl Partition {
             replica: Replica::new(services.node_id, settings.replica, opened),
             view: log.view(),
             flush: FlushState::new(settings.flush, log.log_end_offset()),
+            is_padding_watched: false,
             fetcher: None,
             throttled: settings.throttled,
             completeness: Completeness::Behind,
@@ -322,32 +326,9 @@ impl Partition {
 
     /// Passes `event` to the core, and wakes the requests that may be complete now.
     pub(crate) fn react(&self, state: &mut State, event: Event) -> Vec<Action> {
-        tracing::trace!(partition = %self.name, ?event, "replica");
-        let mut actions = Vec::new();
         let is_append = matches!(event, Event::Appended { .. });
         let is_progress = is_progress_of_replicas(&event, &state.replica);
-        let isr_before = state.isr_size();
-        state
-            .replica
-            .on_event(event, self.runtime.now(), &mut actions);
-
-        let counters = &self.services.counters;
-        counters.isr_resized(isr_before, state.isr_size());
-
-        for action in &actions {
-            tracing::trace!(partition = %self.name, ?action, "replica");
-            match action {
-                Action::AlterPartition(alteration) => {
-                    self.services.isr_changes.add(self.id, alteration.clone());
-                }
-                Action::ReviewFetch => {
-                    if let Some(fetcher) = &state.fetcher {
-                        fetcher.notify_one();
-                    }
-                }
-                _ => {}
-            }
-        }
+        let actions = self.react_without_waking(state, event);
 
         let has_followers = state
             .replica
@@ -370,6 +351,36 @@ impl Partition {
         } else if is_append && has_followers {
             // Followers get records before they are durable.
             purgatory.check_kind(self.id, Kind::FollowerFetch);
+        }
+
+        actions
+    }
+
+    /// Passes `event` to the core. The caller must wake the requests that may be complete now.
+    fn react_without_waking(&self, state: &mut State, event: Event) -> Vec<Action> {
+        tracing::trace!(partition = %self.name, ?event, "replica");
+        let mut actions = Vec::new();
+        let isr_before = state.isr_size();
+        state
+            .replica
+            .on_event(event, self.runtime.now(), &mut actions);
+
+        let counters = &self.services.counters;
+        counters.isr_resized(isr_before, state.isr_size());
+
+        for action in &actions {
+            tracing::trace!(partition = %self.name, ?action, "replica");
+            match action {
+                Action::AlterPartition(alteration) => {
+                    self.services.isr_changes.add(self.id, alteration.clone());
+                }
+                Action::ReviewFetch => {
+                    if let Some(fetcher) = &state.fetcher {
+                        fetcher.notify_one();
+                    }
+                }
+                _ => {}
+            }
         }
 
         actions

@@ -14,12 +14,16 @@ use super::file::{JournalFile, StoredHeader, SyncTurn};
 use super::format::{BLOCK, Cursor, FIRST_GROUP, GroupBuilder};
 use super::recover::{Recovered, recover};
 use super::ring::Ring;
-use super::{lost, marker};
+use super::{lost, marker, units};
 use crate::error::failed;
 use crate::{LogError, RecoveryPoints, is_no_space};
 
 /// The most logs that get a marker between two commits. Each costs its commit a sync of a directory.
 const ADMISSIONS_MAX: u32 = 4;
+/// A commit with this many times the bytes that the journal takes shows a load that it cannot help.
+const BULK_FACTOR: u64 = 4;
+/// For this many commits after such a one, no log gets a marker.
+const COMMITS_AFTER_BULK: u32 = 8;
 
 const SIZE: Metric = Metric::gauge(
     "milena_journal_size_bytes",
@@ -90,9 +94,12 @@ pub(super) struct State {
     pub unsynced: BTreeMap<u64, Journaled>,
     /// The same for the groups that are being freed.
     pub due: BTreeMap<u64, Journaled>,
+    /// The logs that pad their appends, with the unit of each.
+    pub padding_units: BTreeMap<u64, u64>,
     markers_ever: u64,
     /// The number of markers since the last commit.
     admissions: u32,
+    commits_until_admission: u32,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -144,6 +151,7 @@ impl State {
     fn forget(&mut self, writer: u64) {
         self.unsynced.remove(&writer);
         self.due.remove(&writer);
+        self.padding_units.remove(&writer);
     }
 }
 
@@ -176,8 +184,10 @@ impl Journal {
             ring: Ring::new(FIRST_GROUP),
             unsynced: BTreeMap::new(),
             due: BTreeMap::new(),
+            padding_units: BTreeMap::new(),
             markers_ever: 0,
             admissions: 0,
+            commits_until_admission: 0,
         };
 
         Ok(Journal(Arc::new(Parts {
@@ -228,13 +238,26 @@ impl Journal {
         self.0.config.commit_bytes_max
     }
 
+    /// The largest unit of padding.
+    pub(crate) fn unit_bytes(&self) -> u64 {
+        units::largest(self.0.config.bytes)
+    }
+
+    /// The unit to which the log of `writer` pads its appends, if it is written fast enough.
+    pub(crate) fn padding_unit(&self, writer: u64) -> Option<u64> {
+        self.0
+            .state
+            .with_now(|state| state.padding_units.get(&writer).copied())
+    }
+
     /// The number for a new marker; `None` if the log must ask again later.
     pub(crate) fn admit(&self) -> Option<u64> {
         self.change(|state| {
             if state.phase == Phase::Unused {
                 state.phase = Phase::Wanted;
             }
-            if state.phase != Phase::InUse || state.admissions >= ADMISSIONS_MAX {
+            let must_wait = state.admissions >= ADMISSIONS_MAX || state.commits_until_admission > 0;
+            if state.phase != Phase::InUse || must_wait {
                 return None;
             }
 
@@ -297,15 +320,21 @@ impl Journal {
         Ok(())
     }
 
-    /// Notes a commit that has succeeded: the end of its last group, and the writer of each of its
-    /// tickets in order, with `None` if the segments were synced.
+    /// Notes a commit that has succeeded: the end of its last group, its size, and the writer of
+    /// each of its tickets in order, with `None` if the segments were synced.
     pub(crate) fn committed(
         &self,
         synced: Option<Cursor>,
+        bytes: u64,
         tickets: impl Iterator<Item = (u64, Option<Journaled>)>,
     ) {
         self.change(|state| {
             state.admissions = 0;
+            state.commits_until_admission = if bytes > BULK_FACTOR * self.commit_bytes_max() {
+                COMMITS_AFTER_BULK
+            } else {
+                state.commits_until_admission.saturating_sub(1)
+            };
             state.ring.synced = synced.unwrap_or(state.ring.synced);
 
             for (writer, journaled) in tickets {

@@ -33,6 +33,7 @@ pub(crate) mod marker;
 mod recover;
 mod replay;
 mod ring;
+mod units;
 mod upkeep;
 
 pub(crate) use handle::Journaled;

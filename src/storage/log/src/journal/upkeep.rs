@@ -1,6 +1,7 @@
 //! The journal's background work: it prepares the file when the first log gets busy, frees groups by
 //! syncing their segments, and makes the file longer if it fills up quickly.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,6 +13,7 @@ use super::file::StoredHeader;
 use super::format::{BLOCK, Cursor, FIRST_GROUP, Header};
 use super::handle::{Journal, Journaled, Need, Phase, State, Storage};
 use super::ring::Ring;
+use super::units;
 use crate::{RESERVE_BYTES, is_no_space};
 
 /// The longest time that a group stays in use if the journal does not fill up.
@@ -181,6 +183,7 @@ impl Journal {
     /// these groups.
     async fn sync_journaled_segments(&self) -> io::Result<Cursor> {
         let end = self.0.state.with_now(|state| {
+            state.padding_units = padding_units(state, self.unit_bytes());
             state.due = std::mem::take(&mut state.unsynced);
             state.ring.synced
         });
@@ -233,6 +236,18 @@ impl Journal {
         }
         Ok(())
     }
+}
+
+/// The logs that pad their appends until groups are freed again. None does unless the journal fills
+/// up quickly, because otherwise the disk has time to spare.
+fn padding_units(state: &State, largest: u64) -> BTreeMap<u64, u64> {
+    if state.need() != Need::FreeNow {
+        return BTreeMap::new();
+    }
+
+    let logs = state.unsynced.iter();
+    logs.filter_map(|(writer, log)| Some((*writer, units::for_padding(log.bytes, largest)?)))
+        .collect()
 }
 
 /// Takes the logs for one sync from those that are due.

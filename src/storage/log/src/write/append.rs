@@ -305,7 +305,7 @@ impl Log {
         // rolling is allowed before any batch, so segment boundaries may be anywhere
         let should_roll =
             is_due || (self.active.size > 0 && buggify!("log: a roll before it is due"));
-        if should_roll && let Err(error) = self.roll(now).await {
+        if should_roll && let Err(error) = Box::pin(self.roll(now)).await {
             // the last step of a roll activates the new segment; before that, only files beside the
             // segment were written
             return Err(self.append_failed("rolling a segment failed", &error));
@@ -328,8 +328,7 @@ impl Log {
         self.enter_journal().await;
 
         let position = self.active.size;
-        let file = &self.active.file;
-        match file.write_at(u64::from(position), &placed.pieces).await {
+        match self.write_padded(&placed.pieces, placed.bytes).await {
             Ok(()) => {}
             Err(error) if is_no_space(&error) => return Err(self.undo_write().await),
             Err(error) => return Err(self.fence_io("an append failed", &error)),
@@ -450,6 +449,7 @@ impl Log {
         always!(self.active.size > 0, "an empty segment is not rolled");
         reachable!("log: a segment was rolled");
         self.prepare_change().await?;
+        self.cut_padding().await?;
 
         // the current segment stays active until the file of the new one exists
         let mut full = self.active.clone();

@@ -24,6 +24,7 @@ impl Log {
                 marker: None,
                 small_commits: 0,
                 tail: None,
+                padded_to: 0,
             });
         }
     }
@@ -117,6 +118,8 @@ impl Log {
     }
 
     async fn sync_and_unmark(&mut self) -> io::Result<()> {
+        self.cut_padding().await?;
+
         let segments = self.journaled_segments();
         let has_pending_syncs = self.pending_syncs() > 0;
         let Some(journaling) = &mut self.journaling else {

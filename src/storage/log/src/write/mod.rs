@@ -6,6 +6,7 @@ pub(crate) mod compacted_transactions;
 mod follower_append;
 mod journaling;
 pub(crate) mod log_start;
+mod padding;
 mod prepare;
 mod replace;
 mod replay;

@@ -247,6 +247,7 @@ impl Test<'_> {
             }
             190 => self.disk.fail_in(self.random.below(30)),
             191 => self.disk.full_in(self.random.below(6)),
+            192 => log.remove_padding().await?,
             _ => self.failures += self.disk.heal(),
         }
         Ok(())
