@@ -177,7 +177,9 @@ impl FrameCutter {
         }
 
         let spare = self.buffer.capacity() - self.buffer.len();
-        if self.buffer.is_empty() || spare < missing.max(1) {
+        // After a small frame, the rest of its buffer is enough for the next read.
+        let is_used_up = self.buffer.is_empty() && spare < self.read_size - self.read_size / 8;
+        if is_used_up || spare < missing.max(1) {
             self.buffer.reserve(missing.max(self.read_size));
         }
 
