@@ -177,8 +177,11 @@ impl FrameCutter {
         }
 
         let spare = self.buffer.capacity() - self.buffer.len();
-        // After a small frame, the rest of its buffer is enough for the next read.
-        let is_used_up = self.buffer.is_empty() && spare < self.read_size - self.read_size / 8;
+
+        // While a small frame keeps the buffer from being reused, the rest is enough for a read.
+        let is_used_up = self.buffer.is_empty()
+            && !self.buffer.try_reclaim(self.read_size)
+            && spare < self.read_size - self.read_size / 8;
         if is_used_up || spare < missing.max(1) {
             self.buffer.reserve(missing.max(self.read_size));
         }

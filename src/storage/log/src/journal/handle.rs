@@ -20,7 +20,7 @@ use crate::{LogError, RecoveryPoints, is_no_space};
 
 /// The most logs that get a marker between two commits. Each costs its commit a sync of a directory.
 const ADMISSIONS_MAX: u32 = 4;
-/// A commit with this many times the bytes that the journal takes shows a load that it cannot help.
+/// Small tickets that add up to this many times the largest commit are a load that it cannot help.
 const BULK_FACTOR: u64 = 4;
 /// For this many commits after such a one, no log gets a marker.
 const COMMITS_AFTER_BULK: u32 = 8;

@@ -21,6 +21,7 @@
 //! 4. **Nothing waits for room.** If the journal is full, a commit syncs the segments.
 //! 5. **Two syncs of one file never overlap.** Linux reports a failed write-back only once for each
 //!    descriptor. One sync could take the error, and the other acknowledge the lost data.
+//! 6. **Only the active segment of a log with a marker is padded** (`write::padding`).
 //!
 //! One case stays ambiguous, as in the log itself: if the newest groups are corrupted before they
 //! are replayed, they look like the torn end that a crash leaves.

@@ -3,23 +3,23 @@
 /// Larger units gain nothing more, and hold up a commit for longer while they are written.
 const UNIT_BYTES_MAX: u64 = 256 << 10;
 /// A small journal has its segments synced more often, so its units are smaller.
-const UNITS_A_JOURNAL: u64 = 256;
+const UNITS_PER_JOURNAL: u64 = 256;
 /// Each sync of a segment writes the zeroes of its last unit in vain. So a log must fill at least
 /// this many units between two syncs.
-const UNITS_A_SYNC_MIN: u64 = 4;
+const UNITS_PER_SYNC_MIN: u64 = 4;
 /// Padding to less than this part of the largest unit is not worth it.
 const SMALLEST_DIVISOR: u64 = 4;
 
 /// The largest unit with a journal of `journal_bytes`.
 pub(super) fn largest(journal_bytes: u64) -> u64 {
-    1 << (journal_bytes / UNITS_A_JOURNAL)
+    1 << (journal_bytes / UNITS_PER_JOURNAL)
         .clamp(1, UNIT_BYTES_MAX)
         .ilog2()
 }
 
 /// The unit of padding for a log that gets `bytes` between two syncs of its segment.
 pub(super) fn for_padding(bytes: u64, largest: u64) -> Option<u64> {
-    let unit = 1 << (bytes / UNITS_A_SYNC_MIN).min(largest).checked_ilog2()?;
+    let unit = 1 << (bytes / UNITS_PER_SYNC_MIN).min(largest).checked_ilog2()?;
     (unit >= largest / SMALLEST_DIVISOR).then_some(unit)
 }
 

@@ -294,6 +294,10 @@ impl Scan {
         self.fill(left.min(HEADER_LEN as u64) as usize).await?;
         let header = match parse_stored_header(&self.buffer) {
             Ok(header) => header,
+            Err(_) if self.buffer.iter().all(|byte| *byte == 0) => {
+                let reason = "found zeroes instead of a batch, such as the padding of a busy log";
+                return Ok(Err(reason.to_owned()));
+            }
             Err(error) => return Ok(Err(error.to_string())),
         };
         let total = header.total_len();

@@ -306,8 +306,7 @@ impl Log {
         let should_roll =
             is_due || (self.active.size > 0 && buggify!("log: a roll before it is due"));
         if should_roll && let Err(error) = Box::pin(self.roll(now)).await {
-            // the last step of a roll activates the new segment; before that, only files beside the
-            // segment were written
+            // the last step of a roll activates the new segment; before that, no batch was changed
             return Err(self.append_failed("rolling a segment failed", &error));
         }
 

@@ -17,7 +17,7 @@ use crate::{AppendError, Log};
 
 /// A write into a cached piece goes through all its blocks. That is not worth it for appends so
 /// small that the largest unit takes more than this many.
-const APPENDS_A_UNIT_MAX: u64 = 64;
+const APPENDS_PER_UNIT_MAX: u64 = 64;
 
 static ZEROES: [u8; 16 << 10] = [0; _];
 
@@ -45,7 +45,9 @@ impl Log {
             reachable!("log: padding was cut off");
             let size = u64::from(self.active.size);
             self.active.file.set_len(size).await?;
-            self.sync_active().await?;
+
+            // A failed sync must fence the log, so it may not pass for a mere lack of space.
+            self.sync_active().await.map_err(io::Error::other)?;
         }
 
         if let Some(journaling) = &mut self.journaling {
@@ -82,7 +84,7 @@ impl Log {
     /// The unit to which an append from `position` to `end` is padded, if it is. Notes the new length.
     fn plan_padding(&mut self, position: u64, end: u64) -> Option<u64> {
         let journaling = self.journaling.as_mut()?;
-        let is_small = (end - position) * APPENDS_A_UNIT_MAX < journaling.journal.unit_bytes();
+        let is_small = (end - position) * APPENDS_PER_UNIT_MAX < journaling.journal.unit_bytes();
         if is_small || end <= journaling.padded_to || self.config.preallocate {
             return None;
         }
@@ -95,6 +97,7 @@ impl Log {
             return None;
         }
 
+        // This stays if the write finds no space, so that the retry goes without zeroes.
         journaling.padded_to = padded_to;
         Some(unit)
     }
