@@ -7,11 +7,11 @@ use std::future::Future;
 use std::io;
 use std::os::fd::BorrowedFd;
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll, Waker};
 
 use bytes::Bytes;
-use milena_runtime::{BoxFuture, Disk, Entry, File, Open, Space, Storage};
+use milena_runtime::{BoxFuture, Disk, Entry, File, Open, Space, Storage, UNCACHED_BLOCK};
 
 use crate::descriptor::Descriptor;
 use crate::entropy::{Ratio, Salt, Stream};
@@ -486,6 +486,7 @@ impl Disk for SimDisk {
                 access: self.access.clone(),
                 ino,
                 path: path.to_owned(),
+                uncached: OnceLock::new(),
                 _descriptor: descriptor,
             }) as Arc<dyn File>)
         })
@@ -620,6 +621,8 @@ pub(crate) struct SimFile {
     access: Arc<Access>,
     ino: Ino,
     path: String,
+    /// Set by [`File::bypass_cache`]. Only its promise is checked, because a sync is still needed.
+    uncached: OnceLock<()>,
     _descriptor: Descriptor,
 }
 
@@ -763,6 +766,8 @@ impl File for SimFile {
         offset: u64,
         buffer: &'a mut [u8],
     ) -> BoxFuture<'a, io::Result<usize>> {
+        assert!(self.uncached.get().is_none(), "{self:?} may not be read");
+
         let operation = Operation::new(DiskOp::Read, &self.path, [offset, buffer.len() as u64]);
         Box::pin(self.access.operate(operation, move |volume, call| {
             let max = buffer.len();
@@ -777,6 +782,13 @@ impl File for SimFile {
     }
 
     fn write_at<'a>(&'a self, offset: u64, pieces: &'a [Bytes]) -> BoxFuture<'a, io::Result<()>> {
+        if self.uncached.get().is_some() {
+            let lengths = pieces.iter().map(|piece| piece.len() as u64);
+            for bytes in lengths.chain([offset]) {
+                assert_eq!(bytes % UNCACHED_BLOCK, 0, "{self:?} takes whole blocks");
+            }
+        }
+
         let content = pieces
             .iter()
             .fold(0, |sum, piece| crate::trace::mix(sum, digest(piece)));
@@ -823,6 +835,10 @@ impl File for SimFile {
             });
             Ok(len)
         })
+    }
+
+    fn bypass_cache(&self) {
+        let _ = self.uncached.set(());
     }
 
     fn fd(&self) -> Option<BorrowedFd<'_>> {

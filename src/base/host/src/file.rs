@@ -7,8 +7,8 @@ use std::fs;
 use std::io::{self, IoSlice, IoSliceMut};
 use std::ops::Range;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Instant;
 
 use bytes::{Buf, Bytes};
@@ -17,6 +17,7 @@ use milena_runtime::{BoxFuture, File};
 use rustix::buffer::spare_capacity;
 use rustix::io::{Errno, ReadWriteFlags, pread, preadv2, pwritev, retry_on_intr};
 
+use crate::direct::DirectWriter;
 use crate::jobs::{DISK_JOBS_MAX, DiskJobs, REPEATED_SYNCS_MAX};
 use crate::own_thread;
 use crate::stalls::Stalls;
@@ -65,6 +66,8 @@ struct Opened {
     disk: Arc<DiskTraits>,
     /// Whether [`HostFile::sync_alone`] has run as a job before.
     was_synced_alone: AtomicBool,
+    /// Set once its writes go past the page cache.
+    direct: OnceLock<DirectWriter>,
 }
 
 /// The result of a non-blocking read.
@@ -81,6 +84,7 @@ impl HostFile {
             path,
             disk,
             was_synced_alone: AtomicBool::new(false),
+            direct: OnceLock::new(),
         }))
     }
 
@@ -209,6 +213,11 @@ impl Opened {
 
     /// Writes all pieces and notes whether that stalled. `began` is the current time.
     fn write_all(&self, offset: u64, pieces: &[Bytes], began: Instant) -> io::Result<()> {
+        // A direct write always waits for the disk, which says nothing about other writes.
+        if let Some(direct) = self.direct.get() {
+            return direct.write(&self.file, offset, pieces);
+        }
+
         let write = || self.write_all_untimed(offset, pieces);
         self.disk.stalls.observe(began, write)
     }
@@ -311,7 +320,8 @@ impl File for HostFile {
 
             let opened = &self.0;
             let now = Instant::now();
-            let written = if opened.disk.stalls.expected(now) && !own_thread::may_block() {
+            let may_wait = opened.direct.get().is_some() || opened.disk.stalls.expected(now);
+            let written = if may_wait && !own_thread::may_block() {
                 let file = opened.clone();
                 let pieces = pieces.to_vec();
                 let job = move || file.write_all(offset, &pieces, Instant::now());
@@ -353,6 +363,12 @@ impl File for HostFile {
         let len = range.end - range.start;
         let start = || self.sync_range(range.start, len, libc::SYNC_FILE_RANGE_WRITE);
         let _ = stalls.observe(now, start);
+    }
+
+    fn bypass_cache(&self) {
+        if let Some(writer) = DirectWriter::switch_on(&self.0.file) {
+            self.0.direct.get_or_init(|| writer);
+        }
     }
 
     fn fd(&self) -> Option<BorrowedFd<'_>> {

@@ -10,6 +10,7 @@
 mod application;
 mod clock;
 mod confined;
+mod direct;
 mod disk;
 mod entropy;
 mod file;

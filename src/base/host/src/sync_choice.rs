@@ -7,9 +7,11 @@
 
 use std::time::{Duration, Instant};
 
-/// Groups with fewer files are synced separately. Both ways then take about 0.1 to 0.3 ms, and
-/// separate syncs do not wait for other data.
-pub(crate) const WHOLE_FILES_MIN: usize = 4;
+/// The number of files that are synced separately at the same time. Disks handle several syncs at
+/// once, and a journalling file system combines them in one journal commit.
+pub(crate) const SYNCS_AT_ONCE_MAX: usize = 8;
+/// Groups with fewer files are synced separately, all at once. That does not wait for other data.
+pub(crate) const WHOLE_FILES_MIN: usize = SYNCS_AT_ONCE_MAX + 1;
 /// If the machine has more dirty data than this, files are synced separately. Otherwise the sync
 /// would wait for all of it: about one second for a disk that writes 256 MiB/s.
 pub(crate) const DIRTY_BYTES_MAX: u64 = 256 << 20;
@@ -172,6 +174,15 @@ mod tests {
             Way::Separate,
             "as on a file system with other writers"
         );
+    }
+
+    #[test]
+    fn a_file_system_sync_may_take_a_few_times_as_long() {
+        let mut times = SyncTimes::new();
+        let now = Instant::now();
+        times.note(Way::Separate, FILES, Duration::from_millis(10), now);
+        times.note(Way::FileSystem, FILES, Duration::from_millis(30), now);
+        assert_eq!(times.choose(FILES, 0, now), Way::FileSystem);
     }
 
     #[test]

@@ -20,11 +20,9 @@ use rustix::io::Errno;
 
 use crate::file::HostFile;
 use crate::jobs::{DISK_JOBS_MAX, DiskJobs};
-use crate::sync_choice::{SyncTimes, Way};
+use crate::own_thread;
+use crate::sync_choice::{SYNCS_AT_ONCE_MAX, SyncTimes, Way};
 
-/// The number of files that are synced separately at the same time. Disks handle several syncs at
-/// once, and a journalling file system combines them in one journal commit.
-const SYNCS_AT_ONCE_MAX: usize = 8;
 const _: () = assert!(
     SYNCS_AT_ONCE_MAX < DISK_JOBS_MAX,
     "a group commit leaves threads for reads"
@@ -172,20 +170,30 @@ fn dirty_in(meminfo: &str) -> Option<u64> {
 
 /// Syncs each file separately, several at a time.
 async fn sync_each(jobs: &DiskJobs, files: Arc<[HostFile]>) -> Synced {
+    // A task with its own thread takes part in a small group, instead of waiting to be woken.
+    let takes_part = own_thread::may_block() && (1..=SYNCS_AT_ONCE_MAX).contains(&files.len());
+    let job_count = files.len().min(SYNCS_AT_ONCE_MAX) - usize::from(takes_part);
+
     let next = Arc::new(AtomicUsize::new(0));
     let mut threads = Vec::new();
-    for _ in 0..files.len().min(SYNCS_AT_ONCE_MAX) {
+    for _ in 0..job_count {
         let files = files.clone();
         let next = next.clone();
         threads.push(jobs.start(move || sync_in_turn(&files, &next)).await);
     }
 
-    let mut results: Vec<Option<io::Result<()>>> = files.iter().map(|_| None).collect();
+    let mut done = Vec::with_capacity(files.len());
+    if takes_part {
+        done.extend(sync_in_turn(&files, &next));
+    }
     for thread in threads {
-        for (index, result) in thread.await {
-            always!(results[index].is_none(), "each file is synced once");
-            results[index] = Some(result);
-        }
+        done.extend(thread.await);
+    }
+
+    let mut results: Vec<Option<io::Result<()>>> = files.iter().map(|_| None).collect();
+    for (index, result) in done {
+        always!(results[index].is_none(), "each file is synced once");
+        results[index] = Some(result);
     }
 
     results

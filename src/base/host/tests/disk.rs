@@ -6,7 +6,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use milena_host::Host;
 use milena_runtime::io::ErrorKind;
-use milena_runtime::{Disk, Entry, EntryKind, File, Open};
+use milena_runtime::sync::oneshot;
+use milena_runtime::{Disk, Entry, EntryKind, File, Open, UNCACHED_BLOCK};
 
 use crate::common::{TempDir, host, pattern};
 
@@ -368,6 +369,49 @@ fn a_group_sync_has_a_result_for_each_file() {
             error.to_string().contains("cannot sync") && error.to_string().contains("/full"),
             "{error}"
         );
+    });
+}
+
+#[test]
+fn a_task_with_its_own_thread_learns_which_file_of_a_small_group_has_failed() {
+    let dir = TempDir::new();
+    let host = host();
+    let disk = mount(&host, &dir.at("data")).unwrap();
+    std::os::unix::fs::symlink("/dev/full", dir.path().join("data/full")).unwrap();
+
+    let (sender, receiver) = oneshot::channel();
+    let task = async move {
+        let mut files = Vec::new();
+        for name in ["first", "full", "last"] {
+            files.push(disk.open(name, Open::Write).await.unwrap());
+        }
+        sender.send(disk.sync_many(&files).await).unwrap();
+    };
+    host.runtime()
+        .tasks
+        .spawn_for_syncs("syncs", Box::pin(task));
+
+    let results = host.block_on(receiver).unwrap();
+    let are_synced: Vec<bool> = results.iter().map(Result::is_ok).collect();
+    assert_eq!(are_synced, [true, false, true]);
+}
+
+#[test]
+fn writes_past_the_cache_replace_cached_bytes_and_extend_the_file() {
+    on_disk(async |dir, disk| {
+        let block = UNCACHED_BLOCK as usize;
+        let file = disk.open("journal", Open::New).await.unwrap();
+        file.write_at(0, &[vec![1; 3 * block].into()])
+            .await
+            .unwrap();
+
+        file.bypass_cache();
+        let pieces: [Bytes; 2] = [vec![2; block].into(), pattern(5 << 20).into()];
+        file.write_at(UNCACHED_BLOCK, &pieces).await.unwrap();
+        disk.sync(&file).await.unwrap();
+
+        let expected = [vec![1; block], pieces.concat()].concat();
+        assert!(std::fs::read(dir.at("data/journal")).unwrap() == expected);
     });
 }
 

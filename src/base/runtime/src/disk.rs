@@ -12,6 +12,9 @@ use bytes::Bytes;
 use crate::io::Result;
 use crate::{BoxFuture, PathRules};
 
+/// The unit of writes after [`File::bypass_cache`].
+pub const UNCACHED_BLOCK: u64 = 4096;
+
 /// Mounts log directories.
 pub trait Storage: Send + Sync + 'static {
     /// Locks the log directory at `path` for this process, and creates it if it does not exist.
@@ -159,6 +162,10 @@ pub trait File: Send + Sync + Any + fmt::Debug {
     /// A hint that `range` will not change again, so that the disk may write it now. Only a sync
     /// makes it durable, or reports that it could not be written.
     fn start_write_back(&self, _range: Range<u64>) {}
+    /// A promise that this handle will no longer read, and will write only pieces that are whole
+    /// blocks of [`UNCACHED_BLOCK`] bytes. Its writes may then go past the page cache, and wait for
+    /// the disk. They still need a sync. No other call may be under way.
+    fn bypass_cache(&self) {}
     /// The file descriptor, for sendfile(2) in `host`; `None` in `sim`.
     fn fd(&self) -> Option<BorrowedFd<'_>>;
     /// Another handle of this file, for a read that outlives the borrow, as TLS needs it in
