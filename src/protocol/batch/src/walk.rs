@@ -142,7 +142,7 @@ impl Oddities {
 
 /// Skips a length and its field, which should end before `end`. Returns whether the field is not
 /// null.
-#[inline]
+#[inline(always)]
 fn skip_field<S: Source>(source: &mut S, end: u64, oddities: &mut Oddities) -> Result<bool, Fault> {
     let length = read_number(source, oddities)?;
     let Ok(length) = u64::try_from(length) else {

@@ -5,7 +5,7 @@
 //! `GROUP_MAX`, because larger groups cost less per ticket.
 //!
 //! With a [`Journal`], small tickets are written there, and one sync of it covers them all. Between
-//! two such syncs the task may wait briefly for more tickets (`commit_gathering`).
+//! two syncs the task may wait briefly for more tickets (`commit_gathering`).
 //!
 //! After one failed sync the directory stays fenced: nothing is retried, and every later commit
 //! fails.
@@ -30,6 +30,14 @@ pub const GROUP_MAX: usize = 4096;
 /// During a sync, entries are written to the journal once they have this many bytes. Fewer wait for
 /// the end of the sync, because each write fills at least one block.
 const EARLY_GROUP_BYTES: u64 = 64 << 10;
+/// After a round that is too large for the journal, this many more bypass it. Under a heavy load,
+/// smaller rounds lie between the large ones, and the next large one would write their bytes again.
+const ROUNDS_AFTER_LARGE: u32 = 4;
+/// The longest wait for more tickets after small ones were synced in the journal.
+const WAIT_AFTER_SMALL: Duration = Duration::from_micros(500);
+/// The same under a heavy load. A round that starts in the middle of a client's requests syncs its
+/// segments, and the next round syncs the same ones again.
+const WAIT_AFTER_LARGE: Duration = Duration::from_millis(2);
 
 const FSYNC: Metric = Metric::histogram(
     "milena_fsync_seconds",
@@ -110,7 +118,7 @@ impl Committer {
             gathering: Gathering::new(rt, pending.clone()),
             next: Round::default(),
             builder: GroupBuilder::default(),
-            was_large: false,
+            rounds_to_bypass: 0,
             failed: None,
         };
         let name = "log committer";
@@ -172,8 +180,8 @@ struct Task {
     /// The submissions for the next sync.
     next: Round,
     builder: GroupBuilder,
-    /// Whether the last round had too many bytes for the journal.
-    was_large: bool,
+    /// How many of the next rounds sync their segments, whatever their size.
+    rounds_to_bypass: u32,
     failed: Option<SyncFailed>,
 }
 
@@ -208,9 +216,14 @@ impl Task {
     /// Syncs the next round and ends its tickets.
     async fn commit_next(&mut self) {
         let round = std::mem::take(&mut self.next);
-        self.was_large = self.is_too_large(&round);
+        self.rounds_to_bypass = if self.is_too_large(&round) {
+            ROUNDS_AFTER_LARGE
+        } else {
+            self.rounds_to_bypass.saturating_sub(1)
+        };
+
         let targets = round.targets();
-        let is_only_journal = targets.is_only_journal();
+        let wait_max = self.wait_after(&round, &targets);
 
         let began = self.times.clock.now();
         if self.failed.is_none()
@@ -223,21 +236,36 @@ impl Task {
         self.gathering.note_sync(round.len());
         self.end(round);
 
-        if is_only_journal && self.failed.is_none() {
-            self.gathering.wait(sync_time).await;
+        if self.failed.is_none()
+            && let Some(wait_max) = wait_max
+        {
+            self.gathering.wait(wait_max.min(2 * sync_time)).await;
         }
+    }
+
+    /// The longest wait for more tickets after `round`, if there is any.
+    fn wait_after(&self, round: &Round, targets: &Targets) -> Option<Duration> {
+        if self.rounds_to_bypass > 0 {
+            return Some(WAIT_AFTER_LARGE);
+        }
+
+        // For larger tickets the journal's sync takes its time for their bytes, so sharing it
+        // saves little.
+        let is_worth_it = targets.is_only_journal() && round.has_small_tickets();
+        is_worth_it.then_some(WAIT_AFTER_SMALL)
     }
 
     fn is_too_large(&self, round: &Round) -> bool {
         self.journal
             .as_ref()
-            .is_none_or(|journal| round.bytes() > journal.commit_bytes_max())
+            .is_some_and(|journal| round.bytes() > journal.commit_bytes_max())
     }
 
     /// Writes the entries that wait in the next round to the journal. Those that are not written
     /// get a sync of their segments instead.
     async fn write_next(&mut self) {
-        let is_bypassed = self.is_too_large(&self.next) || self.failed.is_some();
+        let is_bypassed =
+            self.rounds_to_bypass > 0 || self.is_too_large(&self.next) || self.failed.is_some();
         let Some(journal) = self.journal.as_ref().filter(|_| !is_bypassed) else {
             self.next.bypass_journal();
             return;
@@ -266,11 +294,10 @@ impl Task {
             };
             self.next.add(work);
 
-            // After a large round, the next one is probably large too, and must not be written
-            // twice. Once that is certain, `write_next` frees its bytes.
+            // If the round bypasses the journal, `write_next` only frees its bytes.
             let is_worth_a_group = self.next.waiting_bytes() >= EARLY_GROUP_BYTES
                 || buggify!("committer: a small group is written during a sync");
-            if (is_worth_a_group && !self.was_large) || self.is_too_large(&self.next) {
+            if is_worth_a_group || self.is_too_large(&self.next) {
                 self.write_next().await;
             }
         }

@@ -1,9 +1,11 @@
-//! A short wait between two syncs of the journal, for writers that are about to come back.
+//! A short wait between two syncs, for writers that are about to come back.
 //!
 //! Writers that wait for their replies return in a burst. If the first of them started a sync alone,
 //! the others would wait for two, and the cores would spend their time on syncs. If the committer
 //! waited for all of them, the disk and the cores would take turns. So it waits for half of them: one
 //! half is synced while the other one gets its replies and writes again.
+//!
+//! Each pending ticket stands for one writer, so a request for four partitions counts as four.
 //!
 //! The wait counts from the end of a sync, so a ticket that finds the committer idle has none.
 
@@ -13,8 +15,6 @@ use std::time::Duration;
 use milena_probe::sometimes;
 use milena_runtime::{Runtime, Shared, Signal};
 
-/// The longest wait. It is also at most twice as long as the sync before it.
-const WAIT_MAX: Duration = Duration::from_micros(500);
 /// The number of writers is estimated from this many rounds.
 const ROUNDS_REMEMBERED: usize = 8;
 
@@ -85,15 +85,14 @@ impl Gathering {
         });
     }
 
-    /// Waits until half of the writers have a ticket pending, after a sync that took `sync_time`.
-    pub async fn wait(&self, sync_time: Duration) {
+    /// Waits until half of the writers have a ticket pending, but no longer than `limit`.
+    pub async fn wait(&self, limit: Duration) {
         let PendingTickets { counts, are_enough } = &self.tickets;
         let may_go_on = || counts.with_now(|now| now.wanted <= 1 || now.pending >= now.wanted);
         if may_go_on() {
             return;
         }
 
-        let limit = WAIT_MAX.min(2 * sync_time);
         let gathered = self
             .runtime
             .timeout(limit, are_enough.until(may_go_on))

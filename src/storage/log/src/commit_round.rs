@@ -9,7 +9,7 @@ use milena_runtime::{Disk, File, io};
 use milena_types::LogEndOffset;
 
 use crate::journal::Journaled;
-use crate::journal::format::{Cursor, GroupBuilder};
+use crate::journal::format::{BLOCK, Cursor, GroupBuilder};
 use crate::{Journal, SyncFailed, Unsynced};
 
 /// Called at the end of a commit with the end offset of the durable log.
@@ -65,6 +65,11 @@ impl Round {
     /// The bytes that it would have in the journal if all its logs had a marker.
     pub fn bytes(&self) -> u64 {
         self.bytes
+    }
+
+    /// Whether its tickets have at most a block on average.
+    pub fn has_small_tickets(&self) -> bool {
+        self.bytes <= self.len() as u64 * BLOCK
     }
 
     /// The part of [`Round::bytes`] that waits for [`Round::write`] or [`Round::bypass_journal`].

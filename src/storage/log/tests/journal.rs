@@ -393,3 +393,42 @@ fn a_journal_that_is_switched_off_is_replayed_and_gives_its_space_back() {
         assert_eq!(story.process.points.get(OTHER_DIR), Offset(end));
     }
 }
+
+#[test]
+fn a_journal_that_was_cut_inside_a_block_is_used_again() {
+    let story = Story::new(ROOMY);
+    let _log = story.busy_log(DIR);
+    story.disk.power_loss_losing_all();
+    story.disk.tamper(JOURNAL, |bytes| bytes.truncate(20_000));
+
+    let story = Story::on(story.disk, ROOMY);
+    let mut log = story.busy_log(OTHER_DIR);
+    story.commit(&mut log, "apple");
+    assert_eq!(story.after_power_loss().values(OTHER_DIR), ["apple"]);
+}
+
+#[test]
+fn a_few_commits_after_a_large_one_sync_their_segments() {
+    let story = Story::new(JournalConfig {
+        commit_bytes_max: 1000,
+        ..ROOMY
+    });
+    let mut log = story.busy_log(DIR);
+
+    let mut tickets = Vec::new();
+    for _ in 0..20 {
+        append(&mut log, FILLER);
+        tickets.push(log.take_unsynced().unwrap());
+    }
+    for ticket in tickets {
+        story.process.committer.submit(ticket, Box::new(drop));
+    }
+    story.wait(Duration::from_millis(100));
+
+    let mut were_synced = Vec::new();
+    for _ in 0..5 {
+        story.commit(&mut log, "apple");
+        were_synced.push(story.process.points.get(DIR) == log.log_end_offset().offset());
+    }
+    assert_eq!(were_synced, [true, true, true, true, false]);
+}

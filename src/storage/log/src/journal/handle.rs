@@ -96,6 +96,8 @@ pub(super) struct State {
     pub due: BTreeMap<u64, Journaled>,
     /// The logs that pad their appends, with the unit of each.
     pub padding_units: BTreeMap<u64, u64>,
+    /// Whether those logs wrote most of the groups that were freed last.
+    pub is_mostly_padded: bool,
     markers_ever: u64,
     /// The number of markers since the last commit.
     admissions: u32,
@@ -139,13 +141,21 @@ impl State {
             Phase::Unused => Need::Nothing,
             Phase::Wanted => Need::Begin,
             Phase::Closed => Need::End,
-            Phase::InUse => match self.ring.synced_bytes() {
-                0 => Need::Nothing,
-                // the other three quarters take the commits while the segments are synced
-                bytes if bytes >= self.ring.length / 4 => Need::FreeNow,
-                _ => Need::FreeLater,
-            },
+            Phase::InUse if self.ring.synced_bytes() == 0 => Need::Nothing,
+            Phase::InUse if self.full_quarters() >= self.quarters_until_free() => Need::FreeNow,
+            Phase::InUse => Need::FreeLater,
         }
+    }
+
+    /// How many quarters of the file wait to be freed.
+    pub fn full_quarters(&self) -> u64 {
+        4 * self.ring.synced_bytes() / self.ring.length
+    }
+
+    /// The other quarters take the commits while the segments are synced. That is soon done for padded
+    /// logs, because the disk already has their full units.
+    fn quarters_until_free(&self) -> u64 {
+        if self.is_mostly_padded { 3 } else { 1 }
     }
 
     fn forget(&mut self, writer: u64) {
@@ -185,6 +195,7 @@ impl Journal {
             unsynced: BTreeMap::new(),
             due: BTreeMap::new(),
             padding_units: BTreeMap::new(),
+            is_mostly_padded: false,
             markers_ever: 0,
             admissions: 0,
             commits_until_admission: 0,

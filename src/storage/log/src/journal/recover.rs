@@ -8,7 +8,7 @@ use milena_probe::reachable;
 use milena_runtime::{Disk, Open, io};
 
 use super::file::{JOURNAL, JournalFile, StoredHeader};
-use super::format::{Cursor, FIRST_GROUP, Header};
+use super::format::{BLOCK, Cursor, FIRST_GROUP, Header};
 use super::lost;
 use super::replay::{Groups, replay};
 use crate::{RecoveryPoints, is_no_space};
@@ -45,7 +45,8 @@ pub(super) async fn recover(
     let length = stored.header.length.min(found_length).min(length_max);
     let empty = Header {
         run: None,
-        length: length.max(FIRST_GROUP),
+        // damage may have cut the file anywhere, but it is written in whole blocks
+        length: (length - length % BLOCK).max(FIRST_GROUP),
         oldest: Cursor::START,
         ..stored.header
     };

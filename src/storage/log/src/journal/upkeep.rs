@@ -26,7 +26,7 @@ const FIRST_LENGTH_DIVISOR: u64 = 16;
 const ROOM_MIN: u64 = 4 * BLOCK;
 /// The bytes of zeroes that are written with one sync. A commit may have to wait for that sync.
 const GROWTH_STEP: u64 = 512 << 10;
-/// The bytes of zeroes in one write. Linux caches a file in units as large as its first writes, and
+/// The bytes of zeroes in one write. A file that is cached has units as large as its first writes, and
 /// each later write and sync of a block goes through all blocks of its unit.
 const ZEROES_A_WRITE: u64 = 64 << 10;
 /// Segments are synced in steps of about this many bytes, or of [`STEP_LOGS_MAX`] logs. A commit
@@ -109,6 +109,10 @@ impl Journal {
     /// Starts this process's run. The file is durable before any log gets a marker: from then on,
     /// a start that does not find it reports a loss.
     async fn begin(&self, storage: &Storage, stored: &mut StoredHeader) -> io::Result<()> {
+        // Headers and zeroes go past the cache too. Linux may cache a header in one piece with groups,
+        // and reports an error if that piece is dirty during a direct write.
+        storage.file.file.bypass_cache();
+
         let length_max = self.0.config.length_max();
         let first_length = (length_max / FIRST_LENGTH_DIVISOR)
             .next_multiple_of(BLOCK)
@@ -184,6 +188,7 @@ impl Journal {
     async fn sync_journaled_segments(&self) -> io::Result<Cursor> {
         let end = self.0.state.with_now(|state| {
             state.padding_units = padding_units(state, self.unit_bytes());
+            state.is_mostly_padded = is_mostly_padded(state);
             state.due = std::mem::take(&mut state.unsynced);
             state.ring.synced
         });
@@ -241,13 +246,26 @@ impl Journal {
 /// The logs that pad their appends until groups are freed again. None does unless the journal fills
 /// up quickly, because otherwise the disk has time to spare.
 fn padding_units(state: &State, largest: u64) -> BTreeMap<u64, u64> {
-    if state.need() != Need::FreeNow {
+    if state.phase != Phase::InUse || state.full_quarters() == 0 {
         return BTreeMap::new();
     }
 
     let logs = state.unsynced.iter();
     logs.filter_map(|(writer, log)| Some((*writer, units::for_padding(log.bytes, largest)?)))
         .collect()
+}
+
+/// Whether at least seven eighths of the unsynced bytes are from logs that pad.
+fn is_mostly_padded(state: &State) -> bool {
+    let mut all_bytes = 0;
+    let mut unpadded_bytes = 0;
+    for (writer, log) in &state.unsynced {
+        all_bytes += log.bytes;
+        if !state.padding_units.contains_key(writer) {
+            unpadded_bytes += log.bytes;
+        }
+    }
+    8 * unpadded_bytes < all_bytes
 }
 
 /// Takes the logs for one sync from those that are due.

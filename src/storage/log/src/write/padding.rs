@@ -84,6 +84,10 @@ impl Log {
     /// The unit to which an append from `position` to `end` is padded, if it is. Notes the new length.
     fn plan_padding(&mut self, position: u64, end: u64) -> Option<u64> {
         let journaling = self.journaling.as_mut()?;
+
+        // Tickets that were pending when the log left the journal can give it a unit again.
+        journaling.marker?;
+
         let is_small = (end - position) * APPENDS_PER_UNIT_MAX < journaling.journal.unit_bytes();
         if is_small || end <= journaling.padded_to || self.config.preallocate {
             return None;

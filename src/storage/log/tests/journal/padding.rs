@@ -3,9 +3,11 @@
 use std::time::Duration;
 
 use milena_log::{Log, LogConfig};
-use milena_world::block_on;
+use milena_types::LeaderEpoch;
+use milena_world::{DiskEffect, DiskFault, DiskOp, block_on};
 
-use super::{ROOMY, SEGMENT, Story};
+use super::process::{NOW, record};
+use super::{ROOMY, SEGMENT, Story, header};
 use crate::support::DIR;
 
 fn padded_log(story: &Story) -> Log {
@@ -61,4 +63,43 @@ fn a_roll_a_close_and_a_removal_cut_the_padding_off_durably() {
         story.disk.power_loss_losing_all();
         assert_eq!(file_len(&story), size, "after a {ending}");
     }
+}
+
+#[test]
+fn a_full_disk_during_a_padded_write_leaves_neither_a_gap_nor_zeroes() {
+    let story = Story::new(ROOMY);
+    let mut log = padded_log(&story);
+    let into_next_unit = "y".repeat((file_len(&story) - log.size()) as usize);
+
+    let no_space = DiskFault::once(DiskOp::Write, DiskEffect::Enospc).under(SEGMENT);
+    story.disk.control.inject(no_space);
+    let batch = record("key", &into_next_unit);
+    let appended = block_on(log.append(vec![batch], LeaderEpoch(0), NOW));
+    assert_eq!(story.disk.control.stats().enospc, 1);
+    assert_eq!(file_len(&story), log.size());
+
+    story.commit(&mut log, "apple");
+    let values = story.after_power_loss().values(DIR);
+    assert_eq!(values.contains(&into_next_unit), appended.is_ok());
+    assert_eq!(values.last().unwrap(), "apple");
+}
+
+#[test]
+fn a_padded_log_may_fill_more_than_half_of_the_journal() {
+    let story = Story::new(ROOMY);
+    let mut log = padded_log(&story);
+    story.wait(Duration::from_millis(200));
+    let before = header(&story.disk);
+
+    let start = log.size();
+    while header(&story.disk).oldest == before.oldest {
+        story.commit(&mut log, &"x".repeat(10_000));
+        story.wait(Duration::from_millis(10));
+    }
+
+    let written = log.size() - start;
+    assert!(
+        (before.length / 2..before.length).contains(&written),
+        "{written} of {before:?}"
+    );
 }
