@@ -1,4 +1,4 @@
-//! Writes that go past the page cache (`O_DIRECT`), for a file that is synced after each of them.
+//! Writes that go past the page cache (`O_DIRECT`), for a file that is synced often and not read.
 //!
 //! The bytes are first copied into one huge page. That gives them the alignment that such a write
 //! needs, and the disk gets one piece of memory instead of one for each 4 KiB.

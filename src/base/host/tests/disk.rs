@@ -8,6 +8,7 @@ use milena_host::Host;
 use milena_runtime::io::ErrorKind;
 use milena_runtime::sync::oneshot;
 use milena_runtime::{Disk, Entry, EntryKind, File, Open, UNCACHED_BLOCK};
+use rustix::fs::{AtFlags, OFlags, StatxFlags, fcntl_getfl, statx};
 
 use crate::common::{TempDir, host, pattern};
 
@@ -406,6 +407,11 @@ fn writes_past_the_cache_replace_cached_bytes_and_extend_the_file() {
             .unwrap();
 
         file.bypass_cache();
+        let fd = file.fd().unwrap();
+        let status = statx(fd, "", AtFlags::EMPTY_PATH, StatxFlags::DIOALIGN).unwrap();
+        let is_direct = fcntl_getfl(fd).unwrap().contains(OFlags::DIRECT);
+        assert_eq!(is_direct, (1..=4096).contains(&status.stx_dio_offset_align));
+
         let pieces: [Bytes; 2] = [vec![2; block].into(), pattern(5 << 20).into()];
         file.write_at(UNCACHED_BLOCK, &pieces).await.unwrap();
         disk.sync(&file).await.unwrap();

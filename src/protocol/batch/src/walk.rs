@@ -141,7 +141,7 @@ impl Oddities {
 }
 
 /// Skips a length and its field, which should end before `end`. Returns whether the field is not
-/// null.
+/// null. It runs twice for each record, and a mere hint would leave it a call.
 #[inline(always)]
 fn skip_field<S: Source>(source: &mut S, end: u64, oddities: &mut Oddities) -> Result<bool, Fault> {
     let length = read_number(source, oddities)?;

@@ -24,10 +24,10 @@ const RETRY_AFTER: Duration = Duration::from_secs(5);
 const FIRST_LENGTH_DIVISOR: u64 = 16;
 /// The least room for groups.
 const ROOM_MIN: u64 = 4 * BLOCK;
-/// The bytes of zeroes that are written with one sync. A commit may have to wait for that sync.
+/// The bytes of zeroes that are written with one sync. A commit may have to wait for one step.
 const GROWTH_STEP: u64 = 512 << 10;
-/// The bytes of zeroes in one write. A file that is cached has units as large as its first writes, and
-/// each later write and sync of a block goes through all blocks of its unit.
+/// The bytes of zeroes in one write. If the file cannot bypass the cache, Linux keeps it in units as
+/// large as its first writes, and each later write and sync of a block goes through its whole unit.
 const ZEROES_A_WRITE: u64 = 64 << 10;
 /// Segments are synced in steps of about this many bytes, or of [`STEP_LOGS_MAX`] logs. A commit
 /// may have to wait for one step: for its turn, or because the disk does one thing at a time.
@@ -255,7 +255,7 @@ fn padding_units(state: &State, largest: u64) -> BTreeMap<u64, u64> {
         .collect()
 }
 
-/// Whether at least seven eighths of the unsynced bytes are from logs that pad.
+/// Whether more than seven eighths of the unsynced bytes are from logs that pad.
 fn is_mostly_padded(state: &State) -> bool {
     let mut all_bytes = 0;
     let mut unpadded_bytes = 0;

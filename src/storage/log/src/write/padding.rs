@@ -85,7 +85,8 @@ impl Log {
     fn plan_padding(&mut self, position: u64, end: u64) -> Option<u64> {
         let journaling = self.journaling.as_mut()?;
 
-        // Tickets that were pending when the log left the journal can give it a unit again.
+        // Rule 6 of the journal: no padding without a marker. Tickets that were pending when the log
+        // left the journal can give it a unit again.
         journaling.marker?;
 
         let is_small = (end - position) * APPENDS_PER_UNIT_MAX < journaling.journal.unit_bytes();
