@@ -9,6 +9,7 @@
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::sync::OnceLock;
 
+use libmimalloc_sys::mi_malloc;
 use mimalloc::MiMalloc;
 
 const LARGE_BYTES: usize = 256 << 10;
@@ -37,6 +38,10 @@ unsafe impl GlobalAlloc for BySize {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         if is_for_system(layout.size()) {
             unsafe { System.alloc(layout) }
+        } else if layout.align() <= align_of::<usize>() {
+            // Every block of mimalloc is aligned to a word. `MiMalloc` would ask for that, which
+            // takes a slow path for many sizes.
+            unsafe { mi_malloc(layout.size()).cast() }
         } else {
             unsafe { MiMalloc.alloc(layout) }
         }
@@ -79,6 +84,22 @@ unsafe impl GlobalAlloc for BySize {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn blocks_of_any_size_have_their_alignment() {
+        for align in [1, 8, 16, 64, 4096] {
+            let layouts = (1..2000).map(|size| Layout::from_size_align(size, align).unwrap());
+
+            // SAFETY: no size is zero, and each block is freed once, with its layout.
+            let blocks: Vec<_> = layouts
+                .map(|layout| (unsafe { BySize.alloc(layout) }, layout))
+                .collect();
+            for (block, layout) in blocks {
+                assert!(std::hint::black_box(block).addr().is_multiple_of(align));
+                unsafe { BySize.dealloc(block, layout) };
+            }
+        }
+    }
 
     #[test]
     fn a_buffer_keeps_its_bytes_when_it_moves_between_the_allocators() {

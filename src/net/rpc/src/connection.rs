@@ -457,9 +457,11 @@ impl Running<'_> {
                 self.accepts_requests = is_reading_ahead;
             }
             Ok(read) => {
+                let now = self.runtime.clock.now();
                 self.cutter.was_read(offered, read);
+                self.cutter.was_quiet_for(now.since(self.last_active));
                 self.metrics.bytes_in.inc_by(read as u64);
-                self.last_active = self.runtime.clock.now();
+                self.last_active = now;
                 self.uploaded += read;
 
                 if self.uploaded >= self.cutter.stride() {

@@ -1,6 +1,8 @@
 //! Splits a byte stream into frames. Each frame is a slice of the read buffer. Memory for a frame
 //! is allocated only after its length was checked and, if it is large, claimed. Pure.
 
+use std::time::Duration;
+
 use bytes::buf::Limit;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use milena_probe::always;
@@ -15,6 +17,10 @@ const READ_MIN: usize = 4 * 1024;
 const READ_MAX: usize = 64 * 1024;
 /// The read size is halved after this many small reads in a row.
 const SMALL_READS: u32 = 8;
+/// A read is quick if the connection was quiet for less than this before it.
+const QUICK: Duration = Duration::from_millis(10);
+/// A connection is busy after this many quick reads in a row, which is more than a login takes.
+const QUICK_READS: u32 = 16;
 
 /// The state of the data at the front of the buffer.
 #[derive(Debug)]
@@ -79,6 +85,7 @@ pub struct FrameCutter {
     claims_above: usize,
     read_size: usize,
     small_reads: u32,
+    quick_reads: u32,
 }
 
 /// Holds claimed memory until the bytes are dropped.
@@ -123,6 +130,7 @@ impl FrameCutter {
             claims_above,
             read_size: READ_MIN,
             small_reads: 0,
+            quick_reads: 0,
         }
     }
 
@@ -218,11 +226,21 @@ impl FrameCutter {
     }
 
     /// Frees an empty buffer while there is nothing to read. It would be most of the memory of a
-    /// connection that only sends heartbeats. A connection with large reads keeps its buffer.
+    /// connection that only sends heartbeats. One that is busy or has large reads keeps its buffer.
     pub(crate) fn release(&mut self) {
-        if self.buffer.is_empty() && self.read_size == READ_MIN {
+        let is_busy = self.quick_reads >= QUICK_READS;
+        if self.buffer.is_empty() && self.read_size == READ_MIN && !is_busy {
             self.buffer = BytesMut::new();
         }
+    }
+
+    /// Reports for how long the connection was quiet before a read.
+    pub(crate) fn was_quiet_for(&mut self, pause: Duration) {
+        self.quick_reads = if pause < QUICK {
+            self.quick_reads.saturating_add(1)
+        } else {
+            0
+        };
     }
 
     /// Whether memory was granted for an incomplete frame.
@@ -438,6 +456,24 @@ mod tests {
         );
         cutter.release();
         assert_eq!(cutter.buffer.capacity(), 0);
+    }
+
+    #[test]
+    fn a_busy_connection_keeps_its_buffer_until_it_slows_down() {
+        let mut cutter = FrameCutter::new(1 << 20, 4096);
+        let stream = stream_of(&[vec![7; 100]]);
+        let mut keeps_buffer_after = |pause| {
+            cut_all(&mut cutter, &stream, &[4096]).unwrap();
+            cutter.was_quiet_for(pause);
+            cutter.release();
+            cutter.buffer.capacity() > 0
+        };
+
+        for _ in 1..QUICK_READS {
+            assert!(!keeps_buffer_after(Duration::ZERO));
+        }
+        assert!(keeps_buffer_after(Duration::ZERO));
+        assert!(!keeps_buffer_after(QUICK));
     }
 
     #[test]

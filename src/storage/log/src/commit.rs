@@ -20,7 +20,7 @@ use milena_runtime::sync::{mpsc, oneshot};
 use milena_runtime::{Clock, Disk, Lane, Runtime, Shared, io, select};
 use milena_types::{Instant, LogEndOffset};
 
-use crate::commit_gathering::{Gathering, PendingTickets};
+use crate::commit_gathering::{Gathering, PendingTickets, Wait};
 use crate::commit_round::{Committed, Round, Targets, Work};
 use crate::journal::format::GroupBuilder;
 use crate::{Journal, SyncFailed, Unsynced};
@@ -33,11 +33,6 @@ const EARLY_GROUP_BYTES: u64 = 64 << 10;
 /// After a round that is too large for the journal, this many more bypass it. Under a heavy load,
 /// smaller rounds lie between the large ones, and the next large one would write their bytes again.
 const ROUNDS_AFTER_LARGE: u32 = 4;
-/// The longest wait for more tickets after small ones were synced in the journal.
-const WAIT_AFTER_SMALL: Duration = Duration::from_micros(500);
-/// The same under a heavy load. A round that starts in the middle of a client's requests syncs its
-/// segments, and the next round syncs the same ones again.
-const WAIT_AFTER_LARGE: Duration = Duration::from_millis(2);
 
 const FSYNC: Metric = Metric::histogram(
     "milena_fsync_seconds",
@@ -223,7 +218,7 @@ impl Task {
         };
 
         let targets = round.targets();
-        let wait_max = self.wait_after(&round, &targets);
+        let wait = self.wait_after(&round, &targets);
 
         let began = self.times.clock.now();
         if self.failed.is_none()
@@ -237,22 +232,22 @@ impl Task {
         self.end(round);
 
         if self.failed.is_none()
-            && let Some(wait_max) = wait_max
+            && let Some(wait) = wait
         {
-            self.gathering.wait(wait_max.min(2 * sync_time)).await;
+            self.gathering.wait(wait, sync_time).await;
         }
     }
 
-    /// The longest wait for more tickets after `round`, if there is any.
-    fn wait_after(&self, round: &Round, targets: &Targets) -> Option<Duration> {
+    /// The wait for more tickets after `round`, if there is any.
+    fn wait_after(&self, round: &Round, targets: &Targets) -> Option<Wait> {
         if self.rounds_to_bypass > 0 {
-            return Some(WAIT_AFTER_LARGE);
+            return Some(Wait::AFTER_LARGE);
         }
 
         // For larger tickets the journal's sync takes its time for their bytes, so sharing it
         // saves little.
         let is_worth_it = targets.is_only_journal() && round.has_small_tickets();
-        is_worth_it.then_some(WAIT_AFTER_SMALL)
+        is_worth_it.then_some(Wait::AFTER_SMALL)
     }
 
     fn is_too_large(&self, round: &Round) -> bool {

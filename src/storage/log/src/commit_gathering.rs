@@ -2,8 +2,8 @@
 //!
 //! Writers that wait for their replies return in a burst. If the first of them started a sync alone,
 //! the others would wait for two, and the cores would spend their time on syncs. If the committer
-//! waited for all of them, the disk and the cores would take turns. So it waits for half of them: one
-//! half is synced while the other one gets its replies and writes again.
+//! waited for all of them, the disk and the cores would take turns. So it waits for a part of them,
+//! which is synced while the others get their replies and write again.
 //!
 //! Each pending ticket stands for one writer, so a request for four partitions counts as four.
 //!
@@ -17,6 +17,31 @@ use milena_runtime::{Runtime, Shared, Signal};
 
 /// The number of writers is estimated from this many rounds.
 const ROUNDS_REMEMBERED: usize = 8;
+/// With fewer writers there is no wait.
+const WRITERS_MIN: usize = 4;
+
+/// What the committer waits for after a sync.
+#[derive(Clone, Copy)]
+pub(crate) struct Wait {
+    /// How many of the writers should have a ticket pending.
+    percent: usize,
+    longest: Duration,
+}
+
+impl Wait {
+    /// After small tickets were synced in the journal. Such a sync costs the same for any number of
+    /// them.
+    pub const AFTER_SMALL: Wait = Wait {
+        percent: 67,
+        longest: Duration::from_micros(500),
+    };
+    /// Under a heavy load, when the disk must not be idle. A round that starts in the middle of a
+    /// client's requests syncs its segments, and the next round syncs the same ones again.
+    pub const AFTER_LARGE: Wait = Wait {
+        percent: 33,
+        longest: Duration::from_millis(2),
+    };
+}
 
 /// Counts the tickets that were submitted and have not ended. Clones share the count.
 #[derive(Clone)]
@@ -78,21 +103,25 @@ impl Gathering {
         self.recent.rotate_right(1);
         self.tickets.counts.with_now(|counts| {
             self.recent[0] = counts.pending;
-            let writers = self.recent.into_iter().max().unwrap_or(0);
-
             counts.pending -= ended;
-            counts.wanted = writers / 2;
         });
     }
 
-    /// Waits until half of the writers have a ticket pending, but no longer than `limit`.
-    pub async fn wait(&self, limit: Duration) {
+    /// Waits until enough writers have a ticket pending, but at most for twice the last `sync_time`.
+    pub async fn wait(&self, wait: Wait, sync_time: Duration) {
+        let writers = self.recent.into_iter().max().unwrap_or(0);
+        if writers < WRITERS_MIN {
+            return;
+        }
+
         let PendingTickets { counts, are_enough } = &self.tickets;
-        let may_go_on = || counts.with_now(|now| now.wanted <= 1 || now.pending >= now.wanted);
+        counts.with_now(|now| now.wanted = writers * wait.percent / 100);
+        let may_go_on = || counts.with_now(|now| now.pending >= now.wanted);
         if may_go_on() {
             return;
         }
 
+        let limit = wait.longest.min(2 * sync_time);
         let gathered = self
             .runtime
             .timeout(limit, are_enough.until(may_go_on))

@@ -86,7 +86,7 @@ impl Round {
         let waiting = &mut self.work[self.waiting_from..];
         for Work { unsynced, .. } in waiting.iter() {
             if let Some(entry) = &unsynced.entry {
-                builder.add(&unsynced.dir, &entry.place, &entry.pieces);
+                builder.add(unsynced.submission.dir(), &entry.place, &entry.pieces);
             }
         }
 
@@ -209,7 +209,7 @@ impl Targets {
 fn take_journaled(work: &mut Work) -> (u64, Option<Journaled>) {
     let ticket = &mut work.unsynced;
     let journaled = work.is_journaled.then(|| Journaled {
-        dir: std::mem::take(&mut ticket.dir),
+        dir: ticket.submission.dir().clone(),
         segment: ticket.files.pop().expect("an entry is for one segment"),
         end: ticket.end.offset(),
         bytes: ticket.kept_bytes,

@@ -112,8 +112,6 @@ pub(crate) enum FileState {
 /// dropped, its data counts as lost, and the log can neither be closed nor truncated.
 #[derive(Debug)]
 pub struct Unsynced {
-    /// The log's directory.
-    pub dir: String,
     /// Files to sync.
     pub files: Vec<Arc<dyn File>>,
     /// Directories to sync: the records of a new segment are durable only when its file name is
@@ -280,7 +278,6 @@ impl Log {
         let other_files = std::mem::take(&mut self.unsynced_others);
         let dirs = std::mem::take(&mut self.unsynced_dirs);
         Some(Unsynced {
-            dir: self.dir.clone(),
             files: segments.into_values().chain(other_files).collect(),
             dirs: dirs.into_iter().collect(),
             end: self.log_end_offset(),

@@ -5,6 +5,7 @@
 
 use std::collections::VecDeque;
 use std::fmt;
+use std::sync::Arc;
 
 use milena_probe::always;
 use milena_runtime::io;
@@ -16,14 +17,14 @@ use crate::{LogError, RecoveryPoints};
 /// A log's writer, registered with the recovery points until it is dropped.
 pub(crate) struct Writer {
     points: RecoveryPoints,
-    dir: String,
+    dir: Arc<str>,
     id: u64,
 }
 
 /// A submission, until its commit ends.
 pub(crate) struct Submission {
     points: RecoveryPoints,
-    dir: String,
+    dir: Arc<str>,
     writer: u64,
     number: u64,
     is_settled: bool,
@@ -48,7 +49,7 @@ impl Writer {
 
         Writer {
             points,
-            dir: dir.to_owned(),
+            dir: dir.into(),
             id,
         }
     }
@@ -95,13 +96,13 @@ impl Writer {
 
         if let Some(cause) = lost.or(fenced) {
             return Err(LogError::Fenced {
-                dir: self.dir.clone(),
+                dir: self.dir.to_string(),
                 cause,
             });
         }
         if pending > 0 {
             return Err(LogError::SyncPending {
-                dir: self.dir.clone(),
+                dir: self.dir.to_string(),
             });
         }
         Ok(())
@@ -135,13 +136,18 @@ impl Drop for Writer {
     fn drop(&mut self) {
         self.points.enter(|state| {
             if of_writer(state, &self.dir, self.id).is_some() {
-                state.writers.remove(&self.dir);
+                state.writers.remove(&*self.dir);
             }
         });
     }
 }
 
 impl Submission {
+    /// The directory of its log.
+    pub(crate) fn dir(&self) -> &Arc<str> {
+        &self.dir
+    }
+
     /// The [`Writer::id`] of its log.
     pub(crate) fn writer(&self) -> u64 {
         self.writer

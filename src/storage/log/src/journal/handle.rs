@@ -128,7 +128,7 @@ pub(super) enum Need {
 
 /// Records of a log that are durable in the journal, but not in their segment.
 pub(crate) struct Journaled {
-    pub dir: String,
+    pub dir: Arc<str>,
     pub segment: Arc<dyn File>,
     /// The offset after them.
     pub end: Offset,

@@ -9,7 +9,7 @@ use super::{ROOMY, Story, append, header};
 use crate::support::DIR;
 
 #[test]
-fn half_of_the_writers_share_a_sync_and_a_lone_one_is_not_forgotten() {
+fn most_of_the_writers_share_a_sync_and_a_lone_one_is_not_forgotten() {
     let story = Story::new(ROOMY);
     let mut log = story.busy_log(DIR);
     let committer = &story.process.committer;
@@ -18,14 +18,14 @@ fn half_of_the_writers_share_a_sync_and_a_lone_one_is_not_forgotten() {
     story.disk.control.inject(slow_sync);
 
     let mut tickets = Vec::new();
-    for _ in 0..13 {
+    for _ in 0..14 {
         append(&mut log, "apple");
         tickets.push(log.take_unsynced().unwrap());
     }
 
-    // Eight come at once. After their sync, four come one by one, and then a last one.
+    // Eight come at once. After their sync, five come one by one, and then a last one.
     let mut tickets = tickets.into_iter();
-    for (count, gap_us) in [(8, 0), (4, 20), (1, 0)] {
+    for (count, gap_us) in [(8, 0), (5, 20), (1, 0)] {
         for ticket in tickets.by_ref().take(count - 1) {
             committer.submit(ticket, Box::new(drop));
             if gap_us > 0 {
