@@ -39,8 +39,8 @@ unsafe impl GlobalAlloc for BySize {
         if is_for_system(layout.size()) {
             unsafe { System.alloc(layout) }
         } else if layout.align() <= align_of::<usize>() {
-            // Every block of mimalloc is aligned to a word. `MiMalloc` would ask for that, which
-            // takes a slow path for many sizes.
+            // Every block of mimalloc is aligned to a word. `MiMalloc` always calls
+            // `mi_malloc_aligned`, which takes a slow path for many sizes.
             unsafe { mi_malloc(layout.size()).cast() }
         } else {
             unsafe { MiMalloc.alloc(layout) }

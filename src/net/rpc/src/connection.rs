@@ -459,7 +459,7 @@ impl Running<'_> {
             Ok(read) => {
                 let now = self.runtime.clock.now();
                 self.cutter.was_read(offered, read);
-                self.cutter.was_quiet_for(now.since(self.last_active));
+                self.cutter.was_read_at(now);
                 self.metrics.bytes_in.inc_by(read as u64);
                 self.last_active = now;
                 self.uploaded += read;

@@ -6,6 +6,7 @@ use std::time::Duration;
 use bytes::buf::Limit;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use milena_probe::always;
+use milena_types::Instant;
 
 use crate::MemoryPermit;
 
@@ -17,7 +18,7 @@ const READ_MIN: usize = 4 * 1024;
 const READ_MAX: usize = 64 * 1024;
 /// The read size is halved after this many small reads in a row.
 const SMALL_READS: u32 = 8;
-/// A read is quick if the connection was quiet for less than this before it.
+/// A read is quick if it comes sooner than this after the one before.
 const QUICK: Duration = Duration::from_millis(10);
 /// A connection is busy after this many quick reads in a row, which is more than a login takes.
 const QUICK_READS: u32 = 16;
@@ -86,6 +87,7 @@ pub struct FrameCutter {
     read_size: usize,
     small_reads: u32,
     quick_reads: u32,
+    last_read: Instant,
 }
 
 /// Holds claimed memory until the bytes are dropped.
@@ -131,6 +133,7 @@ impl FrameCutter {
             read_size: READ_MIN,
             small_reads: 0,
             quick_reads: 0,
+            last_read: Instant(0),
         }
     }
 
@@ -226,7 +229,8 @@ impl FrameCutter {
     }
 
     /// Frees an empty buffer while there is nothing to read. It would be most of the memory of a
-    /// connection that only sends heartbeats. One that is busy or has large reads keeps its buffer.
+    /// connection that only sends heartbeats. One that is busy or has large reads keeps its buffer,
+    /// until later reads show that it has calmed down.
     pub(crate) fn release(&mut self) {
         let is_busy = self.quick_reads >= QUICK_READS;
         if self.buffer.is_empty() && self.read_size == READ_MIN && !is_busy {
@@ -234,13 +238,14 @@ impl FrameCutter {
         }
     }
 
-    /// Reports for how long the connection was quiet before a read.
-    pub(crate) fn was_quiet_for(&mut self, pause: Duration) {
-        self.quick_reads = if pause < QUICK {
+    /// Reports the time of a read.
+    pub(crate) fn was_read_at(&mut self, now: Instant) {
+        self.quick_reads = if now.since(self.last_read) < QUICK {
             self.quick_reads.saturating_add(1)
         } else {
             0
         };
+        self.last_read = now;
     }
 
     /// Whether memory was granted for an incomplete frame.
@@ -462,17 +467,19 @@ mod tests {
     fn a_busy_connection_keeps_its_buffer_until_it_slows_down() {
         let mut cutter = FrameCutter::new(1 << 20, 4096);
         let stream = stream_of(&[vec![7; 100]]);
+        let mut now = Instant(0);
         let mut keeps_buffer_after = |pause| {
             cut_all(&mut cutter, &stream, &[4096]).unwrap();
-            cutter.was_quiet_for(pause);
+            now = now.after(pause);
+            cutter.was_read_at(now);
             cutter.release();
             cutter.buffer.capacity() > 0
         };
 
         for _ in 1..QUICK_READS {
-            assert!(!keeps_buffer_after(Duration::ZERO));
+            assert!(!keeps_buffer_after(QUICK / 2));
         }
-        assert!(keeps_buffer_after(Duration::ZERO));
+        assert!(keeps_buffer_after(QUICK / 2));
         assert!(!keeps_buffer_after(QUICK));
     }
 

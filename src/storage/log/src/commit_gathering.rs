@@ -23,8 +23,8 @@ const WRITERS_MIN: usize = 4;
 /// What the committer waits for after a sync.
 #[derive(Clone, Copy)]
 pub(crate) struct Wait {
-    /// How many of the writers should have a ticket pending.
-    percent: usize,
+    /// How many thirds of the writers should have a ticket pending.
+    thirds: usize,
     longest: Duration,
 }
 
@@ -32,13 +32,13 @@ impl Wait {
     /// After small tickets were synced in the journal. Such a sync costs the same for any number of
     /// them.
     pub const AFTER_SMALL: Wait = Wait {
-        percent: 67,
+        thirds: 2,
         longest: Duration::from_micros(500),
     };
-    /// Under a heavy load, when the disk must not be idle. A round that starts in the middle of a
-    /// client's requests syncs its segments, and the next round syncs the same ones again.
+    /// Under a heavy load. Without a wait, a round starts in the middle of a client's requests, and
+    /// the next one syncs the same segments again. A wait for more writers would leave the disk idle.
     pub const AFTER_LARGE: Wait = Wait {
-        percent: 33,
+        thirds: 1,
         longest: Duration::from_millis(2),
     };
 }
@@ -107,15 +107,17 @@ impl Gathering {
         });
     }
 
-    /// Waits until enough writers have a ticket pending, but at most for twice the last `sync_time`.
+    /// Waits until enough writers have a ticket pending, but no longer than `wait` allows, nor than
+    /// twice the last `sync_time`.
     pub async fn wait(&self, wait: Wait, sync_time: Duration) {
         let writers = self.recent.into_iter().max().unwrap_or(0);
-        if writers < WRITERS_MIN {
+        let wanted = writers * wait.thirds / 3;
+        if writers < WRITERS_MIN || wanted <= 1 {
             return;
         }
 
         let PendingTickets { counts, are_enough } = &self.tickets;
-        counts.with_now(|now| now.wanted = writers * wait.percent / 100);
+        counts.with_now(|now| now.wanted = wanted);
         let may_go_on = || counts.with_now(|now| now.pending >= now.wanted);
         if may_go_on() {
             return;
