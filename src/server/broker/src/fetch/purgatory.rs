@@ -4,8 +4,9 @@
 //! and when its deadline passes. One task watches all deadlines. The purgatory does not decide
 //! the conditions, and must never miss a change between a check and the wait.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use milena_probe::{always, buggify, sometimes};
 use milena_runtime::sync::Notify;
@@ -26,9 +27,10 @@ pub(crate) struct Purgatory {
 struct Waiting {
     /// The number of the next request.
     next: u64,
-    requests: BTreeMap<u64, Request>,
-    by_partition: BTreeMap<TopicIdPartition, BTreeSet<u64>>,
-    by_deadline: BTreeSet<(Instant, u64)>,
+    /// Each request, by its number, under each of its partitions.
+    by_partition: BTreeMap<(TopicIdPartition, u64), Arc<Request>>,
+    /// Each request whose deadline has not passed.
+    by_deadline: BTreeMap<(Instant, u64), Arc<Request>>,
     /// When the task that watches the deadlines looks next. It stays set when its request leaves, as
     /// almost all do in time. So the requests that follow need not wake the task.
     timer_at: Option<Instant>,
@@ -37,13 +39,19 @@ struct Waiting {
 }
 
 struct Request {
-    partitions: Vec<TopicIdPartition>,
-    deadline: Instant,
-    is_expired: bool,
     kind: Kind,
     /// A sync cannot complete it while its partition stays below this offset.
     required: Offset,
-    changed: Arc<Notify>,
+    /// Set once, before `changed` is notified.
+    is_expired: AtomicBool,
+    changed: Notify,
+}
+
+/// The keys under which a request is listed.
+struct Listing {
+    number: u64,
+    partitions: Vec<TopicIdPartition>,
+    deadline: Instant,
 }
 
 /// What a request waits for.
@@ -65,8 +73,8 @@ pub(crate) const FETCHES: &[Kind] = &[Kind::ConsumerFetch, Kind::FollowerFetch, 
 /// A request in the purgatory, which it leaves when this is dropped.
 pub(crate) struct WaitingRequest {
     purgatory: Purgatory,
-    number: u64,
-    changed: Arc<Notify>,
+    request: Arc<Request>,
+    listing: Listing,
 }
 
 /// The deadline passed.
@@ -95,20 +103,19 @@ impl Purgatory {
         partitions: Vec<TopicIdPartition>,
         deadline: Instant,
     ) -> WaitingRequest {
-        let changed = Arc::new(Notify::new());
-        let (number, is_timer_earlier) = self
-            .waiting
-            .with(|waiting| waiting.add(kind, partitions, deadline, &changed))
-            .await;
-        if is_timer_earlier {
-            self.earlier_deadline.notify_one();
-        }
+        let request = Request::new(kind, Offset::ZERO);
+        self.list(request, partitions, deadline).await
+    }
 
-        WaitingRequest {
-            purgatory: self.clone(),
-            number,
-            changed,
-        }
+    /// Adds a produce, which is spared the syncs that leave `partition` below `required`.
+    pub(crate) async fn add_produce(
+        &self,
+        partition: TopicIdPartition,
+        required: Offset,
+        deadline: Instant,
+    ) -> WaitingRequest {
+        let request = Request::new(Kind::Replication, required);
+        self.list(request, vec![partition], deadline).await
     }
 
     /// Lets all requests that wait for `partition` check their conditions.
@@ -139,18 +146,13 @@ impl Purgatory {
         reached: Offset,
         only: Option<Kind>,
     ) {
-        let affected: Vec<Arc<Notify>> = self.waiting.with_now(|waiting| {
-            waiting
-                .for_partition(partition)
-                .filter(|request| request.required <= reached)
-                .filter(|request| only.is_none_or(|kind| request.kind == kind))
-                .map(|request| request.changed.clone())
-                .collect()
-        });
+        let affected = self
+            .waiting
+            .with_now(|waiting| waiting.affected_by_sync(partition, reached, only));
 
         // outside the lock, which each of them needs as soon as it runs
-        for changed in affected {
-            changed.notify_one();
+        for request in affected {
+            request.changed.notify_one();
         }
     }
 
@@ -158,9 +160,9 @@ impl Purgatory {
     /// deadline, and does not count.
     pub(crate) fn count(&self, kinds: &[Kind]) -> usize {
         self.waiting.with_now(|waiting| {
-            let requests = waiting.requests.values();
-            requests
-                .filter(|request| kinds.contains(&request.kind) && request.deadline != FOREVER)
+            let with_deadline = waiting.by_deadline.range(..(FOREVER, 0));
+            with_deadline
+                .filter(|(_, request)| kinds.contains(&request.kind))
                 .count()
         })
     }
@@ -168,6 +170,27 @@ impl Purgatory {
     /// Expires all fetches, and those that come later, because the node is about to stop.
     pub(crate) async fn expire_fetches(&self) {
         self.waiting.with(Waiting::expire_fetches).await;
+    }
+
+    async fn list(
+        &self,
+        request: Arc<Request>,
+        partitions: Vec<TopicIdPartition>,
+        deadline: Instant,
+    ) -> WaitingRequest {
+        let (listing, is_timer_earlier) = self
+            .waiting
+            .with(|waiting| waiting.add(&request, partitions, deadline))
+            .await;
+        if is_timer_earlier {
+            self.earlier_deadline.notify_one();
+        }
+
+        WaitingRequest {
+            purgatory: self.clone(),
+            request,
+            listing,
+        }
     }
 
     async fn watch_deadlines(&self, clock: &dyn Clock) {
@@ -189,58 +212,70 @@ impl Purgatory {
     }
 }
 
+impl Request {
+    fn new(kind: Kind, required: Offset) -> Arc<Request> {
+        Arc::new(Request {
+            kind,
+            required,
+            is_expired: AtomicBool::new(false),
+            changed: Notify::new(),
+        })
+    }
+
+    fn expire(&self) {
+        self.is_expired.store(true, Ordering::SeqCst);
+        self.changed.notify_one();
+    }
+
+    fn is_expired(&self) -> bool {
+        self.is_expired.load(Ordering::SeqCst)
+    }
+}
+
 impl Waiting {
-    /// The request's number, and whether the timer was moved to its deadline.
+    /// Lists `request`. Also returns whether the timer was moved to its deadline.
     fn add(
         &mut self,
-        kind: Kind,
+        request: &Arc<Request>,
         partitions: Vec<TopicIdPartition>,
         deadline: Instant,
-        changed: &Arc<Notify>,
-    ) -> (u64, bool) {
+    ) -> (Listing, bool) {
         let number = self.next;
         self.next += 1;
 
-        for partition in &partitions {
+        for &partition in &partitions {
             self.by_partition
-                .entry(*partition)
-                .or_default()
-                .insert(number);
+                .insert((partition, number), request.clone());
         }
-
-        self.by_deadline.insert((deadline, number));
-        let is_expired = self.rejects_fetches && FETCHES.contains(&kind);
-
-        // a request checks its condition after every wake-up, so one without a reason does no harm
-        if is_expired || buggify!("waiting room: a stir for nothing") {
-            changed.notify_one();
-        }
-
-        let request = Request {
-            partitions,
-            deadline,
-            is_expired,
-            kind,
-            required: Offset::ZERO,
-            changed: changed.clone(),
-        };
-
-        let replaced = self.requests.insert(number, request);
+        let replaced = self.by_deadline.insert((deadline, number), request.clone());
         always!(replaced.is_none(), "a request's number is used once");
 
-        (number, self.advance_timer(deadline))
+        if self.rejects_fetches && FETCHES.contains(&request.kind) {
+            request.expire();
+        } else if buggify!("waiting room: a stir for nothing") {
+            // a request checks its condition after every wake-up, so this does no harm
+            request.changed.notify_one();
+        }
+
+        let listing = Listing {
+            number,
+            partitions,
+            deadline,
+        };
+        (listing, self.advance_timer(deadline))
     }
 
     /// Gives a request an earlier deadline. Returns whether the timer was moved to it.
-    fn advance_deadline(&mut self, number: u64, deadline: Instant) -> bool {
-        let request = self.requests.get_mut(&number).expect("the request waits");
-        if request.is_expired || request.deadline <= deadline {
+    fn advance_deadline(&mut self, listing: &mut Listing, deadline: Instant) -> bool {
+        if listing.deadline <= deadline {
             return false;
         }
+        let Some(request) = self.by_deadline.remove(&(listing.deadline, listing.number)) else {
+            return false;
+        };
 
-        self.by_deadline.remove(&(request.deadline, number));
-        self.by_deadline.insert((deadline, number));
-        request.deadline = deadline;
+        self.by_deadline.insert((deadline, listing.number), request);
+        listing.deadline = deadline;
         self.advance_timer(deadline)
     }
 
@@ -253,63 +288,51 @@ impl Waiting {
         is_earlier
     }
 
-    fn for_partition(&self, partition: TopicIdPartition) -> impl Iterator<Item = &Request> {
-        let numbers = self.by_partition.get(&partition).into_iter().flatten();
-        numbers.map(|number| {
-            self.requests
-                .get(number)
-                .expect("a request listed for a partition waits")
-        })
+    fn for_partition(&self, partition: TopicIdPartition) -> impl Iterator<Item = &Arc<Request>> {
+        self.by_partition
+            .range((partition, 0)..=(partition, u64::MAX))
+            .map(|(_, request)| request)
     }
 
-    fn remove(&mut self, number: u64) {
-        let Some(request) = self.requests.remove(&number) else {
-            unreachable!("request {number} leaves twice");
-        };
+    fn affected_by_sync(
+        &self,
+        partition: TopicIdPartition,
+        reached: Offset,
+        only: Option<Kind>,
+    ) -> Vec<Arc<Request>> {
+        self.for_partition(partition)
+            .filter(|request| request.required <= reached)
+            .filter(|request| only.is_none_or(|kind| request.kind == kind))
+            .cloned()
+            .collect()
+    }
 
-        self.by_deadline.remove(&(request.deadline, number));
-        for partition in request.partitions {
-            // a request can name a partition twice, so this entry may be gone already
-            if let Some(numbers) = self.by_partition.get_mut(&partition) {
-                numbers.remove(&number);
-                if numbers.is_empty() {
-                    self.by_partition.remove(&partition);
-                }
-            }
+    fn remove(&mut self, listing: &Listing) {
+        self.by_deadline.remove(&(listing.deadline, listing.number));
+        for &partition in &listing.partitions {
+            self.by_partition.remove(&(partition, listing.number));
         }
-
-        always!(
-            self.by_deadline.len() <= self.requests.len(),
-            "a deadline belongs to no request"
-        );
     }
 
     fn expire_fetches(&mut self) {
         self.rejects_fetches = true;
-        for request in self.requests.values_mut() {
+        for request in self.by_deadline.values() {
             if FETCHES.contains(&request.kind) {
-                request.is_expired = true;
-                request.changed.notify_one();
+                request.expire();
             }
         }
     }
 
     fn next_deadline(&self) -> Option<Instant> {
-        let &(deadline, _) = self.by_deadline.first()?;
+        let &(deadline, _) = self.by_deadline.keys().next()?;
         (deadline != FOREVER).then_some(deadline)
     }
 
     fn expire(&mut self, now: Instant) {
-        while let Some(&(deadline, number)) = self.by_deadline.first()
-            && deadline <= now
+        while self.next_deadline().is_some_and(|deadline| deadline <= now)
+            && let Some((_, request)) = self.by_deadline.pop_first()
         {
-            self.by_deadline.pop_first();
-            let request = self
-                .requests
-                .get_mut(&number)
-                .expect("a request with a deadline waits");
-            request.is_expired = true;
-            request.changed.notify_one();
+            request.expire();
             sometimes!("a request waited until its deadline");
         }
 
@@ -318,53 +341,31 @@ impl Waiting {
 }
 
 impl WaitingRequest {
-    /// Spares the request the syncs that leave its partition below `required`.
-    pub(crate) fn ignore_syncs_below(&self, required: Offset) {
-        self.purgatory.waiting.with_now(|waiting| {
-            let request = waiting.requests.get_mut(&self.number);
-            request.expect("the request waits").required = required;
-        });
-    }
-
     /// Lets the request expire at `deadline`, unless it does so earlier.
-    pub(crate) async fn expire_by(&self, deadline: Instant) {
+    pub(crate) async fn expire_by(&mut self, deadline: Instant) {
         let waiting = &self.purgatory.waiting;
         let is_timer_earlier = waiting
-            .with(|waiting| waiting.advance_deadline(self.number, deadline))
+            .with(|waiting| waiting.advance_deadline(&mut self.listing, deadline))
             .await;
         if is_timer_earlier {
             self.purgatory.earlier_deadline.notify_one();
         }
     }
 
-    /// As [`WaitingRequest::changed`], without a check of the deadline. Dropping the future
-    /// misses no change.
-    pub(crate) async fn next_change(&self) {
-        self.changed.notified().await;
-    }
-
     /// Waits until one of the partitions has changed since the last call, or since the request was
-    /// added.
-    pub(crate) async fn changed(&self) -> Result<(), Expired> {
+    /// added. Dropping the future misses no change.
+    pub(crate) async fn next_change(&self) {
         // `notify_one` leaves a permit if nothing waits for it, so an earlier change is not missed
-        self.changed.notified().await;
-        self.check_deadline().await
+        self.request.changed.notified().await;
     }
 
-    /// Fails if the request has expired.
-    pub(crate) async fn check_deadline(&self) -> Result<(), Expired> {
-        let is_expired = self
-            .purgatory
-            .waiting
-            .with(|waiting| {
-                waiting
-                    .requests
-                    .get(&self.number)
-                    .is_none_or(|request| request.is_expired)
-            })
-            .await;
-
-        if is_expired { Err(Expired) } else { Ok(()) }
+    /// As [`WaitingRequest::next_change`], and fails if the request has expired.
+    pub(crate) async fn changed(&self) -> Result<(), Expired> {
+        self.next_change().await;
+        if self.request.is_expired() {
+            return Err(Expired);
+        }
+        Ok(())
     }
 }
 
@@ -372,44 +373,90 @@ impl Drop for WaitingRequest {
     fn drop(&mut self) {
         self.purgatory
             .waiting
-            .with_now(|waiting| waiting.remove(self.number));
+            .with_now(|waiting| waiting.remove(&self.listing));
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use milena_types::{PartitionIndex, Uuid};
+
     use super::*;
 
-    fn add(waiting: &mut Waiting, deadline: Instant) -> (u64, bool) {
-        waiting.add(Kind::FollowerFetch, Vec::new(), deadline, &Arc::default())
+    fn fetch() -> Arc<Request> {
+        Request::new(Kind::FollowerFetch, Offset::ZERO)
+    }
+
+    fn partition(index: i32) -> TopicIdPartition {
+        TopicIdPartition {
+            topic_id: Uuid::ONE,
+            partition: PartitionIndex(index),
+        }
     }
 
     #[test]
     fn requests_that_leave_in_time_share_one_timer() {
         let mut waiting = Waiting::default();
-        assert_eq!(add(&mut waiting, FOREVER), (0, false));
-        assert_eq!(add(&mut waiting, Instant(10)), (1, true));
-        waiting.remove(1);
-        assert_eq!(add(&mut waiting, Instant(20)), (2, false));
+        let (_, is_timer_moved) = waiting.add(&fetch(), Vec::new(), FOREVER);
+        assert!(!is_timer_moved);
+
+        let (early, is_timer_moved) = waiting.add(&fetch(), Vec::new(), Instant(10));
+        assert!(is_timer_moved);
+        waiting.remove(&early);
+
+        let late = fetch();
+        let (_, is_timer_moved) = waiting.add(&late, Vec::new(), Instant(20));
+        assert!(!is_timer_moved);
 
         waiting.expire(Instant(10));
-        assert!(!waiting.requests[&2].is_expired);
+        assert!(!late.is_expired());
         assert_eq!(waiting.timer_at, Some(Instant(20)));
 
         waiting.expire(Instant(20));
-        assert!(waiting.requests[&2].is_expired);
+        assert!(late.is_expired());
         assert_eq!(waiting.timer_at, None);
     }
 
     #[test]
     fn a_deadline_only_becomes_earlier() {
         let mut waiting = Waiting::default();
-        let (number, _) = add(&mut waiting, Instant(500));
-        assert!(waiting.advance_deadline(number, Instant(5)));
-        assert!(!waiting.advance_deadline(number, Instant(6)));
+        let request = fetch();
+        let (mut listing, _) = waiting.add(&request, Vec::new(), Instant(500));
+        assert!(waiting.advance_deadline(&mut listing, Instant(5)));
+        assert!(!waiting.advance_deadline(&mut listing, Instant(6)));
 
         waiting.expire(Instant(5));
-        assert!(waiting.requests[&number].is_expired);
+        assert!(request.is_expired());
+        assert!(!waiting.advance_deadline(&mut listing, Instant(4)));
         assert_eq!(waiting.timer_at, None);
+    }
+
+    #[test]
+    fn a_request_leaves_nothing_behind() {
+        let mut waiting = Waiting::default();
+        let request = fetch();
+        let partitions = [0, 1, 0].map(partition).to_vec();
+        let (mut listing, _) = waiting.add(&request, partitions, Instant(500));
+        waiting.advance_deadline(&mut listing, Instant(5));
+
+        waiting.remove(&listing);
+        assert_eq!(Arc::strong_count(&request), 1);
+    }
+
+    #[test]
+    fn a_sync_affects_only_the_requests_that_it_can_complete() {
+        let mut waiting = Waiting::default();
+        waiting.add(&fetch(), vec![partition(1)], FOREVER);
+        for (index, required) in [(0, 1), (1, 5), (1, 6), (2, 2)] {
+            let produce = Request::new(Kind::Replication, Offset(required));
+            waiting.add(&produce, vec![partition(index)], FOREVER);
+        }
+
+        let affected = |only| -> Vec<Offset> {
+            let requests = waiting.affected_by_sync(partition(1), Offset(5), only);
+            requests.iter().map(|request| request.required).collect()
+        };
+        assert_eq!(affected(None), [Offset::ZERO, Offset(5)]);
+        assert_eq!(affected(Some(Kind::Replication)), [Offset(5)]);
     }
 }

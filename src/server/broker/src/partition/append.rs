@@ -14,7 +14,7 @@ use milena_types::{
     ErrorCode, Instant, LeaderEpoch, LogEndOffset, LogStartOffset, Offset, Timestamp,
 };
 
-use crate::fetch::purgatory::{Expired, Kind};
+use crate::fetch::purgatory::Expired;
 use crate::partition::Partition;
 use crate::partition::refused::Refused;
 use crate::partition::traffic::Count;
@@ -197,9 +197,8 @@ impl Partition {
         };
         let purgatory = &self.services.purgatory;
         let waiting = purgatory
-            .add(Kind::Replication, vec![self.id], deadline)
+            .add_produce(self.id, wait.required.offset(), deadline)
             .await;
-        waiting.ignore_syncs_below(wait.required.offset());
 
         loop {
             if let Acknowledgement::Done(code) = self.acknowledgement(wait).await {

@@ -149,7 +149,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
             Client::Consumer(_) => Kind::ConsumerFetch,
             Client::Follower(_) => Kind::FollowerFetch,
         };
-        let waiting = broker
+        let mut waiting = broker
             .purgatory
             .add(kind, results.waits_for, deadline)
             .await;
@@ -173,10 +173,9 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
 /// Waits until a partition has changed, or the object store has answered.
 async fn until_news(waiting: &WaitingRequest, remote: &mut RemoteFetch) -> Result<(), Expired> {
     select! {
-        () = remote.until_progress() => return Ok(()),
-        () = waiting.next_change() => {}
+        () = remote.until_progress() => Ok(()),
+        changed = waiting.changed() => changed,
     }
-    waiting.check_deadline().await
 }
 
 async fn respond(

@@ -127,7 +127,10 @@ async fn append_all(
     let superseded = superseded(&produce.topic_data);
     let mut superseded = superseded.iter().peekable();
 
-    let mut response = ProduceResponse::default();
+    let mut response = ProduceResponse {
+        responses: Vec::with_capacity(produce.topic_data.len()),
+        ..Default::default()
+    };
     let mut pending = Vec::new();
     let mut messages = MessageBudget::new();
     let mut budget = WorkBudget::new();
@@ -139,6 +142,7 @@ async fn append_all(
         let mut answers = TopicProduceResponse {
             name,
             topic_id: topic.topic_id,
+            partition_responses: Vec::with_capacity(topic.partition_data.len()),
             ..Default::default()
         };
         let allowed = if version >= TOPIC_IDS_SINCE {
