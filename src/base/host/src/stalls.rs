@@ -19,8 +19,11 @@ const SLOW: Duration = Duration::from_millis(5);
 const AVOID_FACTOR: u32 = 10;
 /// The longest time for which they do.
 const AVOID_MAX: Duration = Duration::from_secs(2);
-/// For how long after a slow write the sleeps of writers are counted.
-const SUSPECT_FOR: Duration = Duration::from_secs(10);
+/// After a slow write, the sleeps of writers are counted for this many times its length. Stalls that
+/// lie further apart take too little of the workers' time to matter.
+const SUSPECT_FACTOR: u32 = 100;
+/// The longest time for which they are.
+const SUSPECT_MAX: Duration = Duration::from_secs(10);
 
 /// The recent stalls of one disk. Times are nanoseconds since `origin`. The ordering is relaxed,
 /// because a late update only causes one more write on a worker.
@@ -52,8 +55,10 @@ impl Stalls {
         let written = write();
 
         let ended = Instant::now();
-        if ended.saturating_duration_since(began) > SLOW {
-            let until = self.since_origin(ended + SUSPECT_FOR);
+        let took = ended.saturating_duration_since(began);
+        if took > SLOW {
+            let suspect_for = took.saturating_mul(SUSPECT_FACTOR).min(SUSPECT_MAX);
+            let until = self.since_origin(ended + suspect_for);
             self.suspect_until.fetch_max(until, Ordering::Relaxed);
 
             if sleeps_before.is_some_and(|before| sleeps_of_thread() != before) {

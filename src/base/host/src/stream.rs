@@ -63,6 +63,10 @@ impl AsyncWrite for TcpWrite {
         cx: &mut Context<'_>,
         slices: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
+        // send(2) is cheaper than writev(2), which goes through the kernel's layer for files.
+        if let [only] = slices {
+            return self.poll_write(cx, only);
+        }
         Pin::new(&mut self.half).poll_write_vectored(cx, slices)
     }
 
