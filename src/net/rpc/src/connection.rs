@@ -186,14 +186,14 @@ impl Running<'_> {
         // Each round does everything that is possible without waiting. The last one has registered
         // all wakers.
         loop {
-            let called = self.poll_calls(cx);
+            self.poll_calls(cx);
             let replied = self.poll_replies(cx);
             if let Poll::Ready(end) = self.poll_end() {
                 return Poll::Ready(end);
             }
 
             // A reply that was sent may allow a request that is already in the buffer.
-            if called || replied || self.poll_read(cx) {
+            if replied || self.poll_read(cx) {
                 continue;
             }
             if !self.poll_watch(cx) {
@@ -204,38 +204,32 @@ impl Running<'_> {
     }
 
     /// Runs requests, one after another, while complete frames are in the buffer.
-    fn poll_calls(&mut self, cx: &mut Context<'_>) -> bool {
-        let mut progress = false;
+    fn poll_calls(&mut self, cx: &mut Context<'_>) {
         loop {
             if let Some(call) = &mut self.call {
                 let Poll::Ready(call) = call.as_mut().poll(cx) else {
-                    return progress;
+                    return;
                 };
                 self.call = None;
                 self.sequenced(call, cx);
-                progress = true;
             }
 
             if let Some(barrier) = &mut self.barrier {
                 let Poll::Ready(reply) = barrier.as_mut().poll(cx) else {
-                    return progress;
+                    return;
                 };
                 self.barrier = None;
                 self.outbox.push(Answer::Ready(reply));
-                progress = true;
             }
 
             if self.session.as_ref().is_some_and(Session::has_failed) && self.accepts_requests {
                 self.end(End::LoginFailed);
-                progress = true;
             }
 
             self.poll_mute(cx);
             if !self.may_start_request() || !self.poll_start(cx) {
-                return progress;
+                return;
             }
-
-            progress = true;
         }
     }
 
