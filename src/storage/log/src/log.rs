@@ -274,11 +274,16 @@ impl Log {
         let kept_bytes = tail.as_ref().map_or(0, |tail| tail.bytes);
         let entry = tail.and_then(|tail| self.entry_for(tail));
 
-        let segments = std::mem::take(&mut self.unsynced);
-        let other_files = std::mem::take(&mut self.unsynced_others);
+        // One by one, so that the map keeps its memory for the next append.
+        let mut files = Vec::with_capacity(self.unsynced.len());
+        while let Some((_, segment)) = self.unsynced.pop_first() {
+            files.push(segment);
+        }
+        files.append(&mut self.unsynced_others);
+
         let dirs = std::mem::take(&mut self.unsynced_dirs);
         Some(Unsynced {
-            files: segments.into_values().chain(other_files).collect(),
+            files,
             dirs: dirs.into_iter().collect(),
             end: self.log_end_offset(),
             submission: self.writer.submit(),

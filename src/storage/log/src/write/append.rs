@@ -516,8 +516,8 @@ pub(crate) async fn preallocate(file: &Arc<dyn File>, bytes: u32) -> io::Result<
 /// Assigns offsets to `batches`, starting at `base`.
 fn place(batches: Vec<Batch>, epoch: LeaderEpoch, base: Offset) -> Placed {
     let mut placed = Placed {
-        headers: Vec::new(),
-        pieces: Vec::new(),
+        headers: Vec::with_capacity(batches.len()),
+        pieces: Vec::with_capacity(2 * batches.len()),
         bytes: 0,
     };
 

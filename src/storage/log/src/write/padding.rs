@@ -64,6 +64,13 @@ impl Log {
             return self.active.file.write_at(position, pieces).await;
         };
 
+        // The disk can write full units between two commits. Left to the journal's upkeep, they would
+        // hold up a commit all at once. It gets those that the last padded append has probably
+        // filled, so that it works while the kernel prepares the memory for this one.
+        let full_to = position - position % unit;
+        let full_from = full_to.saturating_sub(bytes.next_multiple_of(unit));
+        self.active.file.start_write_back(full_from..full_to);
+
         reachable!("log: an append was padded");
         let mut padded = pieces.to_vec();
         let mut missing = (end.next_multiple_of(unit) - end) as usize;
@@ -72,13 +79,7 @@ impl Log {
             padded.push(Bytes::from_static(&ZEROES[..len]));
             missing -= len;
         }
-        self.active.file.write_at(position, &padded).await?;
-
-        // The disk can write the full units between two commits. Left to the journal's upkeep, they
-        // would hold up a commit all at once.
-        let full_units = position - position % unit..end - end % unit;
-        self.active.file.start_write_back(full_units);
-        Ok(())
+        self.active.file.write_at(position, &padded).await
     }
 
     /// The unit to which an append from `position` to `end` is padded, if it is. Notes the new length.
