@@ -253,7 +253,7 @@ impl Task {
     fn is_too_large(&self, round: &Round) -> bool {
         self.journal
             .as_ref()
-            .is_some_and(|journal| round.bytes() > journal.commit_bytes_max())
+            .is_some_and(|journal| round.is_too_large_for(journal))
     }
 
     /// Writes the entries that wait in the next round to the journal. Those that are not written

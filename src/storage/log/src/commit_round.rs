@@ -8,9 +8,15 @@ use milena_probe::{always, sometimes};
 use milena_runtime::{Disk, File, io};
 use milena_types::LogEndOffset;
 
-use crate::journal::Journaled;
 use crate::journal::format::{BLOCK, Cursor, GroupBuilder};
+use crate::journal::{BULK_FACTOR, Journaled};
 use crate::{Journal, SyncFailed, Unsynced};
+
+/// The journal saves a round one sync for each log, and costs it a second write of its bytes. So the
+/// limit for these bytes is meant for this many logs, and grows with each further one.
+const LOGS_PER_LIMIT: usize = 6;
+/// It grows up to this many logs. Beyond that, the load is too heavy for the journal.
+const LOGS_COUNTED_MAX: usize = BULK_FACTOR as usize * LOGS_PER_LIMIT;
 
 /// Called at the end of a commit with the end offset of the durable log.
 pub type Committed = Box<dyn FnOnce(Result<LogEndOffset, SyncFailed>) + Send>;
@@ -40,7 +46,10 @@ pub(crate) struct Round {
     /// The tickets from this index on wait for the decision between journal and segments.
     waiting_from: usize,
     waiting_bytes: u64,
+    /// The bytes that it would have in the journal if all its logs had a marker.
     bytes: u64,
+    /// The writers of its tickets, up to [`LOGS_COUNTED_MAX`].
+    logs: BTreeSet<u64>,
     /// The end of its last group in the journal.
     written: Option<Cursor>,
 }
@@ -50,6 +59,9 @@ impl Round {
         self.bytes += work.unsynced.kept_bytes;
         if work.unsynced.entry.is_some() {
             self.waiting_bytes += work.unsynced.kept_bytes;
+        }
+        if self.logs.len() < LOGS_COUNTED_MAX {
+            self.logs.insert(work.unsynced.submission.writer());
         }
         self.work.push(work);
     }
@@ -62,9 +74,10 @@ impl Round {
         self.work.is_empty()
     }
 
-    /// The bytes that it would have in the journal if all its logs had a marker.
-    pub fn bytes(&self) -> u64 {
-        self.bytes
+    /// Whether syncing its segments is cheaper than writing it to `journal`.
+    pub fn is_too_large_for(&self, journal: &Journal) -> bool {
+        let logs = self.logs.len().max(LOGS_PER_LIMIT) as u64;
+        self.bytes > journal.commit_bytes_max() * logs / LOGS_PER_LIMIT as u64
     }
 
     /// Whether its tickets have at most a block on average.

@@ -432,3 +432,37 @@ fn a_few_commits_after_a_large_one_sync_their_segments() {
     }
     assert_eq!(were_synced, [true, true, true, true, false]);
 }
+
+#[test]
+fn a_commit_for_many_logs_may_be_larger() {
+    // the number of logs, the bytes of a value, and whether the commit uses the journal
+    for (log_count, value_bytes, expected) in [
+        (2, 2500, true),
+        (6, 1100, false),
+        (18, 900, true),
+        (18, 1100, false),
+        (30, 900, false),
+    ] {
+        let story = Story::new(JournalConfig {
+            commit_bytes_max: 6000,
+            ..ROOMY
+        });
+        let mut logs: Vec<Log> = (0..log_count)
+            .map(|index| story.busy_log(&format!("orders-{index}")))
+            .collect();
+        story.wait_for_upkeep();
+
+        for log in &mut logs {
+            append(log, &"a".repeat(value_bytes));
+        }
+        for log in &mut logs {
+            let ticket = log.take_unsynced().unwrap();
+            story.process.committer.submit(ticket, Box::new(drop));
+        }
+        story.wait(Duration::from_millis(100));
+
+        assert_eq!(logs[0].pending_syncs(), 0);
+        let is_journaled = story.process.points.get(DIR) < logs[0].log_end_offset().offset();
+        assert_eq!(is_journaled, expected, "{log_count} of {value_bytes}");
+    }
+}

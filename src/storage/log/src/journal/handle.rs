@@ -20,8 +20,9 @@ use crate::{LogError, RecoveryPoints, is_no_space};
 
 /// The most logs that get a marker between two commits. Each costs its commit a sync of a directory.
 const ADMISSIONS_MAX: u32 = 4;
-/// Small tickets that add up to this many times the largest commit are a load that it cannot help.
-const BULK_FACTOR: u64 = 4;
+/// Small tickets that add up to this many times [`JournalConfig::commit_bytes_max`] are a load that
+/// it cannot help.
+pub(crate) const BULK_FACTOR: u64 = 4;
 /// For this many commits after such a one, no log gets a marker.
 const COMMITS_AFTER_BULK: u32 = 8;
 
@@ -45,7 +46,7 @@ pub struct JournalConfig {
     pub is_enabled: bool,
     /// The length up to which the file grows.
     pub bytes: u64,
-    /// A commit with more bytes syncs its segments.
+    /// A commit with more bytes syncs its segments. One for many logs may have a few times as many.
     pub commit_bytes_max: u64,
 }
 

@@ -37,6 +37,6 @@ mod ring;
 mod units;
 mod upkeep;
 
-pub(crate) use handle::Journaled;
+pub(crate) use handle::{BULK_FACTOR, Journaled};
 pub use handle::{Journal, JournalConfig};
 pub use {file::JOURNAL, lost::LOST_LOGS, marker::is_marker};
