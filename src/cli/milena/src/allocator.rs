@@ -35,6 +35,7 @@ fn is_for_system(size: usize) -> bool {
 // SAFETY: callers name a block with the size that it has, so it always returns to the allocator that
 // it came from. Their other promises are passed on unchanged.
 unsafe impl GlobalAlloc for BySize {
+    #[inline(always)]
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         if is_for_system(layout.size()) {
             unsafe { System.alloc(layout) }
@@ -55,6 +56,7 @@ unsafe impl GlobalAlloc for BySize {
         }
     }
 
+    #[inline(always)]
     unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
         if is_for_system(layout.size()) {
             unsafe { System.dealloc(block, layout) }
