@@ -6,7 +6,6 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use milena_probe::{always, buggify, sometimes};
 use milena_runtime::sync::Notify;
@@ -29,7 +28,7 @@ struct Waiting {
     next: u64,
     /// Each request, by its number, under each of its partitions.
     by_partition: BTreeMap<(TopicIdPartition, u64), Arc<Request>>,
-    /// Each request whose deadline has not passed.
+    /// Each request that has not expired.
     by_deadline: BTreeMap<(Instant, u64), Arc<Request>>,
     /// When the task that watches the deadlines looks next. It stays set when its request leaves, as
     /// almost all do in time. So the requests that follow need not wake the task.
@@ -42,8 +41,6 @@ struct Request {
     kind: Kind,
     /// A sync cannot complete it while its partition stays below this offset.
     required: Offset,
-    /// Set once, before `changed` is notified.
-    is_expired: AtomicBool,
     changed: Notify,
 }
 
@@ -217,18 +214,8 @@ impl Request {
         Arc::new(Request {
             kind,
             required,
-            is_expired: AtomicBool::new(false),
             changed: Notify::new(),
         })
-    }
-
-    fn expire(&self) {
-        self.is_expired.store(true, Ordering::SeqCst);
-        self.changed.notify_one();
-    }
-
-    fn is_expired(&self) -> bool {
-        self.is_expired.load(Ordering::SeqCst)
     }
 }
 
@@ -247,13 +234,15 @@ impl Waiting {
             self.by_partition
                 .insert((partition, number), request.clone());
         }
-        let replaced = self.by_deadline.insert((deadline, number), request.clone());
-        always!(replaced.is_none(), "a request's number is used once");
 
-        if self.rejects_fetches && FETCHES.contains(&request.kind) {
-            request.expire();
-        } else if buggify!("waiting room: a stir for nothing") {
-            // a request checks its condition after every wake-up, so this does no harm
+        let is_expired = self.rejects_fetches && FETCHES.contains(&request.kind);
+        if !is_expired {
+            let replaced = self.by_deadline.insert((deadline, number), request.clone());
+            always!(replaced.is_none(), "a request's number is used once");
+        }
+
+        // a request checks its condition after every wake-up, so one without a reason does no harm
+        if is_expired || buggify!("waiting room: a stir for nothing") {
             request.changed.notify_one();
         }
 
@@ -316,11 +305,18 @@ impl Waiting {
 
     fn expire_fetches(&mut self) {
         self.rejects_fetches = true;
-        for request in self.by_deadline.values() {
-            if FETCHES.contains(&request.kind) {
-                request.expire();
-            }
+        let fetches = self
+            .by_deadline
+            .extract_if(.., |_, request| FETCHES.contains(&request.kind));
+        for (_, fetch) in fetches {
+            fetch.changed.notify_one();
         }
+    }
+
+    fn has_expired(&self, listing: &Listing) -> bool {
+        !self
+            .by_deadline
+            .contains_key(&(listing.deadline, listing.number))
     }
 
     fn next_deadline(&self) -> Option<Instant> {
@@ -332,7 +328,7 @@ impl Waiting {
         while self.next_deadline().is_some_and(|deadline| deadline <= now)
             && let Some((_, request)) = self.by_deadline.pop_first()
         {
-            request.expire();
+            request.changed.notify_one();
             sometimes!("a request waited until its deadline");
         }
 
@@ -359,13 +355,20 @@ impl WaitingRequest {
         self.request.changed.notified().await;
     }
 
-    /// As [`WaitingRequest::next_change`], and fails if the request has expired.
+    /// Waits for the next change, and then checks the deadline.
     pub(crate) async fn changed(&self) -> Result<(), Expired> {
         self.next_change().await;
-        if self.request.is_expired() {
-            return Err(Expired);
-        }
-        Ok(())
+        self.check_deadline().await
+    }
+
+    /// Fails if the request has expired.
+    pub(crate) async fn check_deadline(&self) -> Result<(), Expired> {
+        let waiting = &self.purgatory.waiting;
+        let is_expired = waiting
+            .with(|waiting| waiting.has_expired(&self.listing))
+            .await;
+
+        if is_expired { Err(Expired) } else { Ok(()) }
     }
 }
 
@@ -404,29 +407,27 @@ mod tests {
         assert!(is_timer_moved);
         waiting.remove(&early);
 
-        let late = fetch();
-        let (_, is_timer_moved) = waiting.add(&late, Vec::new(), Instant(20));
+        let (late, is_timer_moved) = waiting.add(&fetch(), Vec::new(), Instant(20));
         assert!(!is_timer_moved);
 
         waiting.expire(Instant(10));
-        assert!(!late.is_expired());
+        assert!(!waiting.has_expired(&late));
         assert_eq!(waiting.timer_at, Some(Instant(20)));
 
         waiting.expire(Instant(20));
-        assert!(late.is_expired());
+        assert!(waiting.has_expired(&late));
         assert_eq!(waiting.timer_at, None);
     }
 
     #[test]
     fn a_deadline_only_becomes_earlier() {
         let mut waiting = Waiting::default();
-        let request = fetch();
-        let (mut listing, _) = waiting.add(&request, Vec::new(), Instant(500));
+        let (mut listing, _) = waiting.add(&fetch(), Vec::new(), Instant(500));
         assert!(waiting.advance_deadline(&mut listing, Instant(5)));
         assert!(!waiting.advance_deadline(&mut listing, Instant(6)));
 
         waiting.expire(Instant(5));
-        assert!(request.is_expired());
+        assert!(waiting.has_expired(&listing));
         assert!(!waiting.advance_deadline(&mut listing, Instant(4)));
         assert_eq!(waiting.timer_at, None);
     }

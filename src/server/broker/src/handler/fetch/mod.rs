@@ -173,9 +173,10 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
 /// Waits until a partition has changed, or the object store has answered.
 async fn until_news(waiting: &WaitingRequest, remote: &mut RemoteFetch) -> Result<(), Expired> {
     select! {
-        () = remote.until_progress() => Ok(()),
-        changed = waiting.changed() => changed,
+        () = remote.until_progress() => return Ok(()),
+        () = waiting.next_change() => {}
     }
+    waiting.check_deadline().await
 }
 
 async fn respond(
