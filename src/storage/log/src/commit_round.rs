@@ -15,7 +15,7 @@ use crate::{Journal, SyncFailed, Unsynced};
 /// The journal saves a round one sync for each log, and costs it a second write of its bytes. So the
 /// limit for these bytes is meant for this many logs, and grows with each further one.
 const LOGS_PER_LIMIT: usize = 6;
-/// It grows up to this many logs. Beyond that, the load is too heavy for the journal.
+/// The limit stops growing at this many logs.
 const LOGS_COUNTED_MAX: usize = BULK_FACTOR as usize * LOGS_PER_LIMIT;
 
 /// Called at the end of a commit with the end offset of the durable log.
@@ -74,7 +74,8 @@ impl Round {
         self.work.is_empty()
     }
 
-    /// Whether syncing its segments is cheaper than writing it to `journal`.
+    /// Whether syncing its segments is cheaper than writing it to `journal`. Tickets of further logs
+    /// can turn that around. Those that have bypassed the journal by then still sync their files.
     pub fn is_too_large_for(&self, journal: &Journal) -> bool {
         let logs = self.logs.len().max(LOGS_PER_LIMIT) as u64;
         self.bytes > journal.commit_bytes_max() * logs / LOGS_PER_LIMIT as u64

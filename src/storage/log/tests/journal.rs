@@ -435,8 +435,8 @@ fn a_few_commits_after_a_large_one_sync_their_segments() {
 
 #[test]
 fn a_commit_for_many_logs_may_be_larger() {
-    // the number of logs, the bytes of a value, and whether the commit uses the journal
-    for (log_count, value_bytes, expected) in [
+    // the number of logs, the bytes of a key and its value, and whether the commit uses the journal
+    for (log_count, bytes, expected) in [
         (2, 2500, true),
         (6, 1100, false),
         (18, 900, true),
@@ -453,7 +453,7 @@ fn a_commit_for_many_logs_may_be_larger() {
         story.wait_for_upkeep();
 
         for log in &mut logs {
-            append(log, &"a".repeat(value_bytes));
+            append(log, &"a".repeat(bytes / 2));
         }
         for log in &mut logs {
             let ticket = log.take_unsynced().unwrap();
@@ -463,6 +463,6 @@ fn a_commit_for_many_logs_may_be_larger() {
 
         assert_eq!(logs[0].pending_syncs(), 0);
         let is_journaled = story.process.points.get(DIR) < logs[0].log_end_offset().offset();
-        assert_eq!(is_journaled, expected, "{log_count} of {value_bytes}");
+        assert_eq!(is_journaled, expected, "{log_count} of {bytes}");
     }
 }

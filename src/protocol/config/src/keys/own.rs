@@ -218,8 +218,8 @@ pub(super) static KEYS: &[Key] = &[
     )
     .supported(
         "A commit with more bytes than this syncs its segments and not the journal, so that it is \
-         not written twice. For more than six partitions the limit grows in proportion, up to \
-         four times this value.",
+         not written twice. With more than six partitions in one commit, the limit grows in \
+         proportion, up to four times this value.",
     ),
     key("milena.log.max.open.files", Kind::Int, Null, AtLeast(4)).supported(
         "The most files of partitions that are open at once, if that is less than their share of \

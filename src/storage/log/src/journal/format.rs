@@ -198,7 +198,8 @@ impl GroupBuilder {
         let len: usize = pieces.iter().map(Bytes::len).sum();
         let group = &mut self.group;
         if group.is_empty() {
-            // Go back to the start of the buffer, which is still in the processor's cache.
+            // Asking for more than is left moves back to the start of the buffer, which is still in
+            // the processor's cache.
             let _ = group.try_reclaim(group.capacity() + 1);
             group.put_bytes(0, GROUP_HEAD_LEN);
         }

@@ -65,8 +65,9 @@ impl Log {
         };
 
         // The disk can write full units between two commits. Left to the journal's upkeep, they would
-        // hold up a commit all at once. It gets those that the last padded append has probably
-        // filled, so that it works while the kernel prepares the memory for this one.
+        // hold up a commit all at once. Their write starts first, because the kernel takes a while to
+        // prepare the memory for the padding. If the last padded append was larger than this one,
+        // some of its units are left to the upkeep.
         let full_to = position - position % unit;
         let full_from = full_to.saturating_sub(bytes.next_multiple_of(unit));
         self.active.file.start_write_back(full_from..full_to);

@@ -44,6 +44,9 @@ use transactions::{check_transactional_id, verify};
 /// at least 4 bytes in the request and 200 in the response.
 const PARTITIONS_MAX: usize = 100_000;
 
+/// The most answers for which a list gets memory in advance. Duplicates in a request get no answer.
+const RESERVED_MAX: usize = 64;
+
 /// The first version that allows zstd (KIP-110).
 const ZSTD_SINCE: i16 = 7;
 
@@ -128,7 +131,7 @@ async fn append_all(
     let mut superseded = superseded.iter().peekable();
 
     let mut response = ProduceResponse {
-        responses: Vec::with_capacity(produce.topic_data.len()),
+        responses: Vec::with_capacity(produce.topic_data.len().min(RESERVED_MAX)),
         ..Default::default()
     };
     let mut pending = Vec::new();
@@ -142,7 +145,7 @@ async fn append_all(
         let mut answers = TopicProduceResponse {
             name,
             topic_id: topic.topic_id,
-            partition_responses: Vec::with_capacity(topic.partition_data.len()),
+            partition_responses: Vec::with_capacity(topic.partition_data.len().min(RESERVED_MAX)),
             ..Default::default()
         };
         let allowed = if version >= TOPIC_IDS_SINCE {
