@@ -17,13 +17,14 @@ const PARTITIONS: usize = 600;
 const RECORDS: usize = 3000;
 
 /// A server whose soft and hard limit of open files is `LIMIT`.
-fn start(data: &Path) -> Server {
+fn start(data: &Path, settings: &[&str]) -> Server {
     let mut command = Command::new("sh");
     command
         .args(["-c", &format!("ulimit -n {LIMIT} && exec \"$@\""), "sh"])
         .arg(env!("CARGO_BIN_EXE_milena"))
         .args(["serve", "--listen", "127.0.0.1:0", "--data"])
         .arg(data)
+        .args(settings.iter().flat_map(|setting| ["--set", setting]))
         .stdin(Stdio::null());
     Starting::of(&mut command).serves()
 }
@@ -80,7 +81,7 @@ fn is_served(stream: &mut TcpStream, client_id: &str) -> bool {
 #[test]
 fn more_partitions_than_open_files_are_written_and_read_and_survive_a_kill() {
     let data = Scratch::new("open-files");
-    let server = start(data.path());
+    let server = start(data.path(), &[]);
     let created = milena(&["topic", "create", "many", "-b", &server.address])
         .args(["--partitions", &PARTITIONS.to_string()])
         .output()
@@ -100,7 +101,7 @@ fn more_partitions_than_open_files_are_written_and_read_and_survive_a_kill() {
     assert!(open.count() < LIMIT - CLIENTS, "clients have their share");
 
     server.kill();
-    let server = start(data.path());
+    let server = start(data.path(), &[]);
     assert_eq!(read_all(&server).0, records);
 
     server.terminate();
@@ -112,7 +113,7 @@ fn more_partitions_than_open_files_are_written_and_read_and_survive_a_kill() {
 #[test]
 fn without_descriptors_new_clients_are_turned_away_but_not_brokers() {
     let data = Scratch::new("open-files-clients");
-    let server = start(data.path());
+    let server = start(data.path(), &[]);
     let connect = || TcpStream::connect(&server.address).expect("it listens");
 
     let mut served = Vec::new();
@@ -130,4 +131,51 @@ fn without_descriptors_new_clients_are_turned_away_but_not_brokers() {
     let (_, log) = server.ended();
     let warnings = log.matches("the limit of 256 open files").count();
     assert!((1..10).contains(&warnings), "{log}");
+}
+
+#[test]
+fn a_brokers_client_id_is_not_enough_without_a_brokers_rights() {
+    for (super_user, is_broker) in [("User:ANONYMOUS", true), ("User:broker", false)] {
+        let data = Scratch::new("open-files-rights");
+        let settings = [
+            "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+            &format!("super.users={super_user}"),
+        ];
+        let server = start(data.path(), &settings);
+        let connect = || TcpStream::connect(&server.address).expect("it listens");
+
+        let _clients: Vec<TcpStream> = (0..CLIENTS).map(|_| connect()).collect();
+        assert!(!is_served(&mut connect(), "application"));
+        assert_eq!(is_served(&mut connect(), "broker-2-fetcher"), is_broker);
+    }
+}
+
+#[test]
+fn idle_http_connections_leave_descriptors_for_files_and_clients() {
+    let data = Scratch::new("open-files-http");
+    let listeners = "http.listeners=metrics://127.0.0.1:0,console://127.0.0.1:0";
+    let mut server = start(data.path(), &[listeners, "milena.http.timeout.ms=600000"]);
+    server.wait_for("console at ");
+
+    let lines = server.said.iter();
+    let addresses: Vec<&str> = lines
+        .filter_map(|line| line.split("http://").nth(1))
+        .collect();
+    assert_eq!(addresses.len(), 2, "{:?}", server.said);
+
+    let mut idle = Vec::new();
+    for address in addresses {
+        let connect = || TcpStream::connect(address).expect("it listens");
+        idle.extend((0..LIMIT).map(|_| connect()));
+
+        // A process without descriptors could not even accept this connection to close it.
+        let mut last = connect();
+        last.set_read_timeout(Some(PATIENCE)).expect("it is open");
+        assert_eq!(last.read(&mut [0]).expect("the server closes it"), 0);
+    }
+
+    let open = fs::read_dir(format!("/proc/{}/fd", server.pid())).expect("it runs");
+    assert!(open.count() < LIMIT / 3);
+    kcat(&server, &["-P", "-K", ":"], "key:value\n");
+    assert_eq!(read_all(&server).0, ["key:value"]);
 }

@@ -24,8 +24,10 @@ use crate::{Head, MoreLines, Request, Response, StatusCode, access, http2};
 
 /// The limit on a request's line and headers together.
 const HEAD_BYTES_MAX: usize = 64 * 1024;
-/// How many connections past the limit get an answer that says so. Further ones are closed.
+/// The most connections past the limit that get an answer that says so. Further ones are closed.
 const REFUSALS_MAX: usize = 64;
+/// A listener may have this many connections, however few open files its process may have.
+const CONNECTIONS_MIN: usize = 8;
 /// How long input is discarded before a close. Closing with unread input resets the connection, and
 /// a client that is still sending would lose the response.
 const LINGER: Duration = Duration::from_secs(2);
@@ -106,6 +108,14 @@ impl Server {
         let has_gate = protection.gate.is_some();
         let own_hosts = OwnHosts::of_listener(endpoint, address.ip(), config, has_gate);
 
+        // Idle connections must not take the descriptors that the service needs for its files.
+        let descriptors = runtime.storage.descriptor_limit().unwrap_or(usize::MAX);
+        let share = (descriptors / 4).max(CONNECTIONS_MIN);
+        let config = &HttpConfig {
+            max_connections: config.max_connections.min(share),
+            ..config.clone()
+        };
+
         let port = Arc::new(Port {
             runtime: runtime.clone(),
             config: config.clone(),
@@ -154,7 +164,12 @@ pub type Refusal = (StatusCode, String);
 
 impl Port {
     async fn accept(self: Arc<Self>, mut listener: Box<dyn Listener>) {
-        let refused = Arc::new(Semaphore::new(REFUSALS_MAX));
+        // A refusal holds a descriptor, too.
+        let refusals = self
+            .config
+            .max_connections
+            .clamp(CONNECTIONS_MIN, REFUSALS_MAX);
+        let refused = Arc::new(Semaphore::new(refusals));
 
         loop {
             let connection = match listener.accept().await {
@@ -336,7 +351,8 @@ impl Port {
         let config = &self.config;
 
         if !is_admitted {
-            let message = "Too many connections are open (milena.http.max.connections)";
+            let message = "Too many connections are open (milena.http.max.connections, or the \
+                           limit of open files)";
             return Err((StatusCode::SERVICE_UNAVAILABLE, message.to_owned()));
         }
 

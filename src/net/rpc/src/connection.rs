@@ -338,7 +338,7 @@ impl Running<'_> {
 
     fn start(&mut self, frame: Bytes) {
         if let Some(trial) = &self.open.trial
-            && !trial.allows(&frame)
+            && !trial.allows(&frame, || self.service.has_broker_rights(&self.info))
         {
             return self.fail(End::TurnedAway);
         }

@@ -3,8 +3,8 @@
 //! When the share of clients is used up, new connections are closed and the others stay. Brokers may
 //! use the same listener as clients, and nothing tells them apart before their first request. So
 //! there a new connection gets one of a few spare descriptors *on trial*, and keeps it only if the
-//! client id of its first request is that of a broker. Anyone can send such an id; it gives nothing
-//! but a spare descriptor.
+//! first request has a broker's client id. Anyone can send such an id, so the connection must also
+//! have a broker's rights.
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -174,8 +174,8 @@ impl DescriptorGate {
 
 impl Trial {
     /// Whether the connection may go on with the request in `frame`.
-    pub(crate) fn allows(&self, frame: &Bytes) -> bool {
-        if !self.passed.is_set() && is_of_broker(frame) {
+    pub(crate) fn allows(&self, frame: &Bytes, has_broker_rights: impl FnOnce() -> bool) -> bool {
+        if !self.passed.is_set() && is_of_broker(frame) && has_broker_rights() {
             sometimes!("a broker connected to a node that turns clients away");
             self.passed.set();
         }

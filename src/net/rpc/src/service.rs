@@ -38,6 +38,12 @@ pub trait Service: Send + Sync + 'static {
         Ok(())
     }
 
+    /// Whether the client of `connection` may replicate, and so may use the file descriptors that
+    /// are kept for brokers.
+    fn has_broker_rights(&self, _connection: &ConnectionInfo) -> bool {
+        true
+    }
+
     /// A connection was opened, and its client has authenticated if the listener requires that.
     fn connected(&self, _connection: &Arc<ConnectionInfo>) {}
 

@@ -7,10 +7,11 @@ use std::time::Duration;
 use milena_metalog::MetaLog;
 use milena_metrics::Report;
 use milena_probe::sometimes;
-use milena_rpc::Request;
+use milena_rpc::{ConnectionInfo, Request};
 use milena_runtime::sync::{Mutex, Notify};
 use milena_runtime::{BoxFuture, ObjectStore, OffLane, Runtime, Shared};
 use milena_security::acl::{Access, Authorizer, Caller};
+use milena_wire::ApiKey;
 
 use crate::batch_validation::Validators;
 use crate::broker_config::BrokerConfig;
@@ -533,14 +534,19 @@ impl Broker {
 
     /// What `request` may do under the newest published ACLs.
     pub(crate) fn access(&self, request: &Request) -> Access {
+        self.connection_access(&request.connection, request.key)
+    }
+
+    /// What the client of `connection` may do in a request of `api`.
+    pub(crate) fn connection_access(&self, connection: &ConnectionInfo, api: ApiKey) -> Access {
         let Some(authorizer) = &self.authorizer else {
             return Access::OPEN;
         };
 
         let caller = Caller {
-            principal: request.connection.identity.principal.clone(),
-            address: request.connection.peer.ip(),
-            api: request.key,
+            principal: connection.identity.principal.clone(),
+            address: connection.peer.ip(),
+            api,
         };
         Access::new(
             authorizer,

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use milena_rpc::{Call, ConnectionInfo, Reply, ReplyFuture, Request, Service};
 use milena_runtime::BoxFuture;
-use milena_security::acl::Access;
+use milena_security::acl::{Access, Operation};
 use milena_wire::ApiKey;
 
 use crate::broker::Broker;
@@ -107,6 +107,11 @@ impl Service for BrokerService {
 
     fn admits(&self, peer: IpAddr) -> Result<(), Duration> {
         self.0.quotas.admits(peer)
+    }
+
+    fn has_broker_rights(&self, connection: &ConnectionInfo) -> bool {
+        let access = self.0.connection_access(connection, ApiKey::Fetch);
+        access.allows_cluster(Operation::ClusterAction)
     }
 
     fn disconnected(&self, connection: &Arc<ConnectionInfo>) {

@@ -113,6 +113,10 @@ impl Service for WithServicePrincipals {
         }
     }
 
+    fn has_broker_rights(&self, connection: &ConnectionInfo) -> bool {
+        self.inner.has_broker_rights(connection)
+    }
+
     fn connected(&self, connection: &Arc<ConnectionInfo>) {
         self.inner.connected(connection);
     }

@@ -29,4 +29,4 @@ mod shares;
 mod shortage;
 
 pub use open_files::OpenFiles;
-pub use shares::{Settings, Shares};
+pub use shares::{Settings, Shares, http_connections};

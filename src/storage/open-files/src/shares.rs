@@ -38,7 +38,7 @@ impl Settings {
     /// The shares of a process with `limit` descriptors; `None` is any number.
     pub fn shares(&self, limit: Option<usize>) -> Shares {
         let limit = limit.unwrap_or(usize::MAX);
-        let reserve = (limit / 8).clamp(RESERVE_MIN, RESERVE_MAX).min(limit / 2);
+        let reserve = reserve(limit).min(limit / 2);
         let rest = limit - reserve;
 
         let files = self.max_files.unwrap_or(usize::MAX).min(rest / 2);
@@ -56,6 +56,16 @@ impl Settings {
     pub(crate) fn files_per_directory(&self, limit: Option<usize>) -> usize {
         (self.shares(limit).files / self.directories.max(1)).max(FILES_MIN)
     }
+}
+
+fn reserve(limit: usize) -> usize {
+    (limit / 8).clamp(RESERVE_MIN, RESERVE_MAX)
+}
+
+/// How many HTTP connections a node with `limit` descriptors serves. They come out of the reserve,
+/// and must leave enough of it for the metadata log and the controllers.
+pub fn http_connections(limit: Option<usize>) -> usize {
+    reserve(limit.unwrap_or(usize::MAX)) / 4
 }
 
 #[cfg(test)]

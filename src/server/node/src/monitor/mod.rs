@@ -71,8 +71,11 @@ impl Monitor {
 
         let scraper = Scraper::new(config, protection.tls.clone(), process);
         let routes = Arc::new(Routes::new(runtime, config, &monitor.parts, scraper));
+
+        let descriptors = milena_open_files::http_connections(runtime.storage.descriptor_limit());
+        let share = descriptors.div_ceil(config.http.metrics.len());
         let http = HttpConfig {
-            max_connections: config.http.max_connections.min(CONNECTIONS_MAX),
+            max_connections: config.http.max_connections.min(CONNECTIONS_MAX).min(share),
             max_request_bytes: BODY_BYTES_MAX,
             // The gate knows them, and also which paths need them.
             users: Vec::new(),
