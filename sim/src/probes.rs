@@ -90,15 +90,19 @@ pub(crate) const SHARE_LEADER_STEPS: [Step; 7] = [
         "a share partition was loaded with dead letters to write",
     ),
 ];
+/// A segment has reached the object store.
+pub(crate) const COPY_FINISHED: &str = "tier: a copy was finished";
+
 /// The steps of tiered storage.
-pub(crate) const TIER_STEPS: [Step; 7] = [
+pub(crate) const TIER_STEPS: [Step; 8] = [
     step("copy", "tier: a copy was started"),
     step("upload", "tier: a segment was uploaded"),
-    step("finish", "tier: a copy was finished"),
+    step("finish", COPY_FINISHED),
     step("retention", "tier: retention raised the log start"),
     step("delete", "tier: a deletion was started"),
     step("download", "tier: a follower has downloaded its state"),
     step("restart", "tier: a follower started from the store"),
+    step("restore", "tier: a partition was restored"),
 ];
 
 #[cfg(test)]

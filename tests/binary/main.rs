@@ -39,4 +39,5 @@ mod stored_settings;
 mod support;
 mod tiering;
 mod tiering_mistakes;
+mod tiering_trouble;
 mod versions;

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use milena_batch::Batch;
-use milena_types::Offset;
-use milena_world::Bucket;
+use milena_types::{LeaderEpoch, Offset};
+use milena_world::{Bucket, StoreFaults};
 
 use super::Cluster;
 use crate::plan::PlanPartition;
@@ -56,6 +56,39 @@ impl Cluster {
         self.world.bucket(BUCKET)
     }
 
+    /// The keys of the objects of `tp`, oldest segment first.
+    pub(crate) fn stored_keys(&self, tp: PlanPartition) -> Vec<String> {
+        let mut keys = self.bucket().keys();
+        keys.retain(|key| !key.starts_with(StoreFaults::MOUNT_POINT));
+        keys.retain(|key| ObjectKey::parse(key).is_some_and(|key| key.tp == tp));
+        keys
+    }
+
+    /// All batches of `tp`, if they have left its leader's disk, and the store has each exactly once.
+    /// The brokers then change its objects no more.
+    pub(crate) async fn settled_batches(&self, tp: PlanPartition) -> Option<Vec<Batch>> {
+        let snapshot = self.leading_member(tp)?.broker()?.snapshot_now();
+        let (partition, _) = snapshot.by_name(&tp.topic_name(), tp.index().get()).ok()?;
+        let view = partition.readable(LeaderEpoch::UNKNOWN).await.ok()?.view;
+
+        let mut batches = Vec::new();
+        let mut end = Offset::ZERO;
+        for objects in self.stored_keys(tp).chunks(3) {
+            let [_indexes, log, _manifest] = objects else {
+                return None;
+            };
+            if ObjectKey::parse(log).is_none_or(|key| key.suffix != "log" || key.start != end) {
+                return None;
+            }
+
+            batches.extend(batches_in(self.bucket().contents(log)?));
+            end = batches.last()?.header.next_offset();
+        }
+
+        let is_all_remote = view.local_start() == end && view.log_end_offset.offset() == end;
+        (is_all_remote && !batches.is_empty()).then_some(batches)
+    }
+
     /// The batches of `tp` in the store, by the offset after each. Segments may overlap.
     pub(super) fn stored_batches(&self, tp: PlanPartition) -> BTreeMap<Offset, Batch> {
         let mut batches = BTreeMap::new();
@@ -64,8 +97,8 @@ impl Cluster {
         }
 
         let bucket = self.bucket();
-        for key in bucket.keys() {
-            if ObjectKey::parse(&key).is_some_and(|key| key.tp == tp && key.suffix == "log") {
+        for key in self.stored_keys(tp) {
+            if key.ends_with(".log") {
                 for batch in batches_in(bucket.contents(&key).unwrap_or_default()) {
                     batches.insert(batch.header.next_offset(), batch);
                 }

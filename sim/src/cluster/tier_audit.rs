@@ -8,6 +8,7 @@ use milena_batch::Batch;
 use milena_log::names::{SegmentFile, base_of};
 use milena_metadata::Image;
 use milena_types::{LeaderEpoch, Offset};
+use milena_world::StoreFaults;
 
 use super::bucket::{ObjectKey, batches_in};
 use super::{Cluster, directory_id};
@@ -99,6 +100,14 @@ impl TierAudit {
             };
 
             let known = self.partitions.entry(key.tp).or_default();
+            if let Some(real_name) = key.segment.strip_prefix(StoreFaults::MOUNT_POINT) {
+                // A broker cannot notice a volume that leaves and returns within one deletion.
+                if let Some(objects) = known.segments.get_mut(real_name) {
+                    objects.is_stray |= change.content.is_none();
+                }
+                continue;
+            }
+
             let Some(content) = change.content else {
                 known.remove(&key);
                 self.deleted_keys.insert(change.key.clone());

@@ -7,7 +7,8 @@ use super::subject::{Records, Subject, calm_knobs};
 use super::transactions::add_tiered_transactions;
 use crate::plan::fault::{STORE, TIER_STEP};
 use crate::plan::tiering::{
-    ARCHIVE, BUCKET, CACHE_BYTES, ENABLE, LOCAL_BYTES, LOCAL_MS, METADATA_TOPIC, SWITCH, URL,
+    ARCHIVE, BUCKET, CACHE_BYTES, DAMAGES, ENABLE, LOCAL_BYTES, LOCAL_MS, METADATA_TOPIC, RESTORE,
+    SWITCH, URL,
 };
 use crate::plan::{Args, DataLoss, Fault, Made, Mode, Plan, Reader, ReaderKind};
 use crate::workload::Work;
@@ -75,7 +76,36 @@ fn draw(plan: &mut Plan) {
     if plan.nodes > 2 && work.random.below(3) > 0 {
         add_outage(plan, work);
     }
+    if work.random.below(2) == 0 {
+        add_restore(plan, work);
+    }
     plan.acts = acts;
+}
+
+/// Restores a topic. Its leader may crash right afterwards, before a follower has learned of it.
+fn add_restore(plan: &mut Plan, work: &mut Work<'_>) {
+    let args = Args::new()
+        .with("number", 1)
+        .with("damage", work.pick(DAMAGES))
+        .with("object", work.random.below(1_000))
+        .with("bit", work.random.below(100_000));
+
+    // It takes several seconds, and must end while there are faults.
+    let place = work.acts.len();
+    work.add(RESTORE, args);
+    work.acts[place].at_us /= 8;
+
+    if work.random.below(2) == 0 {
+        let args = Args::new()
+            .with("after", "restore")
+            .with("how", work.pick(&["kill", "power"]))
+            .with("delay_us", work.random.below(20_000))
+            .with("us", work.pick(&[50_000, 3_000_000]));
+        for node in 0..plan.nodes {
+            plan.faults
+                .push(Fault::new(0, TIER_STEP, args.clone()).on_node(node));
+        }
+    }
 }
 
 /// Takes a node away until the others have deleted what it lacks. It may crash again while it starts

@@ -10,7 +10,7 @@ use super::{Chance, Family, FaultSchedule, Kind};
 use crate::cluster::Cluster;
 use crate::plan::fault::{STORE, TIER_STEP};
 use crate::plan::{Args, DataLoss};
-use crate::probes::TIER_STEPS;
+use crate::probes::{COPY_FINISHED, TIER_STEPS};
 
 /// What goes wrong with calls to the store, for `us` microseconds:
 ///
@@ -20,7 +20,8 @@ use crate::probes::TIER_STEPS;
 /// - `late`: `percent` of the writes and deletions time out, and take effect.
 /// - `cut`: `percent` of the bodies are cut short.
 /// - `slow`: they take up to [`SLOWDOWN`] longer.
-const TROUBLES: &[&str] = &["away", "keys", "errors", "late", "cut", "slow"];
+/// - `unmounted`: from the next finished copy on, they reach an empty place.
+const TROUBLES: &[&str] = &["away", "keys", "errors", "late", "cut", "slow", "unmounted"];
 const SLOWDOWN: Duration = Duration::from_secs(2);
 
 /// What happens to a broker after a step. One that is `cut` off from the other nodes still reaches
@@ -30,7 +31,7 @@ const HOW: &[&str] = &["kill", "power", "cut"];
 /// The family for the store.
 pub(crate) const STORE_FAULTS: Family = Family {
     name: STORE,
-    what: "the object store is away, slow, refuses its keys, fails calls, cuts bodies, or writes \
+    what: "the object store is away, unmounted, slow, refuses its keys, fails calls, cuts bodies, or writes \
            after the timeout, for all brokers or for one",
     counter: "did: tier-store",
     chance: Chance::Aimed,
@@ -59,7 +60,8 @@ pub(crate) const STORE_FAULTS: Family = Family {
 /// The family for brokers.
 pub(crate) const STEP_FAULTS: Family = Family {
     name: TIER_STEP,
-    what: "a broker crashes or is cut off inside a copy, a deletion or a start from the store",
+    what: "a broker crashes or is cut off inside a copy, a deletion, a restore or a start from \
+           the store",
     counter: "did: tier-step",
     chance: Chance::Aimed,
     draw: draw_steps,
@@ -83,7 +85,16 @@ async fn trouble_store(cluster: Cluster, args: Args) {
         "errors" => faults.errors = share,
         "late" => faults.late_writes = share,
         "cut" => faults.cut_bodies = share,
+        "unmounted" => faults.is_unmounted = true,
         _ => faults.slowdown = SLOWDOWN,
+    }
+
+    // Before the first copy, nothing tells a mount point from a new store.
+    if faults.is_unmounted {
+        cluster.world.next_mark(COPY_FINISHED).await;
+        if cluster.is_healed() {
+            return;
+        }
     }
 
     let bucket = cluster.bucket();

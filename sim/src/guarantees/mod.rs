@@ -115,6 +115,7 @@ guarantees! {
                without producers",
     "T5" runs "With read_committed, consumers get the same records from the store as from a disk",
     "T6" runs "Reads from the store take a bounded amount of memory",
+    "T7" runs "A damaged object is neither served nor skipped, and a restored topic has all stored records",
     "I1" runs "A batch of an idempotent producer is in the log once and in sequence. A retry gets \
                the offset of the original",
     "I3" runs "A producer id is never given out twice",

@@ -47,7 +47,8 @@ pub use queue::{
 pub use scrape::Scrape;
 pub use stall::{Awaited, Stall};
 pub use tier::{
-    LocalLog, LocalSegment, StoredSegment, TierLeader, TierMode, TierSettings, TieredPartition,
+    LocalLog, LocalSegment, Recall, RecallStep, StoredSegment, TierLeader, TierMode, TierSettings,
+    TieredPartition,
 };
 pub use transaction::{CommittedRead, OfTransaction};
 pub use voter::{Ballot, OfVoter};
@@ -381,6 +382,8 @@ pub enum Observation {
     Queue(OfQueue),
     /// Where the records of a tiered partition are.
     Tier(TieredPartition),
+    /// Records that only the store has are read back.
+    Recall(Recall),
     /// What brokers have read from the store so far.
     Downloaded {
         /// The most bytes that were on their way to one of them at the same time.
@@ -689,6 +692,7 @@ impl fmt::Display for Observation {
             Self::Transaction(what) => write!(f, "{what}"),
             Self::Queue(what) => write!(f, "{what}"),
             Self::Tier(partition) => write!(f, "{partition}"),
+            Self::Recall(Recall { source, step }) => write!(f, "recall of {source}: {step:?}"),
             Self::Downloaded { peak_bytes } => write!(f, "downloaded {peak_bytes} bytes at once"),
             Self::Asked(call) => write!(f, "asked {call}"),
             Self::Answered(reply) => write!(f, "{reply}"),
@@ -856,6 +860,7 @@ impl Observation {
             Observation::Transaction(_) => "Transaction",
             Observation::Queue(_) => "Queue",
             Observation::Tier(_) => "Tier",
+            Observation::Recall(_) => "Recall",
             Observation::Downloaded { .. } => "Downloaded",
             Observation::Asked(_) => "Asked",
             Observation::Answered(_) => "Answered",

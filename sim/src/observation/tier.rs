@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use milena_types::Offset;
+use milena_types::{Offset, Timestamp};
 
 use crate::plan::PlanPartition;
 
@@ -92,6 +92,35 @@ pub struct LocalSegment {
     pub base: Offset,
     /// The size of its log file.
     pub bytes: u64,
+}
+
+/// A step in reading back what only the store has, through its own topic or a restored one.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Recall {
+    /// The partition that has written the objects.
+    pub source: PlanPartition,
+    /// What happened.
+    pub step: RecallStep,
+}
+
+/// The steps of a [`Recall`].
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum RecallStep {
+    /// The store has records with these timestamps, from offset 0 on.
+    Stored(Vec<Timestamp>),
+    /// A consumer got a record with a valid checksum.
+    Read {
+        /// The consumer's position.
+        wanted: Offset,
+        /// The record's offset.
+        offset: Offset,
+        /// The record's timestamp.
+        timestamp: Timestamp,
+    },
+    /// A consumer got a batch that it refused, for this reason.
+    BadBatch(String),
+    /// A consumer has reached the high watermark at this offset.
+    End(Offset),
 }
 
 impl LocalLog {

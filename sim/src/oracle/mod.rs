@@ -152,6 +152,7 @@ oracles! {
     tier::garbage,
     tier::local_limit,
     tier::memory,
+    tier::recalled,
 }
 
 /// The rules of all oracles.

@@ -6,7 +6,11 @@ use super::{Plan, PlanPartition, Topic};
 
 // The names of the operations.
 pub(crate) const ARCHIVE: &str = "archive";
+pub(crate) const RESTORE: &str = "restore";
 pub(crate) const SWITCH: &str = "switch-tiering";
+
+/// What [`RESTORE`] does to an object.
+pub(crate) const DAMAGES: &[&str] = &["none", "flip", "shorten", "remove"];
 
 /// The bucket of the simulated store.
 pub(crate) const BUCKET: &str = "tier";
@@ -23,7 +27,7 @@ pub(crate) const COPY_DISABLE: &str = "remote.log.copy.disable";
 pub(crate) const LOCAL_BYTES: &str = "local.retention.bytes";
 pub(crate) const LOCAL_MS: &str = "local.retention.ms";
 
-/// The numbers of the topics that [`ARCHIVE`] creates.
+/// The numbers of the topics that [`ARCHIVE`] and [`RESTORE`] fill.
 pub(crate) const ARCHIVE_TOPICS: Range<u16> = 7_000..7_100;
 
 impl Topic {

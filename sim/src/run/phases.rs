@@ -428,7 +428,7 @@ async fn check_all(
     .await?;
 
     if let Some(tiers) = tiers {
-        tiers.check_at_rest(cluster).await;
+        tiers.check_at_rest(context).await?;
     }
 
     report_epochs(context, plan).await;

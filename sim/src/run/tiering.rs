@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use milena_runtime::sync::oneshot;
 
-use super::wait::TIMEOUT;
-use crate::cluster::{Cluster, TierAudit};
+use super::wait::{TIMEOUT, in_time, last_client};
+use crate::cluster::TierAudit;
 use crate::observation::{Observation, TieredPartition};
 use crate::oracle::is_cleaned_up;
-use crate::workload::RunContext;
+use crate::workload::{RunContext, read_restored};
 
 /// How often the bucket and the disks are read.
 const INTERVAL: Duration = Duration::from_millis(250);
@@ -48,14 +48,20 @@ impl TierWatch {
         Some(TierWatch { stop, audit })
     }
 
-    /// Waits until nothing is left to copy or delete, or the time is over, and reports that state.
-    pub(super) async fn check_at_rest(self, cluster: &Cluster) {
+    /// Reads the restored topics. Then waits until nothing is left to copy or delete, or the time is
+    /// over, and reports that state.
+    pub(super) async fn check_at_rest(self, context: &RunContext) -> Result<(), String> {
+        let cluster = &context.cluster;
         let _ = self.stop.send(());
         let mut audit = self.audit.await.expect("its machine never goes down");
 
         // A `buggify!` site lets writes of the metadata time out. After a few in a row, a leader
         // backs off for half a minute, so a long backlog would never be copied in time.
         cluster.world.stop_buggify();
+
+        let (runtime, client) = last_client(context);
+        let read = async || read_restored(context, &client).await;
+        in_time(true, &runtime, "a restored topic", read).await?;
 
         let deadline = cluster.world.now() + TIMEOUT;
         let mut states = audit.look(cluster).await;
@@ -82,5 +88,6 @@ impl TierWatch {
             cluster.did("store: a body was cut");
         }
         cluster.did("tiering: came to rest");
+        Ok(())
     }
 }

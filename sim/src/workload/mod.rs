@@ -29,7 +29,7 @@ pub(crate) use context::{MemberKey, RunContext};
 pub(crate) use group_state::{replayed, told};
 pub(crate) use member::{MemberPlan, live};
 pub(crate) use operation::{
-    AdminConnection, Register, read_back, read_lives, register_groups, show_configs,
+    AdminConnection, Register, read_back, read_lives, read_restored, register_groups, show_configs,
     start_last_worker,
 };
 pub use operation::{OPERATIONS, Operation, Work};

@@ -2,6 +2,7 @@
 //! the whole product.
 
 mod app;
+mod background;
 mod companions;
 mod control_plane;
 mod double_run;

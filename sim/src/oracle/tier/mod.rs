@@ -7,6 +7,7 @@ pub(super) mod garbage;
 mod history;
 pub(super) mod local_limit;
 pub(super) mod memory;
+pub(super) mod recalled;
 pub(super) mod retained;
 
 use crate::observation::TieredPartition;

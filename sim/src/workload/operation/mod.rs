@@ -17,6 +17,7 @@ use milena_world::Stream;
 
 pub(crate) use group::commit_offsets::{Register, register_groups};
 pub(crate) use queue::worker::start_last_worker;
+pub(crate) use tier::restore::read_restored;
 pub(crate) use topic::admin_requests::AdminConnection;
 pub(crate) use topic::alter_configs::show_configs;
 pub(crate) use topic::compact::read_back;
@@ -80,6 +81,7 @@ pub const OPERATIONS: &[&Operation] = &[
     &transaction::resend::OPERATION,
     #[cfg(feature = "registry")]
     &companion::registry::OPERATION,
+    &tier::restore::OPERATION,
     &topic::search_by_time::OPERATION,
     &security::changes::ACL,
     &security::changes::NO_ACLS,

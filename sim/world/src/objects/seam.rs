@@ -80,11 +80,18 @@ impl Store {
         self.port.world.sleep(span).await;
     }
 
+    fn current_prefix(&self) -> String {
+        if self.faults().is_unmounted {
+            return format!("{}{}", StoreFaults::MOUNT_POINT, self.prefix);
+        }
+        self.prefix.clone()
+    }
+
     fn full_key(&self, key: &str) -> StoreResult<String> {
         if key.split('/').any(|part| matches!(part, "" | "." | "..")) {
             return Err(invalid(format!("{key:?} is not a valid key")));
         }
-        Ok(format!("{}{key}", self.prefix))
+        Ok(format!("{}{key}", self.current_prefix()))
     }
 
     /// Begins a call, and lets it fail if a fault keeps it from having any effect.
@@ -207,7 +214,8 @@ impl Store {
     }
 
     async fn objects_below(&self, directory: &str) -> StoreResult<Vec<ObjectInfo>> {
-        let directory = format!("{}{}", self.prefix, as_directory(directory));
+        let prefix = self.current_prefix();
+        let directory = format!("{prefix}{}", as_directory(directory));
         self.reach("store list", &directory).await?;
 
         let mut listing = Vec::new();
@@ -217,7 +225,7 @@ impl Store {
                     break;
                 }
                 listing.push(ObjectInfo {
-                    key: key[self.prefix.len()..].to_owned(),
+                    key: key[prefix.len()..].to_owned(),
                     size: object.content.len() as u64,
                     modified_ms: EPOCH_MS + object.written_at.as_millis() as i64,
                 });

@@ -15,6 +15,9 @@ pub struct StoreFaults {
     pub is_away: bool,
     /// The store refuses every call, as it does once the keys have expired.
     pub refuses_keys: bool,
+    /// Calls reach another place, which is empty at first, as when a volume is not mounted. Its keys
+    /// begin with [`StoreFaults::MOUNT_POINT`].
+    pub is_unmounted: bool,
     /// How often a call fails without effect, as with status 503.
     pub errors: Ratio,
     /// How often a write or a deletion times out, and yet takes effect, before or after that.
@@ -25,11 +28,17 @@ pub struct StoreFaults {
     pub slowdown: Duration,
 }
 
+impl StoreFaults {
+    /// The beginning of the keys that are written while a store is not mounted.
+    pub const MOUNT_POINT: &str = "mount-point/";
+}
+
 impl Default for StoreFaults {
     fn default() -> StoreFaults {
         StoreFaults {
             is_away: false,
             refuses_keys: false,
+            is_unmounted: false,
             errors: Ratio::ZERO,
             late_writes: Ratio::ZERO,
             cut_bodies: Ratio::ZERO,

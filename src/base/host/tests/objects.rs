@@ -108,6 +108,43 @@ fn a_directory_stores_lists_and_deletes_objects() {
 }
 
 #[test]
+fn the_upload_of_a_killed_process_is_listed_and_deleted() {
+    let host = host();
+    let directory = TempDir::new();
+    let root = directory.at("a store");
+    let store = open(&host, &format!("file://{root}"), &[]).unwrap();
+    assert!(std::fs::metadata(&root).is_err(), "only a write creates it");
+
+    host.block_on(async {
+        let mut upload = store.upload("t/0/large").await.unwrap();
+        upload.write(Bytes::from("abc")).await.unwrap();
+        std::mem::forget(upload);
+
+        let listed = store.list_unfinished("").await.unwrap();
+        let sizes: Vec<_> = listed.iter().map(|one| (&*one.key, one.size)).collect();
+        assert_eq!(sizes, [("t/0/large", 3)]);
+
+        store.delete("t/0/large").await.unwrap();
+    });
+    assert_eq!(std::fs::read_dir(&root).unwrap().count(), 0);
+}
+
+#[test]
+fn a_range_beyond_the_end_of_a_file_is_invalid_as_in_a_cloud() {
+    let host = host();
+    let directory = TempDir::new();
+    let store = open(&host, &format!("file://{}", directory.at("a")), &[]).unwrap();
+
+    host.block_on(async {
+        store.put("key", Bytes::from("abc")).await.unwrap();
+        let at_once = store.get("key", Some(3..9)).await.unwrap_err();
+        assert_eq!(at_once.kind, StoreErrorKind::Invalid, "{at_once}");
+        let in_steps = store.get_in_steps("key", 5..9).await.err().unwrap();
+        assert_eq!(in_steps.kind, StoreErrorKind::Invalid, "{in_steps}");
+    });
+}
+
+#[test]
 fn a_wrong_url_is_refused_and_not_quoted_if_it_may_hold_a_secret() {
     let host = host();
     let options = [

@@ -44,9 +44,18 @@ pub trait ObjectStore: Send + Sync + 'static {
     }
     /// All objects below `directory` at any depth, sorted by key. The empty string lists the store.
     fn list<'a>(&'a self, directory: &'a str) -> BoxFuture<'a, StoreResult<Vec<ObjectInfo>>>;
+    /// The uploads below `directory` that have not finished, if the store can list them. A directory
+    /// can; a cloud drops them by a rule of the bucket.
+    fn list_unfinished<'a>(
+        &'a self,
+        _directory: &'a str,
+    ) -> BoxFuture<'a, StoreResult<Vec<ObjectInfo>>> {
+        Box::pin(std::future::ready(Ok(Vec::new())))
+    }
     /// The names of the directories directly below `directory`, sorted.
     fn directories<'a>(&'a self, directory: &'a str) -> BoxFuture<'a, StoreResult<Vec<String>>>;
-    /// Deletes an object. One that does not exist is no error.
+    /// Deletes an object, and its unfinished uploads if the store can list them. An object that does
+    /// not exist is no error.
     fn delete<'a>(&'a self, key: &'a str) -> BoxFuture<'a, StoreResult<()>>;
 }
 

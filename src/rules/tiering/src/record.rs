@@ -1,4 +1,4 @@
-//! The records of `__remote_log_metadata`, in Kafka's format. Three facts that Kafka does not
+//! The records of `__remote_log_metadata`, in Kafka's format. The facts that Kafka does not
 //! record are in tagged fields, which its classes skip.
 
 use bytes::Bytes;
@@ -21,6 +21,8 @@ const METADATA_OFFSET_TAG: u32 = 10_000;
 const SOURCE_TAG: u32 = 10_001;
 /// [`Change::only_if_unfinished`]: no content.
 const IF_UNFINISHED_TAG: u32 = 10_002;
+/// [`RemoteSegment::store`]: sixteen bytes.
+const STORE_TAG: u32 = 10_010;
 
 /// A record of [`METADATA_TOPIC`].
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -123,6 +125,12 @@ fn segment_to_wire(segment: &RemoteSegment) -> segment_record::RemoteLogSegmentM
             data: data.into(),
         });
     }
+    if let Some(store) = segment.store {
+        tags.push(TaggedField {
+            tag: STORE_TAG,
+            data: Bytes::copy_from_slice(&store.0),
+        });
+    }
 
     let mut epochs = Vec::new();
     for (epoch, start) in &segment.epochs {
@@ -210,6 +218,11 @@ fn segment_from_wire(
         None => None,
         Some(bytes) => Some(source_of(bytes).ok_or(BadRecord::Field("source"))?),
     };
+    let store = match tagged(tags, STORE_TAG).map(<[u8; 16]>::try_from) {
+        None => None,
+        Some(Ok(bytes)) => Some(Uuid(bytes)),
+        Some(Err(_)) => return Err(BadRecord::Field("store")),
+    };
 
     let size = u32::try_from(record.segment_size_in_bytes);
     let id = &record.remote_log_segment_id;
@@ -234,6 +247,7 @@ fn segment_from_wire(
             .custom_metadata
             .as_deref()
             .map(Bytes::copy_from_slice),
+        store,
         state: state_of(record.remote_log_segment_state)?,
         metadata_offset,
         source,

@@ -82,6 +82,9 @@ pub struct RemoteSegment {
     pub event_time: Timestamp,
     /// What another implementation has stored with it.
     pub custom_metadata: Option<Bytes>,
+    /// The id in the marker of the store to which it was copied. `None` if Kafka or an earlier
+    /// release has copied it, or if it was restored.
+    pub store: Option<Uuid>,
     /// Its state.
     pub state: SegmentState,
     /// How much of the metadata log its broker had applied; 0 if that is not known. A broker that

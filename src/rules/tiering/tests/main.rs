@@ -3,4 +3,5 @@
 mod catalogue;
 mod decisions;
 mod records;
+mod removal_retries;
 mod support;

@@ -55,6 +55,7 @@ fn the_tagged_fields_are_read_back() {
             topic: TopicName::new("old-orders").unwrap(),
             topic_id: Uuid::ONE,
         }),
+        store: Some(Uuid([7; 16])),
         ..segment(1, 0..10)
     });
     let abandoned = Record::Change(Change {

@@ -36,6 +36,7 @@ pub fn segment(id: u8, offsets: Range<i64>) -> RemoteSegment {
         broker: NodeId(1),
         event_time: Timestamp(600),
         custom_metadata: None,
+        store: None,
         state: SegmentState::CopyFinished,
         metadata_offset: METADATA_OFFSET,
         source: None,

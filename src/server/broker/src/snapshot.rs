@@ -9,7 +9,7 @@ use milena_config::{GroupConfig, RunningConfig, TopicConfig};
 use milena_metadata::{Image, Topic};
 use milena_replica::ActiveBrokers;
 use milena_security::acl::{Access, Operation, ResourceType};
-use milena_types::{ErrorCode, NodeId, PartitionIndex, TopicId, TopicIdPartition};
+use milena_types::{DirectoryId, ErrorCode, NodeId, PartitionIndex, TopicId, TopicIdPartition};
 
 use crate::partition::Partition;
 
@@ -53,6 +53,19 @@ pub enum Hosted {
 pub type Found = (Arc<Partition>, Arc<TopicConfig>);
 
 impl Snapshot {
+    /// The partitions that are in service in the log directory `directory`.
+    pub(crate) fn online_in(&self, directory: DirectoryId) -> Vec<&Arc<Partition>> {
+        let mut partitions = Vec::new();
+        for hosted in self.hosted.values() {
+            if let Hosted::Online(partition) = hosted
+                && partition.directory_id() == directory
+            {
+                partitions.push(partition);
+            }
+        }
+        partitions
+    }
+
     /// Whether the logs of all partitions with a replica on `node`, which is this one, are open.
     pub fn holds_all_of(&self, node: NodeId) -> bool {
         for topic in self.image.topics() {

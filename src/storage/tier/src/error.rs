@@ -49,6 +49,15 @@ impl TierError {
         matches!(self, TierError::Store(error) if error.kind == StoreErrorKind::NotFound)
     }
 
+    /// The error of a read of a range that the object `key` must have.
+    pub(crate) fn of_range(key: &str, error: StoreError) -> TierError {
+        // The key is valid, so the store objects to the range.
+        if error.kind == StoreErrorKind::Invalid {
+            return TierError::damaged(key, "it is too short");
+        }
+        error.into()
+    }
+
     pub(crate) fn damaged(key: &str, reason: impl ToString) -> TierError {
         TierError::Damaged {
             key: key.to_owned(),

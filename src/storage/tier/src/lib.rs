@@ -14,6 +14,7 @@ mod error;
 mod index;
 mod keys;
 mod manifest;
+mod marker;
 mod objects;
 mod reader;
 mod remote_log;
@@ -29,6 +30,7 @@ pub use keys::{
     ObjectKind, SegmentKey, parse_topic_directory, partition_directory, topic_directory,
 };
 pub use manifest::{Manifest, SegmentInfo};
+pub use marker::{MARKER, has_segment, is_own_file, probe_write, read_marker, write_marker};
 pub use objects::{EndState, delete, list_segments, read_end_state, read_manifest};
 pub use reader::{Reader, ReaderStats};
 pub use remote_log::{LogSegment, RemoteBatches, RemoteLog, Segments};

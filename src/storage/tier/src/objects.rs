@@ -41,7 +41,8 @@ pub async fn read_manifest(
     key: &SegmentKey,
 ) -> Result<Manifest, TierError> {
     let object = key.object(ObjectKind::Manifest);
-    let bytes = store.get(&object, Some(0..MANIFEST_BYTES_MAX)).await?;
+    let read = store.get(&object, Some(0..MANIFEST_BYTES_MAX)).await;
+    let bytes = read.map_err(|error| TierError::of_range(&object, error))?;
     Manifest::decode(key, &bytes)
 }
 
@@ -82,7 +83,8 @@ pub(crate) async fn read_index(
     };
 
     let object = manifest.segment.key.object(ObjectKind::Indexes);
-    let bytes = store.get(&object, Some(place.range())).await?;
+    let read = store.get(&object, Some(place.range())).await;
+    let bytes = read.map_err(|error| TierError::of_range(&object, error))?;
     if bytes.len() != place.size as usize {
         return Err(TierError::damaged(&object, "it is too short"));
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use milena_runtime::sync::Semaphore;
-use milena_runtime::{ObjectStore, Runtime, StoreError, StoreErrorKind};
+use milena_runtime::{ObjectStore, Runtime, StoreError};
 
 use crate::block::Block;
 use crate::cache::{Cache, Cached, Download};
@@ -224,12 +224,8 @@ impl Reader {
 }
 
 fn block_error(index: &SegmentIndex, error: StoreError) -> TierError {
-    // The key is valid, so the store objects to the range.
-    if error.kind == StoreErrorKind::Invalid {
-        let object = index.manifest.segment.key.object(ObjectKind::Log);
-        return TierError::damaged(&object, "it is too short");
-    }
-    error.into()
+    let object = index.manifest.segment.key.object(ObjectKind::Log);
+    TierError::of_range(&object, error)
 }
 
 impl Counters {

@@ -27,6 +27,7 @@ impl Manifest {
             broker: info.broker,
             event_time: info.uploaded_at,
             custom_metadata: None,
+            store: None,
             state: SegmentState::CopyFinished,
             metadata_offset: Offset::ZERO,
             source: None,

@@ -77,6 +77,24 @@ fn a_read_beyond_a_cut_reports_damage_and_no_outage() {
 }
 
 #[test]
+fn an_emptied_object_of_any_kind_reports_damage_and_no_outage() {
+    for kind in ObjectKind::ALL {
+        let mut fixture = Fixture::new();
+        let object = fixture.add(&batches(0..20, 1_000)).object(kind);
+        fixture.bucket.write(&object, Vec::new());
+
+        let reader = fixture.reader(65_536);
+        let log = fixture.chain.log(&reader);
+        let read = fixture.world.run(log.read(Offset(15), NO_BOUND, 1));
+        assert_eq!(
+            read.unwrap_err().code(),
+            ErrorCode::CorruptMessage,
+            "{kind:?}"
+        );
+    }
+}
+
+#[test]
 fn a_damaged_local_segment_is_not_uploaded() {
     let mut fixture = Fixture::new();
     let mut written = batches(0..6, 32);

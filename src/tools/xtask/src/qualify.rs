@@ -552,6 +552,11 @@ const SECTIONS: &[Section] = &[
         command: &["tests/with-milena", "tests/tiering/large.py"],
     },
     Section {
+        name: "tiering-slow-link",
+        shows: "uploads that share a slow link are not cut off",
+        command: &["tests/with-milena", "tests/tiering/slow_link.py"],
+    },
+    Section {
         name: "tiering-tools",
         shows: "Kafka's tools and classes read the tiered offsets and the remote metadata; wrong \
                 keys, a missing bucket and a store that is away are reported, and lose nothing",

@@ -19,7 +19,7 @@ use crate::workload::{BROKERS_CHOICE, RunContext, client};
 /// The time limit of a request.
 const REQUEST: Duration = Duration::from_secs(3);
 /// The pause before a retry.
-const AGAIN: Duration = Duration::from_millis(200);
+pub(super) const RETRY_DELAY: Duration = Duration::from_millis(200);
 /// How long the records take to leave the disks.
 const UNTIL_REMOTE: Duration = Duration::from_secs(3);
 /// How long the only replica is down.
@@ -27,13 +27,13 @@ const DOWN: Duration = Duration::from_secs(5);
 
 /// The size of a topic. Its last segment is not full.
 #[derive(Clone, Copy)]
-struct Size {
+pub(super) struct Size {
     records: u64,
     value_bytes: usize,
     segment_bytes: u64,
 }
 
-const SMALL: Size = Size {
+pub(super) const SMALL: Size = Size {
     records: 7,
     value_bytes: 200,
     segment_bytes: 600,
@@ -59,17 +59,8 @@ pub(crate) const OPERATION: Operation = Operation {
 async fn run(context: RunContext, runtime: Runtime, args: Args) {
     let number = |key: &str| args.get::<u64>(key).unwrap_or(0);
     let end: String = args.get("end").unwrap_or_default();
-    let place = number("number") % ARCHIVE_TOPICS.len() as u64;
-    let archive = Archive {
-        client: client(&context, &runtime, ARCHIVE, REQUEST),
-        tp: PlanPartition {
-            topic: ARCHIVE_TOPICS.start + place as u16,
-            partition: 0,
-        },
-        size: if number("readers") > 0 { LARGE } else { SMALL },
-        context,
-        runtime,
-    };
+    let size = if number("readers") > 0 { LARGE } else { SMALL };
+    let archive = Archive::new(context, runtime, &args, size);
 
     let is_leaderless = end == "leaderless";
     let replicas = if is_leaderless { 1 } else { BROKERS_CHOICE };
@@ -89,18 +80,38 @@ async fn run(context: RunContext, runtime: Runtime, args: Args) {
     }
 }
 
+/// The partition that an operation with these `args` fills.
+pub(super) fn partition_of(args: &Args) -> PlanPartition {
+    let place = args.get::<u64>("number").unwrap_or(0) % ARCHIVE_TOPICS.len() as u64;
+    PlanPartition {
+        topic: ARCHIVE_TOPICS.start + place as u16,
+        partition: 0,
+    }
+}
+
+/// A tiered topic that belongs to one operation. Each of its batches has one record.
 #[derive(Clone)]
-struct Archive {
-    context: RunContext,
-    runtime: Runtime,
-    client: Client,
-    tp: PlanPartition,
+pub(super) struct Archive {
+    pub(super) context: RunContext,
+    pub(super) runtime: Runtime,
+    pub(super) client: Client,
+    pub(super) tp: PlanPartition,
     size: Size,
 }
 
 impl Archive {
+    pub(super) fn new(context: RunContext, runtime: Runtime, args: &Args, size: Size) -> Archive {
+        Archive {
+            client: client(&context, &runtime, ARCHIVE, REQUEST),
+            tp: partition_of(args),
+            size,
+            context,
+            runtime,
+        }
+    }
+
     /// Returns whether the topic exists before the faults end.
-    async fn create(&self, replicas: i16) -> bool {
+    pub(super) async fn create(&self, replicas: i16) -> bool {
         let mut topic = NewTopic::new(&self.tp.topic_name(), 1, replicas);
         for (key, value) in [
             (ENABLE, "true"),
@@ -113,6 +124,11 @@ impl Archive {
             topic.configs.push((key.to_owned(), value.to_owned()));
         }
 
+        self.create_topic(topic).await
+    }
+
+    /// As [`Archive::create`], for any `topic`.
+    pub(super) async fn create_topic(&self, topic: NewTopic) -> bool {
         let topics = [topic];
         while !self.context.progress.is_over() {
             let mut created = self.client.create_topics(&topics).await.unwrap_or_default();
@@ -121,13 +137,13 @@ impl Archive {
                 Some(Err(error)) if error.code() == Some(ErrorCode::TopicAlreadyExists) => {
                     return true;
                 }
-                _ => self.runtime.sleep(AGAIN).await,
+                _ => self.runtime.sleep(RETRY_DELAY).await,
             }
         }
         false
     }
 
-    async fn fill(&self, ahead_ms: i64) {
+    pub(super) async fn fill(&self, ahead_ms: i64) {
         let config = ProducerConfig {
             acks: Acks::Leader,
             idempotent: false,
@@ -178,7 +194,7 @@ impl Archive {
                 .fetch(&topic, self.tp.index(), offset, &options)
                 .await
             {
-                Ok(fetched) if fetched.records.is_empty() => self.runtime.sleep(AGAIN).await,
+                Ok(fetched) if fetched.records.is_empty() => self.runtime.sleep(RETRY_DELAY).await,
                 Ok(_) => return self.context.cluster.did("archive: read"),
                 Err(_) => return,
             }
@@ -202,7 +218,7 @@ impl Archive {
             if deleted.pop().is_some_and(|deleted| deleted.result.is_ok()) {
                 return self.context.cluster.did("archive: deleted");
             }
-            self.runtime.sleep(AGAIN).await;
+            self.runtime.sleep(RETRY_DELAY).await;
         }
     }
 }

@@ -1,6 +1,7 @@
 //! Builds the client of a store from its URL, its options and the environment.
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::str::FromStr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,6 +16,22 @@ use object_store::prefix::PrefixStore;
 use object_store::{BackoffConfig, ObjectStore, RetryConfig};
 
 use super::errors::ErrorContext;
+use super::write_limit::WriteLimit;
+
+/// A request fails if the store stays silent for this long.
+const SILENCE_MAX: Duration = Duration::from_secs(30);
+
+/// The clients of one store. Their keys are relative to its prefix.
+pub(super) struct Clients {
+    /// For all calls but writes.
+    pub(super) reader: Arc<dyn ObjectStore>,
+    /// The reader's limit on silence would also count the time in which a body is sent.
+    pub(super) writer: Arc<dyn ObjectStore>,
+    /// `None` for a directory, and if the options set a limit of their own.
+    pub(super) write_limit: Option<WriteLimit>,
+    /// The path of a store that is a directory.
+    pub(super) root: Option<PathBuf>,
+}
 
 /// Options by the names that `object_store` gives them, without its aliases.
 type Options = BTreeMap<String, String>;
@@ -79,10 +96,8 @@ const OTHER_SECRETS: [&str; 4] = [
     "proxy_url",
 ];
 
-/// The client for `location`, whose keys are relative to its prefix.
-pub(super) fn connect(
-    location: &StoreLocation,
-) -> StoreResult<(Arc<dyn ObjectStore>, ErrorContext)> {
+/// The clients for `location`.
+pub(super) fn connect(location: &StoreLocation) -> StoreResult<(Clients, ErrorContext)> {
     let mut context = ErrorContext {
         url: location.url.clone(),
         secrets: Vec::new(),
@@ -93,9 +108,9 @@ pub(super) fn connect(
         Some(("gs", rest)) => (&GOOGLE, rest),
         Some(("az", rest)) => (&AZURE, rest),
         Some(("file", directory)) => {
-            let store = open_directory(directory, &location.options)
+            let clients = open_directory(directory, &location.options)
                 .map_err(|reason| context.error(StoreErrorKind::Invalid, &reason))?;
-            return Ok((store, context));
+            return Ok((clients, context));
         }
         _ => return Err(bad_url()),
     };
@@ -115,9 +130,10 @@ pub(super) fn connect(
     }
 
     install_cryptography();
-    let store = (cloud.build)(bucket, &options)
+    let clients = cloud
+        .clients(bucket, prefix, options)
         .map_err(|error| context.error(StoreErrorKind::Invalid, &error.to_string()))?;
-    Ok((Arc::new(PrefixStore::new(store, prefix)), context))
+    Ok((clients, context))
 }
 
 /// reqwest takes the cryptography of the process, and has none of its own.
@@ -137,7 +153,7 @@ fn bad_url() -> StoreError {
     StoreError::new(StoreErrorKind::Invalid, message)
 }
 
-fn open_directory(directory: &str, options: &Options) -> Result<Arc<dyn ObjectStore>, String> {
+fn open_directory(directory: &str, options: &Options) -> Result<Clients, String> {
     if let Some(name) = options.keys().next() {
         return Err(format!("a directory has no option `{name}`"));
     }
@@ -145,11 +161,20 @@ fn open_directory(directory: &str, options: &Options) -> Result<Arc<dyn ObjectSt
         return Err("the path must be absolute, as in file:///directory".to_owned());
     }
 
-    std::fs::create_dir_all(directory).map_err(|error| error.to_string())?;
-    let store = LocalFileSystem::new_with_prefix(directory).map_err(|error| error.to_string())?;
-    Ok(Arc::new(
-        store.with_fsync(true).with_automatic_cleanup(true),
-    ))
+    // The first write creates the directory. A missing one may be a volume that is not mounted yet.
+    let root = std::fs::canonicalize(directory)
+        .or_else(|_| std::path::absolute(directory))
+        .map_err(|error| error.to_string())?;
+    let prefix = Path::from_absolute_path(&root).map_err(|error| error.to_string())?;
+
+    let files = LocalFileSystem::new().with_fsync(true);
+    let client: Arc<dyn ObjectStore> = Arc::new(PrefixStore::new(files, prefix));
+    Ok(Clients {
+        reader: client.clone(),
+        writer: client,
+        write_limit: None,
+        root: Some(root),
+    })
 }
 
 fn environment() -> impl Iterator<Item = (String, String)> {
@@ -158,6 +183,35 @@ fn environment() -> impl Iterator<Item = (String, String)> {
 }
 
 impl Cloud {
+    fn clients(
+        &self,
+        bucket: &str,
+        prefix: Path,
+        mut options: Options,
+    ) -> object_store::Result<Clients> {
+        // The library's default limit covers a whole request, however well it moves. No value of the
+        // option switches the limit off.
+        let mut write_limit = None;
+        if !options.contains_key("timeout") {
+            options.insert("timeout".to_owned(), "1day".to_owned());
+            write_limit = Some(WriteLimit::new(SILENCE_MAX));
+        }
+        let writer = (self.build)(bucket, &options)?;
+
+        if write_limit.is_some() {
+            let silence = format!("{}s", SILENCE_MAX.as_secs());
+            options.entry("read_timeout".to_owned()).or_insert(silence);
+        }
+        let reader = (self.build)(bucket, &options)?;
+
+        Ok(Clients {
+            reader: Arc::new(PrefixStore::new(reader, prefix.clone())),
+            writer: Arc::new(PrefixStore::new(writer, prefix)),
+            write_limit,
+            root: None,
+        })
+    }
+
     /// The `explicit` options, completed from `environment`.
     fn options(
         &self,

@@ -63,6 +63,11 @@ fn kind_of(error: &Error, status: Option<u16>, code: Option<&str>) -> StoreError
         _ => {}
     }
 
+    // A directory has no status 416, and `object_store` keeps the type of this error private.
+    if error.to_string().contains("Requested range was invalid") {
+        return StoreErrorKind::Invalid;
+    }
+
     match (error, status) {
         (Error::NotFound { .. }, _) => StoreErrorKind::NotFound,
         (Error::PermissionDenied { .. } | Error::Unauthenticated { .. }, _) => {

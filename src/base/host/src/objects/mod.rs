@@ -6,9 +6,13 @@ mod body;
 #[cfg(feature = "cloud")]
 mod connect;
 #[cfg(feature = "cloud")]
+mod directory;
+#[cfg(feature = "cloud")]
 mod errors;
 #[cfg(feature = "cloud")]
 mod store;
+#[cfg(feature = "cloud")]
+mod write_limit;
 
 use std::sync::Arc;
 

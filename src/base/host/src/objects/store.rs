@@ -1,5 +1,6 @@
 //! The seam's store on a client of `object_store`.
 
+use std::io;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -13,20 +14,56 @@ use object_store::path::Path;
 use object_store::{GetOptions, MultipartUpload, ObjectStoreExt};
 
 use super::body::body_of;
-use super::connect::connect;
+use super::connect::{Clients, connect};
+use super::directory;
 use super::errors::ErrorContext;
+use crate::jobs;
 
+#[derive(Clone)]
 pub(super) struct Store {
-    client: Arc<dyn object_store::ObjectStore>,
+    clients: Arc<Clients>,
     errors: Arc<ErrorContext>,
 }
 
 impl Store {
     pub(super) fn open(location: &StoreLocation) -> StoreResult<Store> {
-        let (client, errors) = connect(location)?;
+        let (clients, errors) = connect(location)?;
         Ok(Store {
-            client,
+            clients: Arc::new(clients),
             errors: Arc::new(errors),
+        })
+    }
+
+    /// Runs a `call` of the writing client, which sends so many `bytes`, within its time limit.
+    async fn write<T>(
+        &self,
+        bytes: usize,
+        call: BoxFuture<'_, object_store::Result<T>>,
+    ) -> StoreResult<T> {
+        let ended = match &self.clients.write_limit {
+            Some(limit) => limit.run(bytes as u64, call).await,
+            None => Ok(call.await),
+        };
+
+        match ended {
+            Ok(result) => result.map_err(|error| self.errors.of_bucket(&error)),
+            Err(limit) => {
+                let reason = format!("a write timed out after {} s", limit.as_secs());
+                Err(self.errors.error(StoreErrorKind::Unavailable, &reason))
+            }
+        }
+    }
+
+    /// Runs a blocking `job` on the files of a directory.
+    async fn on_files<T: Send + 'static>(
+        &self,
+        key: &str,
+        job: impl FnOnce() -> io::Result<T> + Send + 'static,
+    ) -> StoreResult<T> {
+        let result = jobs::ended(tokio::task::spawn_blocking(job)).await;
+        result.map_err(|error| {
+            let reason = format!("{key}: {error}");
+            self.errors.error(StoreErrorKind::Unavailable, &reason)
         })
     }
 
@@ -48,10 +85,12 @@ impl Store {
 
     async fn read(&self, path: &Path, range: Option<Range<u64>>) -> object_store::Result<Bytes> {
         match range {
-            None => self.client.get(path).await?.bytes().await,
+            None => self.clients.reader.get(path).await?.bytes().await,
             // HTTP cannot ask for no bytes.
-            Some(range) if range.is_empty() => self.client.head(path).await.map(|_| Bytes::new()),
-            Some(range) => self.client.get_range(path, range).await,
+            Some(range) if range.is_empty() => {
+                self.clients.reader.head(path).await.map(|_| Bytes::new())
+            }
+            Some(range) => self.clients.reader.get_range(path, range).await,
         }
     }
 }
@@ -60,20 +99,19 @@ impl ObjectStore for Store {
     fn put<'a>(&'a self, key: &'a str, content: Bytes) -> BoxFuture<'a, StoreResult<()>> {
         Box::pin(async move {
             let path = self.object(key)?;
-            match self.client.put(&path, content.into()).await {
-                Ok(_) => Ok(()),
-                Err(error) => Err(self.errors.of_bucket(&error)),
-            }
+            let bytes = content.len();
+            let call = self.clients.writer.put(&path, content.into());
+            self.write(bytes, Box::pin(call)).await.map(drop)
         })
     }
 
     fn upload<'a>(&'a self, key: &'a str) -> BoxFuture<'a, StoreResult<Box<dyn Upload>>> {
         Box::pin(async move {
             let path = self.object(key)?;
-            let begun = self.client.put_multipart(&path).await;
+            let call = self.clients.writer.put_multipart(&path);
             let parts = Parts {
-                upload: begun.map_err(|error| self.errors.of_bucket(&error))?,
-                errors: Arc::clone(&self.errors),
+                upload: self.write(0, Box::pin(call)).await?,
+                store: self.clone(),
             };
             Ok(Box::new(parts) as Box<dyn Upload>)
         })
@@ -99,7 +137,7 @@ impl ObjectStore for Store {
         Box::pin(async move {
             let path = self.object(key)?;
             let options = GetOptions::new().with_range(Some(range));
-            match self.client.get_opts(&path, options).await {
+            match self.clients.reader.get_opts(&path, options).await {
                 Ok(response) => Ok(body_of(response, Arc::clone(&self.errors))),
                 Err(error) => Err(self.errors.of_object(&error)),
             }
@@ -109,11 +147,15 @@ impl ObjectStore for Store {
     fn list<'a>(&'a self, directory: &'a str) -> BoxFuture<'a, StoreResult<Vec<ObjectInfo>>> {
         Box::pin(async move {
             let path = self.directory(directory)?;
-            let entries = self.client.list(Some(&path)).map_ok(|entry| ObjectInfo {
-                key: entry.location.into(),
-                size: entry.size,
-                modified_ms: entry.last_modified.timestamp_millis(),
-            });
+            let entries = self
+                .clients
+                .reader
+                .list(Some(&path))
+                .map_ok(|entry| ObjectInfo {
+                    key: entry.location.into(),
+                    size: entry.size,
+                    modified_ms: entry.last_modified.timestamp_millis(),
+                });
 
             let listed = entries.try_collect().await;
             let mut objects: Vec<ObjectInfo> =
@@ -123,10 +165,25 @@ impl ObjectStore for Store {
         })
     }
 
+    fn list_unfinished<'a>(
+        &'a self,
+        directory: &'a str,
+    ) -> BoxFuture<'a, StoreResult<Vec<ObjectInfo>>> {
+        Box::pin(async move {
+            let path = self.directory(directory)?;
+            let Some(root) = self.clients.root.clone() else {
+                return Ok(Vec::new());
+            };
+
+            let job = move || directory::list_unfinished(&root, path.as_ref());
+            self.on_files(directory, job).await
+        })
+    }
+
     fn directories<'a>(&'a self, directory: &'a str) -> BoxFuture<'a, StoreResult<Vec<String>>> {
         Box::pin(async move {
             let path = self.directory(directory)?;
-            let listed = self.client.list_with_delimiter(Some(&path)).await;
+            let listed = self.clients.reader.list_with_delimiter(Some(&path)).await;
             let listing = listed.map_err(|error| self.errors.of_bucket(&error))?;
 
             let mut names: Vec<String> = listing
@@ -142,7 +199,12 @@ impl ObjectStore for Store {
     fn delete<'a>(&'a self, key: &'a str) -> BoxFuture<'a, StoreResult<()>> {
         Box::pin(async move {
             let path = self.object(key)?;
-            let deleted = self.client.delete(&path).await;
+            if let Some(root) = self.clients.root.clone() {
+                let job = move || directory::delete(&root, path.as_ref());
+                return self.on_files(key, job).await;
+            }
+
+            let deleted = self.clients.reader.delete(&path).await;
             match deleted.map_err(|error| self.errors.of_object(&error)) {
                 Err(error) if error.kind == StoreErrorKind::NotFound => Ok(()),
                 other => other,
@@ -154,33 +216,28 @@ impl ObjectStore for Store {
 /// An object that is being written in parts.
 struct Parts {
     upload: Box<dyn MultipartUpload>,
-    errors: Arc<ErrorContext>,
+    store: Store,
 }
 
 impl Upload for Parts {
     fn write(&mut self, part: Bytes) -> BoxFuture<'_, StoreResult<()>> {
-        Box::pin(async move {
-            let written = self.upload.put_part(part.into()).await;
-            written.map_err(|error| self.errors.of_bucket(&error))
-        })
+        let bytes = part.len();
+        Box::pin(self.store.write(bytes, self.upload.put_part(part.into())))
     }
 
     fn finish(mut self: Box<Self>) -> BoxFuture<'static, StoreResult<()>> {
         Box::pin(async move {
-            let Err(error) = self.upload.complete().await else {
+            let Err(error) = self.store.write(0, self.upload.complete()).await else {
                 return Ok(());
             };
 
             // The caller cannot abort any more, and a store keeps the parts until someone does.
-            let _ = self.upload.abort().await;
-            Err(self.errors.of_bucket(&error))
+            let _ = self.abort().await;
+            Err(error)
         })
     }
 
     fn abort(mut self: Box<Self>) -> BoxFuture<'static, StoreResult<()>> {
-        Box::pin(async move {
-            let aborted = self.upload.abort().await;
-            aborted.map_err(|error| self.errors.of_bucket(&error))
-        })
+        Box::pin(async move { self.store.write(0, self.upload.abort()).await })
     }
 }

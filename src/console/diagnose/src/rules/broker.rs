@@ -8,6 +8,7 @@ use milena_types::{NodeId, Timestamp, TopicPartition};
 
 use super::events::{RECENT, after_last, last, occurrences, recent};
 use super::node::{self, NodeFacts};
+use super::tiering;
 use crate::finding::Finding;
 use crate::text::span;
 
@@ -54,6 +55,7 @@ pub(crate) fn summary(facts: &BrokerFacts) -> String {
 pub(crate) fn findings(facts: &BrokerFacts, now: Timestamp) -> Vec<Finding> {
     let mut findings = Vec::new();
     findings.extend(contact(facts));
+    findings.extend(tiering::findings(facts.id, &facts.node));
     findings.extend(unstable(facts, now));
     findings.extend(refused_registration(facts, now));
     findings.extend(facts.log_dirs.iter().filter_map(|dir| log_dir(facts, dir)));

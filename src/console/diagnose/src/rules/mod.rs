@@ -7,5 +7,6 @@ pub(crate) mod group;
 pub(crate) mod node;
 #[cfg(test)]
 mod tests;
+mod tiering;
 pub(crate) mod topic;
 pub(crate) mod transaction;

@@ -44,7 +44,7 @@ impl NodeFacts {
             .any(|sample| label(sample, "directory") == directory && sample.value > 0.0)
     }
 
-    fn series(&self, name: &str) -> impl Iterator<Item = &Sample> {
+    pub(super) fn series(&self, name: &str) -> impl Iterator<Item = &Sample> {
         self.samples
             .iter()
             .filter(move |sample| sample.name == name)
@@ -165,6 +165,6 @@ fn certificate(id: NodeId, expiry: &Sample, now: Timestamp) -> Option<Finding> {
     })
 }
 
-fn label<'s>(sample: &'s Sample, name: &str) -> &'s str {
+pub(super) fn label<'s>(sample: &'s Sample, name: &str) -> &'s str {
     sample.labels.get(name).map_or("", String::as_str)
 }

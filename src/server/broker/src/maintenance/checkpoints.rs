@@ -10,7 +10,6 @@ use milena_runtime::{Lane, Runtime, select};
 use crate::log_directories::LogDirectories;
 use crate::log_directories::log_directory::LogDirectory;
 use crate::metadata_view::MetadataView;
-use crate::snapshot::Hosted;
 
 /// The interval where the simulator asks for early checkpoints.
 const SOON: Duration = Duration::from_millis(1);
@@ -63,12 +62,8 @@ pub(crate) async fn note_high_watermarks(directories: &LogDirectories, metadata:
 }
 
 async fn note(metadata: &MetadataView, directory: &LogDirectory) {
-    for hosted in metadata.snapshot().await.hosted.values() {
-        if let Hosted::Online(partition) = hosted
-            && partition.directory().id() == directory.id()
-        {
-            partition.note_high_watermark().await;
-        }
+    for partition in metadata.snapshot().await.online_in(directory.id()) {
+        partition.note_high_watermark().await;
     }
 }
 

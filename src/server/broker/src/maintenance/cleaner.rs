@@ -1,6 +1,9 @@
 //! Compacts the partitions of compacted topics, one at a time and the dirtiest first (Kafka's
 //! LogCleaner). An append waits only while a segment is replaced. The cleaner must never clean at
 //! or above the high watermark, and tries a damaged partition only once in a process.
+//!
+//! Each log directory has a cleaner. They share the rate and divide the memory for keys, as Kafka's
+//! cleaner threads do.
 
 use std::sync::Arc;
 
@@ -10,7 +13,7 @@ use milena_log::clean::{
 };
 use milena_probe::{always, sometimes};
 use milena_runtime::{Lane, Runtime, select};
-use milena_types::{Offset, Timestamp};
+use milena_types::{DirectoryId, Offset, Timestamp};
 
 use crate::log_directories::LogDirectories;
 use crate::log_directories::log_directory::LogDirectory;
@@ -18,7 +21,6 @@ use crate::maintenance::cleaning_schedule::{AfterFailure, CleaningSchedule, afte
 use crate::metadata_view::MetadataView;
 use crate::partition::Partition;
 use crate::registration::Registration;
-use crate::snapshot::Hosted;
 
 /// A partition that may be cleaned, and its measurements.
 struct Candidate {
@@ -41,6 +43,10 @@ impl Candidate {
 struct Cleaner {
     runtime: Runtime,
     directories: LogDirectories,
+    /// The directory whose partitions this cleaner compacts.
+    directory: DirectoryId,
+    /// The number of cleaners on this node.
+    cleaners: usize,
     metadata: MetadataView,
     registration: Registration,
     config: CleanerConfig,
@@ -62,25 +68,30 @@ pub(crate) fn start(
     }
 
     let secret = KeySecret(runtime.entropy.random());
-    let mut cleaner = Cleaner {
-        runtime: runtime.clone(),
-        directories: directories.clone(),
-        metadata: metadata.clone(),
-        registration: registration.clone(),
-        config,
-        throttle: Throttle::new(runtime, config.bytes_per_second),
-        secret,
-        schedule: CleaningSchedule::default(),
-    };
+    let throttle = Throttle::new(runtime, config.bytes_per_second);
+    for directory in directories.online() {
+        let mut cleaner = Cleaner {
+            runtime: runtime.clone(),
+            directories: directories.clone(),
+            directory: directory.id(),
+            cleaners: directories.online().count(),
+            metadata: metadata.clone(),
+            registration: registration.clone(),
+            config,
+            throttle: throttle.clone(),
+            secret,
+            schedule: CleaningSchedule::default(),
+        };
 
-    runtime.spawn(Lane::Data, "log-cleaner", async move {
-        while cleaner.is_running() {
-            cleaner.pause().await;
+        runtime.spawn(Lane::Data, "log-cleaner", async move {
+            while cleaner.is_running() {
+                cleaner.pause().await;
 
-            // There is no pause while some partition is dirty enough.
-            while cleaner.is_running() && cleaner.clean_dirtiest().await {}
-        }
-    });
+                // There is no pause while some partition is dirty enough.
+                while cleaner.is_running() && cleaner.clean_dirtiest().await {}
+            }
+        });
+    }
 }
 
 impl Cleaner {
@@ -104,7 +115,8 @@ impl Cleaner {
         let config = self.metadata.snapshot_now().config.cleaner;
         if config != self.config {
             sometimes!("the settings of the cleaner were changed");
-            self.throttle = Throttle::new(&self.runtime, config.bytes_per_second);
+            self.throttle
+                .set_rate(&self.runtime, config.bytes_per_second);
             self.config = config;
         }
     }
@@ -191,17 +203,15 @@ impl Cleaner {
         }
     }
 
-    /// The partitions of compacted topics on this node.
+    /// The partitions of compacted topics in the directory.
     async fn candidates(&mut self) -> Vec<Candidate> {
         let snapshot = self.metadata.snapshot().await;
         self.schedule.retain(|id| snapshot.hosted.contains_key(id));
         let now = self.runtime.clock.now();
 
         let mut candidates = Vec::new();
-        for (id, hosted) in &snapshot.hosted {
-            let Hosted::Online(partition) = hosted else {
-                continue;
-            };
+        for partition in snapshot.online_in(self.directory) {
+            let id = &partition.id;
             let Some(settings) = snapshot.settings.get(&id.topic_id) else {
                 continue;
             };
@@ -242,11 +252,14 @@ impl Cleaner {
         let Ok(_maintenance) = partition.maintenance.try_lock() else {
             return Err(CleanError::Stopped("it is moving to another log directory"));
         };
+        if partition.directory_id() != self.directory {
+            return Err(CleanError::Stopped("it has moved to another log directory"));
+        }
 
         let is_in_sync = self.is_in_sync_everywhere(partition);
         let mut cleaning = partition.begin_cleaning(candidate, is_in_sync).await?;
         let memory = KeyMemory {
-            bytes: self.config.dedupe_buffer_bytes,
+            bytes: self.config.dedupe_buffer_bytes / self.cleaners,
             load_factor: self.config.load_factor,
             secret: self.secret,
         };

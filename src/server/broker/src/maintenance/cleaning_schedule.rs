@@ -44,6 +44,8 @@ pub(crate) struct CleaningSchedule {
     excluded: BTreeSet<TopicIdPartition>,
     /// The partitions in their backoff: its end, and the error.
     delayed: BTreeMap<TopicIdPartition, (Instant, String)>,
+    /// The partitions that have failed since the last cleaning that worked.
+    failed_in_a_row: BTreeSet<TopicIdPartition>,
 }
 
 impl CleaningSchedule {
@@ -51,6 +53,7 @@ impl CleaningSchedule {
     pub(crate) fn retain(&mut self, exists: impl Fn(&TopicIdPartition) -> bool) {
         self.excluded.retain(&exists);
         self.delayed.retain(|id, _| exists(id));
+        self.failed_in_a_row.retain(&exists);
     }
 
     /// Whether it may be cleaned at `now`.
@@ -64,14 +67,30 @@ impl CleaningSchedule {
         candidates: impl IntoIterator<Item = Measured<'a, L>>,
         now: Instant,
     ) -> Option<L> {
-        let candidates = candidates
-            .into_iter()
-            .filter(|(_, id, ..)| self.may_be_cleaned(id, now));
-        dirtiest(candidates.map(|(log, _, dirt, rules)| (log, dirt, rules)))
+        // A cleaning can take longer to fail than the backoff lasts. Two dirty partitions could then
+        // take turns for ever. So after a failure all others come first.
+        let mut untried = Vec::new();
+        let mut failed = Vec::new();
+        for (log, id, dirt, rules) in candidates {
+            if !self.may_be_cleaned(&id, now) {
+                continue;
+            }
+
+            match self.delayed.get(&id) {
+                Some((until, _)) if self.failed_in_a_row.contains(&id) => {
+                    failed.push((*until, (log, dirt, rules)));
+                }
+                _ => untried.push((log, dirt, rules)),
+            }
+        }
+
+        failed.sort_by_key(|(until, _)| *until);
+        dirtiest(untried).or_else(|| failed.into_iter().find_map(|(_, log)| dirtiest([log])))
     }
 
     /// Notes that a partition was cleaned.
     pub(crate) fn cleaned(&mut self, id: TopicIdPartition) {
+        self.failed_in_a_row.clear();
         self.delayed.remove(&id);
     }
 
@@ -90,6 +109,7 @@ impl CleaningSchedule {
             .get(&id)
             .is_none_or(|(_, before)| *before != reason);
         self.delayed.insert(id, (until, reason));
+        self.failed_in_a_row.insert(id);
         is_new_error
     }
 
@@ -155,6 +175,17 @@ mod tests {
         assert_eq!(next(&schedule, now), None, "the last one is not due");
         let later = now.after(BACKOFF);
         assert_eq!(next(&schedule, later), Some(0), "the backoff is over");
+    }
+
+    #[test]
+    fn partitions_that_fail_slowly_take_turns_with_the_others() {
+        let mut schedule = CleaningSchedule::default();
+        let mut now = Instant::default();
+        for expected in [0, 1, 0, 1] {
+            assert_eq!(next(&schedule, now), Some(expected));
+            schedule.retry_later(id(expected), now, BACKOFF, "unreadable".to_owned());
+            now = now.after(2 * BACKOFF);
+        }
     }
 
     #[test]

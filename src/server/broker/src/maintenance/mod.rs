@@ -1,5 +1,6 @@
 //! Background work on the logs of this node: compaction, retention, scrubbing, checkpoints and the
-//! expiry of producers.
+//! expiry of producers. Each log directory has its own tasks, so that a disk that hangs holds up no
+//! other.
 
 pub(crate) mod checkpoints;
 pub(crate) mod cleaner;

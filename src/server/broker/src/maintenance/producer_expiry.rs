@@ -7,7 +7,6 @@ use milena_runtime::{Lane, Runtime};
 
 use crate::log_directories::LogDirectories;
 use crate::metadata_view::MetadataView;
-use crate::snapshot::Hosted;
 
 /// Checks every partition after each `interval`.
 pub(crate) fn start(
@@ -16,17 +15,17 @@ pub(crate) fn start(
     metadata: &MetadataView,
     interval: Duration,
 ) {
-    let timer = runtime.clone();
-    let directories = directories.clone();
-    let metadata = metadata.clone();
-    runtime.spawn(Lane::Data, "producer-expiry", async move {
-        while !directories.has_failed() {
-            timer.sleep(interval).await;
-            for hosted in metadata.snapshot().await.hosted.values() {
-                if let Hosted::Online(partition) = hosted {
+    for directory in directories.online() {
+        let timer = runtime.clone();
+        let directory = directory.clone();
+        let metadata = metadata.clone();
+        runtime.spawn(Lane::Data, "producer-expiry", async move {
+            while !directory.has_failed() {
+                timer.sleep(interval).await;
+                for partition in metadata.snapshot().await.online_in(directory.id()) {
                     partition.expire_producers().await;
                 }
             }
-        }
-    });
+        });
+    }
 }

@@ -6,15 +6,16 @@ use std::time::Duration;
 use milena_runtime::{Lane, Runtime};
 
 use crate::log_directories::LogDirectories;
+use crate::log_directories::log_directory::LogDirectory;
 use crate::metadata_view::MetadataView;
 use crate::partition::Partition;
-use crate::snapshot::Hosted;
 use crate::tier::reads::has_remote_part;
 
 /// How often a full disk is checked for free space.
 const RESERVE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// When retention is applied.
+#[derive(Clone, Copy)]
 pub(crate) struct RetentionSchedule {
     /// The time before the first round.
     pub initial_delay: Duration,
@@ -29,26 +30,33 @@ pub(crate) fn start_retention(
     metadata: &MetadataView,
     schedule: RetentionSchedule,
 ) {
+    for directory in directories.online() {
+        start_retention_in(runtime, directory.clone(), metadata, schedule);
+    }
+}
+
+fn start_retention_in(
+    runtime: &Runtime,
+    directory: LogDirectory,
+    metadata: &MetadataView,
+    schedule: RetentionSchedule,
+) {
     let timer = runtime.clone();
-    let directories = directories.clone();
     let metadata = metadata.clone();
     runtime.spawn(Lane::Data, "retention", async move {
         let mut wait = schedule.initial_delay;
-        while !directories.has_failed() {
+        while !directory.has_failed() {
             timer.sleep(wait).await;
             wait = schedule.interval;
 
             let snapshot = metadata.snapshot().await;
-            for (id, hosted) in &snapshot.hosted {
+            for partition in snapshot.online_in(directory.id()) {
                 // The rounds of tiered storage know what the store has. On a broker without a
                 // store, such a topic keeps everything.
-                let settings = snapshot.settings.get(&id.topic_id);
+                let settings = snapshot.settings.get(&partition.id.topic_id);
                 let is_tiered = settings.is_some_and(|settings| settings.tiering.is_enabled);
 
-                if let Hosted::Online(partition) = hosted
-                    && !is_tiered
-                    && !partition.directory().has_failed()
-                {
+                if !is_tiered && !partition.directory().has_failed() {
                     drop_remote_part(&metadata, partition).await;
                     partition.retain().await;
                 }

@@ -10,6 +10,7 @@ use milena_log::clean::{TaskContext, Throttle};
 use milena_log::scrub::{Next, Rounds, Target};
 use milena_probe::sometimes;
 use milena_runtime::{Lane, Runtime};
+use milena_types::DirectoryId;
 
 use crate::log_directories::LogDirectories;
 use crate::metadata_view::MetadataView;
@@ -24,6 +25,8 @@ const WAIT_MAX: Duration = Duration::from_secs(60);
 struct Scrubber {
     runtime: Runtime,
     directories: LogDirectories,
+    /// The directory that this scrubber reads.
+    directory: DirectoryId,
     metadata: MetadataView,
     registration: Registration,
     reports: Arc<DirectoryReports>,
@@ -44,23 +47,27 @@ pub(crate) fn start(
         return;
     };
 
-    let mut scrubber = Scrubber {
-        runtime: runtime.clone(),
-        directories: directories.clone(),
-        metadata: metadata.clone(),
-        registration: registration.clone(),
-        reports: reports.clone(),
-        throttle: Throttle::new(runtime, config.bytes_per_second as f64),
-        rounds: Rounds::new(interval, runtime.clock.now()),
-    };
+    let throttle = Throttle::new(runtime, config.bytes_per_second as f64);
+    for directory in directories.online() {
+        let mut scrubber = Scrubber {
+            runtime: runtime.clone(),
+            directories: directories.clone(),
+            directory: directory.id(),
+            metadata: metadata.clone(),
+            registration: registration.clone(),
+            reports: reports.clone(),
+            throttle: throttle.clone(),
+            rounds: Rounds::new(interval, runtime.clock.now()),
+        };
 
-    runtime.spawn(Lane::Data, "log-scrubber", async move {
-        // a log that misses the first round would wait for a whole interval
-        scrubber.metadata.until_all_open().await;
-        while scrubber.is_running() {
-            scrubber.step().await;
-        }
-    });
+        runtime.spawn(Lane::Data, "log-scrubber", async move {
+            // a log that misses the first round would wait for a whole interval
+            scrubber.metadata.until_all_open().await;
+            while scrubber.is_running() {
+                scrubber.step().await;
+            }
+        });
+    }
 }
 
 impl Scrubber {
@@ -85,17 +92,13 @@ impl Scrubber {
         }
     }
 
-    /// All segments on this node.
+    /// All segments in the directory.
     async fn targets(&self) -> Vec<Target> {
         let mut targets = Vec::new();
-        for (id, hosted) in &self.metadata.snapshot().await.hosted {
-            let Hosted::Online(partition) = hosted else {
-                continue;
-            };
-
+        for partition in self.metadata.snapshot().await.online_in(self.directory) {
             if let Some(log) = partition.writer.lock().await.as_ref() {
                 targets.extend(log.segments_to_scrub().map(|base| Target {
-                    partition: *id,
+                    partition: partition.id,
                     base,
                 }));
             }

@@ -10,8 +10,9 @@ use milena_batch::Batch;
 use milena_log::{AppendError, Log};
 use milena_probe::{always, buggify, sometimes};
 use milena_replica::{AckWait, Acknowledgement, Acks, Event};
+use milena_tiering::METADATA_TOPIC;
 use milena_types::{
-    ErrorCode, Instant, LeaderEpoch, LogEndOffset, LogStartOffset, Offset, Timestamp,
+    ErrorCode, Instant, LeaderEpoch, LogEndOffset, LogStartOffset, Offset, Timestamp, TopicName,
 };
 
 use crate::fetch::purgatory::Expired;
@@ -44,6 +45,12 @@ pub struct Appended {
     pub log_start: LogStartOffset,
     /// The condition for the acknowledgement.
     pub wait: AckWait,
+}
+
+/// Whether the logs of `topic` may use the reserve of a full disk. Tiering frees the disk, but each
+/// copy first needs a record in its metadata topic.
+pub(crate) fn may_use_reserve(topic: &TopicName) -> bool {
+    topic.as_str() == METADATA_TOPIC
 }
 
 impl Partition {
@@ -129,6 +136,7 @@ impl Partition {
             }
             Origin::Coordinator => log.append_as_coordinator(batches, leader_epoch, now).await,
         };
+        self.release_reserve_for(appended.as_ref().err()).await;
         let appended = appended.map_err(|error| self.refusal(error))?;
 
         let log_end = log.log_end_offset();
@@ -172,11 +180,24 @@ impl Partition {
 
     /// Fails while nothing can be written because the disk is full.
     pub(crate) fn check_space(&self) -> Result<(), Refused> {
-        if self.directory().points().reserve().is_released() {
+        if self.is_read_only() {
             sometimes!("a partition was read-only for lack of space");
             return Err(Refused::because(ErrorCode::KafkaStorageError, DISK_FULL));
         }
         Ok(())
+    }
+
+    /// Whether the disk is full, and its reserve is not for this partition.
+    pub(crate) fn is_read_only(&self) -> bool {
+        self.directory().points().reserve().is_released() && !may_use_reserve(&self.name.topic)
+    }
+
+    /// Makes room for the retry of an append that has failed with `error`, if this partition may.
+    pub(crate) async fn release_reserve_for(&self, error: Option<&AppendError>) {
+        if matches!(error, Some(AppendError::NoSpace { .. })) && may_use_reserve(&self.name.topic) {
+            let directory = self.directory();
+            Box::pin(directory.points().reserve().release()).await;
+        }
     }
 
     /// Waits for the answer to the producer, but not beyond `deadline`.

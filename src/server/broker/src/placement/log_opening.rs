@@ -13,6 +13,7 @@ use milena_types::{DirectoryId, Offset, TopicId, TopicIdPartition, TopicPartitio
 
 use crate::log_directories::LogDirectories;
 use crate::log_directories::log_directory::LogDirectory;
+use crate::partition::append::may_use_reserve;
 use crate::partition::condition::Completeness;
 use crate::partition::settings::BrokerSettings;
 use crate::partition::{Partition, PartitionServices};
@@ -169,7 +170,8 @@ impl LogOpening {
 
         // recovery writes little, and a start must serve existing logs on a full disk; a new log
         // can wait
-        if exists && opened.as_ref().is_err_and(|error| error.no_space) {
+        let is_urgent = exists || may_use_reserve(&wanted.name.topic);
+        if is_urgent && opened.as_ref().is_err_and(|error| error.no_space) {
             directory.points().reserve().release().await;
             opened = self
                 .open_or_create(&directory, wanted, exists, None, config)

@@ -396,8 +396,7 @@ impl Partition {
             self.traffic.add(Count::ReplicationBytesIn, received as u64);
         }
 
-        let is_full =
-            !response.records.is_empty() && self.directory().points().reserve().is_released();
+        let is_full = !response.records.is_empty() && self.is_read_only();
         let appended = if is_full {
             // the remaining space is needed for other files; leaders reject records then, too
             Err(AppendError::NoSpace {
@@ -472,6 +471,7 @@ impl Partition {
             self.follow_log_start(log, response.log_start).await;
         }
 
+        self.release_reserve_for(appended.as_ref().err()).await;
         match appended {
             Err(error) => self.append_failed(&error),
             Ok(()) if log_end > end_before => NextStep::Sync,

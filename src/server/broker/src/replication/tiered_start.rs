@@ -22,7 +22,7 @@ use milena_types::{LeaderEpoch, Offset, TopicIdPartition};
 use crate::partition::Partition;
 use crate::replication::leader_offsets::{EARLIEST, EARLIEST_LOCAL, LATEST_TIERED, LeaderOffsets};
 use crate::tier::restore::end_state_of;
-use crate::tier::{Tier, TierCount, key_of};
+use crate::tier::{StoreCall, Tier, TierCount, key_of};
 
 /// The most downloads of one fetcher at a time.
 const DOWNLOADS_MAX: usize = 16;
@@ -144,7 +144,7 @@ async fn start_after(
         Err(error) => {
             tier.count(topic, TierCount::StateErrors, 1);
             if let TierError::Store(error) = &error {
-                tier.store_failed(error);
+                tier.store_failed(StoreCall::Read, error);
             }
             tracing::warn!(
                 partition = %partition.name,

@@ -3,14 +3,17 @@
 //! A broker reads a partition of that topic only when it needs it: before each round of a tiered
 //! partition, after each write, and when a reader misses a segment.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use milena_metadata::Topic;
 use milena_runtime::sync::Mutex;
 use milena_runtime::{Runtime, Shared};
-use milena_tiering::{Catalogue, METADATA_TOPIC, Record, metadata_partition};
-use milena_types::{NodeId, Offset, PartitionIndex, TopicId, TopicIdPartition};
+use milena_tiering::{
+    Catalogue, METADATA_TOPIC, Record, RemoteSegment, SegmentState, metadata_partition,
+};
+use milena_types::{NodeId, Offset, PartitionIndex, TopicId, TopicIdPartition, Uuid};
 
 use super::metadata_reader::{MetadataReader, Values};
 use super::metrics::TierMetrics;
@@ -18,6 +21,9 @@ use crate::broker_config::BrokerConfig;
 use crate::coordinators::broker_connections::BrokerConnections;
 use crate::fetch::topic_reader::Failure;
 use crate::metadata_view::MetadataView;
+
+/// The most segments that stand for a partition of the metadata topic in a search of the store.
+const SAMPLES_MAX: usize = 8;
 
 /// The catalogues that this broker has read.
 pub(super) struct Catalogues {
@@ -40,12 +46,29 @@ struct Replay {
 #[derive(Default)]
 struct Replayed {
     catalogues: BTreeMap<TopicIdPartition, Arc<Catalogue>>,
+    /// The ids of the stores that have ever had a finished segment.
+    stores: BTreeSet<Uuid>,
     /// The offset of the next record; `None` until the start of the log is known.
     next: Option<Offset>,
     /// The number of reads that have begun.
     reads_begun: u64,
     /// The number of the last read that reached the end; 0 if none has.
     last_complete_read: u64,
+}
+
+impl Replayed {
+    fn apply(&mut self, record: Record) {
+        let segment_id = record.id().id;
+        let entry = self.catalogues.entry(record.id().topic_partition());
+        let catalogue = Arc::make_mut(entry.or_default());
+        catalogue.apply(record);
+
+        if let Some(segment) = catalogue.get(segment_id)
+            && segment.state == SegmentState::CopyFinished
+        {
+            self.stores.extend(segment.store);
+        }
+    }
 }
 
 /// The partition of the metadata `topic` that has the records of `partition`.
@@ -97,6 +120,28 @@ impl Catalogues {
             all.map(|(id, catalogue)| (*id, catalogue.clone()))
                 .collect()
         })
+    }
+
+    /// The stores that the finished copies in partition `index` of the metadata `topic` went to.
+    pub(super) fn stores_in(&self, topic: &Topic, index: PartitionIndex) -> BTreeSet<Uuid> {
+        let replay = self.replay(topic, index);
+        replay.state.with_now(|state| state.stores.clone())
+    }
+
+    /// A few finished segments in partition `index` of the metadata `topic`, newest first.
+    pub(super) fn samples_in(
+        &self,
+        topic: &Topic,
+        index: PartitionIndex,
+    ) -> Vec<Arc<RemoteSegment>> {
+        let mut samples = Vec::new();
+        for (_, catalogue) in self.all_in(topic, index, |_| true) {
+            samples.extend(catalogue.finished().rev().take(SAMPLES_MAX).cloned());
+        }
+
+        samples.sort_by_key(|segment| Reverse(segment.event_time));
+        samples.truncate(SAMPLES_MAX);
+        samples
     }
 
     /// Replays all records of partition `index` of the metadata `topic` that were committed before
@@ -163,8 +208,7 @@ impl Catalogues {
 
         replay.state.with_now(|state| {
             for record in records {
-                let catalogue = state.catalogues.entry(record.id().topic_partition());
-                Arc::make_mut(catalogue.or_default()).apply(record);
+                state.apply(record);
             }
             state.next = Some(read.next);
         });

@@ -2,26 +2,30 @@
 //! that after a crash the next leader knows which objects may exist.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use milena_batch::{BatchBuilder, Compression};
 use milena_log::epochs::EpochStart;
-use milena_probe::{reachable, sometimes};
+use milena_probe::{always, reachable, sometimes};
 use milena_runtime::Runtime;
 use milena_tier::{SegmentFiles, SegmentInfo, TierError};
 use milena_tiering::{
-    Catalogue, Change, METADATA_TOPIC, Reason, Record, RemoteSegment, Removal, SegmentState,
+    Catalogue, Change, METADATA_TOPIC, Reason, Record, RemoteSegment, Removal, RemovalRetries,
+    SegmentState,
 };
-use milena_types::{NodeId, Offset, TopicIdPartition};
+use milena_types::{NodeId, Offset, TopicIdPartition, Uuid};
 
 use super::catalogues::index_in;
+use super::failures::StoreCall;
+use super::identity::StoreIdentity;
 use super::metrics::TierCount;
 use super::service::{Tier, key_of};
 use crate::metadata_view::MetadataView;
 use crate::topic_writer::TopicWriter;
 
-/// The most segments that are removed in one step.
-pub(super) const REMOVALS_AT_ONCE: usize = 100;
+/// A step of removals that has taken this long ends at its next failure.
+const FAILING_STEP_MAX: Duration = Duration::from_secs(1);
 /// A batch of records is closed when it has this many bytes.
 const BATCH_BYTES: usize = 64 * 1024;
 
@@ -31,10 +35,30 @@ pub(super) struct Changes {
     pub(super) node_id: NodeId,
     pub(super) metadata: MetadataView,
     pub(super) tier: Tier,
+    pub(super) identity: StoreIdentity,
     pub(super) writer: TopicWriter,
 }
 
 impl Changes {
+    /// Checks that the store is ready for a copy of so many `bytes`, and returns its id.
+    pub(super) async fn prepare_copy(
+        &self,
+        partition: TopicIdPartition,
+        bytes: u32,
+    ) -> Result<Uuid, String> {
+        let store_id = self.identity.claim(partition).await?;
+
+        // Each attempt leaves records in a topic that is kept for ever. On a full disk they use up the
+        // reserve. So after a failure the store must first show that it takes writes.
+        let call = StoreCall::Copy(partition);
+        if self.tier.is_failing(call) {
+            let unique = self.runtime.entropy.uuid();
+            let probed = milena_tier::probe_write(&**self.tier.store(), unique, bytes).await;
+            probed.map_err(|error| self.tier.store_failed(call, &error))?;
+        }
+        Ok(store_id)
+    }
+
     /// Copies `segment`, whose state is `CopyStarted`, from `files` to the store.
     pub(super) async fn copy(
         &self,
@@ -48,15 +72,7 @@ impl Changes {
 
         // If this leader is deposed, the next one may already have removed what it found of this
         // upload. Nobody else knows about objects that arrived after that.
-        let uploaded = milena_tier::upload(
-            &self.runtime,
-            &**self.tier.store(),
-            &info_of(segment),
-            files,
-        )
-        .await;
-        if let Err(error) = uploaded {
-            let sentence = self.failed(&error);
+        if let Err(sentence) = self.upload(segment, files).await {
             let _ = self.delete_objects(segment).await;
             return Err(sentence);
         }
@@ -70,7 +86,8 @@ impl Changes {
             state < SegmentState::DeleteStarted
         }) {
             sometimes!("tier: an upload was given up before it finished");
-            self.delete_objects(segment).await?;
+            let deleted = self.delete_objects(segment).await;
+            deleted.map_err(|error| self.call_failed(StoreCall::Delete(partition), &error))?;
             return Err("another leader has given the upload up".to_owned());
         }
 
@@ -81,6 +98,28 @@ impl Changes {
             written?;
         }
         reachable!("tier: a copy was finished");
+        Ok(())
+    }
+
+    async fn upload(&self, segment: &RemoteSegment, files: SegmentFiles) -> Result<(), String> {
+        always!(segment.store.is_some(), "a copy names its store");
+        let call = StoreCall::Copy(segment.id.topic_partition());
+        let store = &**self.tier.store();
+
+        let info = info_of(segment);
+        let uploaded = milena_tier::upload(&self.runtime, store, &info, files).await;
+        uploaded.map_err(|error| self.call_failed(call, &error))?;
+
+        // The volume may have gone away during the upload, and may even be back.
+        let is_same_store = self.identity.check().await? == segment.store;
+        let found = milena_tier::has_segment(store, &info.key).await;
+        let is_complete = found.map_err(|error| self.tier.store_failed(call, &error))?;
+        if !is_same_store || !is_complete {
+            let sentence = "its marker or an object has vanished during an upload";
+            return Err(self.tier.store_failed(call, &sentence));
+        }
+
+        self.tier.end_failure(call);
         Ok(())
     }
 
@@ -104,22 +143,32 @@ impl Changes {
         self.tier.current_catalogue(partition).await
     }
 
-    /// Removes segments of `partition` from the store.
+    /// Takes one step with the `removals` of `partition`. A segment that the store does not delete
+    /// goes to `retries`, and is reported as a failure of `call`. Returns whether the step did
+    /// anything.
     pub(super) async fn remove(
         &self,
         partition: TopicIdPartition,
-        removals: &[Removal],
-    ) -> Result<(), String> {
+        removals: Vec<Removal>,
+        retries: &mut RemovalRetries,
+        call: StoreCall,
+    ) -> Result<bool, String> {
+        let clock = &self.runtime.clock;
+        let removals = retries.next_step(removals, clock.now());
+        if retries.is_empty() {
+            self.tier.end_failure(call);
+        }
         if removals.is_empty() {
-            return Ok(());
+            return Ok(false);
         }
 
-        let catalogue = self.begin_removal(partition, removals).await?;
+        self.identity.check().await?;
+        let catalogue = self.begin_removal(partition, &removals).await?;
         reachable!("tier: a deletion was started");
 
         let mut finished = Vec::new();
-        let mut deleted = Ok(());
-        for Removal { segment, reason } in removals {
+        let step_start = clock.now();
+        for Removal { segment, reason } in &removals {
             // The order of the records decides whether an upload was given up in time.
             if !is_in_state(&catalogue, segment, |state| {
                 state == SegmentState::DeleteStarted
@@ -129,10 +178,14 @@ impl Changes {
 
             let topic = &segment.id.topic;
             self.tier.count(topic, TierCount::DeleteRequests, 1);
-            deleted = self.delete_objects(segment).await;
-            if deleted.is_err() {
+            if let Err(error) = self.delete_objects(segment).await {
                 self.tier.count(topic, TierCount::DeleteErrors, 1);
-                break;
+                self.call_failed(call, &error);
+                retries.failed(segment.id.id, step_start, clock.now());
+                if clock.now().since(step_start) >= FAILING_STEP_MAX {
+                    break;
+                }
+                continue;
             }
 
             tracing::info!(
@@ -146,8 +199,10 @@ impl Changes {
             finished.push(Record::Change(change));
         }
 
+        // If the volume has gone away meanwhile, each deletion has worked and deleted nothing.
+        self.identity.check().await?;
         self.write(partition, &finished).await?;
-        deleted
+        Ok(true)
     }
 
     /// Commits `records`, which are about `partition`, in this order. After an error, some of them
@@ -184,20 +239,23 @@ impl Changes {
         batches
     }
 
-    async fn delete_objects(&self, segment: &RemoteSegment) -> Result<(), String> {
+    async fn delete_objects(&self, segment: &RemoteSegment) -> Result<(), TierError> {
         // the objects of a restored segment belong to its source
         if segment.source.is_some() {
             return Ok(());
         }
 
-        let deleted = milena_tier::delete(&**self.tier.store(), &key_of(segment)).await;
-        deleted.map_err(|error| self.failed(&error))
+        milena_tier::delete(&**self.tier.store(), &key_of(segment)).await
     }
 
-    /// Counts `error` if the store has caused it, and returns its words.
+    /// Counts the `error` of a read if the store has caused it, and returns its words.
     pub(super) fn failed(&self, error: &TierError) -> String {
+        self.call_failed(StoreCall::Read, error)
+    }
+
+    fn call_failed(&self, call: StoreCall, error: &TierError) -> String {
         if matches!(error, TierError::Store(_)) {
-            self.tier.store_failed(error);
+            self.tier.store_failed(call, error);
         }
         error.to_string()
     }

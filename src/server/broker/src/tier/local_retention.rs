@@ -2,7 +2,7 @@
 //!
 //! The record of a copy is not enough for that. If brokers were given different stores by mistake,
 //! such as a directory that they do not share, all replicas would delete what only one can read. So
-//! a broker first looks for the segments of others in its own store.
+//! a broker first looks for each segment in its own store.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -11,9 +11,10 @@ use milena_config::TopicConfig;
 use milena_log::{LocalRetention, LogView};
 use milena_tier::read_manifest;
 use milena_tiering::Catalogue;
-use milena_types::{Offset, Uuid};
+use milena_types::{Offset, TopicIdPartition, Uuid};
 
 use super::changes::Changes;
+use super::failures::StoreCall;
 use super::service::{history_of, key_of};
 use crate::partition::Partition;
 
@@ -29,9 +30,12 @@ pub(super) async fn retain_locally(
     catalogue: Option<&Catalogue>,
     seen: &mut SeenCopies,
 ) {
+    // With the wrong store, the local segments are all that this broker can serve.
+    let catalogue = catalogue.filter(|_| !changes.identity.is_refused());
     if let Some(catalogue) = catalogue {
         let view = partition.state.with(|state| state.view()).await;
-        seen.look_for_new(changes, catalogue, &view).await;
+        seen.look_for_new(changes, partition.id, catalogue, &view)
+            .await;
     }
 
     let limit = |limit| if settings.deletes_nothing { -1 } else { limit };
@@ -48,25 +52,33 @@ pub(super) async fn retain_locally(
 
 impl SeenCopies {
     /// Stops at the first segment that the store does not show, and reports it.
-    async fn look_for_new(&mut self, changes: &Changes, catalogue: &Catalogue, view: &LogView) {
+    async fn look_for_new(
+        &mut self,
+        changes: &Changes,
+        partition: TopicIdPartition,
+        catalogue: &Catalogue,
+        view: &LogView,
+    ) {
+        let call = StoreCall::FindCopy(partition);
         let seen_before = std::mem::take(&mut self.0);
         let history = history_of(view);
 
         for part in catalogue.parts(&history, view.local_start()) {
             let segment = &part.segment;
-            let is_new = segment.broker != changes.node_id && !seen_before.contains(&segment.id.id);
-            if is_new
+            if !seen_before.contains(&segment.id.id)
                 && let Err(error) = read_manifest(&**changes.tier.store(), &key_of(segment)).await
             {
-                changes.tier.store_failed(&format!(
+                let sentence = format!(
                     "it does not show the segment {} that broker {} has copied: {error}",
                     segment.id, segment.broker
-                ));
+                );
+                changes.tier.store_failed(call, &sentence);
                 return;
             }
 
             self.0.insert(segment.id.id);
         }
+        changes.tier.end_failure(call);
     }
 
     /// The first local offset that this broker has not seen in the store.

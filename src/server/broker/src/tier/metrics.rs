@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 
 use milena_metrics::{Metric, Report};
-use milena_types::{TopicIdPartition, TopicName};
+use milena_types::{Instant, TopicIdPartition, TopicName};
+
+use super::failures::{StoreCall, StoreFailures};
 
 const STORE_ERRORS: Metric = Metric::counter(
     "milena_remote_store_errors_total",
@@ -12,6 +14,10 @@ const STORE_ERRORS: Metric = Metric::counter(
 const STORE_FAILING: Metric = Metric::gauge(
     "milena_remote_store_failing",
     "1 while the object store fails, with the store's own words.",
+);
+const STALLED: Metric = Metric::gauge(
+    "milena_remote_stalled_partitions",
+    "Partitions whose tiering fails again and again, with the reason of the first one.",
 );
 const SKIPPED_RECORDS: Metric = Metric::counter(
     "milena_remote_metadata_skipped_records_total",
@@ -158,8 +164,9 @@ pub(super) struct TierMetrics {
     /// The partitions that this broker leads.
     pub(super) sizes: BTreeMap<TopicIdPartition, (TopicName, Sizes)>,
     store_errors: u64,
-    /// The words of the store's last failure, until it answers again.
-    pub(super) failure: Option<String>,
+    pub(super) failures: StoreFailures,
+    /// The partitions whose rounds keep failing, with the last reason.
+    pub(super) stalled: BTreeMap<TopicIdPartition, String>,
     pub(super) skipped_records: u64,
 }
 
@@ -168,9 +175,9 @@ impl TierMetrics {
         self.counts.entry(topic.clone()).or_default()[count as usize] += amount;
     }
 
-    pub(super) fn store_failed(&mut self, words: &str) {
+    pub(super) fn store_failed(&mut self, call: StoreCall, words: &str, now: Instant) {
         self.store_errors += 1;
-        self.failure = Some(words.chars().take(WORDS_MAX).collect());
+        self.failures.add(call, shortened(words), now);
     }
 
     /// Forgets the counts of topics that no longer exist.
@@ -178,13 +185,20 @@ impl TierMetrics {
         self.counts.retain(|topic, _| exists(topic));
     }
 
-    pub(super) fn report(&self, report: &mut Report) {
+    pub(super) fn report(&self, report: &mut Report, now: Instant) {
         report.add(&STORE_ERRORS, &[], self.store_errors);
         report.add(&SKIPPED_RECORDS, &[], self.skipped_records);
-        match &self.failure {
+        match self.failures.first(now) {
             Some(words) => report.add(&STORE_FAILING, &[("reason", words)], 1),
             None => report.add(&STORE_FAILING, &[("reason", "")], 0),
         }
+
+        let reason = self.stalled.values().next().map_or("", String::as_str);
+        report.add(
+            &STALLED,
+            &[("reason", &shortened(reason))],
+            self.stalled.len(),
+        );
 
         let mut sums: BTreeMap<&TopicName, [u64; SIZE_KINDS]> = BTreeMap::new();
         for (topic, sizes) in self.sizes.values() {
@@ -201,6 +215,10 @@ impl TierMetrics {
             report_topic(report, topic, &COUNTS, values);
         }
     }
+}
+
+fn shortened(words: &str) -> String {
+    words.chars().take(WORDS_MAX).collect()
 }
 
 fn report_topic(report: &mut Report, topic: &TopicName, metrics: &[Metric], values: &[u64]) {

@@ -21,6 +21,7 @@ use milena_tier::{
 use milena_tiering::{Catalogue, History, METADATA_TOPIC};
 use milena_types::{ErrorCode, Instant, Isolation, Offset, Timestamp, TopicIdPartition};
 
+use super::failures::StoreCall;
 use super::metrics::TierCount;
 use super::service::{Tier, history_of, key_of};
 use crate::fetch::purgatory::Purgatory;
@@ -359,7 +360,7 @@ impl TieredLog {
         self.count(TierCount::FetchErrors, 1);
         if let TierError::Store(error) = error {
             reachable!("tier: a read failed because of the store");
-            reads.tier.store_failed(error);
+            reads.tier.store_failed(StoreCall::Read, error);
         }
 
         let now = reads.runtime.clock.now();

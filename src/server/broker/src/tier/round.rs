@@ -13,12 +13,13 @@ use milena_probe::{reachable, sometimes};
 use milena_runtime::sync::Semaphore;
 use milena_tier::SegmentFiles;
 use milena_tiering::{
-    Catalogue, CopyLag, LocalSegment, METADATA_TOPIC, Reason, RemoteSegment, Removal, Replica,
-    Retention, SegmentId, SegmentState, Source,
+    Catalogue, CopyLag, LocalSegment, METADATA_TOPIC, Reason, RemoteSegment, Removal,
+    RemovalRetries, Replica, Retention, SegmentId, SegmentState, Source,
 };
-use milena_types::{Instant, LeaderEpoch, Offset};
+use milena_types::{Instant, LeaderEpoch, Offset, Uuid};
 
-use super::changes::{Changes, REMOVALS_AT_ONCE};
+use super::changes::Changes;
+use super::failures::StoreCall;
 use super::local_retention::{SeenCopies, retain_locally};
 use super::metrics::{Amount, Sizes, TierCount};
 use super::restore;
@@ -54,6 +55,7 @@ pub(super) struct Round<'a> {
     /// When this broker last gave up an upload of the partition.
     pub(super) abandoned_at: &'a mut Option<Instant>,
     pub(super) seen: &'a mut SeenCopies,
+    pub(super) retries: &'a mut RemovalRetries,
 }
 
 /// When the next round is due.
@@ -80,10 +82,13 @@ impl Round<'_> {
             let changes = &self.services.changes;
             let known = catalogue.as_deref().ok();
             retain_locally(changes, self.partition, self.settings, known, self.seen).await;
+        } else {
+            tier.end_failure(StoreCall::FindCopy(id));
+            tier.end_failure(StoreCall::Copy(id));
         }
 
         let Some(epoch) = self.leader_epoch() else {
-            tier.metrics.with_now(|metrics| metrics.sizes.remove(&id));
+            tier.stop_leading(id);
             return catalogue.map(|_| Next::Later);
         };
 
@@ -142,6 +147,9 @@ impl Round<'_> {
             self.copy(epoch, segment).await?;
             return Ok(Next::Now);
         }
+
+        let tier = &self.services.changes.tier;
+        tier.end_failure(StoreCall::Copy(self.partition.id));
         removed
     }
 
@@ -185,29 +193,16 @@ impl Round<'_> {
         {
             removals.retain(|removal| removal.reason != Reason::Interrupted);
         }
-        if removals.is_empty() {
-            return Ok(Next::Later);
-        }
 
-        removals.truncate(REMOVALS_AT_ONCE);
-        changes.remove(id, &removals).await?;
-        Ok(Next::Now)
+        let call = StoreCall::Delete(id);
+        let has_worked = changes.remove(id, removals, self.retries, call).await?;
+        Ok(if has_worked { Next::Now } else { Next::Later })
     }
 
-    async fn copy(&self, epoch: LeaderEpoch, local: LocalSegment) -> Result<(), String> {
+    async fn wait_for_quota(&self, bytes: u32) {
         let RoundServices {
-            changes,
-            copiers,
-            copy_rate,
+            changes, copy_rate, ..
         } = self.services;
-
-        // Each attempt leaves records in a topic that is kept for ever.
-        if changes.tier.is_store_failing() {
-            let probed = changes.tier.probe_store().await;
-            probed.map_err(|error| error.to_string())?;
-        }
-
-        let _permit = copiers.acquire().await.expect("it is never closed");
         loop {
             let limit = changes
                 .metadata
@@ -229,7 +224,14 @@ impl Round<'_> {
                 .sleep(delay.min(Duration::from_secs(1)))
                 .await;
         }
-        copy_rate.spend(local.size as usize).await;
+        copy_rate.spend(bytes as usize).await;
+    }
+
+    async fn copy(&self, epoch: LeaderEpoch, local: LocalSegment) -> Result<(), String> {
+        let RoundServices {
+            changes, copiers, ..
+        } = self.services;
+        let _permit = copiers.acquire().await.expect("it is never closed");
 
         let topic = &self.partition.name.topic;
         changes.tier.count(topic, TierCount::CopyRequests, 1);
@@ -255,11 +257,15 @@ impl Round<'_> {
     }
 
     async fn upload(&self, epoch: LeaderEpoch, local: LocalSegment) -> Result<(), String> {
+        let changes = &self.services.changes;
+        let store_id = changes.prepare_copy(self.partition.id, local.size).await?;
+        self.wait_for_quota(local.size).await;
+
         let (view, producer_snapshot) = self.partition.snapshot_at(epoch, local.end).await?;
         let closed = view.closed_segment(local.base..local.end).await;
         let closed = closed.map_err(|error| error.to_string())?;
 
-        let segment = self.describe(local, &closed);
+        let segment = self.describe(local, &closed, store_id);
         if history_of(&view).shared_end(&segment) < segment.end {
             return Err("its records have no leader epoch".to_owned());
         }
@@ -270,11 +276,16 @@ impl Round<'_> {
             leader_epochs: closed.epochs.encode().into(),
             transactions: closed.transaction_index,
         };
-        self.services.changes.copy(&segment, files).await
+        changes.copy(&segment, files).await
     }
 
     /// The metadata of a new attempt to copy `local`.
-    fn describe(&self, local: LocalSegment, closed: &ClosedSegment) -> RemoteSegment {
+    fn describe(
+        &self,
+        local: LocalSegment,
+        closed: &ClosedSegment,
+        store_id: Uuid,
+    ) -> RemoteSegment {
         let changes = &self.services.changes;
         let mut epochs = closed.epochs.clone();
         epochs.truncate_from_start(local.base);
@@ -296,6 +307,7 @@ impl Round<'_> {
             broker: changes.node_id,
             event_time: changes.runtime.clock.wall(),
             custom_metadata: None,
+            store: Some(store_id),
             state: SegmentState::CopyStarted,
             metadata_offset: self.metadata_offset(),
             source: None,
@@ -303,7 +315,11 @@ impl Round<'_> {
     }
 
     /// The topic has switched tiering off, and asks for its remote records to be deleted.
-    async fn switch_off(&self, epoch: LeaderEpoch, catalogue: &Catalogue) -> Result<Next, String> {
+    async fn switch_off(
+        &mut self,
+        epoch: LeaderEpoch,
+        catalogue: &Catalogue,
+    ) -> Result<Next, String> {
         let changes = &self.services.changes;
         let id = self.partition.id;
         changes
@@ -316,15 +332,12 @@ impl Round<'_> {
             .raise_start_in_epoch(epoch, local_start)
             .await?;
 
-        let mut removals = catalogue.drop_all(self.metadata_offset());
-        if removals.is_empty() {
-            return Ok(Next::Later);
-        }
-
-        sometimes!("tier: a topic that switched tiering off deleted its segments");
-        removals.truncate(REMOVALS_AT_ONCE);
-        changes.remove(id, &removals).await?;
-        Ok(Next::Now)
+        let removals = catalogue.drop_all(self.metadata_offset());
+        sometimes!(
+            "tier: a topic that switched tiering off deleted its segments",
+            !removals.is_empty()
+        );
+        self.remove(removals).await
     }
 
     /// Does what is left of a restore. `None` if the round goes on.
@@ -352,6 +365,9 @@ impl Round<'_> {
             self.partition.restore_nothing().await;
             return Ok(None);
         }
+
+        // The wrong store would pass for one that has nothing to restore.
+        self.services.changes.identity.check().await?;
 
         let source = Source {
             topic: from.topic.clone(),

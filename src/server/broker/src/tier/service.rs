@@ -8,12 +8,13 @@ use milena_config::TieringConfig;
 use milena_log::LogView;
 use milena_metadata::Topic;
 use milena_metrics::Report;
-use milena_runtime::{ObjectStore, Runtime, Shared, StoreError, StoreLocation};
+use milena_runtime::{ObjectStore, Runtime, Shared, StoreLocation};
 use milena_tier::SegmentKey;
 use milena_tiering::{Catalogue, History, METADATA_TOPIC, RemoteSegment};
 use milena_types::{ErrorCode, Instant, PartitionIndex, TopicIdPartition, TopicName};
 
 use super::catalogues::{Catalogues, index_in};
+use super::failures::StoreCall;
 use super::metrics::{TierCount, TierMetrics};
 use crate::broker_config::BrokerConfig;
 use crate::metadata_view::MetadataView;
@@ -22,8 +23,6 @@ use crate::metadata_view::MetadataView;
 const CATCH_UP_WAIT: Duration = Duration::from_secs(5);
 /// Failures of the store are logged at most this often.
 const LOG_INTERVAL: Duration = Duration::from_secs(10);
-/// A directory that no topic can have. Listing it shows whether the store accepts this broker.
-const PROBED_DIRECTORY: &str = "milena.probe";
 
 /// The object store of this broker, and its catalogues. Clones share them.
 #[derive(Clone)]
@@ -150,13 +149,13 @@ impl Tier {
             .with_now(|metrics| metrics.count(topic, count, amount));
     }
 
-    /// Counts and logs a failure of the store.
-    pub(crate) fn store_failed(&self, error: &dyn Display) {
+    /// Counts and logs a failure of the store, and returns its words.
+    pub(crate) fn store_failed(&self, call: StoreCall, error: &dyn Display) -> String {
         let words = error.to_string();
-        self.metrics
-            .with_now(|metrics| metrics.store_failed(&words));
-
         let now = self.runtime.clock.now();
+        self.metrics
+            .with_now(|metrics| metrics.store_failed(call, &words, now));
+
         let is_due = self.logged_at.with_now(|logged_at| {
             let is_due = logged_at.is_none_or(|at| now.since(at) >= LOG_INTERVAL);
             if is_due {
@@ -165,28 +164,33 @@ impl Tier {
             is_due
         });
         if is_due {
-            tracing::warn!("the object store failed, so local segments stay: {words}");
+            tracing::warn!("the object store failed: {words}");
         }
+        words
     }
 
-    /// Whether the store has not answered a probe since its last failure.
-    pub(super) fn is_store_failing(&self) -> bool {
-        self.metrics.with_now(|metrics| metrics.failure.is_some())
+    /// Notes that `call` has worked, or is no longer needed.
+    pub(super) fn end_failure(&self, call: StoreCall) {
+        self.metrics.with_now(|metrics| metrics.failures.end(call));
     }
 
-    /// Checks that the store answers, knows the bucket, and accepts the credentials.
-    pub(super) async fn probe_store(&self) -> Result<(), StoreError> {
-        if let Err(error) = self.store.list(PROBED_DIRECTORY).await {
-            self.store_failed(&error);
-            return Err(error);
-        }
+    /// Whether the last attempt at `call` has failed.
+    pub(super) fn is_failing(&self, call: StoreCall) -> bool {
+        self.metrics.with_now(|metrics| metrics.failures.has(call))
+    }
 
-        self.metrics.with_now(|metrics| metrics.failure = None);
-        Ok(())
+    /// Forgets what only the leader of `partition` reports.
+    pub(super) fn stop_leading(&self, partition: TopicIdPartition) {
+        self.metrics.with_now(|metrics| {
+            metrics.sizes.remove(&partition);
+            metrics.failures.end(StoreCall::Copy(partition));
+            metrics.failures.end(StoreCall::Delete(partition));
+        });
     }
 
     /// Adds the metrics of tiered storage to a scrape.
     pub(crate) fn report_metrics(&self, report: &mut Report) {
-        self.metrics.with_now(|metrics| metrics.report(report));
+        let now = self.runtime.clock.now();
+        self.metrics.with_now(|metrics| metrics.report(report, now));
     }
 }

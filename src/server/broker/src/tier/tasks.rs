@@ -1,20 +1,21 @@
 //! The tasks of tiered storage: one for each tiered partition on this broker, one that starts
 //! them, one for deleted topics, and one that watches the store.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use milena_config::{TieringConfig, TopicConfig};
 use milena_machine::exponential_backoff;
-use milena_metadata::Topic;
 use milena_probe::sometimes;
 use milena_runtime::sync::Semaphore;
 use milena_runtime::{Lane, Runtime, Shared, select};
-use milena_tiering::METADATA_TOPIC;
+use milena_tiering::{METADATA_TOPIC, Removal, RemovalRetries};
 use milena_types::{LeaderEpoch, NodeId, PartitionIndex, TopicIdPartition};
 
-use super::changes::{Changes, REMOVALS_AT_ONCE};
+use super::changes::Changes;
+use super::failures::StoreCall;
+use super::identity::StoreIdentity;
 use super::local_retention::SeenCopies;
 use super::round::{Next, Round, RoundServices};
 use super::service::Tier;
@@ -24,9 +25,11 @@ use crate::replication_throttles::Throttle;
 use crate::snapshot::{Found, Hosted, Snapshot};
 use crate::topic_writer::TopicWriter;
 
-/// A failed round is logged once so many have failed in a row, and then each time that number has
-/// doubled. A few fail in every election.
+/// A partition counts as stalled once so many rounds have failed in a row. It is logged then, and
+/// each time that number has doubled. A few fail in every election.
 const FAILURES_LOGGED: u32 = 4;
+/// An idle broker checks its store at most this often, since a cloud charges for each request.
+const CHECK_INTERVAL_MIN: Duration = Duration::from_secs(1);
 
 /// The tasks, before they are started.
 pub(crate) struct TierTasks {
@@ -54,6 +57,7 @@ impl TierTasks {
             node_id,
             metadata: metadata.clone(),
             tier: tier.clone(),
+            identity: StoreIdentity::new(runtime, metadata, tier, &config.url),
             writer,
         };
 
@@ -88,20 +92,18 @@ impl TierTasks {
         &self.services.changes.tier
     }
 
-    /// Probes the store at the start, so that wrong settings show at once, and while it fails.
+    /// Checks the store from the start on, so that a mistake shows even while nothing is copied.
     async fn watch_store(self: Arc<Self>) {
-        let mut failures = 0;
+        let mut failures = 0u32;
         loop {
-            if self.tier().probe_store().await.is_err() {
-                failures += 1;
-                self.runtime.sleep(self.backoff(failures)).await;
-                continue;
+            let mut wait = self.config.task_interval.max(CHECK_INTERVAL_MIN);
+            if self.services.changes.identity.check().await.is_ok() {
+                failures = 0;
+            } else {
+                failures = failures.saturating_add(1);
+                wait = wait.min(self.backoff(failures));
             }
-
-            failures = 0;
-            while !self.tier().is_store_failing() {
-                self.runtime.sleep(self.config.task_interval).await;
-            }
+            self.runtime.sleep(wait).await;
         }
     }
 
@@ -129,6 +131,7 @@ impl TierTasks {
         let mut failures = 0u32;
         let mut abandoned_at = None;
         let mut seen = SeenCopies::default();
+        let mut retries = RemovalRetries::default();
         loop {
             let snapshot = self.metadata.snapshot().await;
             let Some((partition, settings)) = tiered(&snapshot, id) else {
@@ -147,6 +150,7 @@ impl TierTasks {
                 settings: &settings,
                 abandoned_at: &mut abandoned_at,
                 seen: &mut seen,
+                retries: &mut retries,
             };
             let result = round.run().await;
 
@@ -155,6 +159,14 @@ impl TierTasks {
             } else {
                 failures.saturating_add(1)
             };
+            self.tier().metrics.with_now(|metrics| match &result {
+                Err(problem) if failures >= FAILURES_LOGGED => {
+                    let reason = format!("{}: {problem}", partition.name);
+                    metrics.stalled.insert(id, reason)
+                }
+                _ => metrics.stalled.remove(&id),
+            });
+
             let wait = match result {
                 Ok(Next::Now) => continue,
                 Ok(Next::Later) => self.config.task_interval,
@@ -176,58 +188,78 @@ impl TierTasks {
             }
         }
 
-        self.tier()
-            .metrics
-            .with_now(|metrics| metrics.sizes.remove(&id));
+        let tier = self.tier();
+        tier.stop_leading(id);
+        tier.end_failure(StoreCall::FindCopy(id));
+        tier.metrics.with_now(|metrics| metrics.stalled.remove(&id));
         self.tended.with_now(|tended| tended.remove(&id));
     }
 
     /// A deleted topic has no leader, and may have had none when it was deleted. So its segments
     /// are removed by the brokers that lead the partitions of the metadata topic.
     async fn clear_deleted_topics(self: Arc<Self>) {
-        let node_id = self.services.changes.node_id;
+        let changes = &self.services.changes;
+        let mut retries: BTreeMap<TopicIdPartition, RemovalRetries> = BTreeMap::new();
+        let mut has_progressed = false;
         loop {
-            self.runtime.sleep(self.config.task_interval).await;
-            let snapshot = self.metadata.snapshot().await;
-            let image = &snapshot.image;
-            self.tier().metrics.with_now(|metrics| {
-                metrics.retain(|name| image.topic(name.as_str()).is_some());
+            if !has_progressed {
+                self.runtime.sleep(self.config.task_interval).await;
+            }
+
+            let dropped = self.removals_of_deleted_topics().await;
+            retries.retain(|id, _| {
+                let is_left = dropped.contains_key(id);
+                if !is_left {
+                    self.tier().end_failure(StoreCall::DeleteDropped(*id));
+                }
+                is_left
             });
 
-            let Some(topic) = image.topic(METADATA_TOPIC) else {
-                continue;
-            };
-            for (index, registered) in &topic.partitions {
-                if registered.leader == Some(node_id)
-                    && let Err(problem) = self.clear_deleted_in(&snapshot, topic, *index).await
-                {
-                    tracing::debug!(problem, "the segments of deleted topics stay for now");
+            // Each partition gets one step, whatever becomes of the others.
+            has_progressed = false;
+            for (id, removals) in dropped {
+                sometimes!("tier: the segments of a deleted topic were removed");
+                let retries = retries.entry(id).or_default();
+                let call = StoreCall::DeleteDropped(id);
+                match changes.remove(id, removals, retries, call).await {
+                    Ok(has_worked) => has_progressed |= has_worked && retries.is_empty(),
+                    Err(problem) => {
+                        tracing::debug!(problem, "the segments of a deleted topic stay for now");
+                    }
                 }
             }
         }
     }
 
-    async fn clear_deleted_in(
-        &self,
-        snapshot: &Snapshot,
-        topic: &Topic,
-        index: PartitionIndex,
-    ) -> Result<(), String> {
-        self.tier().replay(topic, index).await?;
+    /// The segments of deleted topics that this broker must remove. It forgets their metrics.
+    async fn removals_of_deleted_topics(&self) -> BTreeMap<TopicIdPartition, Vec<Removal>> {
+        let snapshot = self.metadata.snapshot().await;
+        let image = &snapshot.image;
+        self.tier().metrics.with_now(|metrics| {
+            metrics.retain(|name| image.topic(name.as_str()).is_some());
+        });
 
-        let exists = |id| snapshot.image.topic_by_id(id).is_some();
-        for (id, catalogue) in self.tier().catalogues.all_in(topic, index, exists) {
-            if exists(id.topic_id) {
+        let mut dropped = BTreeMap::new();
+        let Some(topic) = image.topic(METADATA_TOPIC) else {
+            return dropped;
+        };
+        for (index, registered) in &topic.partitions {
+            if registered.leader != Some(self.services.changes.node_id) {
+                continue;
+            }
+            if let Err(problem) = self.tier().replay(topic, *index).await {
+                tracing::debug!(problem, "the segments of deleted topics stay for now");
                 continue;
             }
 
-            let removals = catalogue.drop_all(snapshot.image.next_offset());
-            for removals in removals.chunks(REMOVALS_AT_ONCE) {
-                sometimes!("tier: the segments of a deleted topic were removed");
-                self.services.changes.remove(id, removals).await?;
+            let exists = |id| image.topic_by_id(id).is_some();
+            for (id, catalogue) in self.tier().catalogues.all_in(topic, *index, exists) {
+                if !exists(id.topic_id) {
+                    dropped.insert(id, catalogue.drop_all(image.next_offset()));
+                }
             }
         }
-        Ok(())
+        dropped
     }
 
     fn backoff(&self, failures: u32) -> Duration {

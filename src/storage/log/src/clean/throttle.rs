@@ -17,12 +17,13 @@ impl Throttle {
     /// `bytes_per_second`: `log.cleaner.io.max.bytes.per.second`. Infinity, zero or less means no
     /// limit.
     pub fn new(runtime: &Runtime, bytes_per_second: f64) -> Throttle {
-        let rate = if bytes_per_second > 0.0 {
-            bytes_per_second
-        } else {
-            f64::INFINITY
-        };
-        Throttle(runtime.shared(Budget::new(rate, runtime.clock.now())))
+        Throttle(runtime.shared(budget(runtime, bytes_per_second)))
+    }
+
+    /// Changes the limit of all clones, and forgets their debt.
+    pub fn set_rate(&self, runtime: &Runtime, bytes_per_second: f64) {
+        let new = budget(runtime, bytes_per_second);
+        self.0.with_now(|budget| *budget = new);
     }
 
     /// Accounts for `bytes` that were read or written, and waits if they exceed the limit.
@@ -33,4 +34,13 @@ impl Throttle {
             runtime.sleep(wait.min(WAIT_MAX)).await;
         }
     }
+}
+
+fn budget(runtime: &Runtime, bytes_per_second: f64) -> Budget {
+    let rate = if bytes_per_second > 0.0 {
+        bytes_per_second
+    } else {
+        f64::INFINITY
+    };
+    Budget::new(rate, runtime.clock.now())
 }

@@ -156,10 +156,15 @@ async fn remove(disk: &Arc<dyn Disk>, what: &Deletion) -> io::Result<()> {
 /// Removes a directory with files. It fails if the directory contains another one, because logs do
 /// not have subdirectories.
 async fn remove_tree(disk: &Arc<dyn Disk>, path: &str) -> io::Result<()> {
+    // A file that cannot be removed must not keep the space of the others.
+    let mut all_removed = Ok(());
     for entry in disk.list(path).await? {
         if entry.kind != EntryKind::Directory {
-            disk.remove(&join(path, &entry.name)).await?;
+            let removed = disk.remove(&join(path, &entry.name)).await;
+            all_removed = all_removed.and(removed);
         }
     }
+
+    all_removed?;
     disk.remove_dir(path).await
 }

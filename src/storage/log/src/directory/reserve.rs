@@ -1,7 +1,7 @@
 //! Reserved disk space: a file at the root of a log directory. It is deleted when the disk is full,
-//! so that the metadata log can continue, and created again when there is space. In between, the
-//! topics in the directory are read-only; otherwise they would use up the released space. The
-//! reserve must not be released for anything else.
+//! so that the metadata log and the work that frees space can continue, and created again when there
+//! is space. In between, the topics in the directory are read-only; otherwise they would use up the
+//! released space. The reserve must not be released for anything else.
 
 use std::fmt;
 use std::sync::Arc;

@@ -27,7 +27,7 @@ pub enum Next {
     Wait(Duration),
 }
 
-/// The scrub rounds of one node. A round begins when the previous one has ended, and at least
+/// The scrub rounds of one log directory. A round begins when the previous one has ended, and at least
 /// `interval` after that one began.
 #[derive(Debug)]
 pub struct Rounds {

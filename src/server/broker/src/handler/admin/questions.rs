@@ -8,13 +8,21 @@ use milena_types::ErrorCode;
 use crate::broker::Broker;
 
 /// The metrics that a client can ask for. None of them names a topic, a group or a client.
-const OFFERED: [&str; 6] = [
+const OFFERED: &[&str] = &[
     "milena_limit_used",
     "milena_limit_max",
+    "milena_companion_up",
+    "milena_companion_last_failure_timestamp_seconds",
+    "milena_share_failed_dead_letter_writes_total",
+    "milena_share_failed_state_writes_total",
     "milena_connections_turned_away_total",
     "milena_certificate_expiry_timestamp_seconds",
     "milena_disk_full",
     "milena_disk_info",
+    "milena_remote_store_failing",
+    "milena_remote_stalled_partitions",
+    "milena_remote_damaged_downloads_total",
+    "milena_remote_metadata_skipped_records_total",
 ];
 
 /// Answers.
@@ -60,7 +68,7 @@ async fn samples(broker: &Broker) -> Result<Vec<Sample>, String> {
     let report = collect().await?;
 
     let mut samples = Vec::new();
-    for name in OFFERED {
+    for &name in OFFERED {
         for (labels, value) in report.numbers(name) {
             let labels = labels
                 .iter()

@@ -85,7 +85,10 @@ pub async fn run(runtime: &Runtime, options: Orphans) -> Result<(), Problem> {
 
     // The order matters. A broker records a segment before it uploads it, so the metadata that is
     // read afterwards knows every object of the listing.
-    let objects = store.list("").await.map_err(|error| error.to_string())?;
+    let mut objects = store.list("").await.map_err(|error| error.to_string())?;
+    let unfinished = store.list_unfinished("").await;
+    objects.extend(unfinished.map_err(|error| error.to_string())?);
+    objects.retain(|object| !milena_tier::is_own_file(&object.key));
     let references = References::read(&client).await?;
 
     let now = runtime.clock.wall();

@@ -1,0 +1,173 @@
+//! The background work of a node goes on while a disk is full or hangs.
+
+use std::time::Duration;
+
+use milena_client::{
+    Client, ClientConfig, NewTopic, Producer, ProducerConfig, ProducerRecord, TopicName,
+};
+use milena_config::{ServerConfig, parse_properties};
+use milena_runtime::Runtime;
+use milena_world::{DiskControl, Node, World, double_run, start};
+
+const LIMIT: Duration = Duration::from_secs(600);
+/// Long enough for several rounds of each task.
+const PAUSE: Duration = Duration::from_secs(10);
+/// Each record fills a segment.
+const RECORD_BYTES: usize = 500_000;
+
+#[test]
+fn a_full_disk_drains_once_the_store_works() {
+    let result = double_run(0, LIMIT, full_disk);
+    result.unwrap_or_else(|red| panic!("{red}")).expect();
+}
+
+#[test]
+fn retention_and_compaction_go_on_while_another_disk_hangs() {
+    let result = double_run(0, LIMIT, hanging_disk);
+    result.unwrap_or_else(|red| panic!("{red}")).expect();
+}
+
+async fn full_disk(world: World) {
+    let bucket = world.bucket("tier");
+    bucket.set_faults(|faults| faults.refuses_keys = true);
+    let (node, client) = boot(&world, "data").await;
+    create(
+        &client,
+        "tiered",
+        "remote.storage.enable=true local.retention.bytes=1",
+    )
+    .await;
+    assert!(write(&client, "tiered", 8).await);
+    world.sleep(PAUSE).await;
+
+    let disk = node.disk("data");
+    disk.set_capacity(Some(disk.used()));
+    assert!(!write(&client, "tiered", 1).await);
+
+    bucket.heal();
+    world.sleep(PAUSE).await;
+    assert!(log_bytes(&disk, "tiered") < 2 * RECORD_BYTES);
+    assert!(write(&client, "tiered", 1).await);
+}
+
+async fn hanging_disk(world: World) {
+    let (node, client) = boot(&world, "data,data2").await;
+    let healthy = node.disk("data2");
+
+    // The directories get new partitions in turn.
+    let policies = [
+        ("deleted", "retention.bytes=1"),
+        ("compacted", "cleanup.policy=compact"),
+    ];
+    for (topic, setting) in policies {
+        create(&client, &format!("stuck-{topic}"), setting).await;
+        create(&client, topic, setting).await;
+    }
+
+    // An append that hangs keeps its partition locked.
+    node.disk("data").stall();
+    assert!(!write(&client, "stuck-compacted", 1).await);
+
+    let mut records_left = Vec::new();
+    for (topic, _) in policies {
+        assert!(write(&client, topic, 4).await);
+        world.sleep(PAUSE).await;
+        records_left.push(log_bytes(&healthy, topic) / RECORD_BYTES);
+    }
+    assert_eq!(records_left, [1, 2]);
+}
+
+/// A node with these log `directories`, and a machine for clients.
+async fn boot(world: &World, directories: &str) -> (Node, Node) {
+    let properties = format!(
+        "process.roles=broker,controller
+         node.id=1
+         log.dirs={directories}
+         metadata.log.dir=metadata
+         listeners=PLAINTEXT://n1:9092,CONTROLLER://n1:9093
+         advertised.listeners=PLAINTEXT://n1:9092
+         log.initial.task.delay.ms=0
+         log.retention.check.interval.ms=500
+         log.cleaner.backoff.ms=500
+         log.cleaner.min.cleanable.ratio=0.1
+         log.segment.delete.delay.ms=0
+         milena.remote.storage.url=s3://tier
+         remote.log.manager.task.interval.ms=500
+         remote.log.manager.task.retry.backoff.max.ms=1000
+         rlmm.config.remote.log.metadata.topic.num.partitions=1"
+    );
+    let settings = parse_properties(&properties, "the test").unwrap();
+    let (config, _) = ServerConfig::new(settings).unwrap();
+
+    let node = world.node("n1");
+    for disk in directories.split(',').chain(["metadata"]) {
+        node.disk(disk);
+    }
+    node.boot(start(move |runtime: Runtime| {
+        let config = config.clone();
+        async move {
+            let node = milena_node::Node::start(&runtime, config).await.unwrap();
+            panic!("the node failed: {}", node.failed().await);
+        }
+    }));
+
+    let client = world.node("c");
+    client.boot_idle();
+    world.sleep(PAUSE).await;
+    (node, client)
+}
+
+fn connect(runtime: &Runtime) -> Client {
+    Client::new(
+        runtime,
+        vec!["n1:9092".parse().unwrap()],
+        ClientConfig::default(),
+    )
+}
+
+async fn create(client: &Node, name: &str, settings: &str) {
+    let mut topic = NewTopic::new(name, 1, 1);
+    for setting in settings.split(' ').chain(["internal.segment.bytes=600000"]) {
+        let (key, value) = setting.split_once('=').unwrap();
+        topic.configs.push((key.to_owned(), value.to_owned()));
+    }
+
+    let asked = client.run(move |runtime: Runtime| async move {
+        let created = connect(&runtime).create_topics(&[topic]).await;
+        created.unwrap().remove(0).result.unwrap();
+        runtime.sleep(PAUSE).await;
+    });
+    asked.await.expect("the client runs");
+}
+
+/// Writes `count` records with one key. Returns whether all were acknowledged.
+async fn write(client: &Node, topic: &'static str, count: usize) -> bool {
+    let asked = client.run(move |runtime: Runtime| async move {
+        let config = ProducerConfig {
+            request_timeout: Duration::from_secs(1),
+            delivery_timeout: Duration::from_secs(2),
+            ..ProducerConfig::default()
+        };
+        let producer = Producer::new(&connect(&runtime), config);
+
+        for _ in 0..count {
+            let mut record =
+                ProducerRecord::new(TopicName::new(topic).unwrap(), vec![0; RECORD_BYTES]);
+            record.key = Some("key".into());
+            if producer.send(record).await.unwrap().await.is_err() {
+                return false;
+            }
+        }
+        true
+    });
+    asked.await.expect("the client runs")
+}
+
+fn log_bytes(disk: &DiskControl, topic: &str) -> usize {
+    let mut files = disk.files();
+    files.retain(|file| file.starts_with(topic) && file.ends_with(".log"));
+    files
+        .iter()
+        .map(|file| disk.contents(file).unwrap().len())
+        .sum()
+}
