@@ -1,9 +1,9 @@
 //! Tasks of the data lane that have a thread of their own, and may therefore block it
 //! (`docs/internals/decisions/0035-a-thread-for-commits.md`).
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::pin::pin;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::task::{Context, Poll, Wake, Waker};
 use std::thread::{self, Thread};
 use std::time::Instant;
@@ -14,8 +14,13 @@ use tokio::runtime::Handle;
 
 thread_local! {
     static IS_OWNED: Cell<bool> = const { Cell::new(false) };
-    /// The earliest deadline that the task has named since its thread last woke up.
-    static WAKE_AT: Cell<Option<Instant>> = const { Cell::new(None) };
+    /// The timers that wait on this thread. A timer that was dropped wakes nobody.
+    static TIMERS: RefCell<Vec<Weak<Timer>>> = const { RefCell::new(Vec::new()) };
+}
+
+struct Timer {
+    deadline: Instant,
+    waker: Waker,
 }
 
 /// Whether the calling task is the only one on its thread.
@@ -46,19 +51,42 @@ pub(crate) async fn run(name: &'static str, task: BoxFuture<'static, ()>) {
 
 /// Waits for `deadline` in a task with its own thread. The lane's timers count in milliseconds,
 /// which is longer than a sync on a fast disk.
-///
-/// This does not use the waker, so the task must poll it whenever it is polled itself.
 pub(crate) async fn sleep_until(deadline: Instant) {
-    std::future::poll_fn(|_| {
-        if Instant::now() >= deadline {
+    let mut waiting = None;
+    std::future::poll_fn(|context| {
+        if Instant::now() >= deadline || !may_block() {
             return Poll::Ready(());
         }
 
-        let earliest = WAKE_AT.get().map_or(deadline, |other| other.min(deadline));
-        WAKE_AT.set(Some(earliest));
+        let waker = context.waker().clone();
+        let timer = waiting.insert(Arc::new(Timer { deadline, waker }));
+        TIMERS.with_borrow_mut(|timers| timers.push(Arc::downgrade(timer)));
         Poll::Pending
     })
     .await;
+
+    // The future was handed to a task of a lane, where nothing looks at `TIMERS`.
+    if !may_block() {
+        tokio::time::sleep_until(deadline.into()).await;
+    }
+}
+
+/// Wakes the timers that are due, and returns the earliest deadline of the others.
+fn fire_timers() -> Option<Instant> {
+    let now = Instant::now();
+    TIMERS.with_borrow_mut(|timers| {
+        timers.retain(|timer| match timer.upgrade() {
+            Some(timer) if timer.deadline <= now => {
+                timer.waker.wake_by_ref();
+                false
+            }
+            Some(_) => true,
+            None => false,
+        });
+
+        let waiting = timers.iter().filter_map(Weak::upgrade);
+        waiting.map(|timer| timer.deadline).min()
+    })
 }
 
 fn block_on(task: impl Future<Output = ()>) {
@@ -67,7 +95,7 @@ fn block_on(task: impl Future<Output = ()>) {
     let mut task = pin!(task);
 
     while task.as_mut().poll(&mut context).is_pending() {
-        match WAKE_AT.take() {
+        match fire_timers() {
             Some(at) => thread::park_timeout(at.saturating_duration_since(Instant::now())),
             None => thread::park(),
         }
@@ -109,6 +137,36 @@ mod tests {
             .tasks
             .spawn_for_syncs("alone", Box::pin(task));
         assert_eq!(reports.recv_timeout(LIMIT), Ok(true));
+    }
+
+    #[test]
+    fn a_timer_wakes_the_waker_that_polled_it() {
+        struct Report(mpsc::Sender<()>);
+
+        impl Wake for Report {
+            fn wake(self: Arc<Self>) {
+                let _ = self.0.send(());
+            }
+        }
+
+        let host = Host::new(HostOptions::default()).unwrap();
+        let (report, reports) = mpsc::channel();
+        let waker = Waker::from(Arc::new(Report(report)));
+
+        // Like a set of futures, the task does not poll the timer again before the waker is woken.
+        let task = async move {
+            loop {
+                let mut timer = pin!(sleep_until(Instant::now() + Duration::from_millis(10)));
+                let polled = timer.as_mut().poll(&mut Context::from_waker(&waker));
+                if polled.is_pending() {
+                    std::future::pending::<()>().await;
+                }
+            }
+        };
+        host.runtime()
+            .tasks
+            .spawn_for_syncs("alone", Box::pin(task));
+        assert_eq!(reports.recv_timeout(LIMIT), Ok(()));
     }
 
     #[test]

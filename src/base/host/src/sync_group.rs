@@ -30,6 +30,9 @@ const _: () = assert!(
 /// The type that statfs(2) returns for ext2, ext3 and ext4. Only there, syncfs was measured and its
 /// error reporting checked.
 const EXT4: u64 = 0xEF53;
+/// The first Linux whose syncfs reports every failure. Before 5.8 it reported no failed write-back,
+/// and before 5.17 no failed commit of the file system's journal.
+const LINUX_MIN: (u32, u32) = (5, 17);
 
 type Synced = Vec<io::Result<()>>;
 
@@ -112,7 +115,9 @@ impl Whole {
     fn open(root: &Path) -> io::Result<Option<Whole>> {
         let root = fs::File::open(root)?;
         let stat = rustix::fs::fstatfs(&root)?;
-        if stat.f_type as u64 != EXT4 {
+        let system = rustix::system::uname();
+        if stat.f_type as u64 != EXT4 || !syncfs_reports_errors(&system.release().to_string_lossy())
+        {
             return Ok(None);
         }
 
@@ -151,6 +156,17 @@ impl Whole {
 
         file.sync_range(0, 0, libc::SYNC_FILE_RANGE_WRITE)
             .map_err(|error| file.failed_to_sync(error))
+    }
+}
+
+/// Whether syncfs can be trusted in this `release` of Linux, such as `6.1.0-18-amd64`.
+fn syncfs_reports_errors(release: &str) -> bool {
+    let mut numbers = release
+        .split(|c: char| !c.is_ascii_digit())
+        .map(str::parse::<u32>);
+    match (numbers.next(), numbers.next()) {
+        (Some(Ok(major)), Some(Ok(minor))) => (major, minor) >= LINUX_MIN,
+        _ => false,
     }
 }
 
@@ -217,6 +233,23 @@ fn sync_in_turn(files: &[HostFile], next: &AtomicUsize) -> Vec<(usize, io::Resul
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn syncfs_is_not_trusted_in_an_old_or_unknown_linux() {
+        for release in [
+            "4.18.0-553.el8_10.x86_64",
+            "5.4.0",
+            "5.8.0",
+            "5.16.20",
+            "6",
+            "",
+        ] {
+            assert!(!syncfs_reports_errors(release), "{release}");
+        }
+        for release in ["5.17.0", "6.1.0-18-amd64", "10.0-rc1"] {
+            assert!(syncfs_reports_errors(release), "{release}");
+        }
+    }
 
     #[test]
     fn the_dirty_bytes_are_read_from_meminfo() {
