@@ -58,7 +58,7 @@ const STOPPED: &str = "stopped";
 /// The metadata log's directory.
 const METADATA: &str = "__cluster_metadata-0/";
 /// The file that marks a clean stop.
-const CLEAN_SHUTDOWN: &str = ".kafka_cleanshutdown";
+pub(crate) const CLEAN_SHUTDOWN: &str = ".kafka_cleanshutdown";
 /// How often the supervisor checks the nodes.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// The latency of each segment to and from a client that is slow forever.

@@ -37,6 +37,7 @@ pub(super) const SUBJECT: Subject = Subject {
         "between",
         "absent",
         "maintenance",
+        "side-file",
         STORE,
         TIER_STEP,
     ],

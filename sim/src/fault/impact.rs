@@ -67,7 +67,9 @@ impl Fault {
                 Impact::Brief(Duration::ZERO)
             }
             STORE => Impact::Nothing,
-            "roll" | "balance" | "lasting" | TIER_STEP => Impact::Brief(Duration::ZERO),
+            "side-file" | "roll" | "balance" | "lasting" | TIER_STEP => {
+                Impact::Brief(Duration::ZERO)
+            }
             kind if AIMED.contains(&kind) => Impact::Brief(Duration::ZERO),
             "node-cut" | "relay" => Impact::Brief(RETRANSMISSION),
             "clock-jump" => Impact::Clock,

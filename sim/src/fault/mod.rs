@@ -110,6 +110,8 @@ pub const FAMILIES: &[&Family] = &[
     &process::maintenance::FAMILY,
     &disk::journal::FAMILY,
     &disk::lost_journal::FAMILY,
+    &disk::side_file::DERIVED,
+    &disk::side_file::ANY,
     &coordinator::GROUPS,
     &coordinator::TRANSACTIONS,
     &coordinator::SHARE_STATE,

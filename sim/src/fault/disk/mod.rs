@@ -14,6 +14,7 @@ pub(crate) mod replaced_disk;
 pub(super) mod rot;
 pub(crate) mod rot_vouched;
 pub(super) mod short_reads;
+pub(crate) mod side_file;
 pub(super) mod slow_disk;
 pub(super) mod unmounted_disk;
 

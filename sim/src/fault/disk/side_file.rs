@@ -1,0 +1,224 @@
+//! While a node is down, its side files of one kind are removed, garbled, or replaced by older
+//! versions. A side file is any file without records, and none may cost a record.
+//!
+//! `side-file` takes only what the node can rebuild, so all guarantees hold. `lost-side-file` also
+//! takes what no other file says. Then a partition may stop, but its records must stay.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use milena_log::checkpoint::{decode_offsets, encode_offsets};
+use milena_log::names::{
+    CLEANER_OFFSETS, HIGH_WATERMARKS, LEADER_EPOCH_CHECKPOINT, LOG_STARTS, META_PROPERTIES,
+    PARTITION_METADATA, RECOVERY_POINTS, parent,
+};
+use milena_world::DiskControl;
+
+use super::POLL_INTERVAL;
+use crate::cluster::{CLEAN_SHUTDOWN, Cluster};
+use crate::fault::{Chance, Family, FaultSchedule, Kind};
+use crate::observation::{Observation, Rot};
+use crate::plan::{Args, DataLoss, Plan};
+
+/// The longest wait for a clean stop.
+const STOP_MAX: Duration = Duration::from_secs(3);
+const HARMS: &[&str] = &["removed", "old", "garbled"];
+const ENDS: &[&str] = &["stop", "kill"];
+
+const DERIVED_FILES: &[&str] = &[
+    "recovery-points",
+    "high-watermarks",
+    "log-starts",
+    "cleaner-offsets",
+    "clean-shutdown",
+    "epochs",
+    "index",
+    "time-index",
+    "all-indexes",
+    "snapshots",
+    "journal-marker",
+];
+const LOST_FILES: &[&str] = &[
+    "recovery-points",
+    "log-starts",
+    "snapshots",
+    "topic-id",
+    "meta-properties",
+];
+
+/// The family within the promises.
+pub(crate) const DERIVED: Family = Family {
+    name: "side-file",
+    what: "checkpoints, indexes or snapshots that a node can rebuild are removed, old or garbled",
+    counter: "did: side-file",
+    chance: Chance::Usual,
+    draw: |schedule| draw(schedule, "side-file", DERIVED_FILES),
+    kinds: &[Kind {
+        name: "side-file",
+        numbers: &["age_us", "down_us"],
+        words: &[("file", DERIVED_FILES), ("how", HARMS), ("end", ENDS)],
+        data_loss: DataLoss::Unclean,
+        needs_restart: false,
+        affects_disk: true,
+        act: |cluster, args| Box::pin(strike(cluster, args, Reach::Derived)),
+    }],
+};
+
+/// The family beyond the promises.
+pub(crate) const ANY: Family = Family {
+    name: "lost-side-file",
+    what: "side files that a node cannot rebuild are removed, old or garbled",
+    counter: "did: lost-side-file",
+    chance: Chance::Beyond(1),
+    draw: |schedule| draw(schedule, "lost-side-file", LOST_FILES),
+    kinds: &[Kind {
+        name: "lost-side-file",
+        numbers: &["age_us", "down_us"],
+        words: &[("file", LOST_FILES), ("how", HARMS), ("end", ENDS)],
+        data_loss: DataLoss::Corruption,
+        needs_restart: false,
+        affects_disk: true,
+        act: |cluster, args| Box::pin(strike(cluster, args, Reach::Any)),
+    }],
+};
+
+/// What a fault may take from a node.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Reach {
+    Derived,
+    Any,
+}
+
+fn draw(schedule: &mut FaultSchedule<'_>, kind: &str, files: &[&str]) {
+    for _ in 0..schedule.times() {
+        let at = schedule.moment();
+        let args = Args::new()
+            .with("file", schedule.pick(files))
+            .with("how", schedule.pick(HARMS))
+            .with("end", schedule.pick(ENDS))
+            .with("age_us", schedule.span(100_000, 4_000_000))
+            .with("down_us", schedule.span(1_000, 500_000));
+        schedule.add(at, kind, args);
+    }
+}
+
+async fn strike(cluster: Cluster, args: Args, reach: Reach) {
+    let disk = cluster.disk();
+    let file = args.word("file");
+    let old = contents(&disk, &file);
+    cluster.world.sleep(args.span("age_us")).await;
+
+    if args.word("end") == "stop" && !cluster.is_healed() && cluster.stop(STOP_MAX) {
+        let until = cluster.world.now() + STOP_MAX;
+        while cluster.node.is_up() && cluster.world.now() < until {
+            cluster.world.sleep(POLL_INTERVAL).await;
+        }
+    }
+    if cluster.is_healed() || !cluster.has_run() {
+        return;
+    }
+    cluster.kill(args.span("down_us"));
+
+    let mut files = contents(&disk, &file);
+    if reach == Reach::Derived {
+        files.retain(|path, _| can_be_rebuilt(cluster.plan(), &disk, path));
+    }
+    if files.is_empty() {
+        return;
+    }
+
+    // Nothing can be planted on a full disk.
+    let may_be_full = cluster
+        .plan()
+        .faults
+        .iter()
+        .any(|fault| fault.kind == "full-disk");
+    for (path, current) in &files {
+        let replacement = match (args.word("how").as_str(), old.get(path)) {
+            ("garbled", _) => Some(vec![0xff; 7]),
+            ("old", Some(old)) if reach == Reach::Derived => {
+                lower_offsets(old, current).or_else(|| Some(old.clone()))
+            }
+            ("old", old) => old.cloned(),
+            _ => None,
+        };
+        match replacement {
+            Some(bytes) if !may_be_full => disk.write_durable(path, &bytes),
+            _ => {
+                disk.remove_durable(path);
+            }
+        }
+    }
+
+    match reach {
+        Reach::Derived => cluster.did("side-file"),
+        Reach::Any => {
+            cluster.observe(&Observation::Rotted {
+                tp: None,
+                rot: Rot::Vouched,
+            });
+            cluster.did("lost-side-file");
+        }
+    }
+}
+
+/// The files that plans call `file`, by path.
+fn contents(disk: &DiskControl, file: &str) -> BTreeMap<String, Vec<u8>> {
+    let ending = match file {
+        "recovery-points" => RECOVERY_POINTS,
+        "high-watermarks" => HIGH_WATERMARKS,
+        "log-starts" => LOG_STARTS,
+        "cleaner-offsets" => CLEANER_OFFSETS,
+        "clean-shutdown" => CLEAN_SHUTDOWN,
+        "epochs" => LEADER_EPOCH_CHECKPOINT,
+        "index" => ".index",
+        "time-index" => ".timeindex",
+        "all-indexes" => "index",
+        "snapshots" => ".snapshot",
+        "journal-marker" => ".journal.deleted",
+        "topic-id" => PARTITION_METADATA,
+        "meta-properties" => META_PROPERTIES,
+        _ => unreachable!("plans have known files only"),
+    };
+
+    let mut found = BTreeMap::new();
+    for path in disk.files() {
+        if path.ends_with(ending)
+            && let Some(bytes) = disk.contents(&path)
+        {
+            found.insert(path, bytes);
+        }
+    }
+    found
+}
+
+/// Whether other files say all that the file at `path` does.
+fn can_be_rebuilt(plan: &Plan, disk: &DiskControl, path: &str) -> bool {
+    let may_lose = |loss: DataLoss| plan.faults.iter().any(|fault| fault.data_loss() >= loss);
+    match path {
+        // Only this file tells damage from a torn end.
+        RECOVERY_POINTS => !may_lose(DataLoss::Corruption),
+        // Only this file knows a start inside a segment.
+        LOG_STARTS => plan.acts.iter().all(|act| act.kind != "delete-records"),
+        // Without its marker, a log gets no records back from the journal.
+        _ if path.ends_with(".journal.deleted") => !may_lose(DataLoss::Unsynced),
+        // Only snapshots know the producers of deleted records.
+        _ if path.ends_with(".snapshot") => {
+            let dir = parent(path);
+            let has_first_segment = disk.contents(&format!("{dir}/{:020}.log", 0)).is_some();
+            has_first_segment && !plan.may_have_holes(dir)
+        }
+        _ => true,
+    }
+}
+
+/// The `old` version of an offset checkpoint, without the offsets that a truncation or a deletion
+/// has lowered since. Those would claim records that are gone. `None` for any other file.
+fn lower_offsets(old: &[u8], current: &[u8]) -> Option<Vec<u8>> {
+    let decode = |bytes: &[u8]| decode_offsets(&String::from_utf8_lossy(bytes)).ok();
+    let mut offsets = decode(old)?;
+    let current = decode(current).unwrap_or_default();
+
+    offsets.retain(|dir, offset| current.get(dir).is_some_and(|now| *offset <= *now));
+    Some(encode_offsets(&offsets).into_bytes())
+}
