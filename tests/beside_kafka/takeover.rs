@@ -3,11 +3,14 @@
 //! that the other has acknowledged. Needs Java and Maven, so it is not part of the default tests:
 //! `cargo xtask qualify kafka-takeover`, or `cargo test -p milena --test beside_kafka takeover::`.
 
+use std::fs;
 use std::io::Write;
 use std::process::{Command, Stdio};
 
 use crate::support::cluster::{random_id, wait_for};
-use crate::support::journal::{freeze_with_entry, has_marker, is_in_segment, oldest_entry, thaw};
+use crate::support::journal::{
+    freeze_with_entry, has_marker, is_in_segment, oldest_entry, remove_guards, segment_of, thaw,
+};
 use crate::support::kafka::tool;
 use crate::support::metadata_log::store;
 use crate::support::mixed::Mixed;
@@ -147,6 +150,7 @@ fn a_node_moves_from_us_to_kafka_and_back_with_all_its_data() {
     assert_eq!(node.read("theirs"), (0..50).collect::<Vec<_>>());
     // kill both without a clean shutdown
     node.mixed.cluster.kill(0);
+    remove_guards(&node.mixed.cluster.members[0].data);
     node.hand_to_kafka("theirs");
     node.write("theirs", 50..60);
     node.mixed.kill(0);
@@ -221,6 +225,9 @@ fn let_kafka_rewrite_journaled_bytes(ending: Ending) {
     assert_eq!(has_marker(&data, &entry), ending == Ending::Kill);
     assert!(is_in_segment(&data, &entry));
 
+    if ending == Ending::Kill {
+        remove_guards(&data);
+    }
     node.hand_to_kafka(TOPIC);
     assert_eq!(node.pairs(TOPIC), ours.concat());
     assert!(!has_marker(&data, &entry));
@@ -247,6 +254,70 @@ fn let_kafka_rewrite_journaled_bytes(ending: Ending) {
     node.mixed.cluster.start(&[0]);
     assert_eq!(node.pairs(TOPIC), expected);
     node.mixed.cluster.stop(0);
+}
+
+#[test]
+fn kafka_refuses_an_unreplayed_journal_and_forcing_it_destroys_no_record() {
+    const TOPIC: &str = "busy";
+    let mixed = Mixed::new("unreplayed", &["broker,controller"], "");
+    mixed.format_kafka(0, &["-t", &random_id(), "--standalone"]);
+    let data = mixed.cluster.members[0].data.clone();
+    let mut node = Node { mixed };
+    node.mixed.cluster.start(&[0]);
+    node.mixed.cluster.succeed(0, &["topic", "create", TOPIC]);
+
+    // Each record is its own offset. Returns the offsets that only the journal has.
+    let mut count = 0;
+    let mut write_and_lose_power = |node: &mut Node| {
+        let entry = freeze_with_entry(node.mixed.cluster.server(0), &data, || {
+            node.write(TOPIC, count..count + 1);
+            count += 1;
+        });
+        node.mixed.cluster.kill(0);
+
+        let segment = fs::File::options()
+            .write(true)
+            .open(segment_of(&data, &entry));
+        segment
+            .unwrap()
+            .set_len(entry.place.position.into())
+            .unwrap();
+        entry.place.end.get() as u32 - 1..count
+    };
+
+    let journaled = write_and_lose_power(&mut node);
+    node.mixed.run(0);
+    wait_for("Kafka refuses the directory", || {
+        node.mixed.has_ended(0).then_some(())
+    });
+    node.mixed.cluster.start(&[0]);
+    assert_eq!(node.read(TOPIC), Vec::from_iter(0..journaled.end));
+
+    let journaled = write_and_lose_power(&mut node);
+    remove_guards(&data);
+    node.hand_to_kafka(TOPIC);
+    node.write(TOPIC, 1000..1100);
+    node.mixed.stop(0);
+    node.mixed.cluster.start(&[0]);
+    assert_eq!(
+        node.read(TOPIC),
+        Vec::from_iter((0..journaled.start).chain(1000..1100))
+    );
+    node.mixed.cluster.stop(0);
+
+    let files = fs::read_dir(data.join("busy-0")).unwrap();
+    let mut paths = files.map(|file| file.unwrap().path());
+    let kept = paths.find(|path| path.to_string_lossy().ends_with(".aside"));
+    let segment = data.join("0.log");
+    fs::copy(kept.expect("the records are kept"), &segment).unwrap();
+
+    let dump = tool(
+        "kafka-dump-log",
+        &["--print-data-log", "--files", segment.to_str().unwrap()],
+    );
+    let payloads = dump.lines().filter_map(|line| line.split_once("payload: "));
+    let values: Vec<u32> = payloads.map(|(_, value)| value.parse().unwrap()).collect();
+    assert_eq!(values, Vec::from_iter(journaled));
 }
 
 /// Short retention for topics without their own setting.

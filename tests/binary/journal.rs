@@ -3,8 +3,8 @@
 
 use std::fs;
 
-use milena_log::journal::JOURNAL;
 use milena_log::journal::format::{Entry, FIRST_GROUP};
+use milena_log::journal::{JOURNAL, is_marker};
 
 use crate::support::journal::{freeze_with_entry, has_marker, oldest_entry, segment_of, thaw};
 use crate::support::session::Session;
@@ -71,4 +71,39 @@ fn the_journal_is_replayed_missed_emptied_and_switched_off() {
     let switched_off = ["--set", "milena.log.journal.enable=false"];
     let _session = restart(session.data, &switched_off, &written);
     assert_eq!(journal_len(), FIRST_GROUP);
+}
+
+#[test]
+fn records_that_cannot_be_replayed_are_reported_with_their_offsets() {
+    let session = Session::new("journal-bypassed");
+    let data = session.data.path().to_owned();
+    let mut written = String::new();
+    session.succeed(&["topic", "create", TOPIC, "--partitions", "1"], b"");
+
+    let entry = write_and_freeze(&session, &mut written);
+    session.server.kill();
+    let segment = fs::File::options()
+        .write(true)
+        .open(segment_of(&data, &entry));
+    segment
+        .unwrap()
+        .set_len(entry.place.position.into())
+        .unwrap();
+    for file in fs::read_dir(data.join(&entry.dir)).unwrap() {
+        let path = file.unwrap().path();
+        if is_marker(&path.to_string_lossy()) {
+            fs::remove_file(path).unwrap();
+        }
+    }
+
+    let first = entry.place.end.get() as usize - 1;
+    let last = written.lines().count() - 1;
+    let left: String = written.split_inclusive('\n').take(first).collect();
+    let session = restart(session.data, &[], &left);
+    session.server.terminate();
+    let (_, log) = session.server.ended();
+    assert!(
+        log.contains(&format!("at offsets {first} to {last}:")),
+        "{log}"
+    );
 }

@@ -8,7 +8,7 @@ use std::process::Command;
 
 use bytes::Bytes;
 use milena_log::journal::format::{Entry, GroupHead, Header, decode_group};
-use milena_log::journal::{JOURNAL, is_marker};
+use milena_log::journal::{GUARD, JOURNAL, is_marker};
 use milena_log::names::{SegmentFile, segment_file};
 
 use super::Server;
@@ -68,6 +68,16 @@ pub fn has_marker(data: &Path, entry: &Entry) -> bool {
     let files = fs::read_dir(data.join(&entry.dir)).expect("the log exists");
     let mut names = files.map(|file| file.expect("it is listed").file_name());
     names.any(|name| is_marker(&name.to_string_lossy()))
+}
+
+/// Removes the files that keep Apache Kafka from opening `data`.
+pub fn remove_guards(data: &Path) {
+    for entry in fs::read_dir(data).expect("the directory exists") {
+        let guard = entry.expect("it is listed").path().join(GUARD);
+        if guard.exists() {
+            fs::remove_file(guard).expect("a file can be removed");
+        }
+    }
 }
 
 fn signal(server: &Server, signal: &str) {

@@ -108,6 +108,12 @@ impl Mixed {
         self.kafkas.insert(index, child);
     }
 
+    /// Whether a node of Kafka has ended by itself.
+    pub fn has_ended(&mut self, index: usize) -> bool {
+        let child = self.kafkas.get_mut(&index).expect("it was started");
+        child.try_wait().expect("it is a child").is_some()
+    }
+
     /// Kills a node of Kafka with `kill -9`, if it is running.
     pub fn kill(&mut self, index: usize) {
         if let Some(mut child) = self.kafkas.remove(&index) {

@@ -1,7 +1,7 @@
 //! Operations on one file fail, and all others work: EIO from a bad sector, or ENOSPC from a quota.
 //! Only what depends on that file may be out of service.
 
-use milena_log::journal::{JOURNAL, is_marker};
+use milena_log::journal::{JOURNAL, is_marker_file};
 use milena_world::{DiskEffect, DiskFault, FileKind, When};
 
 use super::OP_NAMES;
@@ -62,7 +62,7 @@ pub(crate) const FAMILY: Family = Family {
                     // `which` means the same file with and without a journal, which has its own
                     // family
                     let mut files = disk.files();
-                    files.retain(|path| path != JOURNAL && !is_marker(path));
+                    files.retain(|path| path != JOURNAL && !is_marker_file(path));
                     if files.is_empty() {
                         return;
                     }

@@ -46,7 +46,7 @@ pub(crate) struct Round {
     /// The tickets from this index on wait for the decision between journal and segments.
     waiting_from: usize,
     waiting_bytes: u64,
-    /// The bytes that it would have in the journal if all its logs had a marker.
+    /// The size of this round in the journal, including logs that do not use the journal yet.
     bytes: u64,
     /// The writers of its tickets, up to [`LOGS_COUNTED_MAX`].
     logs: BTreeSet<u64>,

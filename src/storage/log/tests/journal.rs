@@ -8,7 +8,7 @@ mod process;
 use std::time::Duration;
 
 use milena_log::journal::format::{BLOCK, FIRST_GROUP};
-use milena_log::journal::{JOURNAL, is_marker};
+use milena_log::journal::{GUARD, JOURNAL, is_marker};
 use milena_log::names::{DELETED_SUFFIX, segment_of};
 use milena_log::{JournalConfig, Log, LogConfig};
 use milena_types::{LeaderEpoch, Offset, Uuid};
@@ -100,6 +100,15 @@ impl Story {
         let prefix = format!("{dir}/");
         let mut paths = self.disk.paths().into_iter();
         paths.find(|path| path.starts_with(&prefix) && is_marker(path))
+    }
+
+    /// The contents of the files that were set aside.
+    fn kept(&self) -> Vec<Vec<u8>> {
+        let paths = self.disk.paths();
+        let aside = paths.iter().filter(|path| path.ends_with(".aside"));
+        aside
+            .map(|path| self.disk.contents(path).unwrap())
+            .collect()
     }
 
     fn has_lost(&self, dir: &str) -> bool {
@@ -198,6 +207,7 @@ fn a_replay_neither_brings_back_truncated_records_nor_overwrites_their_successor
 
     let story = story.after_power_loss();
     assert_eq!(story.values(DIR), ["apple", "pear"]);
+    assert!(story.kept().is_empty(), "the truncation had a reason");
 }
 
 #[test]
@@ -233,6 +243,7 @@ fn a_new_log_gets_nothing_of_a_deleted_one_with_the_same_name_and_topic() {
         "old, and longer than all that the new log has",
     );
     block_on(deleted.delete(Uuid::ONE)).unwrap();
+    assert!(!story.disk.paths().iter().any(|path| path.ends_with(GUARD)));
 
     let mut created = block_on(story.process.create(DIR)).unwrap();
     story.commit(&mut created, "first");
@@ -262,6 +273,51 @@ fn a_replay_leaves_a_log_alone_that_another_program_has_loaded() {
 
     let story = Story::on(story.disk, ROOMY);
     assert_eq!(story.disk.contents(SEGMENT).unwrap(), b"theirs");
+}
+
+#[test]
+fn records_that_a_log_without_its_marker_lacks_are_kept() {
+    for has_kafka_run in [false, true] {
+        let story = Story::new(ROOMY);
+        let mut log = story.busy_log(DIR);
+        story.commit(&mut log, "apple");
+        let survived = story.disk.contents(SEGMENT).unwrap();
+        story.commit(&mut log, "pear");
+        story.commit(&mut log, "plum");
+        let written = story.disk.contents(SEGMENT).unwrap();
+
+        story.disk.power_loss_losing_all();
+        story.disk.plant(SEGMENT, &survived);
+        story.disk.vanish(&story.marker(DIR).unwrap());
+        if has_kafka_run {
+            story.disk.vanish(&format!("{DIR}/{GUARD}"));
+            story
+                .disk
+                .plant("recovery-point-offset-checkpoint", b"0\n1\norders 0 100\n");
+        }
+
+        let story = story.after_power_loss().after_power_loss();
+        assert_eq!(story.kept(), [&written[survived.len()..]]);
+        assert_eq!(story.disk.contents(SEGMENT).unwrap(), survived);
+        assert_eq!(story.has_lost(DIR), !has_kafka_run);
+    }
+}
+
+#[test]
+fn the_guard_against_kafka_stays_until_the_log_is_synced() {
+    let has_guard = |story: &Story| story.disk.contents(&format!("{DIR}/{GUARD}")).is_some();
+    let story = Story::new(ROOMY);
+    let mut log = story.busy_log(DIR);
+    story.commit(&mut log, "apple");
+
+    let story = story.after_power_loss();
+    assert!(has_guard(&story));
+    let mut log = block_on(story.process.open(DIR)).unwrap();
+    assert!(!has_guard(&story));
+
+    story.make_busy(&mut log);
+    block_on(log.close()).unwrap();
+    assert!(!has_guard(&story.after_power_loss()));
 }
 
 #[test]

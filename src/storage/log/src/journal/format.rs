@@ -19,6 +19,8 @@ const _: () = assert!(BLOCK.is_multiple_of(milena_runtime::UNCACHED_BLOCK));
 pub const FIRST_GROUP: u64 = 2 * BLOCK;
 /// The length of an encoded [`GroupHead`].
 pub const GROUP_HEAD_LEN: usize = 36;
+/// The most bytes of a group or an entry, because their lengths have 32 bits.
+pub const GROUP_LEN_MAX: u64 = u32::MAX as u64;
 
 const HEADER_MAGIC: u32 = u32::from_be_bytes(*b"MJNL");
 const GROUP_MAGIC: u32 = u32::from_be_bytes(*b"MJGR");
@@ -210,8 +212,8 @@ impl GroupBuilder {
         group.put_i64(place.segment.get());
         group.put_u32(place.position);
         group.put_i64(place.end.get());
-        group.put_u16(dir.len() as u16);
-        group.put_u32(len as u32);
+        group.put_u16(u16::try_from(dir.len()).expect("a file name is short"));
+        group.put_u32(u32::try_from(len).expect("a larger commit syncs its segments"));
 
         group.put_slice(dir.as_bytes());
         for piece in pieces {
@@ -231,7 +233,7 @@ impl GroupBuilder {
 
     /// The blocks of the group, which must have an entry. The builder is empty afterwards.
     pub fn finish(&mut self, run: u64, sequence: u64, synced_below: u64) -> Bytes {
-        let len = self.group.len() as u32;
+        let len = u32::try_from(self.group.len()).expect("the ring has no room for a larger group");
         let mut head = &mut self.group[..GROUP_HEAD_LEN];
         head.put_u32(GROUP_MAGIC);
         head.put_u32(0);

@@ -11,7 +11,7 @@ use milena_runtime::{Disk, File, Runtime, Shared, Signal, io};
 use milena_types::Offset;
 
 use super::file::{JournalFile, StoredHeader, SyncTurn};
-use super::format::{BLOCK, Cursor, FIRST_GROUP, GroupBuilder};
+use super::format::{BLOCK, Cursor, FIRST_GROUP, GROUP_LEN_MAX, GroupBuilder};
 use super::recover::{Recovered, recover};
 use super::ring::Ring;
 use super::{lost, marker, units};
@@ -247,7 +247,7 @@ impl Journal {
 
     /// As [`JournalConfig::commit_bytes_max`].
     pub(crate) fn commit_bytes_max(&self) -> u64 {
-        self.0.config.commit_bytes_max
+        self.0.config.commit_bytes_max.min(GROUP_LEN_MAX)
     }
 
     /// The largest unit of padding.

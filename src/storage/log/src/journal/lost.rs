@@ -8,7 +8,7 @@ use milena_probe::reachable;
 use milena_runtime::{Disk, EntryKind, io};
 
 use super::file::JOURNAL;
-use super::marker::is_marker;
+use super::marker::{GUARD, is_marker};
 use crate::files::checkpoint::{read_bytes_up_to, replace};
 use crate::is_no_space;
 use crate::names::{is_deleted_dir, is_stray_dir};
@@ -90,11 +90,13 @@ pub(super) async fn forget_opened(disk: &Arc<dyn Disk>, lost: &BTreeSet<String>)
 
 async fn has_marker(disk: &Arc<dyn Disk>, dir: &str) -> io::Result<bool> {
     let files = disk.list(dir).await?;
-    Ok(files.iter().any(|file| is_marker(&file.name)))
+    Ok(files
+        .iter()
+        .any(|file| is_marker(&file.name) || file.name == GUARD))
 }
 
 /// Replaces the file, durably.
-async fn write(disk: &Arc<dyn Disk>, lost: &BTreeSet<String>) -> io::Result<()> {
+pub(super) async fn write(disk: &Arc<dyn Disk>, lost: &BTreeSet<String>) -> io::Result<()> {
     let text: String = lost.iter().flat_map(|name| [name, "\n"]).collect();
     replace(disk, LOST_LOGS, text.into_bytes()).await
 }

@@ -4,14 +4,24 @@
 //! The name ends with `.deleted` because Apache Kafka removes such files when it loads a log, before
 //! it changes anything else (`LogLoader.removeTempFilesAndCollectSwapFiles`). It starts with twenty
 //! digits because releases without a journal do the same, but only for the names of segments.
+//!
+//! Two more empty files come and go with the marker:
+//!
+//! - The *guard* keeps Kafka from loading the log. Before it removes any file, Kafka parses the name
+//!   of each `*.snapshot` as an offset. It ends with an error that quotes the guard's name.
+//! - The *witness* has the marker's number, and no other program removes it. A witness without its
+//!   marker shows that the log did not leave the journal by its own steps (`bypassed`).
 
 use std::sync::Arc;
 
 use milena_runtime::{Disk, Entry, Open, io};
 
-use crate::names::join;
+use crate::names::{join, segment_of};
 
 const SUFFIX: &str = ".journal.deleted";
+const WITNESS_SUFFIX: &str = ".journal";
+/// The name of the file that keeps Apache Kafka from loading a log that uses the journal.
+pub const GUARD: &str = "start-and-stop-milena-to-replay-its-journal.snapshot";
 /// Numbers start below this, so that they stay in the range of offsets.
 pub(super) const FIRST_NUMBER_LIMIT: u64 = 1 << 62;
 
@@ -25,16 +35,43 @@ pub(super) fn name(number: u64) -> String {
     format!("{number:020}{SUFFIX}")
 }
 
+/// The file name of the witness of the marker with this `number`.
+pub(super) fn witness_name(number: u64) -> String {
+    format!("{number:020}{WITNESS_SUFFIX}")
+}
+
+/// Whether `name` is the name of a marker, a witness or the guard.
+pub fn is_marker_file(name: &str) -> bool {
+    let is_witness = name.ends_with(WITNESS_SUFFIX) && segment_of(name).is_some();
+    is_marker(name) || is_witness || name == GUARD
+}
+
 /// Creates a marker for the log in `dir`. It is durable after the next sync of `dir`.
 pub(crate) async fn create(disk: &Arc<dyn Disk>, dir: &str, number: u64) -> io::Result<()> {
-    disk.open(&join(dir, &name(number)), Open::New).await?;
+    for file in [witness_name(number), GUARD.to_owned(), name(number)] {
+        if let Err(error) = disk.open(&join(dir, &file), Open::Write).await {
+            // A guard without a marker would outlast a clean stop.
+            remove_files(disk, dir, number).await?;
+            return Err(error);
+        }
+    }
     Ok(())
 }
 
 /// Removes a marker of the log in `dir`, durably. The log's segments must be synced.
 pub(crate) async fn remove(disk: &Arc<dyn Disk>, dir: &str, number: u64) -> io::Result<()> {
-    disk.remove(&join(dir, &name(number))).await?;
+    remove_files(disk, dir, number).await?;
     disk.sync_dir(dir).await
+}
+
+async fn remove_files(disk: &Arc<dyn Disk>, dir: &str, number: u64) -> io::Result<()> {
+    for file in [witness_name(number), GUARD.to_owned(), name(number)] {
+        match disk.remove(&join(dir, &file)).await {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+            removed => removed?,
+        }
+    }
+    Ok(())
 }
 
 /// Like [`remove`], for the markers among the `entries` of `dir` that an earlier writer has left.
@@ -44,7 +81,7 @@ pub(crate) async fn remove_all(
     entries: &[Entry],
 ) -> io::Result<()> {
     let mut is_changed = false;
-    for entry in entries.iter().filter(|entry| is_marker(&entry.name)) {
+    for entry in entries.iter().filter(|entry| is_marker_file(&entry.name)) {
         disk.remove(&join(dir, &entry.name)).await?;
         is_changed = true;
     }

@@ -22,10 +22,13 @@
 //! 5. **Two syncs of one file never overlap.** Linux reports a failed write-back only once for each
 //!    descriptor. One sync could take the error, and the other acknowledge the lost data.
 //! 6. **Only the active segment of a log with a marker is padded** (`write::padding`).
+//! 7. **No entry is dropped in silence.** Kafka refuses a log with a marker. If the marker is taken
+//!    away all the same, the records that the log lacks are reported and kept (`bypassed`).
 //!
 //! One case stays ambiguous, as in the log itself: if the newest groups are corrupted before they
 //! are replayed, they look like the torn end that a crash leaves.
 
+mod bypassed;
 mod file;
 pub mod format;
 mod handle;
@@ -39,4 +42,5 @@ mod upkeep;
 
 pub(crate) use handle::{BULK_FACTOR, Journaled};
 pub use handle::{Journal, JournalConfig};
-pub use {file::JOURNAL, lost::LOST_LOGS, marker::is_marker};
+pub use marker::{GUARD, is_marker, is_marker_file};
+pub use {file::JOURNAL, lost::LOST_LOGS};

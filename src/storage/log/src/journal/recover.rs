@@ -71,7 +71,11 @@ pub(super) async fn recover(
             run,
             next: stored.header.oldest,
         };
-        replay(disk, points, &mut groups).await?;
+        let cut_short = replay(disk, points, &mut groups).await?;
+        if !cut_short.is_empty() {
+            lost.extend(cut_short);
+            lost::write(disk, &lost).await?;
+        }
 
         if found_length < stored.header.length || groups.is_next_damaged().await? {
             reachable!("journal: a synced group was damaged");

@@ -9,10 +9,11 @@ use milena_probe::{reachable, sometimes};
 use milena_runtime::{Disk, File, Open, io};
 use milena_types::{Offset, TopicId};
 
+use super::bypassed::MissingBatches;
 use super::format::{BLOCK, Cursor, Entry, FIRST_GROUP, GROUP_HEAD_LEN, GroupHead, decode_group};
 use super::marker;
 use crate::files::partition_metadata;
-use crate::names::{SegmentFile, join, segment_file};
+use crate::names::{SegmentFile, base_of, join, segment_file};
 use crate::{LogError, RecoveryPoints};
 
 /// The size of the reads that search the whole file.
@@ -104,38 +105,50 @@ struct NamedLog {
     files: BTreeSet<String>,
     /// `None` if it is unknown. Then the log will not open, and the marker alone decides.
     topic_id: Option<TopicId>,
-    /// The segments that were written to, by base offset.
+    /// The segments that must be synced, by base offset.
     segments: BTreeMap<Offset, Arc<dyn File>>,
+    missing: MissingBatches,
 }
 
-/// Replays `groups` up to the first one that cannot be read. Durable when it returns.
+/// Replays `groups` up to the first one that cannot be read. Durable when it returns. Returns the logs
+/// that lack records, and that no other broker has served since.
 pub(super) async fn replay(
     disk: &Arc<dyn Disk>,
     points: &RecoveryPoints,
     groups: &mut Groups<'_>,
-) -> io::Result<()> {
+) -> io::Result<Vec<String>> {
     let mut logs: BTreeMap<String, NamedLog> = BTreeMap::new();
     let mut bytes = 0;
     while let Some(entries) = groups.next().await? {
         for entry in entries {
-            if entry.place.end <= points.get(&entry.dir) {
-                continue;
-            }
-
             if !logs.contains_key(&entry.dir) {
                 logs.insert(entry.dir.clone(), NamedLog::read(disk, &entry.dir).await?);
             }
             let log = logs.get_mut(&entry.dir).expect("it was just inserted");
-            bytes += log.apply(disk, entry).await?;
+
+            // The recovery point of a bypassed log may cover other records with the same offsets.
+            if log.was_bypassed(&entry) {
+                log.look_for(disk, &entry).await?;
+            } else if entry.place.end > points.get(&entry.dir) {
+                bytes += log.apply(disk, entry).await?;
+            }
         }
     }
 
-    let segments: Vec<Arc<dyn File>> = logs
-        .into_values()
-        .flat_map(|log| log.segments.into_values())
-        .collect();
+    let mut segments = Vec::new();
+    let mut cut_short = Vec::new();
+    for (dir, log) in logs {
+        segments.extend(log.segments.into_values());
+
+        // Without the guard, Kafka has run on this log, and the replicas have agreed on their records
+        // since. With the guard, only the marker is gone, and this replica must not lead the others.
+        let lacks_records = log.missing.keep(disk, &dir, groups.run).await?;
+        if lacks_records && log.files.contains(marker::GUARD) {
+            cut_short.push(dir);
+        }
+    }
     if segments.is_empty() {
-        return Ok(());
+        return Ok(cut_short);
     }
 
     reachable!("journal: entries were replayed");
@@ -149,7 +162,7 @@ pub(super) async fn replay(
         bytes,
         "replayed the journal"
     );
-    Ok(())
+    Ok(cut_short)
 }
 
 impl NamedLog {
@@ -173,7 +186,35 @@ impl NamedLog {
             files: entries.into_iter().map(|entry| entry.name).collect(),
             topic_id,
             segments: BTreeMap::new(),
+            missing: MissingBatches::default(),
         })
+    }
+
+    /// Whether the marker of `entry` is gone, and its witness is not.
+    fn was_bypassed(&self, entry: &Entry) -> bool {
+        let number = entry.place.marker;
+        !self.files.contains(&marker::name(number))
+            && self.files.contains(&marker::witness_name(number))
+    }
+
+    /// Notes the batches of `entry` that the log lacks, unless retention has deleted their segment.
+    async fn look_for(&mut self, disk: &Arc<dyn Disk>, entry: &Entry) -> io::Result<()> {
+        let first_segment = self
+            .files
+            .iter()
+            .find_map(|name| base_of(name, SegmentFile::Log));
+        if first_segment.is_some_and(|first| first >= entry.place.end) {
+            return Ok(());
+        }
+
+        // The batches that are there may only be cached, so the segment is synced too.
+        let base = entry.place.segment;
+        let name = segment_file(base, SegmentFile::Log);
+        if self.files.contains(&name) && !self.segments.contains_key(&base) {
+            let file = disk.open(&join(&entry.dir, &name), Open::Write).await?;
+            self.segments.insert(base, file);
+        }
+        self.missing.compare(entry, self.segments.get(&base)).await
     }
 
     /// Writes the bytes of `entry` to their place, if they still belong there. Returns how many.

@@ -2,7 +2,7 @@
 
 use milena_probe::always;
 
-use super::format::{Cursor, FIRST_GROUP};
+use super::format::{Cursor, FIRST_GROUP, GROUP_LEN_MAX};
 
 /// The groups from `oldest` up to `next` are in use. They may wrap around once. The two positions
 /// are equal only if there is no group.
@@ -35,6 +35,10 @@ impl Ring {
 
     /// The position for a group of `len` bytes; `None` if there is no room.
     pub fn position_for(&self, len: u64) -> Option<u64> {
+        if len > GROUP_LEN_MAX {
+            return None;
+        }
+
         let next = self.next.position;
         let oldest = self.oldest.position;
         if next < oldest {
@@ -84,6 +88,13 @@ mod tests {
 
     use super::super::format::BLOCK;
     use super::*;
+
+    #[test]
+    fn a_group_whose_length_needs_more_than_32_bits_finds_no_room() {
+        let ring = Ring::new(16 << 30);
+        assert_eq!(ring.position_for((4 << 30) - BLOCK), Some(FIRST_GROUP));
+        assert_eq!(ring.position_for(4 << 30), None);
+    }
 
     proptest! {
         #[test]

@@ -9,18 +9,18 @@
 use std::sync::Arc;
 
 use milena_probe::{always, reachable};
-use milena_runtime::{Disk, Entry, EntryKind};
+use milena_runtime::{Disk, Entry, EntryKind, io};
 use milena_types::{Offset, TopicId, TopicName, Uuid};
 
 use super::create::{holds_bytes, is_of_creation};
 use crate::directory::deletion_queue::Deletion;
 use crate::error::failed;
 use crate::files::partition_metadata;
-use crate::journal::{JOURNAL, LOST_LOGS};
+use crate::journal::{GUARD, JOURNAL, LOST_LOGS};
 use crate::names::{
     CLEANER_OFFSETS, DELETED_DIR_SUFFIX, HIGH_WATERMARKS, LOG_STARTS, META_PROPERTIES,
-    RECOVERY_POINTS, STRAY_DIR_SUFFIX, is_deleted_dir, is_future_dir, is_stray_dir, last_name_of,
-    parent,
+    RECOVERY_POINTS, STRAY_DIR_SUFFIX, is_deleted_dir, is_future_dir, is_stray_dir, join,
+    last_name_of, parent,
 };
 use crate::open::unexpected_files::is_known;
 use crate::{Log, LogError, RESERVE, RecoveryPoints, UNREADABLE};
@@ -120,6 +120,12 @@ async fn rename_and_forget(
     unique: Uuid,
     suffix: &'static str,
 ) -> Result<String, LogError> {
+    // Kafka also loads deleted and stray logs, and no later start would remove their guard.
+    match disk.remove(&join(dir, GUARD)).await {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+        removed => removed.map_err(failed(dir, "removing its guard failed"))?,
+    }
+
     let last_name = last_name_of(dir, unique, suffix);
     disk.rename(dir, &last_name)
         .await

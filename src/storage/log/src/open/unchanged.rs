@@ -8,7 +8,7 @@ use milena_types::Offset;
 
 use super::rebuild::Findings;
 use super::recovery::Plan;
-use crate::journal::is_marker;
+use crate::journal::marker::is_marker_file;
 use crate::log::FileState;
 use crate::names::{LEADER_EPOCH_CHECKPOINT, SegmentFile, TRUNCATING, base_of};
 use crate::open::Opener;
@@ -29,7 +29,7 @@ impl Opener<'_> {
         let is_truncating = entries.iter().any(|entry| entry.name == TRUNCATING);
 
         // The marker for the journal is removed at the opening, which needs synced segments.
-        let was_in_journal = entries.iter().any(|entry| is_marker(&entry.name));
+        let was_in_journal = entries.iter().any(|entry| is_marker_file(&entry.name));
 
         // The name of a new segment is synced only with its first records.
         let is_just_rolled = active.len == 0 && active.base > Offset::ZERO;
