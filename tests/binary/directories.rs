@@ -386,7 +386,7 @@ fn an_unusable_directory_is_skipped_and_used_again_when_it_is_back() {
 }
 
 #[test]
-fn two_copies_of_a_partition_are_left_for_the_operator() {
+fn a_second_copy_of_a_partition_is_set_aside_only_if_it_has_nothing_new() {
     let one = Scratch::new("dirs-right");
     let two = Scratch::new("dirs-copied");
     let folders = [one.path(), two.path()];
@@ -409,6 +409,19 @@ fn two_copies_of_a_partition_are_left_for_the_operator() {
     }
 
     let server = start(&folders);
+    produce(&server, held, "second");
+    assert_eq!(consume(&server, held), "first\nsecond\n");
+    assert!(server.stop().success());
+
+    // Now the older copy takes the place that the metadata names.
+    let entries = fs::read_dir(two.path()).expect("the folder can be listed");
+    let mut paths = entries.map(|entry| entry.expect("an entry can be read").path());
+    let older = paths.find(|path| path.to_string_lossy().ends_with("-stray"));
+    let named = one.path().join(&name);
+    fs::rename(&named, &copy).expect("a folder can be moved");
+    fs::rename(older.expect("the copy is kept"), &named).expect("a folder can be moved");
+
+    let server = start(&folders);
     assert!(is_refused(&server, held, "where?"));
     server.terminate();
     let (_, said) = server.ended();
@@ -416,10 +429,9 @@ fn two_copies_of_a_partition_are_left_for_the_operator() {
     let second = two.path().display();
     let both = format!("it is in `{first}` and in `{second}`: move the wrong one away");
     assert!(said.contains(&both), "{said}");
-    fs::remove_dir_all(&copy).expect("a folder can be removed");
+    fs::remove_dir_all(&named).expect("a folder can be removed");
 
     let server = start(&folders);
-    produce(&server, held, "second");
     assert_eq!(consume(&server, held), "first\nsecond\n");
     assert!(server.stop().success());
 }

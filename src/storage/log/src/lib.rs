@@ -55,7 +55,8 @@
 //!   [`RecoveryReport::intact_beyond_cut`] and logged. Segments that a crash cannot leave there are
 //!   set aside instead of deleted: those after the end of a cleanly closed log, those that start
 //!   below the log's end, and those of an unknown version. Everything that was synced before the
-//!   crash is complete, so it is before the truncation.
+//!   crash is complete, so it is before the truncation. In a log that was closed cleanly or has no
+//!   recovery point, the truncated bytes are set aside too.
 //! - The data that is kept above the recovery point is written again in place and synced before
 //!   `open_with` returns. After a failed fsync, pages can be readable and count as clean although
 //!   they are not on the disk, and a plain fsync by the next process would not write them. Such

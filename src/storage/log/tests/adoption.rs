@@ -19,7 +19,7 @@ const PER_SEGMENT: u64 = 3 * 4096;
 /// The bytes of small files and of the index of the active segment.
 const CONSTANT: u64 = 16 << 10;
 
-fn open(disk: &CrashDisk, is_clean: bool) -> Result<(Log, RecoveryReport), LogError> {
+pub fn open(disk: &CrashDisk, is_clean: bool) -> Result<(Log, RecoveryReport), LogError> {
     let mounted = disk.mount();
     block_on(async {
         let points = RecoveryPoints::load(&runtime(), &mounted).await?;
@@ -308,7 +308,7 @@ fn derived(entries: &[Entry]) -> (Vec<(i64, i64)>, Vec<AbortedTxn>) {
     (open, aborted)
 }
 
-fn transactional(id: i64, sequence: i32, count: usize) -> Batch {
+pub fn transactional(id: i64, sequence: i32, count: usize) -> Batch {
     let producer = (ProducerId(id), ProducerEpoch(0), Sequence(sequence));
     let mut builder = BatchBuilder::new(Compression::None)
         .producer(producer.0, producer.1, producer.2)
@@ -319,7 +319,7 @@ fn transactional(id: i64, sequence: i32, count: usize) -> Batch {
     Batch::parse(builder.build(Offset::ZERO)).unwrap()
 }
 
-fn marker(id: i64, committed: bool) -> Batch {
+pub fn marker(id: i64, committed: bool) -> Batch {
     let marker = EndMarker {
         committed,
         coordinator_epoch: 3,

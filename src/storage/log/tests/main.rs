@@ -19,6 +19,7 @@ mod producer_snapshots;
 mod recovery;
 mod reserve;
 mod scrub;
+mod side_files;
 mod support;
 mod swap_names;
 mod tiered;

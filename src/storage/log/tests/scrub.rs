@@ -33,7 +33,7 @@ fn log(disk: &CrashDisk) -> Log {
     log
 }
 
-fn scrub(log: &Log, base: i64) -> Scrubbed {
+pub fn scrub(log: &Log, base: i64) -> Scrubbed {
     let runtime = runtime();
     let throttle = Throttle::new(&runtime, 0.0);
     let context = TaskContext {

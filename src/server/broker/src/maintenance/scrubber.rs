@@ -1,6 +1,5 @@
 //! Reads all segments again and again at a limited rate, to find corrupted records while other
-//! replicas still have them. It writes no files, and locks a partition's writer only to note its
-//! findings.
+//! replicas still have them. It locks a partition's writer only to apply its findings.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,6 +7,7 @@ use std::time::Duration;
 use milena_config::ScrubberConfig;
 use milena_log::clean::{TaskContext, Throttle};
 use milena_log::scrub::{Next, Rounds, Target};
+use milena_log::{LogError, is_no_space};
 use milena_probe::sometimes;
 use milena_runtime::{Lane, Runtime};
 use milena_types::DirectoryId;
@@ -148,6 +148,14 @@ impl Scrubber {
 
         let mut writer = partition.writer.lock().await;
         if let Some(log) = writer.as_mut() {
+            match log.repair_transaction_index(&scrubbed).await {
+                Ok(()) => {}
+                Err(LogError::Io { error, .. }) if is_no_space(&error) => {
+                    tracing::warn!(partition = %partition.name, "no space for a new transaction index");
+                }
+                Err(error) => partition.directory().fail(&error.to_string()),
+            }
+
             let found = log.apply_scrub(scrubbed);
             sometimes!("scrubbing found damage before any reader", found > 0);
             partition.state.with(|state| state.show(log.view())).await;

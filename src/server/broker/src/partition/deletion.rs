@@ -110,6 +110,9 @@ impl Partition {
             LogError::Io { .. } | LogError::Fenced { .. } => {
                 self.directory().fail(&format!("{}: {error}", self.name));
             }
+            LogError::ReadFailed { .. } => {
+                tracing::warn!(%error, "nothing deleted; trying again later")
+            }
             _ => {}
         }
 

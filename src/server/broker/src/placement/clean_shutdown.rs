@@ -26,6 +26,9 @@ pub(crate) async fn take_all(directories: &LogDirectories) -> Option<BrokerEpoch
         let taken = take(directory.disk()).await;
         if let Ok(Some(_)) = taken {
             directory.points().trust_clean_shutdown();
+            directory
+                .points()
+                .rebuild_if_lost(directory.high_watermarks());
         }
 
         match taken {

@@ -19,6 +19,7 @@ use crate::partition::settings::BrokerSettings;
 use crate::partition::{Partition, PartitionServices};
 use crate::placement::log_placement::{PlacementError, ReplicaMetadata, place};
 use crate::placement::log_removal::LogRemoval;
+use crate::placement::second_copies::supersedes_all;
 use crate::recorder::Recorder;
 use crate::snapshot::Hosted;
 
@@ -259,7 +260,21 @@ impl LogOpening {
 
         let online = self.directories.online_ids();
         let is_any_offline = self.directories.is_any_offline();
-        let placed = place(&found, wanted.replica, &online, is_any_offline).map_err(|error| {
+        let mut placed = place(&found, wanted.replica, &online, is_any_offline);
+        if let Err(PlacementError::TwoCopies(..)) = placed
+            && let Some(named) = wanted.replica.assigned.filter(|id| found.contains(id))
+        {
+            let others: Vec<&LogDirectory> = found
+                .iter()
+                .filter(|id| **id != named)
+                .map(|id| by_id(*id))
+                .collect();
+            if supersedes_all(by_id(named), &others, &dir).await? {
+                placed = Ok(Some(named));
+            }
+        }
+
+        let placed = placed.map_err(|error| {
             OutOfService::permanent(explain(error, |id| by_id(id).disk().path()))
         })?;
         for other in found.into_iter().filter(|id| Some(*id) != placed) {

@@ -10,4 +10,5 @@ pub(crate) mod log_placement;
 pub(crate) mod log_removal;
 pub(crate) mod reopen_schedule;
 pub(crate) mod replica_moves;
+mod second_copies;
 pub(crate) mod stray_logs;

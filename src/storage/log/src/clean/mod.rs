@@ -21,7 +21,7 @@ mod range;
 pub(crate) mod resume;
 mod swap;
 mod throttle;
-mod transactions;
+pub(crate) mod transactions;
 
 pub use cleaning::{Cleaning, KeyMemory, TaskContext};
 pub use error::CleanError;

@@ -51,6 +51,22 @@ pub struct Survey {
 }
 
 impl Survey {
+    /// A survey that begins where the transactions `open` have begun already.
+    pub fn within(open: &BTreeMap<Offset, ProducerId>) -> Survey {
+        Survey {
+            open: open
+                .iter()
+                .map(|(first, producer)| (*producer, *first))
+                .collect(),
+            aborted: Vec::new(),
+        }
+    }
+
+    /// The aborted transactions so far, in the order of their markers.
+    pub fn aborted(&self) -> &[AbortedTxn] {
+        &self.aborted
+    }
+
     /// Adds the next data batch.
     pub fn data(&mut self, header: &BatchHeader) {
         if header.attributes.is_transactional() {

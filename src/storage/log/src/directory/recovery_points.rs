@@ -36,6 +36,8 @@ struct Parts {
     cleaned: OffsetCheckpoint,
     deletion_queue: DeletionQueue,
     reserve: Reserve,
+    /// Whether the file was missing or unreadable at the start.
+    was_lost: bool,
 }
 
 #[derive(Default)]
@@ -80,7 +82,9 @@ impl RecoveryPoints {
     /// Reads `recovery-point-offset-checkpoint`. If the file is missing or invalid, all recovery
     /// points are 0, as in Kafka. Fails if the disk does.
     pub async fn load(rt: &Runtime, disk: &Arc<dyn Disk>) -> Result<RecoveryPoints, LogError> {
-        let decoded = match read_text(disk, RECOVERY_POINTS).await {
+        let text = read_text(disk, RECOVERY_POINTS).await;
+        let is_missing = matches!(text, Ok(None));
+        let decoded = match text {
             Ok(None) => Ok(BTreeMap::new()),
             Ok(Some(text)) => decode_offsets(&text).map_err(|bad| bad.to_string()),
             Err(error) if error.kind() == io::ErrorKind::InvalidData => Err(error.to_string()),
@@ -91,6 +95,7 @@ impl RecoveryPoints {
             }
         };
 
+        let was_lost = is_missing || decoded.is_err();
         let written = match decoded {
             Ok(written) => written,
             Err(reason) => {
@@ -127,6 +132,7 @@ impl RecoveryPoints {
             cleaned: OffsetCheckpoint::load(rt, disk, CLEANER_OFFSETS, NOTHING_IS_CLEAN).await?,
             deletion_queue: DeletionQueue::new(rt, disk),
             reserve: Reserve::new(rt, disk),
+            was_lost,
         })))
     }
 
@@ -155,6 +161,25 @@ impl RecoveryPoints {
     /// first time ends at its recovery point, and its derived files are complete.
     pub fn trust_clean_shutdown(&self) {
         self.enter(|state| state.was_clean = true);
+    }
+
+    /// Replaces a lost file after a clean shutdown, which has synced each log at least up to its high
+    /// watermark. Without a recovery point, one damaged batch would look like the end of its log.
+    pub fn rebuild_if_lost(&self, high_watermarks: &OffsetCheckpoint) {
+        if !self.0.was_lost {
+            return;
+        }
+
+        let synced = high_watermarks.all();
+        self.enter(|state| {
+            always!(
+                state.was_clean,
+                "only a clean shutdown syncs all committed records"
+            );
+            for (dir, offset) in &synced {
+                state.raise(dir, *offset);
+            }
+        });
     }
 
     /// Whether the log in `dir` was closed cleanly and has not been opened since. True only once,

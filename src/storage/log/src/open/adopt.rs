@@ -2,12 +2,13 @@
 //! their index files and reads the last batch headers. The rest is not read. Damage there is found
 //! by readers and by the scrubber. An inner `Err` is the reason why a segment must be read instead.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use milena_batch::{BatchHeader, MAGIC};
 use milena_probe::{always, reachable};
 use milena_runtime::{File, Open, io};
-use milena_types::Offset;
+use milena_types::{Offset, Timestamp};
 
 use crate::ReadError;
 use crate::epochs::LeaderEpochs;
@@ -22,6 +23,9 @@ use crate::segment::{Segment, SegmentIndex};
 /// entry. A larger `index.interval.bytes` replaces this limit. A smaller one does not, because it
 /// may have been different when the index was written.
 const UNINDEXED_MAX: u64 = 64 << 10;
+/// So many entries of a transaction index are compared with their markers, which takes a few reads
+/// each. After them, only the first entry of each producer is. The scrubber compares all.
+const MARKERS_CHECKED: usize = 64;
 
 /// The result of adopting something, or the reason why that is not possible.
 pub(crate) type Adopted<T> = io::Result<Result<T, String>>;
@@ -98,7 +102,7 @@ impl Opener<'_> {
         let mut first_timestamp = None;
         if segment.size > 0 {
             let first = adopted!(to_adopted(Walk::new(&segment, 0).header(base).await)?);
-            adopted!(check_epoch(epochs, &first));
+            adopted!(check_epoch(epochs, self.start, &first));
             first_timestamp = Some(first.max_timestamp);
         }
         let files = IndexFiles::adopt(base, offsets, times, first_timestamp).await?;
@@ -112,6 +116,7 @@ impl Opener<'_> {
             )));
         }
 
+        adopted!(to_adopted(check_markers(&segment).await)?);
         Ok(Ok(segment))
     }
 
@@ -175,7 +180,8 @@ impl Opener<'_> {
         while walk.position < u64::from(segment.size) {
             let is_first = walk.position == u64::from(start);
             let header: BatchHeader = adopted!(to_adopted(walk.header(end).await)?);
-            adopted!(check_epoch(epochs, &header));
+            adopted!(check_epoch(epochs, self.start, &header));
+            adopted!(check_timestamp(segment, &header));
 
             // the header of a wrapper of format v0 or v1 has only the last offset
             let may_skip = self.config.compacted || header.magic != MAGIC;
@@ -204,10 +210,17 @@ impl Opener<'_> {
     }
 }
 
-/// Checks that a batch has the leader epoch that is known for its offset, if there is one.
-fn check_epoch(epochs: &LeaderEpochs, header: &BatchHeader) -> Result<(), String> {
+/// Checks that a batch has the leader epoch that is known for its offset. Only the epochs below the
+/// log's `start` may be unknown: a replica that lacks an epoch truncates at the wrong offset.
+fn check_epoch(epochs: &LeaderEpochs, start: Offset, header: &BatchHeader) -> Result<(), String> {
     let offset = header.base_offset;
     let epoch = header.partition_leader_epoch;
+    if epoch.get() >= 0 && offset >= start && epochs.epoch_at(offset).is_none() {
+        return Err(format!(
+            "the checkpoint has no leader epoch for offset {offset}"
+        ));
+    }
+
     if let Some(known) = epochs.epoch_at(offset)
         && epoch.get() >= 0
         && known != epoch
@@ -218,6 +231,46 @@ fn check_epoch(epochs: &LeaderEpochs, header: &BatchHeader) -> Result<(), String
         ));
     }
 
+    Ok(())
+}
+
+/// Checks that a batch is not newer than the time index says. Retention would delete it too early.
+fn check_timestamp(segment: &Segment, header: &BatchHeader) -> Result<(), String> {
+    let indexed = segment
+        .max_timestamp()
+        .map_or(Timestamp::NONE, |(newest, _)| newest);
+    let found = header.max_timestamp;
+    if found > indexed {
+        return Err(format!(
+            "the time index ends at {indexed}, but a batch has the timestamp {found}"
+        ));
+    }
+    Ok(())
+}
+
+/// Checks that entries of the transaction index name markers of their producers.
+async fn check_markers(segment: &Segment) -> Result<(), ReadError> {
+    let mut producers = BTreeSet::new();
+    for (number, aborted) in segment.aborted_transactions().await?.iter().enumerate() {
+        let producer = aborted.producer_id;
+        let is_new_producer = producers.insert(producer);
+        if number >= MARKERS_CHECKED && !is_new_producer {
+            continue;
+        }
+
+        let offset = aborted.last_offset;
+        let indexed = segment.entry_for(offset).await?;
+        let mut walk = Walk::new(segment, indexed.map_or(0, |entry| entry.position));
+        let (_, header) = walk
+            .find(offset, |header| header.last_offset() >= offset)
+            .await?;
+
+        let is_marker = header.base_offset == offset && header.attributes.is_control();
+        if !is_marker || header.producer_id != producer {
+            let reason = format!("the transaction index expects a marker of producer {producer}");
+            return Err(ReadError::Corrupt { offset, reason });
+        }
+    }
     Ok(())
 }
 

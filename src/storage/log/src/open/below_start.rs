@@ -56,6 +56,14 @@ impl Opener<'_> {
         Ok((found, below.to_vec()))
     }
 
+    /// Whether the leader epochs of a cleanly closed log begin below its start offset. Closing makes
+    /// the two agree, so the start offset may be damaged, or belong to an earlier log of this name.
+    pub fn is_start_in_doubt(&self, found: &Findings) -> bool {
+        let stored = found.stored_epochs.as_ref();
+        let first = stored.and_then(|epochs| epochs.entries().first());
+        first.is_some_and(|first| first.start < self.start)
+    }
+
     /// Removes the segments at `gone`, which are completely below the log start offset. `first` is
     /// the first segment that stays.
     pub async fn remove_below(&self, gone: &[Offset], first: Offset) -> io::Result<()> {

@@ -198,6 +198,7 @@ impl Log {
             config,
             now,
             how: Open::Write,
+            start,
             recovery_point,
             no_loss_below,
             cleaned_to,
@@ -228,7 +229,10 @@ impl Log {
             let kept = opener.keep_files(&mut found, entries, is_clean).await;
             kept.map_err(io("removing old snapshots failed"))?
         } else {
-            match opener.apply_plan(&mut found, &plan, start, &below).await? {
+            match opener
+                .apply_plan(&mut found, &plan, is_clean, &below)
+                .await?
+            {
                 Some(bytes) => bytes_rewritten = bytes,
                 None => return Ok(None),
             }
@@ -301,6 +305,7 @@ impl Log {
             config,
             now: Timestamp::NONE,
             how: Open::Read,
+            start: Offset::ZERO,
             recovery_point: Offset::ZERO,
             no_loss_below: Offset::ZERO,
             cleaned_to: Offset::ZERO,
@@ -406,6 +411,8 @@ pub(crate) struct Opener<'a> {
     pub now: Timestamp,
     /// How segments are opened: `Open::Read` if the log is only inspected.
     pub how: Open,
+    /// The stored start offset; 0 if the log has none.
+    pub start: Offset,
     pub recovery_point: Offset,
     /// Missing offsets between segments below this offset were removed by the cleaner, not lost in
     /// a crash.
@@ -474,13 +481,19 @@ impl Opener<'_> {
         &self,
         found: &mut Findings,
         plan: &Plan,
-        start: Offset,
+        is_clean: bool,
         below: &[Offset],
     ) -> Result<Option<u64>, LogError> {
         let io = |what| failed(self.dir, what);
 
         // first, because on a full disk nothing else may succeed
-        if start <= plan.end {
+        if is_clean && self.is_start_in_doubt(found) {
+            for base in below {
+                self.set_aside(*base, "it is below a log start offset that may be wrong")
+                    .await
+                    .map_err(io("setting a segment aside failed"))?;
+            }
+        } else if self.start <= plan.end {
             let first = found
                 .segments
                 .first()

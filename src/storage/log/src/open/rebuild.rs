@@ -11,7 +11,7 @@ use milena_types::Offset;
 
 use super::recovery::{Cut, Fault, ScannedSegment, UnscannedSegment, trusted_segments};
 use super::reindex::Kept;
-use super::unexpected_files::set_aside;
+use super::unexpected_files::{copy_aside, set_aside};
 use crate::damage::Damaged;
 use crate::epochs::LeaderEpochs;
 use crate::files::checkpoint::read_text;
@@ -568,6 +568,17 @@ impl Opener<'_> {
         reason = %cut.reason,
         "truncated the incomplete end of the log"
             );
+
+        if !cut.is_torn
+            && let Some(name) = copy_aside(self.disk, self.dir, last).await?
+        {
+            tracing::warn!(
+                log = self.dir,
+                name,
+                "no recovery point shows that the truncated bytes were never synced, so they are \
+                 kept; remove the file when it is not needed"
+            );
+        }
 
         for base in cut.remove.iter().rev() {
             if cut.aside.contains(base) {

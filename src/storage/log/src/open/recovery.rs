@@ -56,6 +56,9 @@ pub struct Cut {
     pub remove: Vec<Offset>,
     /// Those that a crash does not explain. Their data is set aside.
     pub aside: Vec<Offset>,
+    /// Whether the end is torn above a known recovery point. Otherwise it may be damage in synced
+    /// records, and the truncated bytes are set aside too.
+    pub is_torn: bool,
     /// The reason.
     pub reason: String,
 }
@@ -143,6 +146,7 @@ pub fn plan(
         len: last.good_len,
         remove,
         aside,
+        is_torn,
         reason,
     });
     Ok(Plan {

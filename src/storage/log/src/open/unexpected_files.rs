@@ -8,12 +8,14 @@ use milena_runtime::{Disk, Entry, EntryKind, Open, io};
 use milena_types::Offset;
 
 use crate::clean::{CLEANED, SWAP};
-use crate::journal::is_marker;
+use crate::journal::marker::is_marker_file;
 use crate::names::{
     ASIDE_SUFFIX, DELETED_SUFFIX, LEADER_EPOCH_CHECKPOINT, PARTITION_METADATA, REMOTE_PART,
     REMOTE_PART_NEXT, SegmentFile, TRUNCATING, is_aside, join, segment_file, segment_of,
 };
+use crate::segment::Segment;
 use crate::segment::remove::remove_segment;
+use crate::segment::scan::CHUNK;
 
 /// The maximum number of set-aside segments with the same base offset. A directory with more needs
 /// an operator.
@@ -36,20 +38,63 @@ pub(crate) async fn set_aside(
         return Ok(None);
     }
 
-    let entries = disk.list(dir).await?;
-    let free_name = (1..=ASIDE_MAX)
-        .map(|number| aside_name(&file, number))
-        .find(|name| !entries.iter().any(|entry| entry.name == *name));
-    let Some(name) = free_name else {
-        return Err(io::Error::other(format!(
-            "{ASIDE_MAX} set-aside copies of segment `{file}` exist: remove some"
-        )));
-    };
-
+    let name = free_name(disk, dir, &file).await?;
     disk.rename(&path, &join(dir, &name)).await?;
     reachable!("log: a segment was kept aside");
     remove_segment(disk, dir, base).await?;
     Ok(Some(name))
+}
+
+/// Copies the bytes after the batches of `segment` to a new file, and returns its name. `None` if
+/// they are all zeroes. The name is durable with the directory's next sync.
+pub(crate) async fn copy_aside(
+    disk: &Arc<dyn Disk>,
+    dir: &str,
+    segment: &Segment,
+) -> io::Result<Option<String>> {
+    let from = u64::from(segment.size);
+    let to = segment.file.len().await?;
+    let original = segment_file(segment.end, SegmentFile::Log);
+    // Each attempt uses the same file, so that failed ones do not fill the disk.
+    let temporary = join(dir, &format!("{original}.tmp"));
+
+    let mut copy = None;
+    for position in (from..to).step_by(CHUNK) {
+        let mut chunk = vec![0; (to - position).min(CHUNK as u64) as usize];
+        let len = segment.file.read_up_to_at(position, &mut chunk).await?;
+        chunk.truncate(len);
+        if chunk.iter().all(|byte| *byte == 0) {
+            continue;
+        }
+
+        let file = match copy {
+            Some(file) => file,
+            None => disk.open(&temporary, Open::Write).await?,
+        };
+        file.write_at(position - from, &[chunk.into()]).await?;
+        copy = Some(file);
+    }
+    let Some(copy) = copy else {
+        return Ok(None);
+    };
+
+    disk.sync(&copy).await?;
+    let name = free_name(disk, dir, &original).await?;
+    disk.rename(&temporary, &join(dir, &name)).await?;
+    Ok(Some(name))
+}
+
+/// An unused name under which the segment `file` can be set aside.
+async fn free_name(disk: &Arc<dyn Disk>, dir: &str, file: &str) -> io::Result<String> {
+    let entries = disk.list(dir).await?;
+    let free = (1..=ASIDE_MAX)
+        .map(|number| aside_name(file, number))
+        .find(|name| !entries.iter().any(|entry| entry.name == *name));
+    free.ok_or_else(|| {
+        io::Error::other(format!(
+            "{ASIDE_MAX} set-aside copies of segment `{file}` exist: remove some"
+        ))
+    })
 }
 
 fn aside_name(file: &str, number: usize) -> String {
@@ -91,7 +136,7 @@ pub(crate) fn is_known(name: &str) -> bool {
     {
         return true;
     }
-    if is_marker(name) || [REMOTE_PART, REMOTE_PART_NEXT].contains(&whole) {
+    if is_marker_file(name) || [REMOTE_PART, REMOTE_PART_NEXT].contains(&whole) {
         return true;
     }
 

@@ -4,8 +4,9 @@
 //!
 //! The order of segments (`rounds`) and the check of index entries (`entries`) are pure. `segment`
 //! reads one segment without blocking the log's writer. The writer marks the damage
-//! ([`Log::apply_scrub`]). Files are never changed.
+//! ([`Log::apply_scrub`]). The only file that is ever changed is a wrong transaction index (`aborts`).
 
+mod aborts;
 mod entries;
 mod rounds;
 mod segment;
@@ -18,8 +19,11 @@ use milena_types::Offset;
 pub use rounds::{Next, Rounds, Target};
 pub use segment::{Damage, Scrub, Scrubbed};
 
-use crate::Log;
+use crate::error::failed;
+use crate::names::{SegmentFile, join, segment_file};
+use crate::segment::txn_index::TxnIndex;
 use crate::segment::{Segment, SegmentIndex};
+use crate::{Log, LogError};
 
 impl Log {
     /// The base offsets of all segments with data, the active one last.
@@ -100,6 +104,54 @@ impl Log {
 
         self.check_invariants();
         newly_damaged
+    }
+
+    /// Replaces the transaction index of the scrubbed segment, durably, if it is wrong. Otherwise
+    /// consumers would see aborted records. Like [`Log::apply_scrub`], it ignores outdated results.
+    pub async fn repair_transaction_index(&mut self, scrubbed: &Scrubbed) -> Result<(), LogError> {
+        let Some(mut entries) = scrubbed.right_aborted.clone() else {
+            return Ok(());
+        };
+        self.check_not_fenced()?;
+
+        let rolled_index = self.rolled_index_of(scrubbed.base);
+        let segment = rolled_index.map_or(&self.active, |index| &*self.rolled[index]);
+        if self.cuts != scrubbed.cuts || !Arc::ptr_eq(&segment.file, &scrubbed.file) {
+            return Ok(());
+        }
+
+        // Transactions may have been aborted since the scrub began.
+        if let Some(index) = &segment.aborted {
+            for number in scrubbed.aborted_len..index.len() {
+                let entry = index.get(number).await;
+                entries.extend(
+                    entry.map_err(failed(&self.dir, "reading a transaction index failed"))?,
+                );
+            }
+        }
+
+        tracing::error!(
+            log = %self.dir,
+            segment = %scrubbed.base,
+            "the transaction index does not match the batches, and is built again; consumers with \
+             read_committed may have got wrong records"
+        );
+        let dir = self.dir.clone();
+        let io = || failed(&dir, "replacing a transaction index failed");
+        let path = join(&dir, &segment_file(scrubbed.base, SegmentFile::TxnIndex));
+        let temporary = format!("{path}.tmp");
+        let index = TxnIndex::write_as(&self.disk, &temporary, &entries)
+            .await
+            .map_err(io())?;
+        self.disk.sync(&index.handle()).await.map_err(io())?;
+        self.disk.rename(&temporary, &path).await.map_err(io())?;
+
+        let segment = match rolled_index {
+            Some(number) => Arc::make_mut(&mut Arc::make_mut(&mut self.rolled)[number]),
+            None => &mut self.active,
+        };
+        segment.aborted = Some(index);
+        self.disk.sync_dir(&dir).await.map_err(io())
     }
 
     fn rolled_index_of(&self, base: Offset) -> Option<usize> {

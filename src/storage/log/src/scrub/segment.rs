@@ -6,21 +6,25 @@
 //! ends according to its header, or where an index entry points. Everything before that is marked
 //! as damaged.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
 use milena_batch::{BatchHeader, MAGIC};
 use milena_probe::{always, sometimes};
-use milena_runtime::{File, io};
-use milena_types::Offset;
+use milena_runtime::{Disk, File, io};
+use milena_types::{Offset, Timestamp};
 
+use super::aborts::Aborts;
 use super::entries::Entries;
 use crate::clean::TaskContext;
+use crate::producers::Producers;
 use crate::read::chain::{Chain, Link};
 use crate::segment::index::{BatchShape, IndexBuilder, OffsetEntry, TimeEntry};
 use crate::segment::scan::{CHUNK, Scan, Step};
+use crate::segment::txn_index::{AbortedTxn, TxnIndex};
 use crate::segment::{Segment, SegmentIndex};
-use crate::{Log, LogView};
+use crate::{Log, LogView, ReadError, stored_snapshot};
 
 /// How many positions are tried to find a batch after damage. Each costs a read. If none is a
 /// batch, the rest of the segment counts as damaged.
@@ -28,6 +32,9 @@ const CANDIDATES_MAX: usize = 256;
 
 /// A prepared scrub.
 pub struct Scrub {
+    disk: Arc<dyn Disk>,
+    dir: String,
+    is_compacted: bool,
     view: Arc<LogView>,
     segment: Arc<Segment>,
     cuts: u64,
@@ -38,6 +45,8 @@ pub struct Scrub {
 #[derive(Debug)]
 pub struct Scrubbed {
     pub(super) base: Offset,
+    /// The number of entries in the transaction index when the scrub began.
+    pub(super) aborted_len: u32,
     pub(super) file: Arc<dyn File>,
     /// How often the log had been truncated when the scrub began.
     pub(super) cuts: u64,
@@ -47,6 +56,8 @@ pub struct Scrubbed {
     pub damage: Vec<Damage>,
     /// The correct index and a description of the error, if the index files are wrong.
     pub(super) right_index: Option<(IndexBuilder, String)>,
+    /// The correct entries, if the transaction index is wrong or missing.
+    pub(super) right_aborted: Option<Vec<AbortedTxn>>,
 }
 
 /// A range of damaged offsets.
@@ -63,13 +74,16 @@ pub struct Damage {
 impl Scrubbed {
     /// Whether an index file does not match the batches.
     pub fn has_wrong_index(&self) -> bool {
-        self.right_index.is_some()
+        self.right_index.is_some() || self.right_aborted.is_some()
     }
 }
 
 impl Scrub {
     pub(super) fn new(log: &Log, segment: Arc<Segment>) -> Scrub {
         Scrub {
+            disk: log.disk.clone(),
+            dir: log.dir.clone(),
+            is_compacted: log.config.compacted,
             view: log.view(),
             segment,
             cuts: log.cuts,
@@ -84,6 +98,7 @@ impl Scrub {
         let is_on_disk = matches!(segment.index, SegmentIndex::Files(_));
         let mut entries = Entries::new(segment.base, offsets.clone(), times);
         let mut index = IndexBuilder::new(segment.base, self.index_interval_bytes);
+        let mut aborts = self.aborts_before(segment).await?;
         let mut damage = Vec::new();
 
         // a lost or misdirected write leaves the file shorter than it should be
@@ -99,7 +114,7 @@ impl Scrub {
             let position = scan.position();
             let expected = scan.next_offset();
 
-            let reason = match self.next_batch(&mut scan, &mut chain).await? {
+            let reason = match self.next_batch(&mut scan, &mut chain, &mut aborts).await? {
                 Found::Batch(header) => {
                     let shape = BatchShape::of(position as u32, &header);
                     entries.batch(&shape);
@@ -153,14 +168,96 @@ impl Scrub {
             Some(reason) if is_on_disk => Some((index, reason)),
             _ => None,
         };
+        let right_aborted = if damage.is_empty() {
+            self.correct_aborted(&aborts, context).await?
+        } else {
+            None
+        };
         Ok(Some(Scrubbed {
             base: segment.base,
+            aborted_len: segment.aborted.as_ref().map_or(0, TxnIndex::len),
             file: segment.file.clone(),
             cuts: self.cuts,
             bytes: in_file,
             damage,
             right_index,
+            right_aborted,
         }))
+    }
+
+    /// What is known about transactions at the start of `segment`.
+    async fn aborts_before(&self, segment: &Segment) -> io::Result<Aborts> {
+        // A snapshot may name transactions that compaction has removed since.
+        if self.is_compacted || segment.has_holes {
+            return Ok(Aborts::new(None));
+        }
+        if segment.base == Offset::ZERO {
+            return Ok(Aborts::new(Some(&BTreeMap::new())));
+        }
+
+        let snapshot = stored_snapshot(&self.disk, &self.dir, segment.base).await?;
+        let producers = snapshot.and_then(|bytes| {
+            Producers::decode_snapshot(&bytes, segment.base, Timestamp::NONE).ok()
+        });
+        Ok(Aborts::new(
+            producers.as_ref().map(|known| known.transactions().open()),
+        ))
+    }
+
+    /// The right entries, if the transaction index disagrees with the `aborts` of the segment.
+    async fn correct_aborted(
+        &self,
+        aborts: &Aborts,
+        context: &TaskContext<'_>,
+    ) -> io::Result<Option<Vec<AbortedTxn>>> {
+        let base = self.segment.base;
+        let stored = match self.segment.aborted_transactions().await {
+            Err(ReadError::Io(error)) if error.kind() != io::ErrorKind::UnexpectedEof => {
+                return Err(error);
+            }
+            read => read.ok(),
+        };
+        if stored.is_some_and(|stored| aborts.agree_with(base, &stored)) {
+            return Ok(None);
+        }
+        if aborts.is_exact {
+            return Ok(Some(aborts.entries_from(base).to_vec()));
+        }
+
+        // Only the earlier segments tell where the transactions began.
+        let first = self.view.segments().next().expect("a log has a segment");
+        let mut aborts = self.aborts_before(first).await?;
+        for segment in self.view.segments() {
+            if segment.base > base {
+                break;
+            }
+
+            let size = u64::from(segment.size);
+            let mut scan =
+                Scan::new(segment.file.clone(), size, segment.base, None).over(segment.has_holes);
+            loop {
+                if (context.is_stopped)() {
+                    return Ok(None);
+                }
+
+                let position = scan.position();
+                match scan.step().await? {
+                    Step::Batch { batch, .. } => aborts.batch(&batch),
+                    Step::Legacy { .. } => {}
+                    Step::End => break,
+                    Step::Fault(_) => {
+                        let reason =
+                            "its transaction index is wrong, and earlier batches are damaged";
+                        return Err(io::Error::other(reason));
+                    }
+                }
+                context
+                    .throttle
+                    .spent(context.runtime, scan.position() - position)
+                    .await;
+            }
+        }
+        Ok(Some(aborts.entries_from(base).to_vec()))
     }
 
     /// The entries of the index files; `None` if they are in memory, or if the files have become
@@ -189,9 +286,17 @@ impl Scrub {
     }
 
     /// Reads the next batch, and checks that it follows the previous one.
-    async fn next_batch(&self, scan: &mut Scan, chain: &mut Chain) -> io::Result<Found> {
+    async fn next_batch(
+        &self,
+        scan: &mut Scan,
+        chain: &mut Chain,
+        aborts: &mut Aborts,
+    ) -> io::Result<Found> {
         let header = match scan.step().await? {
-            Step::Batch { batch, .. } => batch.header,
+            Step::Batch { batch, .. } => {
+                aborts.batch(&batch);
+                batch.header
+            }
             Step::Legacy { header, .. } => header,
             Step::End if chain.may_end() => return Ok(Found::End),
             Step::End => return Ok(Found::Damage("the segment ends too early".to_owned())),

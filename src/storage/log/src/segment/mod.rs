@@ -12,9 +12,10 @@ use std::sync::Arc;
 use milena_runtime::{File, io};
 use milena_types::{Offset, Timestamp};
 
+use crate::ReadError;
 use crate::retention::SegmentAge;
 use index::{IndexBuilder, IndexFiles, OffsetEntry, TimeEntry, hint};
-use txn_index::TxnIndex;
+use txn_index::{AbortedTxn, TxnIndex};
 
 /// A segment, up to a certain size.
 #[derive(Clone, Debug)]
@@ -173,6 +174,17 @@ impl Segment {
                 Ok((Some(entry), time))
             }
         }
+    }
+
+    /// All entries of its transaction index.
+    pub async fn aborted_transactions(&self) -> Result<Vec<AbortedTxn>, ReadError> {
+        let mut entries = Vec::new();
+        if let Some(index) = &self.aborted {
+            index
+                .collect(Offset(i64::MIN), Offset(i64::MAX), &mut entries)
+                .await?;
+        }
+        Ok(entries)
     }
 
     /// Converts an offset relative to the base offset.

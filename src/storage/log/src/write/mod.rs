@@ -3,6 +3,7 @@
 
 pub(crate) mod append;
 pub(crate) mod compacted_transactions;
+mod confirm_age;
 mod follower_append;
 mod journaling;
 pub(crate) mod log_start;

@@ -50,8 +50,12 @@ impl Log {
             });
         }
 
-        let ages: Vec<SegmentAge> = self.segments().map(Segment::age).collect();
-        let mut plan = plan(&ages, self.start, bound, self.config.retention, now);
+        let draft = self.plan_retention(bound, now);
+        for number in draft.delete - draft.by_time..draft.delete.min(self.rolled.len()) {
+            self.confirm_age(number).await?;
+        }
+
+        let mut plan = self.plan_retention(bound, now);
         if plan.roll_active && !self.roll_to_delete(now).await? {
             // The disk has no space for a new segment, so the active one stays.
             plan.delete -= 1;
@@ -89,6 +93,11 @@ impl Log {
             plan,
             log_start_offset: self.log_start_offset(),
         })
+    }
+
+    fn plan_retention(&self, bound: Offset, now: Timestamp) -> Plan {
+        let ages: Vec<SegmentAge> = self.segments().map(Segment::age).collect();
+        plan(&ages, self.start, bound, self.config.retention, now)
     }
 
     pub(crate) fn segments(&self) -> impl Iterator<Item = &Segment> {

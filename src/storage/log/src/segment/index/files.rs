@@ -1,7 +1,7 @@
 //! The index files of a rolled segment. A lookup searches them with a few reads; only the file
 //! handles are kept in memory. Entries of the offset index are hints that readers check against the
 //! batches, so a truncated or corrupted file costs time but never changes an answer. The time index
-//! is trusted, as in Kafka.
+//! is trusted for lookups, as in Kafka, but not for retention (`write::confirm_age`).
 
 use std::sync::Arc;
 
@@ -28,6 +28,8 @@ pub struct IndexFiles {
     first_timestamp: Option<Timestamp>,
     /// The largest timestamp of the segment, and the last offset of the first batch that has it.
     max: Option<(Timestamp, Offset)>,
+    /// Whether `max` comes from the batches, and not only from the file.
+    is_max_confirmed: bool,
 }
 
 /// An entry of an index file.
@@ -176,6 +178,7 @@ impl IndexFiles {
             times: Entries::new(times, index.times().len() as u32),
             first_timestamp: index.first_timestamp(),
             max: index.max(),
+            is_max_confirmed: true,
         })
     }
 
@@ -194,6 +197,7 @@ impl IndexFiles {
             times,
             first_timestamp,
             max,
+            is_max_confirmed: false,
         })
     }
 
@@ -215,6 +219,17 @@ impl IndexFiles {
     /// The largest timestamp of the segment, and the last offset of the first batch that has it.
     pub fn max(&self) -> Option<(Timestamp, Offset)> {
         self.max
+    }
+
+    /// Whether [`IndexFiles::max`] comes from the batches, and not only from the file.
+    pub(crate) fn is_max_confirmed(&self) -> bool {
+        self.is_max_confirmed
+    }
+
+    /// Replaces [`IndexFiles::max`] by what the batches say.
+    pub(crate) fn confirm_max(&mut self, max: (Timestamp, Offset)) {
+        self.max = Some(max);
+        self.is_max_confirmed = true;
     }
 
     /// Both files, to be synced.

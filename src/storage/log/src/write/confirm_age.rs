@@ -1,0 +1,68 @@
+//! Confirms the age of a segment before retention deletes it. The age of an adopted segment is the
+//! last entry of its time index. If that file is old or cut short, a later batch can be newer.
+
+use std::sync::Arc;
+
+use milena_types::{Offset, Timestamp};
+
+use crate::read::walk::Walk;
+use crate::segment::{Segment, SegmentIndex};
+use crate::{Log, LogError, LogView, ReadError};
+
+impl Log {
+    /// Compares the age of the rolled segment with this `number` with its batches, and corrects it.
+    pub(crate) async fn confirm_age(&mut self, number: usize) -> Result<(), LogError> {
+        let segment = self.rolled[number].clone();
+        let SegmentIndex::Files(files) = &segment.index else {
+            return Ok(());
+        };
+        let Some(indexed) = files.max().filter(|_| !files.is_max_confirmed()) else {
+            return Ok(());
+        };
+
+        // Damaged batches do not count, or they would keep the log from ever shrinking.
+        let mut newest = indexed;
+        if let Err(ReadError::Io(error)) =
+            raise_to_newest(&self.view(), &segment, &mut newest).await
+        {
+            return Err(LogError::ReadFailed {
+                dir: self.dir.clone(),
+                what: "reading the age of a segment failed",
+                error,
+            });
+        }
+        if newest != indexed {
+            tracing::warn!(
+                log = %self.dir,
+                segment = %segment.base,
+                "the time index lacks the newest timestamp; retention uses the batches instead"
+            );
+        }
+
+        let mut files = files.clone();
+        files.confirm_max(newest);
+        Arc::make_mut(&mut self.rolled)[number] = Arc::new(Segment {
+            index: SegmentIndex::Files(files),
+            ..(*segment).clone()
+        });
+        Ok(())
+    }
+}
+
+/// Raises `newest`, an entry of the time index, to the largest timestamp from its batch on. No
+/// earlier batch is newer than an entry, so usually only the last few headers are read.
+async fn raise_to_newest(
+    view: &LogView,
+    segment: &Segment,
+    newest: &mut (Timestamp, Offset),
+) -> Result<(), ReadError> {
+    let (_, from) = *newest;
+    let mut walk = Walk::towards(view, segment, from).await?;
+    while !walk.is_at_end() {
+        let (_, header) = walk.next(from).await?;
+        if header.max_timestamp > newest.0 {
+            *newest = (header.max_timestamp, header.last_offset());
+        }
+    }
+    Ok(())
+}
