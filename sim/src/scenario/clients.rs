@@ -129,6 +129,24 @@ fn with_placement(topic: &NewTopic, nodes: &[NodeId]) -> CreateTopicsRequest {
     }
 }
 
+pub(super) async fn delete_topic(cluster: &mut ScenarioCluster, command: &Command) -> Output {
+    let name = client_name(command);
+    let client = cluster.client(&name);
+    let topic = match TopicName::new(command.word(0)) {
+        Ok(topic) => topic,
+        Err(error) => return Ok(failed(&error)),
+    };
+
+    let call = async move {
+        let deleted = client.delete_topics(&[topic]).await?;
+        deleted.into_iter().try_for_each(|topic| topic.result)
+    };
+    Ok(match run_on(cluster, &name, call).await {
+        Ok(()) => format!("{} is deleted", command.word(0)),
+        Err(error) => failed(&error),
+    })
+}
+
 pub(super) async fn delete_records(cluster: &mut ScenarioCluster, command: &Command) -> Output {
     let name = client_name(command);
     let client = cluster.client(&name);
@@ -151,7 +169,15 @@ pub(super) async fn delete_records(cluster: &mut ScenarioCluster, command: &Comm
     };
 
     let call = async move {
-        let connection = client.any_connection().await?;
+        let partitions = std::slice::from_ref(&tp);
+        client.refresh_metadata(partitions).await?;
+        let (leaders, _) = client.leaders(partitions).await;
+
+        // Without a leader, any broker tells what is wrong.
+        let connection = match leaders.get(&tp) {
+            Some(leader) => client.connection(*leader).await?,
+            None => client.any_connection().await?,
+        };
         Ok::<_, milena_client::ClientError>(connection.call(&request).await?)
     };
     let response = match run_on(cluster, &name, call).await {

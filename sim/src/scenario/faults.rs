@@ -59,21 +59,30 @@ pub(super) async fn reset(cluster: &mut ScenarioCluster, command: &Command) -> O
     Ok(format!("{count} connection{plural} reset"))
 }
 
-pub(super) async fn slow_fsync(cluster: &mut ScenarioCluster, command: &Command) -> Output {
-    let by = command.span("by", Duration::from_millis(100));
-    let fault = DiskFault::rate(DiskOp::Sync, DiskEffect::Slow(by), Ratio::ONE);
-    cluster.disk_of_command(command)?.inject(fault);
-    NOTHING
-}
-
 pub(super) async fn disk_full(cluster: &mut ScenarioCluster, command: &Command) -> Output {
     let disk = cluster.disk_of_command(command)?;
     disk.set_capacity(Some(disk.used() + command.get("free", 0)));
     NOTHING
 }
 
-pub(super) async fn eio(cluster: &mut ScenarioCluster, command: &Command) -> Output {
-    let op = match command.get("op", "sync".to_owned()).as_str() {
+pub(super) async fn stall_disk(cluster: &mut ScenarioCluster, command: &Command) -> Output {
+    cluster.disk_of_command(command)?.stall();
+    NOTHING
+}
+
+pub(super) async fn slow_disk(cluster: &mut ScenarioCluster, command: &Command) -> Output {
+    let by = command.span("by", Duration::from_millis(100));
+    let fault = DiskFault {
+        under: command.get("under", String::new()),
+        ..DiskFault::rate(disk_op(command), DiskEffect::Slow(by), Ratio::ONE)
+    };
+    cluster.disk_of_command(command)?.inject(fault);
+    NOTHING
+}
+
+/// The operation that `command` names; a sync if it names none.
+fn disk_op(command: &Command) -> DiskOp {
+    match command.get("op", "sync".to_owned()).as_str() {
         "mount" => DiskOp::Mount,
         "open" => DiskOp::Open,
         "read" => DiskOp::Read,
@@ -83,12 +92,14 @@ pub(super) async fn eio(cluster: &mut ScenarioCluster, command: &Command) -> Out
         "list" => DiskOp::List,
         "sync-dir" => DiskOp::SyncDir,
         _ => DiskOp::Sync,
-    };
+    }
+}
 
+pub(super) async fn eio(cluster: &mut ScenarioCluster, command: &Command) -> Output {
     let fault = DiskFault {
         under: command.get("under", String::new()),
         when: When::Next(command.get("times", 1)),
-        ..DiskFault::once(op, DiskEffect::Eio)
+        ..DiskFault::once(disk_op(command), DiskEffect::Eio)
     };
     cluster.disk_of_command(command)?.inject(fault);
     NOTHING
@@ -102,6 +113,7 @@ pub(super) async fn unmount(cluster: &mut ScenarioCluster, command: &Command) ->
 pub(super) async fn mend_disk(cluster: &mut ScenarioCluster, command: &Command) -> Output {
     let disk = cluster.disk_of_command(command)?;
     disk.mount();
+    disk.unstall();
     disk.clear_faults();
     disk.set_capacity(None);
     disk.set_profile(DiskProfile::default());

@@ -165,6 +165,16 @@ const VERBS: &[Verb] = &[
         ..BASE
     },
     Verb {
+        name: "delete-topic",
+        takes: "TOPIC [client=C]",
+        what: "DeleteTopics",
+        words: &[Form::Any],
+        least: 1,
+        keys: &[("client", Form::Any)],
+        act: |s, c| Box::pin(clients::delete_topic(s, c)),
+        ..BASE
+    },
+    Verb {
         name: "delete-records",
         takes: "PARTITION before=N [client=C]",
         what: "DeleteRecords",
@@ -417,7 +427,32 @@ const VERBS: &[Verb] = &[
         words: &[Form::Any],
         least: 1,
         keys: &[("by", Form::Span), ("disk", Form::UpTo(7))],
-        act: |s, c| Box::pin(faults::slow_fsync(s, c)),
+        act: |s, c| Box::pin(faults::slow_disk(s, c)),
+        ..BASE
+    },
+    Verb {
+        name: "slow-disk",
+        takes: "NODE op=sync|write|read|… by=SPAN [under=PATH] [disk=0]",
+        what: "make each such operation of a disk slower by this time",
+        words: &[Form::Any],
+        least: 1,
+        keys: &[
+            ("op", Form::OneOf(OPS)),
+            ("by", Form::Span),
+            ("under", Form::Any),
+            ("disk", Form::UpTo(7)),
+        ],
+        act: |s, c| Box::pin(faults::slow_disk(s, c)),
+        ..BASE
+    },
+    Verb {
+        name: "stall-disk",
+        takes: "NODE [disk=0]",
+        what: "let no operation of the disk end until `mend-disk`",
+        words: &[Form::Any],
+        least: 1,
+        keys: &[("disk", Form::UpTo(7))],
+        act: |s, c| Box::pin(faults::stall_disk(s, c)),
         ..BASE
     },
     Verb {
