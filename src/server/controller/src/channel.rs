@@ -1,6 +1,10 @@
 //! The connection to the active controller, in this process or on the node that leads the metadata
 //! log. If a node is not the active controller or does not answer, the request is sent again, as
 //! Kafka's brokers do, so it may take effect twice. No call waits longer than its deadline.
+//!
+//! AlterPartition is the exception. The controller may refuse a second copy, and accept the first
+//! one afterwards. A leader that saw only the refusal would commit records without the replica that
+//! then joins the ISR. So the call fails, and the leader repeats the request itself.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -50,7 +54,7 @@ pub struct ChannelConfig {
 /// No active controller answered. It is unknown whether the request took effect.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Unreachable {
-    /// The deadline has passed.
+    /// The deadline has passed, or the only attempt of an AlterPartition has failed.
     Late,
     /// The request failed, and a retry would fail as well.
     Final,
@@ -271,6 +275,14 @@ impl Channel {
             if reason.is_final() {
                 tracing::warn!(%reason, tries, "the active controller cannot answer this request");
                 return Err(Unreachable::Final);
+            }
+
+            let may_have_been_sent = !matches!(reason, CallError::NoLeader);
+            if may_have_been_sent
+                && let Query::Decide(request, _) = query
+                && let Request::AlterPartition(_) = **request
+            {
+                return Err(Unreachable::Late);
             }
 
             let now = inner.runtime.now().monotonic;

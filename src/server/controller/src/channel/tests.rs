@@ -9,6 +9,8 @@ use milena_rpc::{Call, Limits, Server, Service};
 use milena_runtime::BoxFuture;
 use milena_security::{Identity, Principal};
 use milena_types::{LeaderEpoch, NodeId};
+use milena_wire::messages::alter_partition_request::AlterPartitionRequest;
+use milena_wire::messages::alter_partition_response::AlterPartitionResponse;
 use milena_wire::messages::api_versions_response::{ApiVersion, ApiVersionsResponse};
 use milena_wire::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
 use milena_wire::messages::broker_heartbeat_response::BrokerHeartbeatResponse;
@@ -81,6 +83,7 @@ impl Service for FaultyController {
         let is_supported = match key {
             ApiKey::ApiVersions => true,
             ApiKey::BrokerHeartbeat
+            | ApiKey::AlterPartition
             | ApiKey::Envelope
             | ApiKey::DescribeQuorum
             | ApiKey::CreatePartitions => self.behaviour != Behaviour::SupportsNothing,
@@ -121,6 +124,7 @@ impl FaultyController {
     fn answer(&self, request: &Received) -> Sent {
         match request.key {
             ApiKey::BrokerHeartbeat => Sent::of(request, &BrokerHeartbeatResponse::default()),
+            ApiKey::AlterPartition => Sent::of(request, &AlterPartitionResponse::default()),
             ApiKey::Envelope => {
                 let envelope: EnvelopeRequest = request.decode().expect("the channel encoded it");
                 let mut data = envelope.request_data;
@@ -246,7 +250,7 @@ fn config() -> ChannelConfig {
         listener: "CONTROLLER".to_owned(),
         client_id: "node-1".to_owned(),
         connect_timeout: Duration::from_secs(10),
-        request_timeout: Duration::from_secs(30),
+        request_timeout: Duration::from_secs(4),
         liveness_timeout: LIFE,
         security: ClientSecurity::default(),
     }
@@ -275,6 +279,13 @@ fn a_dead_connection_is_replaced_before_the_session_ends() {
     );
 
     assert!(took < LIFE + Duration::from_secs(1), "{took:?}");
+}
+
+#[test]
+fn a_leader_learns_that_its_isr_change_was_not_answered() {
+    let request = Request::AlterPartition(AlterPartitionRequest::default());
+    let (answered, _) = send(Behaviour::FirstHangs, request);
+    assert_eq!(answered, Err(Unreachable::Late));
 }
 
 #[test]
