@@ -71,7 +71,10 @@ pub use event::{
 pub use fencing::check_leader_epoch;
 pub use follower::{FetchAnswer, NextFetch, Verdict};
 pub use nearest::{Candidate, nearest};
-pub use truncation::{EpochEnd, Reset, divergence, epoch_before, reset, truncation_point};
+pub use truncation::{
+    EpochEnd, FollowerLog, Reset, divergence, epoch_before, may_hide_divergence, reset,
+    truncation_point,
+};
 
 use leader::Leader;
 

@@ -43,6 +43,38 @@ pub fn truncation_point(leader: EpochEnd, own: Option<EpochEnd>, log_end: LogEnd
     point.min(log_end.offset())
 }
 
+/// A follower's log, as far as [`may_hide_divergence`] needs it.
+#[derive(Clone, Copy, Debug)]
+pub struct FollowerLog {
+    /// The log start offset.
+    pub start: Offset,
+    /// The log end offset.
+    pub end: Offset,
+    /// The high watermark. If the log was just truncated, it is the one from before.
+    pub high_watermark: Offset,
+    /// The epoch of the last record.
+    pub last_epoch: Option<LeaderEpoch>,
+}
+
+/// Whether a follower's log may differ from the leader's, although the epochs show no difference.
+///
+/// A leader forgets the epochs of deleted records, and says that all of them end at its log start.
+/// So a log that ends there passes the check, whatever its records are. No client can read them any
+/// more, but they have made the follower's producer state: it may have a transaction that the
+/// leader never had, or lack the marker that ended one. Such a transaction would stay open for ever.
+///
+/// The log is known to be right if its last record came from this leader, or if it is committed
+/// exactly up to its end. A higher high watermark means an unclean election, and proves nothing.
+pub fn may_hide_divergence(
+    log: FollowerLog,
+    leader_epoch: LeaderEpoch,
+    leader_start: Offset,
+) -> bool {
+    let has_only_deleted_records = log.start < log.end && log.end == leader_start;
+    let is_confirmed = log.last_epoch == Some(leader_epoch) || log.high_watermark == log.end;
+    has_only_deleted_records && !is_confirmed
+}
+
 /// What a follower does when its fetch offset is out of the leader's range.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Reset {
@@ -130,6 +162,28 @@ mod tests {
         assert_eq!(before(10, Some(of(3, 10))), 3);
         assert_eq!(before(11, Some(of(3, 10))), 7);
         assert_eq!(before(10, None), 7);
+    }
+
+    #[test]
+    fn only_an_unconfirmed_log_that_ends_at_the_leaders_start_is_in_doubt() {
+        let is_in_doubt = |high_watermark, leader_epoch, leader_start| {
+            let log = FollowerLog {
+                start: Offset(0),
+                end: Offset(10),
+                high_watermark: Offset(high_watermark),
+                last_epoch: Some(LeaderEpoch(3)),
+            };
+            may_hide_divergence(log, LeaderEpoch(leader_epoch), Offset(leader_start))
+        };
+
+        assert!(is_in_doubt(8, 4, 10));
+        assert!(is_in_doubt(12, 4, 10), "committed records were truncated");
+        assert!(!is_in_doubt(10, 4, 10), "all its records are committed");
+        assert!(!is_in_doubt(8, 3, 10), "this leader wrote the last record");
+        assert!(
+            !is_in_doubt(8, 4, 9),
+            "the leader has checked the last record"
+        );
     }
 
     #[test]

@@ -9,7 +9,8 @@ use bytes::Bytes;
 use milena_log::{AppendError, Log, LogError, OFFSET_MAX};
 use milena_probe::{always, reachable, sometimes};
 use milena_replica::{
-    EpochEnd, Event, FetchAnswer, NextFetch, Reset, Verdict, reset, truncation_point,
+    EpochEnd, Event, FetchAnswer, FollowerLog, NextFetch, Reset, Verdict, may_hide_divergence,
+    reset, truncation_point,
 };
 use milena_tier::EndState;
 use milena_types::{HighWatermark, LeaderEpoch, LogEndOffset, Offset};
@@ -128,6 +129,13 @@ impl Partition {
                 let to = truncation_point(leader, own, log.log_end_offset());
                 self.truncate(&mut writer, to, response.log_start).await
             }
+            Verdict::Append if self.is_in_doubt(log, response.log_start) => {
+                if !self.discard_records(log).await {
+                    return NextStep::BackOff;
+                }
+                self.show_restarted(log, response.log_start).await;
+                NextStep::Fetch
+            }
             Verdict::Append => self.append_as_follower(log, fetch, response).await,
         }
     }
@@ -211,6 +219,39 @@ impl Partition {
         self.show_restarted(log, at).await;
     }
 
+    /// Whether `log` may have other records than those that the leader has deleted: see
+    /// [`may_hide_divergence`].
+    fn is_in_doubt(&self, log: &Log, leader_start: Offset) -> bool {
+        let end = log.log_end_offset().offset();
+        self.state.with_now(|state| {
+            let own = FollowerLog {
+                start: log.log_start_offset().offset(),
+                end,
+                high_watermark: state.replica.high_watermark().offset(),
+                last_epoch: log.epochs().epoch_at(end.plus(-1)),
+            };
+            may_hide_divergence(own, state.replica.leader_epoch(), leader_start)
+        })
+    }
+
+    /// Deletes all records of `log` with their producer state. Returns false after an error; the
+    /// next answer has the same log start, so it is tried again.
+    async fn discard_records(&self, log: &mut Log) -> bool {
+        sometimes!("a follower discarded records that its leader could not confirm");
+        self.until_synced().await;
+        if let Err(error) = log.discard_records(self.runtime.clock.wall()).await {
+            self.deletion_failed(&error);
+            return false;
+        }
+
+        tracing::info!(
+            partition = %self.name,
+            log_start = %log.log_start_offset().offset(),
+            "the leader has deleted all offsets of this log, so it continues without producer state"
+        );
+        true
+    }
+
     /// Tells readers and the core that the log was emptied, and continues at `at`.
     async fn show_restarted(&self, log: &mut Log, at: Offset) {
         self.state
@@ -281,13 +322,10 @@ impl Partition {
             return NextStep::BackOff;
         }
 
-        // The leader's log starts where this one ends now. It has deleted the offsets that remain
-        // here, and may have had other records at them, so they are deleted here too.
-        if log_end.offset() == leader_start
-            && let Err(error) = log.raise_start(leader_start, leader_start).await
-        {
-            // the next answer has the same log start, so it is tried again
-            self.deletion_failed(&error);
+        // This comes before the core lowers its high watermark, which would hide an unclean
+        // election.
+        if self.is_in_doubt(log, leader_start) {
+            self.discard_records(log).await;
         }
 
         let is_empty = log.local_start() == log_end.offset();

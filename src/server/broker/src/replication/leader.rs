@@ -184,7 +184,14 @@ impl Partition {
                 log_end: LogEndOffset(request.from),
                 log_start: request.log_start,
             };
-            self.react(state, Event::Fetched(fetch));
+
+            // A log of only deleted records may hide a divergence, which the follower removes when
+            // it learns the log start from this answer. Until then it must not join the ISR.
+            let has_only_deleted_records = request.from == view.log_start_offset.offset()
+                && (Offset::ZERO..request.from).contains(&request.log_start.offset());
+            if !has_only_deleted_records || state.replica.may_be_in_sync(request.replica) {
+                self.react(state, Event::Fetched(fetch));
+            }
         }
 
         sometimes!(

@@ -4,6 +4,7 @@
 pub(crate) mod append;
 pub(crate) mod compacted_transactions;
 mod confirm_age;
+mod discard;
 mod follower_append;
 mod journaling;
 pub(crate) mod log_start;
