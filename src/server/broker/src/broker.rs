@@ -27,7 +27,7 @@ use crate::log_directories::LogDirectories;
 use crate::log_jobs::{LOGS_AT_ONCE, LogJobs};
 use crate::maintenance::retention::{self, RetentionSchedule};
 use crate::maintenance::{checkpoints, cleaner, producer_expiry, scrubber};
-use crate::metadata_updates::MetadataUpdates;
+use crate::metadata_updates::{MetadataUpdates, Phase};
 use crate::metadata_view::MetadataView;
 use crate::metrics::{BrokerMetrics, Turns};
 use crate::partition::PartitionServices;
@@ -45,7 +45,6 @@ use crate::registration::Registration;
 use crate::replication::fetcher::FetcherContext;
 use crate::replication::fetchers::Fetchers;
 use crate::replication::isr_changes::IsrChanges;
-use crate::replication::replica_removal::ReplicaRemoval;
 use crate::replication::{leader, replica_repair};
 use crate::replication_throttles::Throttles;
 use crate::schema_validation::SchemaValidation;
@@ -248,12 +247,13 @@ impl Broker {
         let opening = LogOpening {
             runtime: runtime.clone(),
             directories: directories.clone(),
-            removal: logs.clone(),
+            removal: logs,
             services: services.clone(),
             recorder: recorder.clone(),
             settings: BrokerSettings::new(runtime, &config.server, &metadata.snapshot_now().config),
         };
 
+        let moves = Arc::new(ReplicaMoves::new(runtime, &directories));
         let updates = MetadataUpdates {
             runtime: runtime.clone(),
             config: config.clone(),
@@ -262,14 +262,11 @@ impl Broker {
             registration: registration.clone(),
             throttles: services.throttles.clone(),
             opening: Arc::new(opening),
-            removal: ReplicaRemoval {
-                runtime: runtime.clone(),
-                fetchers: Arc::new(fetchers),
-                logs,
-            },
+            fetchers,
+            moves: moves.clone(),
             reports,
             coordinators: coordinators.clone(),
-            is_closed: Mutex::new(false),
+            phase: Mutex::new(Phase::Running),
             open_failed: Notify::new(),
         };
 
@@ -299,7 +296,7 @@ impl Broker {
             off_lane,
             producer_ids,
             auto_topic_creation,
-            moves: Arc::new(ReplicaMoves::new(runtime)),
+            moves,
             recorder,
             node_metrics: runtime.shared(None),
             metrics,
@@ -341,7 +338,7 @@ impl Broker {
             directories: directories.clone(),
             metadata: metadata.clone(),
             registration: registration.clone(),
-            removal: self.updates.removal.logs.clone(),
+            removal: self.updates.opening.removal.clone(),
         };
 
         let retention = RetentionSchedule {
@@ -443,8 +440,8 @@ impl Broker {
             waited.is_err()
         );
 
-        // an update that is opening logs publishes them first, so that they are closed too, and
-        // changes nothing after the clean shutdown
+        // Logs that are being created are published first, so that they are closed too, and
+        // nothing changes after the clean shutdown.
         self.updates.close().await;
         checkpoints::note_high_watermarks(&self.directories, &self.metadata).await;
         let closed = self.close_all().await;
@@ -487,9 +484,9 @@ impl Broker {
         jobs.finish().await.into_iter().collect()
     }
 
-    /// Whether no log on this node is being opened, or moving to another log directory.
+    /// Whether no log on this node is being opened, deleted, or moved to another log directory.
     pub fn is_settled(&self) -> bool {
-        self.moves.is_idle() && !self.metadata.is_opening()
+        self.moves.is_idle() && self.metadata.log_queue().with_now(|queue| queue.is_empty())
     }
 
     /// Adds the broker's metrics to a scrape. Returns within a few seconds even if a disk or

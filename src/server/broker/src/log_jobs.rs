@@ -1,4 +1,4 @@
-//! Works on many logs, a limited number of them at the same time: opening, closing, deletion.
+//! Works on many logs, a limited number of them at the same time: opening and closing.
 
 use std::sync::Arc;
 

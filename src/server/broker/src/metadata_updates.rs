@@ -1,49 +1,44 @@
 //! Applies committed metadata to this node. Steps for new records:
 //! 1. apply them to the image;
-//! 2. open or create the logs of partitions that moved to this node, and remove the others;
+//! 2. queue the logs that must be created or deleted (`log_changes.rs`);
 //! 3. tell each partition its settings and its leader;
 //! 4. start and stop the coordinators;
 //! 5. publish the new snapshot. By then the partitions behave as it says.
 //!
-//! This runs on the data lane, because it waits for logs that are opened or deleted. For logs in
-//! use it waits only briefly (`partition/metadata_changes.rs`). It never publishes a part of a
-//! metadata transaction.
-//!
-//! The first update leaves most existing logs unopened, and `deferred.rs` adds them later.
+//! Only the first update waits for disks. If a later one did, one disk that hangs, or one large new
+//! topic, would keep all partitions from learning their leaders. For logs in use an update waits
+//! only briefly (`partition/metadata_changes.rs`). It never publishes a part of a metadata
+//! transaction.
 
-mod deferred;
+mod log_changes;
+mod log_workers;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use milena_config::{InvalidConfig, RunningConfig, Settings, TopicConfig};
-use milena_log::names;
 use milena_metadata::{ConfigResource, Image, Partition as RegisteredPartition, Topic, dynamic};
 use milena_metalog::{MetaEvent, MetaLog};
 use milena_probe::{always, sometimes};
 use milena_replica::{ActiveBrokers, Event, Leadership};
 use milena_runtime::sync::{Mutex, Notify};
 use milena_runtime::{Lane, Runtime, select};
-use milena_types::{
-    HighWatermark, Offset, PartitionIndex, Timestamp, TopicId, TopicIdPartition, TopicName,
-    TopicPartition,
-};
+use milena_types::{HighWatermark, Offset, Timestamp, TopicId, TopicIdPartition, TopicPartition};
 use milena_wire::metadata_record::MetadataRecord;
 
 use crate::broker_config::BrokerConfig;
 use crate::coordinators::Coordinators;
 use crate::log_directories::LogDirectories;
-use crate::log_jobs::{LOGS_AT_ONCE, LogJobs};
 use crate::metadata_view::MetadataView;
 use crate::partition::Partition;
 use crate::partition::metadata_changes::{MetadataChange, until_applied};
 use crate::placement::assignments::DirectoryReports;
-use crate::placement::log_opening::{LogOpening, WantedLog};
-use crate::placement::log_placement::ReplicaMetadata;
+use crate::placement::deferred_logs::DeferredLogs;
+use crate::placement::log_opening::LogOpening;
 use crate::placement::reopen_schedule::ReopenSchedule;
+use crate::placement::replica_moves::ReplicaMoves;
 use crate::registration::Registration;
 use crate::replication::fetchers::Fetchers;
-use crate::replication::replica_removal::ReplicaRemoval;
 use crate::replication::replica_repair;
 use crate::replication_throttles::Throttles;
 use crate::running_config;
@@ -59,14 +54,24 @@ pub(crate) struct MetadataUpdates {
     pub(crate) registration: Registration,
     pub(crate) throttles: Throttles,
     pub(crate) opening: Arc<LogOpening>,
-    pub(crate) removal: ReplicaRemoval,
+    pub(crate) fetchers: Fetchers,
+    pub(crate) moves: Arc<ReplicaMoves>,
     pub(crate) reports: Arc<DirectoryReports>,
     pub(crate) coordinators: Arc<Coordinators>,
-    /// Locked during an update. True once the logs are being closed; then there are no more
-    /// updates.
-    pub(crate) is_closed: Mutex<bool>,
-    /// Notified when an error of the disk has kept a deferred log from opening.
+    /// Locked while a snapshot is made and published.
+    pub(crate) phase: Mutex<Phase>,
+    /// Notified when an error of the disk has kept a queued log from opening.
     pub(crate) open_failed: Notify,
+}
+
+/// How far a stop of the broker has come.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Phase {
+    Running,
+    /// No more metadata is applied, but the queued logs are still created and deleted.
+    Draining,
+    /// The logs are being closed, and nothing is published any more.
+    Closed,
 }
 
 /// The metadata that was read from the log and is not published yet.
@@ -96,7 +101,7 @@ impl MetadataUpdates {
         let mut new = Unpublished::default();
         // The offset up to which the log must be read before anything is published.
         let mut history_end = None;
-        let mut is_cleaned_up = false;
+        let mut workers = None;
         let mut reopening = ReopenSchedule::new(self.runtime.now().monotonic);
 
         loop {
@@ -147,15 +152,26 @@ impl MetadataUpdates {
                 continue;
             }
 
-            if !is_cleaned_up {
-                is_cleaned_up = true;
-                self.begin_opening(&new.image, new.deleted()).await;
+            let mut deferred = None;
+            if workers.is_none() {
+                let (started, logs) = self.prepare_directories(&new.image, new.deleted()).await;
+                workers = Some(started);
+                deferred = Some(logs);
             }
 
             let changed = std::mem::take(&mut new.changed);
-            self.open_leaving(&new.image, &changed).await;
-            self.publish(&new.image, metalog.kraft_version(), changed.clone())
-                .await;
+            self.publish(
+                &new.image,
+                metalog.kraft_version(),
+                changed.clone(),
+                deferred,
+            )
+            .await;
+            workers
+                .as_ref()
+                .expect("the first update starts them")
+                .start_ready();
+
             if self.has_logs_to_retry(&changed).await {
                 reopening.failed(self.runtime.now().monotonic);
             }
@@ -175,9 +191,14 @@ impl MetadataUpdates {
         }
     }
 
-    /// Waits for an update that is under way, and prevents further ones.
+    /// Waits for an update that is under way, and prevents further ones. Then waits for the logs
+    /// that are being created or deleted: the next start would keep an undeleted one as a stray.
     pub(crate) async fn close(&self) {
-        *self.is_closed.lock().await = true;
+        *self.phase.lock().await = Phase::Draining;
+        self.metadata
+            .until_log_queue(|queue| !queue.has_changes())
+            .await;
+        *self.phase.lock().await = Phase::Closed;
     }
 
     /// Whether an error of the disk has kept a log of one of `topics` from opening.
@@ -207,7 +228,7 @@ impl MetadataUpdates {
     /// Removes the partitions that had an error of the disk from the snapshot, so that they are
     /// opened again. Returns their topics.
     async fn remove_offline(&self) -> BTreeSet<TopicId> {
-        let _updating = self.is_closed.lock().await;
+        let _updating = self.phase.lock().await;
         let snapshot = self.metadata.snapshot().await;
         let can_retry = |hosted: &Hosted| matches!(hosted, Hosted::Offline { can_retry: true });
         let topics: BTreeSet<TopicId> = snapshot
@@ -227,10 +248,17 @@ impl MetadataUpdates {
         topics
     }
 
-    /// Makes this node behave as `image` says, and then shows it to clients.
-    async fn publish(&self, image: &Image, kraft_version: i16, changed: BTreeSet<TopicId>) {
-        let is_closed = self.is_closed.lock().await;
-        if *is_closed {
+    /// Makes this node behave as `image` says, and then shows it to clients. Only the first update
+    /// has `deferred`.
+    async fn publish(
+        &self,
+        image: &Image,
+        kraft_version: i16,
+        changed: BTreeSet<TopicId>,
+        deferred: Option<DeferredLogs>,
+    ) {
+        let phase = self.phase.lock().await;
+        if *phase != Phase::Running {
             return;
         }
 
@@ -250,7 +278,7 @@ impl MetadataUpdates {
         let settings = &config.settings;
         self.configure(&config).await;
 
-        // Replicas are removed before any log is opened, since a new log may need the name of a
+        // Replicas are removed before any log is queued, since a new log may need the name of a
         // removed one.
         let mut leaving = Vec::new();
         // Topics without settings of their own share one value.
@@ -270,17 +298,26 @@ impl MetadataUpdates {
                         make()
                     };
                     next.settings.insert(*id, in_effect);
-                    replica_repair::remove_damaged(server.node_id, &self.removal, topic, &mut next)
-                        .await;
+
+                    let node = server.node_id;
+                    let damaged =
+                        replica_repair::give_up_damaged(node, &self.directories, topic, &mut next);
+                    leaving.extend(damaged.await);
                 }
                 None => drop(next.settings.remove(id)),
             }
         }
-        self.removal.remove(leaving, &mut next).await;
-
-        self.open_missing(&changed, &mut next).await;
 
         let mut busy = Vec::new();
+        for (name, id) in leaving {
+            busy.extend(self.remove_replica(name, id, &before, &mut next).await);
+        }
+
+        match deferred {
+            Some(deferred) => self.open_at_start(&changed, &deferred, &mut next).await,
+            None => self.queue_missing(&changed, &before, &mut next),
+        }
+
         for topic in changed.iter().filter_map(|id| image.topic_by_id(*id)) {
             busy.extend(self.apply_to_partitions(topic, &next).await);
         }
@@ -315,82 +352,7 @@ impl MetadataUpdates {
         self.directories
             .cordon(config.settings.value("cordoned.log.dirs").list());
         self.opening.settings.configure(config);
-        self.fetchers().resize(config.replica_fetchers);
-    }
-
-    /// Opens the logs of new partitions on this node, several at the same time.
-    async fn open_missing(&self, changed: &BTreeSet<TopicId>, next: &mut Snapshot) {
-        let node = self.registration.node_id;
-        let jobs = LogJobs::new(&self.runtime, "open-log", LOGS_AT_ONCE);
-        let before = self.metadata.snapshot().await;
-
-        for topic in changed.iter().filter_map(|id| next.image.topic_by_id(*id)) {
-            for (index, registered) in &topic.partitions {
-                let id = TopicIdPartition {
-                    topic_id: topic.id,
-                    partition: *index,
-                };
-                let is_known = next.hosted.contains_key(&id) || next.opening.contains(&id);
-                if is_known || !registered.replicas.contains(&node) {
-                    continue;
-                }
-
-                // A log is known to be new only if this process saw the replica come to this node.
-                // In the first update, every replica may have a log from an earlier run.
-                let earlier = before
-                    .image
-                    .topic_by_id(topic.id)
-                    .and_then(|earlier| earlier.partition(*index));
-                let was_here = earlier.is_some_and(|earlier| earlier.replicas.contains(&node));
-                let is_first_update = before.image.next_offset() <= Offset::ZERO;
-                let is_new = !is_first_update && !was_here;
-
-                let wanted = self.wanted_log(next, topic, *index, is_new);
-                let opening = self.opening.clone();
-                jobs.start(async move { (id, opening.open(wanted).await) })
-                    .await;
-            }
-        }
-
-        for (id, hosted) in jobs.finish().await {
-            if let Hosted::Online(partition) = &hosted {
-                partition.change_active_brokers(next.active.clone()).await;
-            }
-
-            let replaced = next.hosted.insert(id, hosted);
-            always!(replaced.is_none(), "{id:?} was opened twice");
-        }
-    }
-
-    /// What opening the log of partition `index` of `topic` needs to know from `snapshot`.
-    fn wanted_log(
-        &self,
-        snapshot: &Snapshot,
-        topic: &Topic,
-        index: PartitionIndex,
-        is_new: bool,
-    ) -> WantedLog {
-        let registered = topic.partition(index).expect("the topic has it");
-        let settings = snapshot
-            .settings
-            .get(&topic.id)
-            .expect("settings are made before logs are opened");
-
-        let resolve = |id| self.directories.resolve(id);
-        WantedLog {
-            name: TopicPartition {
-                topic: topic.name.clone(),
-                partition: index,
-            },
-            id: TopicIdPartition {
-                topic_id: topic.id,
-                partition: index,
-            },
-            settings: settings.clone(),
-            replica: ReplicaMetadata::of(registered, self.registration.node_id, is_new, resolve),
-            must_exist: false,
-            listed: None,
-        }
+        self.fetchers.resize(config.replica_fetchers);
     }
 
     /// Tells the partitions of `topic` on this node their settings and their leader. Returns those
@@ -431,7 +393,7 @@ impl MetadataUpdates {
             Event::Follow { leader, .. } => *leader,
             _ => None,
         };
-        self.fetchers().assign(partition, leader_to_follow).await;
+        self.fetchers.assign(partition, leader_to_follow).await;
         if matches!(event, Event::Follow { .. }) {
             partition.state.with(|state| state.repair.follows()).await;
         }
@@ -441,10 +403,6 @@ impl MetadataUpdates {
             event,
         };
         partition.apply_or_defer(change).await
-    }
-
-    fn fetchers(&self) -> &Fetchers {
-        &self.removal.fetchers
     }
 
     fn leadership_event(&self, registered: &RegisteredPartition) -> Event {
@@ -516,17 +474,21 @@ impl MetadataUpdates {
         &self,
         earlier: &Topic,
         next: &Snapshot,
-    ) -> Vec<(TopicName, TopicIdPartition)> {
+    ) -> Vec<(TopicPartition, TopicIdPartition)> {
         let mut leaving = Vec::new();
         for index in earlier.partitions.keys() {
             let id = TopicIdPartition {
                 topic_id: earlier.id,
                 partition: *index,
             };
-            if !next.hosted.contains_key(&id) {
+            if !next.has_replica(id) {
                 continue;
             }
 
+            let name = TopicPartition {
+                topic: earlier.name.clone(),
+                partition: *index,
+            };
             match next.image.partition(earlier.id, *index) {
                 Some(registered) if registered.replicas.contains(&self.registration.node_id) => {
                     continue;
@@ -534,13 +496,13 @@ impl MetadataUpdates {
                 Some(_) => {
                     sometimes!("a partition went to other brokers");
                     tracing::info!(
-                        partition = %names::log_dir(&earlier.name, *index),
+                        partition = %name,
                         "the partition moved to other brokers, and is deleted here"
                     );
                 }
                 None => sometimes!("a partition was deleted"),
             }
-            leaving.push((earlier.name.clone(), id));
+            leaving.push((name, id));
         }
 
         leaving

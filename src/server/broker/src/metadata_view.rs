@@ -1,23 +1,21 @@
 //! The metadata that this broker shows its clients and its own tasks. It must never go back to
-//! older metadata. After a start, it is also where tasks ask and wait for logs that are not open
-//! yet.
+//! older metadata. It is also where tasks ask and wait for logs that are not open yet.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use milena_config::{RunningConfig, Settings};
-use milena_metadata::Image;
+use milena_config::{RunningConfig, Settings, TopicConfig};
+use milena_metadata::{Image, Partition as RegisteredPartition};
 use milena_probe::{always, sometimes};
 use milena_runtime::{Runtime, Shared, Signal};
 use milena_types::{Offset, TopicIdPartition};
 
-use crate::opening_queue::OpeningQueue;
-use crate::snapshot::Snapshot;
+use crate::log_queue::LogQueue;
+use crate::snapshot::{Hosted, Snapshot};
 
-/// How long a request waits for logs that the start has not opened yet. Later requests of its
-/// connection wait with it.
+/// How long a request waits for logs that are not open yet. Later requests of its connection
+/// wait with it.
 pub(crate) const OPENING_WAIT: Duration = Duration::from_millis(500);
 
 /// The newest published snapshot. Clones share it.
@@ -27,8 +25,20 @@ pub(crate) struct MetadataView {
     published: Arc<Signal>,
     has_quotas: Arc<AtomicBool>,
     is_opening: Arc<AtomicBool>,
-    opening_queue: Shared<OpeningQueue>,
+    log_queue: Shared<LogQueue<TaskInput>>,
     runtime: Runtime,
+}
+
+/// What a task of the log queue works with.
+#[derive(Clone)]
+pub(crate) enum TaskInput {
+    /// The metadata of a partition whose log is opened, from when it was queued.
+    Open {
+        registered: Box<RegisteredPartition>,
+        settings: Arc<TopicConfig>,
+    },
+    /// A partition that was removed from the snapshot.
+    Delete(Hosted),
 }
 
 impl MetadataView {
@@ -50,7 +60,7 @@ impl MetadataView {
             published: Arc::new(Signal::new()),
             has_quotas: Arc::default(),
             is_opening: Arc::default(),
-            opening_queue: runtime.shared(OpeningQueue::default()),
+            log_queue: runtime.shared(LogQueue::new()),
             runtime: runtime.clone(),
         }
     }
@@ -108,32 +118,33 @@ impl MetadataView {
     }
 }
 
-/// The logs that a start opens while the broker serves.
+/// The logs that are opened, created and deleted while the broker serves.
 impl MetadataView {
-    /// Whether the newest snapshot has any. Every request asks, so this takes no lock.
+    /// Whether the newest snapshot has a log that is not open yet. Every request asks, so this
+    /// takes no lock.
     #[inline]
     pub(crate) fn is_opening(&self) -> bool {
         self.is_opening.load(Ordering::Relaxed)
     }
 
-    /// Queues the logs of `partitions`, before the first metadata is published.
-    pub(crate) async fn defer(&self, partitions: BTreeSet<TopicIdPartition>) {
-        let filled = OpeningQueue::new(&partitions);
-        self.opening_queue.with(|queue| *queue = filled).await;
-
-        let mut next = (*self.snapshot().await).clone();
-        next.opening = partitions;
-        self.publish(next).await;
+    /// The work on logs that is not complete.
+    pub(crate) fn log_queue(&self) -> &Shared<LogQueue<TaskInput>> {
+        &self.log_queue
     }
 
-    /// Takes the log to open next from the queue.
-    pub(crate) async fn next_to_open(&self) -> Option<TopicIdPartition> {
-        self.opening_queue.with(OpeningQueue::pop).await
+    /// Removes the tasks of `partitions` from the queue, after their results were published.
+    pub(crate) fn complete_tasks(&self, partitions: &[TopicIdPartition]) {
+        for id in partitions {
+            self.log_queue.with_now(|queue| queue.remove(*id));
+        }
+        self.published.raise();
     }
 
-    /// Moves the logs of `partitions` forward in the queue.
-    pub(crate) async fn open_first(&self, partitions: &[TopicIdPartition]) {
-        self.opening_queue.with(|queue| queue.ask(partitions)).await;
+    /// Waits until the log queue meets `condition`.
+    pub(crate) async fn until_log_queue(&self, condition: impl Fn(&LogQueue<TaskInput>) -> bool) {
+        self.published
+            .until(|| self.log_queue.with_now(|queue| condition(queue)))
+            .await;
     }
 
     /// Waits until each log of `partitions` is open, or has failed to open.
@@ -155,7 +166,7 @@ impl MetadataView {
             return;
         }
 
-        self.open_first(partitions).await;
+        self.log_queue.with(|queue| queue.ask(partitions)).await;
         let waited = self
             .runtime
             .timeout(wait, self.until_open(partitions))

@@ -29,7 +29,7 @@ pub struct Snapshot {
     pub active: Arc<ActiveBrokers>,
     /// The partitions on this node, except those in `opening`.
     pub hosted: BTreeMap<TopicIdPartition, Hosted>,
-    /// The partitions on this node whose logs the start has not opened yet.
+    /// The partitions on this node whose logs are not opened or created yet.
     pub opening: BTreeSet<TopicIdPartition>,
     /// The settings in effect for each topic.
     pub settings: BTreeMap<TopicId, Arc<TopicConfig>>,
@@ -64,6 +64,11 @@ impl Snapshot {
             }
         }
         partitions
+    }
+
+    /// Whether the partition `id` is on this node, with an open log or not.
+    pub(crate) fn has_replica(&self, id: TopicIdPartition) -> bool {
+        self.hosted.contains_key(&id) || self.opening.contains(&id)
     }
 
     /// Whether the logs of all partitions with a replica on `node`, which is this one, are open.

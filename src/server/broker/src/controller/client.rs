@@ -1,13 +1,14 @@
 //! Sends this broker's requests to the active controller. A request that changes metadata is
 //! answered once this broker shows the change, so that a client that asks again on the same
 //! connection sees its own change. Apache Kafka does not promise that, so no request waits longer
-//! than its timeout for it.
+//! than its timeout for it. Half of that time may pass until the logs here are created or deleted.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use milena_metadata::{CommittedReply, Reply, Request, Requester};
-use milena_runtime::{BoxFuture, Runtime};
+use milena_runtime::{BoxFuture, Runtime, select};
+use milena_types::{ErrorCode, TopicName};
 
 use crate::controller::port::{ControllerPort, NoController};
 use crate::metadata_view::MetadataView;
@@ -65,6 +66,9 @@ impl ControllerClient {
         request: Request,
         timeout: Duration,
     ) -> Result<Changed, NoController> {
+        // The change is made even if a disk hangs, and the client must hear so before it gives up.
+        let logs_deadline = self.runtime.clock.now().after(timeout.min(TIMEOUT_MAX) / 2);
+
         let sent = match requester {
             Some(requester) => self.port.send_for(request, requester),
             None => self.port.send(request),
@@ -79,6 +83,13 @@ impl ControllerClient {
             .timeout(timeout.min(TIMEOUT_MAX), shown)
             .await
             .is_ok();
+
+        for topic in topics_with_changed_logs(&reply) {
+            select! {
+                () = self.metadata.until_log_queue(|queue| !queue.has_topic(&topic)) => {}
+                () = self.runtime.sleep_until(logs_deadline) => break,
+            }
+        }
 
         Ok(Changed {
             reply,
@@ -106,6 +117,36 @@ impl ControllerClient {
     pub(crate) fn until_lost(&self) -> BoxFuture<'static, ()> {
         self.port.until_lost()
     }
+}
+
+/// The topics whose logs the request with this `reply` creates or deletes.
+fn topics_with_changed_logs(reply: &Reply) -> Vec<TopicName> {
+    let mut topics = Vec::new();
+    let mut add = |name: &str, error_code: i16| {
+        if error_code == ErrorCode::None.code() {
+            topics.extend(TopicName::new(name).ok());
+        }
+    };
+
+    match reply {
+        Reply::CreateTopics(response) => {
+            for topic in &response.topics {
+                add(&topic.name, topic.error_code);
+            }
+        }
+        Reply::CreatePartitions(response) => {
+            for topic in &response.results {
+                add(&topic.name, topic.error_code);
+            }
+        }
+        Reply::DeleteTopics(response) => {
+            for topic in &response.responses {
+                add(topic.name.as_deref().unwrap_or_default(), topic.error_code);
+            }
+        }
+        _ => {}
+    }
+    topics
 }
 
 /// The client that sent `request`.

@@ -103,7 +103,7 @@ impl MarkerWriter {
         }
     }
 
-    /// Waits a moment if the start has not opened the log of `partition` yet.
+    /// Waits a moment if the log of `partition` is not open yet.
     async fn wait_for_log(&self, partition: &TopicPartition) {
         let snapshot = self.metadata.snapshot().await;
         let Some(topic) = snapshot.image.topic(partition.topic.as_str()) else {

@@ -129,13 +129,18 @@ fn resource_of(key_type: i8) -> ResourceType {
 /// Creates the `topic` of coordinators if it does not exist, and waits for it. Returns the message
 /// for the client in case the topic is still missing then.
 async fn create_topic(broker: &Broker, topic: &str) -> String {
-    if broker.snapshot().await.image.topic(topic).is_some() {
+    let exists = broker.snapshot().await.image.topic(topic).is_some();
+    if exists && !broker.metadata.is_opening() {
         return String::new();
     }
 
     let name = TopicName::new(topic).expect("it is a valid name");
     let names = BTreeSet::from([name.clone()]);
-    broker.auto_topic_creation.begin(None, &names).await;
+    if !exists {
+        broker.auto_topic_creation.begin(None, &names).await;
+    }
+
+    // A new topic is in the metadata before its logs exist, and its coordinators with them.
     broker.auto_topic_creation.until_ended(&names).await;
     let refusal = broker.auto_topic_creation.refusal(&name).await;
     refusal.unwrap_or_else(|| format!("topic {topic} does not exist yet"))

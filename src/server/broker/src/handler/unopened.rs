@@ -1,4 +1,4 @@
-//! Requests for partitions whose logs the start has not opened yet. Those logs are opened next, and
+//! Requests for partitions whose logs are not opened or created yet. Those logs are opened next, and
 //! the request waits a moment for them before its handler gets it. For a log that is still not open
 //! then, the handler answers `NOT_LEADER_OR_FOLLOWER`, and the client tries again.
 

@@ -70,6 +70,18 @@ impl LogDirectories {
         &self.all
     }
 
+    /// The directory with this `id`, which is one of [`LogDirectories::all`].
+    pub(crate) fn by_id(&self, id: DirectoryId) -> &LogDirectory {
+        let found = self.all.iter().find(|directory| directory.id() == id);
+        found.expect("a log directory is one of this node's")
+    }
+
+    /// The directory that holds the metadata log.
+    pub(crate) fn of_metadata(&self) -> &LogDirectory {
+        let found = self.all.iter().find(|directory| directory.role().metadata);
+        found.expect("one directory holds the metadata log")
+    }
+
     /// The paths of the directories that did not work at the start.
     pub fn offline_at_start(&self) -> &[String] {
         &self.offline_at_start

@@ -27,7 +27,7 @@ const OFFLINE: Metric = Metric::gauge(
 );
 const OPENING: Metric = Metric::gauge(
     "milena_opening_partitions",
-    "Replicas on this broker whose logs the start has not opened yet.",
+    "Replicas on this broker whose logs are not open yet.",
 );
 const DAMAGED: Metric = Metric::gauge(
     "milena_damaged_partitions",

@@ -146,12 +146,17 @@ fn deferrable(
 }
 
 impl Listing {
-    /// Whether the directory has an entry `dir` that is not deferred, or a checkpoint names one.
-    fn knows(&self, dir: &str) -> bool {
+    /// Whether the directory has an entry `dir` that is not deferred.
+    pub(crate) fn has(&self, dir: &str) -> bool {
         let listed = self
             .entries
             .binary_search_by(|entry| entry.name.as_str().cmp(dir));
-        listed.is_ok() || self.directory.is_in_checkpoints(dir)
+        listed.is_ok()
+    }
+
+    /// Whether the directory has such an entry, or a checkpoint names one.
+    fn knows(&self, dir: &str) -> bool {
+        self.has(dir) || self.directory.is_in_checkpoints(dir)
     }
 }
 

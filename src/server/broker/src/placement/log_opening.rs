@@ -39,6 +39,9 @@ pub(crate) struct WantedLog {
     pub replica: ReplicaMetadata,
     /// Whether the start has seen the log, and so has not reported it as lost.
     pub must_exist: bool,
+    /// The only directory that can have the log, if that is known. The other disks are then not
+    /// asked, because one of them may hang. A new log is already counted in this directory.
+    pub only_in: Option<LogDirectory>,
     /// Its files, if the caller has just read them.
     pub listed: Option<ListedLog>,
 }
@@ -207,6 +210,14 @@ impl LogOpening {
         // The directories in which the log has the marker of a move.
         let mut copies = Vec::new();
         for directory in self.directories.online() {
+            if wanted
+                .only_in
+                .as_ref()
+                .is_some_and(|only| only.id() != directory.id())
+            {
+                continue;
+            }
+
             let listed = match wanted.files_in(directory) {
                 Some(files) => Ok(files.entries.clone()),
                 None => directory.disk().list(&dir).await,
@@ -230,11 +241,7 @@ impl LogOpening {
             }
         }
 
-        let by_id = |id| {
-            let mut all = self.directories.all().iter();
-            all.find(|directory| directory.id() == id)
-                .expect("the log was found in it")
-        };
+        let by_id = |id| self.directories.by_id(id);
 
         // a crash interrupted a move after the copy was complete, and nothing was appended to the
         // original since
@@ -286,6 +293,13 @@ impl LogOpening {
 
     /// The directory for a new log.
     fn place_new(&self, wanted: &WantedLog) -> Result<LogDirectory, OutOfService> {
+        if let Some(placed) = &wanted.only_in
+            && wanted.replica.is_new
+            && !placed.has_failed()
+        {
+            return Ok(placed.clone());
+        }
+
         if !wanted.replica.is_new && !wanted.replica.is_out_of_sync {
             tracing::warn!(
                 partition = %wanted.name,

@@ -9,6 +9,8 @@
 //! At any moment a start finds a complete log of that name, and if it finds two, the one with the
 //! marker is used (`log_opening.rs`). So nothing is appended to the original once the copy may have
 //! the name.
+//!
+//! After a restart, a move begins again with step 1 (`interrupted_moves.rs`).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,7 +19,7 @@ use std::time::Duration;
 use milena_log::{Log, LogError, LogView, copied, deletion, names};
 use milena_machine::exponential_backoff;
 use milena_probe::sometimes;
-use milena_runtime::sync::Notify;
+use milena_runtime::sync::{Mutex, Notify};
 use milena_runtime::{Lane, Runtime, Shared};
 use milena_types::{DirectoryId, Instant, LeaderEpoch, Offset, TopicIdPartition};
 
@@ -27,6 +29,7 @@ use crate::metadata_view::MetadataView;
 use crate::partition::Partition;
 use crate::partition::batch_chunks::chunks;
 use crate::placement::log_removal::LogRemoval;
+use crate::placement::moves_file::MovesFile;
 use crate::registration::Registration;
 use crate::snapshot::Hosted;
 
@@ -43,6 +46,7 @@ const FAILURES_MAX: u32 = 8;
 pub(crate) struct ReplicaMoves {
     under_way: Shared<BTreeMap<TopicIdPartition, Move>>,
     added: Notify,
+    file: Mutex<MovesFile>,
 }
 
 /// The move of a replica.
@@ -60,11 +64,32 @@ pub(crate) struct Move {
 
 impl ReplicaMoves {
     /// No moves.
-    pub(crate) fn new(runtime: &Runtime) -> ReplicaMoves {
+    pub(crate) fn new(runtime: &Runtime, directories: &LogDirectories) -> ReplicaMoves {
         ReplicaMoves {
             under_way: runtime.shared(BTreeMap::new()),
             added: Notify::new(),
+            file: Mutex::new(MovesFile::new(directories.of_metadata().disk())),
         }
+    }
+
+    /// Adds the moves that an earlier process has stored.
+    pub(crate) async fn load(&self) {
+        let stored = self.file.lock().await.read().await;
+        for (partition, to) in stored {
+            self.add(partition, to).await;
+        }
+    }
+
+    /// Stores the moves for the next start.
+    pub(crate) async fn store(&self) {
+        // The file is locked first, so that older moves never replace newer ones.
+        let mut file = self.file.lock().await;
+        let under_way = self.under_way().await;
+        let destinations = under_way
+            .iter()
+            .map(|(id, known)| (*id, known.to))
+            .collect();
+        file.write(destinations).await;
     }
 
     /// Starts to move `partition` to the directory `to`, and cancels any other move of it.
@@ -144,6 +169,7 @@ impl ReplicaMoves {
                 }
             })
             .await;
+        self.store().await;
     }
 }
 
@@ -186,7 +212,17 @@ impl ReplicaMover {
                 continue;
             }
 
+            if self.metadata.snapshot().await.opening.contains(&id) {
+                let retry_at = self.runtime.clock.now().after(RETRY);
+                self.moves
+                    .update(id, next.to, |known| known.retry_at = retry_at)
+                    .await;
+                continue;
+            }
+
             match self.copy(id, next.to).await {
+                // The stop may have ended the copy. The move stays stored for the next start.
+                _ if self.registration.is_stopping() => return,
                 Ok(()) => self.moves.remove(id, next.to).await,
                 Err(reason) => self.retry_later(id, next, &reason).await,
             }

@@ -11,6 +11,5 @@ pub(crate) mod follower;
 pub(crate) mod isr_changes;
 pub(crate) mod leader;
 pub(crate) mod leader_offsets;
-pub(crate) mod replica_removal;
 pub(crate) mod replica_repair;
 pub(crate) mod tiered_start;

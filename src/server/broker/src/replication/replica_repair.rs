@@ -8,15 +8,15 @@ use std::time::Duration;
 use milena_metadata::{Partition as RegisteredPartition, Topic};
 use milena_probe::sometimes;
 use milena_runtime::{Lane, Runtime};
-use milena_types::{NodeId, TopicIdPartition};
+use milena_types::{NodeId, TopicIdPartition, TopicPartition};
 
+use crate::log_directories::LogDirectories;
 use crate::metadata_view::MetadataView;
 use crate::partition::Partition;
 use crate::partition::condition::Repair;
 use crate::placement::assignments::DirectoryReports;
 use crate::placement::damaged_replicas::can_be_deleted;
 use crate::registration::Registration;
-use crate::replication::replica_removal::ReplicaRemoval;
 use crate::snapshot::{Hosted, Snapshot};
 
 /// How often all replicas are checked for reports about them.
@@ -45,21 +45,22 @@ pub(crate) fn start_checks(
     });
 }
 
-/// Removes the damaged replicas of `topic` that no committed record depends on from `next`. They
-/// are created again, empty, and filled from the leader.
-pub(crate) async fn remove_damaged(
+/// Chooses the damaged replicas of `topic` that no committed record depends on, and returns those
+/// whose open logs must be deleted. They are created again, empty, and filled from the leader.
+pub(crate) async fn give_up_damaged(
     node: NodeId,
-    removal: &ReplicaRemoval,
+    directories: &LogDirectories,
     topic: &Topic,
     next: &mut Snapshot,
-) {
+) -> Vec<(TopicPartition, TopicIdPartition)> {
+    let mut damaged = Vec::new();
     for (index, registered) in &topic.partitions {
         let id = TopicIdPartition {
             topic_id: topic.id,
             partition: *index,
         };
         let is_here = registered.replicas.contains(&node);
-        if !is_here || !can_be_deleted(node, &removal.logs.directories, registered) {
+        if !is_here || !can_be_deleted(node, directories, registered) {
             continue;
         }
 
@@ -74,7 +75,7 @@ pub(crate) async fn remove_damaged(
                     partition = %partition.name,
                     "the log is damaged, and is created again from the other replicas"
                 );
-                removal.remove(vec![(topic.name.clone(), id)], next).await;
+                damaged.push((partition.name.clone(), id));
             }
             // The log could not be opened. Without this entry it is opened again, and this time a
             // damaged log may be replaced.
@@ -84,6 +85,8 @@ pub(crate) async fn remove_damaged(
             _ => {}
         }
     }
+
+    damaged
 }
 
 /// Marks `partition` as being replaced if it is damaged and the metadata has its last report. If a

@@ -19,19 +19,20 @@ use crate::files::partition_metadata;
 use crate::journal::{GUARD, JOURNAL, LOST_LOGS};
 use crate::names::{
     CLEANER_OFFSETS, DELETED_DIR_SUFFIX, HIGH_WATERMARKS, LOG_STARTS, META_PROPERTIES,
-    RECOVERY_POINTS, STRAY_DIR_SUFFIX, is_deleted_dir, is_future_dir, is_stray_dir, join,
-    last_name_of, parent,
+    RECOVERY_POINTS, REPLICA_MOVES, STRAY_DIR_SUFFIX, is_deleted_dir, is_future_dir, is_stray_dir,
+    join, last_name_of, parent,
 };
 use crate::open::unexpected_files::is_known;
 use crate::{Log, LogError, RESERVE, RecoveryPoints, UNREADABLE};
 
 /// The files at the root of a log directory, Kafka's included.
-const ROOT_FILES: [&str; 11] = [
+const ROOT_FILES: &[&str] = &[
     META_PROPERTIES,
     RECOVERY_POINTS,
     LOG_STARTS,
     HIGH_WATERMARKS,
     CLEANER_OFFSETS,
+    REPLICA_MOVES,
     RESERVE,
     JOURNAL,
     LOST_LOGS,

@@ -57,6 +57,10 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         }
     }
 
+    if allowed.is_ok() {
+        broker.moves.store().await;
+    }
+
     let response = AlterReplicaLogDirsResponse {
         results,
         ..Default::default()
