@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 
 use crate::support::cluster::wait_for;
+use crate::support::metrics::Scrape;
 use crate::support::session::Session;
 use crate::support::{ANY_PORT, Scratch, Server};
 
@@ -30,6 +31,7 @@ impl Node {
         let url = format!("--set=milena.remote.storage.url=file://{}", store.display());
         let settings = [
             &url,
+            "--set=http.listeners=metrics://127.0.0.1:0",
             "--set=remote.log.manager.task.interval.ms=50",
             "--set=remote.log.manager.task.retry.backoff.ms=50",
             "--set=remote.log.manager.task.retry.backoff.max.ms=200",
@@ -84,6 +86,18 @@ impl Node {
         })
     }
 
+    /// Waits until so many partitions have failed several rounds.
+    fn until_stalled(&self, partitions: u32) {
+        let mut said = self.0.server.said.iter();
+        let port = said.find_map(|line| line.strip_prefix("milena: metrics at http://127.0.0.1:"));
+        let port = port.expect("the node says where").parse().unwrap();
+
+        wait_for("the partitions stall", || {
+            let stalled = Scrape::of(port).sum("milena_remote_stalled_partitions", &[]);
+            (stalled == Some(f64::from(partitions))).then_some(())
+        });
+    }
+
     fn until_store_works(&self) {
         wait_for("the store works", || {
             self.store_failure().is_none().then_some(())
@@ -129,12 +143,12 @@ fn a_volume_that_is_absent_at_the_start_pauses_only_tiering() {
     fs::rename(&store, &volume).unwrap();
 
     // A new topic has no segments of its own by which to tell.
-    let mut node = Node::start(data, &store);
+    let node = Node::start(data, &store);
     node.create("fresh");
     node.write("fresh", "first");
     node.write("orders", "new");
     node.until_store_fails(WRONG_STORE);
-    node.0.server.wait_for("was not copied");
+    node.until_stalled(2);
     assert!(!store.exists());
     assert_eq!(node.read("fresh"), "first\n");
 
@@ -150,13 +164,13 @@ fn a_deletion_waits_for_a_volume_that_has_gone_away() {
     let folder = Scratch::new("gone");
     let store = folder.path().join("store");
     let volume = folder.path().join("volume");
-    let mut node = Node::with_history(&store);
+    let node = Node::with_history(&store);
     let objects = directory_of(&store, "orders");
 
     fs::rename(&store, &volume).unwrap();
     node.run("topic delete-records orders --before end");
     node.until_store_fails(WRONG_STORE);
-    node.0.server.wait_for("tiering failed");
+    node.until_stalled(1);
 
     fs::rename(&volume, &store).unwrap();
     until_entries(&objects, 0);

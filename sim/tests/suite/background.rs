@@ -41,11 +41,18 @@ async fn full_disk(world: World) {
     world.sleep(PAUSE).await;
 
     let disk = node.disk("data");
+    let capacity = bytes_of(&disk, &disk.files());
     disk.set_capacity(Some(disk.used()));
     assert!(!write(&client, "tiered", 1).await);
 
+    // The simulated disk frees a removed file only when its directory is synced. A real one does so
+    // by itself within seconds.
     bucket.heal();
-    world.sleep(PAUSE).await;
+    for _ in 0..30 {
+        world.sleep(Duration::from_secs(1)).await;
+        let free = capacity.saturating_sub(bytes_of(&disk, &disk.files()));
+        disk.set_capacity(Some(disk.used() + free as u64));
+    }
     assert!(log_bytes(&disk, "tiered") < 2 * RECORD_BYTES);
     assert!(write(&client, "tiered", 1).await);
 }
@@ -166,6 +173,10 @@ async fn write(client: &Node, topic: &'static str, count: usize) -> bool {
 fn log_bytes(disk: &DiskControl, topic: &str) -> usize {
     let mut files = disk.files();
     files.retain(|file| file.starts_with(topic) && file.ends_with(".log"));
+    bytes_of(disk, &files)
+}
+
+fn bytes_of(disk: &DiskControl, files: &[String]) -> usize {
     files
         .iter()
         .map(|file| disk.contents(file).unwrap().len())

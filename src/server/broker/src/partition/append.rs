@@ -111,9 +111,7 @@ impl Partition {
             .state
             .with(|state| {
                 state.replica.check_leader(expected)?;
-                if state.awaits_restore() {
-                    return Err(ErrorCode::NotLeaderOrFollower);
-                }
+                state.check_restored()?;
                 state.replica.check_append(acks)
             })
             .await?;

@@ -28,7 +28,7 @@ use milena_replica::{Action, ActiveBrokers, Alteration, Event, OpenedLog, Replic
 use milena_runtime::sync::{Mutex, Notify};
 use milena_runtime::{Runtime, Shared, Signal};
 use milena_types::{
-    DirectoryId, HighWatermark, LeaderEpoch, LogEndOffset, NodeId, PartitionEpoch,
+    DirectoryId, ErrorCode, HighWatermark, LeaderEpoch, LogEndOffset, NodeId, PartitionEpoch,
     TopicIdPartition, TopicPartition,
 };
 
@@ -120,6 +120,15 @@ impl State {
     fn awaits_restore(&self) -> bool {
         let is_empty = self.view.log_start_offset.offset() == self.view.log_end_offset.offset();
         self.is_restored && is_empty && !self.has_nothing_to_restore
+    }
+
+    /// Sends clients away until the restored records are there. A consumer would take the log for
+    /// empty, and after a failover it would lose its position.
+    fn check_restored(&self) -> Result<(), ErrorCode> {
+        if self.awaits_restore() {
+            return Err(ErrorCode::NotLeaderOrFollower);
+        }
+        Ok(())
     }
 
     /// Notes that this node is about to report `directory`. Returns false if nothing must be

@@ -68,6 +68,7 @@ impl Partition {
         self.state
             .with(|state| {
                 state.replica.check_reader(current, true)?;
+                state.check_restored()?;
                 Ok(self.committed(state))
             })
             .await
@@ -147,7 +148,10 @@ impl Partition {
     /// The answer to ListOffsets for the latest offset (KIP-207).
     pub async fn latest(&self) -> Result<HighWatermark, ErrorCode> {
         self.state
-            .with(|state| state.replica.latest_for_client())
+            .with(|state| {
+                state.check_restored()?;
+                state.replica.latest_for_client()
+            })
             .await
     }
 

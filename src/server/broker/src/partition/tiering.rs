@@ -89,6 +89,11 @@ impl Partition {
         self.state.with(|state| state.awaits_restore()).await
     }
 
+    /// Fails with a retriable error while the partition awaits its restore.
+    pub(crate) fn check_restored(&self) -> Result<(), ErrorCode> {
+        self.state.with_now(|state| state.check_restored())
+    }
+
     /// Notes that the log is rightly empty: there is nothing to restore, or it has expired since.
     pub(crate) async fn restore_nothing(&self) {
         self.state

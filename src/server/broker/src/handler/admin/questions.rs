@@ -7,7 +7,8 @@ use milena_types::ErrorCode;
 
 use crate::broker::Broker;
 
-/// The metrics that a client can ask for. None of them names a topic, a group or a client.
+/// The metrics that a client can ask for. None of them names a group or a client. The reason of a
+/// failure may name a partition, as DescribeLogDirs does with the same permission.
 const OFFERED: &[&str] = &[
     "milena_limit_used",
     "milena_limit_max",

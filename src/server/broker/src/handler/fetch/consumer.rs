@@ -73,6 +73,7 @@ impl Consumer {
                 .readable_at_any_replica(params.leader_epoch)
                 .await?
         } else {
+            partition.check_restored()?;
             partition.readable(params.leader_epoch).await?
         };
 
