@@ -20,6 +20,7 @@ use rustls::{ClientConfig, ServerConfig, SupportedCipherSuite, SupportedProtocol
 use crate::expiry::{self, Expiry};
 use crate::files::Contents;
 use crate::keys::ClientKeys;
+use crate::own_chain::OwnChain;
 use crate::stores::Store;
 use crate::verifier::{OfClients, OfServers};
 use crate::x509::certificate::Purpose;
@@ -45,6 +46,8 @@ pub(crate) enum Peers {
 
 /// The configuration of a server or a client.
 pub(crate) trait Side: Sized + Send + Sync + 'static {
+    const IS_SERVER: bool;
+
     /// Whether this side needs a trust store to check the other one.
     fn checks_others(settings: &TlsSettings) -> Result<bool, TlsError>;
     fn build(settings: &TlsSettings, parts: Parts) -> Result<Self, TlsError>;
@@ -82,20 +85,24 @@ impl Parts {
 
         let mut expiry = Expiry::default();
         if let Some(key) = keys.first() {
-            expiry.keystore = expiry::next_of(&key.cert, time.now());
+            // Peers need each intermediate CA, so one that has expired counts.
+            let needed = OwnChain::of(key)?.expiry();
+            expiry.keystore = expiry::next_of(&key.cert, time.now()).map(|next| next.min(needed));
         }
 
         let own_chain = keys.first().and_then(|key| key.cert.split_first());
         let trust = match (&contents.truststore, own_chain) {
             (Some(bytes), _) => {
-                let certificates = Store::of_trust(settings, bytes)?.certificates;
+                let store = Store::of_trust(settings, bytes)?;
+                let revocations = store.revocations()?;
+                let certificates = store.certificates;
                 let source = if has_trust_store(settings) {
                     expiry.truststore = expiry::next_of(&certificates, time.now());
                     Source::Settings
                 } else {
                     Source::System
                 };
-                Some(Trust::new(certificates, source, &provider))
+                Some(Trust::new(certificates, source, &provider).revoking(revocations))
             }
             (None, Some((leaf, _))) if peers == Peers::Itself => {
                 Some(Trust::only(leaf.clone(), &provider))
@@ -133,9 +140,15 @@ impl Parts {
             time,
         })
     }
+
+    pub(crate) fn now(&self) -> UnixTime {
+        self.time.now()
+    }
 }
 
 impl Side for ServerConfig {
+    const IS_SERVER: bool = true;
+
     fn checks_others(settings: &TlsSettings) -> Result<bool, TlsError> {
         if settings.client_auth == ClientAuth::None {
             return Ok(false);
@@ -175,6 +188,8 @@ impl Side for ServerConfig {
 }
 
 impl Side for ClientConfig {
+    const IS_SERVER: bool = false;
+
     fn checks_others(_: &TlsSettings) -> Result<bool, TlsError> {
         Ok(true)
     }

@@ -21,7 +21,7 @@ pub(crate) fn next_of(certificates: &[CertificateDer<'_>], now: UnixTime) -> Opt
     let mut times = Vec::new();
     for der in certificates {
         if let Ok(certificate) = Certificate::parse(der) {
-            times.push(certificate.x509.validity().not_after.timestamp());
+            times.push(certificate.not_after());
         }
     }
 

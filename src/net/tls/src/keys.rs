@@ -10,9 +10,9 @@ use rustls::sign::{CertifiedKey, SigningKey};
 
 use crate::TlsError;
 use crate::der::{self, BIT_STRING, EXPLICIT, INTEGER, OCTET_STRING, SEQUENCE};
+use crate::own_chain::is_issued_by;
 use crate::stores::Store;
 use crate::x509::certificate::Certificate;
-use crate::x509::signature::{self, SignatureError};
 
 /// The keys of `store` that can be used now, in its order. There is at least one: a store that has
 /// grown over the years may also hold keys that have expired.
@@ -119,11 +119,7 @@ fn next_issuer<'a>(
     let last = chain.last()?;
     let is_candidate = |issuer: &Certificate<'_>| {
         let is_in_chain = chain.iter().any(|link| link.der == issuer.der);
-        // Only a wrong signature rules an issuer out. The other side may be able to check one that
-        // is unsupported here.
-        last.names_issuer(issuer)
-            && !is_in_chain
-            && signature::verify(last, issuer) != Err(SignatureError::Wrong)
+        !is_in_chain && is_issued_by(last, issuer)
     };
 
     // Prefer the first one that is valid now.

@@ -19,6 +19,7 @@ mod fuzz;
 mod handshake;
 mod keys;
 mod mapping;
+mod own_chain;
 mod reloading;
 mod stores;
 mod stream;
@@ -33,4 +34,4 @@ pub use error::{HandshakeError, TlsError};
 pub use expiry::Expiry;
 pub use files::read_file;
 #[doc(hidden)]
-pub use fuzz::open_untrusted;
+pub use fuzz::{open_untrusted, verify_untrusted};

@@ -15,7 +15,7 @@ use crate::TlsError;
 use crate::configs::{Parts, Peers, Side};
 use crate::expiry::Expiry;
 use crate::files::Contents;
-use crate::x509::certificate::Certificate;
+use crate::own_chain::OwnChain;
 
 /// The shortest time between two looks at the files.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -171,11 +171,21 @@ impl<C: Side> Reloading<C> {
             let parts = Parts::new(&settings, &contents, peers, clock)?;
             let key = parts.keys.first().cloned();
             let expiry = parts.expiry;
-            if let Some(old) = &old
-                && let Some(old_key) = &old.key
-                && let Some(new_key) = &key
-            {
-                check_same_names(&settings, old_key, new_key)?;
+            if let Some(key) = &key {
+                let chain = OwnChain::of(key)?;
+                if let Some(old_key) = old.as_ref().and_then(|old| old.key.as_ref()) {
+                    // A client that trusts only its own certificate must keep the same one as the
+                    // listener.
+                    let is_served = C::IS_SERVER || peers == Peers::Itself;
+                    let old_chain = OwnChain::of(old_key)?;
+                    chain.check_same_names(&old_chain, &settings)?;
+                    chain.check_replaces(&old_chain, is_served, parts.now())?;
+                }
+
+                if let Err(error) = chain.check(parts.now()) {
+                    let keystore = &settings.keystore_location;
+                    tracing::warn!(keystore, "peers may refuse the key store: {error}");
+                }
             }
 
             let config = Arc::new(C::build(&settings, parts)?);
@@ -189,36 +199,4 @@ impl<C: Side> Reloading<C> {
         };
         runtime.blocking(build).await
     }
-}
-
-/// Kafka's rule: another name is another principal, and a host name that is gone locks clients out.
-fn check_same_names(
-    settings: &TlsSettings,
-    old: &CertifiedKey,
-    new: &CertifiedKey,
-) -> Result<(), TlsError> {
-    let (Some(old), Some(new)) = (old.cert.first(), new.cert.first()) else {
-        return Ok(());
-    };
-    let old = Certificate::parse(old)?;
-    let new = Certificate::parse(new)?;
-
-    if !settings.allows_dn_changes && !old.subject().eq_ignore_ascii_case(&new.subject()) {
-        let name = old.subject();
-        let predicate = format!("cannot replace that of {name} without ssl.allow.dn.changes=true");
-        return Err(new.refuse(&predicate).into());
-    }
-
-    if !settings.allows_san_changes {
-        let new_names = new.alternative_names();
-        for name in old.alternative_names() {
-            if !new_names.contains(&name) {
-                let predicate = format!(
-                    "lacks the earlier name {name}, which needs ssl.allow.san.changes=true"
-                );
-                return Err(new.refuse(&predicate).into());
-            }
-        }
-    }
-    Ok(())
 }

@@ -15,6 +15,7 @@ use crate::error::StoreError;
 use crate::stores::jks::Entry;
 use crate::stores::pfx::Bag;
 use crate::x509::certificate::Certificate;
+use crate::x509::revocation::RevocationList;
 
 /// The most private keys of a key store. Each may cost the derivation of a key from a password.
 const KEYS_MAX: usize = 100;
@@ -31,6 +32,8 @@ pub(crate) struct Store {
     pub(crate) certificates: Vec<CertificateDer<'static>>,
     /// They become `keys` in a key store. A trust store does not need them.
     encrypted_keys: Vec<Vec<u8>>,
+    /// Encoded. A key store does not need them.
+    revocation_lists: Vec<Vec<u8>>,
 }
 
 /// A password, with the setting that has it or should have it.
@@ -116,6 +119,15 @@ impl Store {
         Ok(store)
     }
 
+    /// Fails for a list that cannot be applied, since it would admit what it should refuse.
+    pub(crate) fn revocations(&self) -> Result<Vec<RevocationList>, TlsError> {
+        let mut lists = Vec::new();
+        for der in &self.revocation_lists {
+            lists.push(RevocationList::parse(der).map_err(|problem| self.refuse(problem))?);
+        }
+        Ok(lists)
+    }
+
     /// The error that says `predicate` about this store.
     pub(crate) fn refuse(&self, predicate: &str) -> TlsError {
         TlsError(format!("{} {predicate}", self.name))
@@ -127,6 +139,7 @@ impl Store {
             keys: Vec::new(),
             certificates: Vec::new(),
             encrypted_keys: Vec::new(),
+            revocation_lists: Vec::new(),
         }
     }
 
@@ -139,6 +152,7 @@ impl Store {
                 "RSA PRIVATE KEY" => self.keys.push(PrivateKeyDer::Pkcs1(der.into())),
                 "EC PRIVATE KEY" => self.keys.push(PrivateKeyDer::Sec1(der.into())),
                 "ENCRYPTED PRIVATE KEY" => self.encrypted_keys.push(der),
+                "X509 CRL" | "CRL" => self.revocation_lists.push(der),
                 _ => {}
             }
         }
@@ -153,6 +167,7 @@ impl Store {
             match bag {
                 Bag::Key(der) => self.keys.push(PrivateKeyDer::Pkcs8(der.into())),
                 Bag::EncryptedKey(der) => self.encrypted_keys.push(der),
+                Bag::RevocationList(der) => self.revocation_lists.push(der),
                 Bag::Certificate(der) => self.certificates.push(der.into()),
             }
         }

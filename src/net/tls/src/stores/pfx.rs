@@ -17,6 +17,7 @@ const ENCRYPTED_SAFE: &str = "1.2.840.113549.1.7.6";
 const KEY_BAG: &str = "1.2.840.113549.1.12.10.1.1";
 const ENCRYPTED_KEY_BAG: &str = "1.2.840.113549.1.12.10.1.2";
 const CERTIFICATE_BAG: &str = "1.2.840.113549.1.12.10.1.3";
+const REVOCATION_LIST_BAG: &str = "1.2.840.113549.1.12.10.1.4";
 
 /// The most safes of a file. Each may cost the derivation of a key; keytool and OpenSSL write two.
 const SAFES_MAX: usize = 100;
@@ -27,6 +28,7 @@ pub(crate) enum Bag {
     /// An EncryptedPrivateKeyInfo. Its password may differ from that of the file.
     EncryptedKey(Vec<u8>),
     Certificate(Vec<u8>),
+    RevocationList(Vec<u8>),
 }
 
 /// Whether `bytes` start as a PFX does: with a sequence whose first field is the version 3.
@@ -104,6 +106,10 @@ fn read_bag(bag: Value<'_>) -> Result<Option<Bag>, StoreError> {
         CERTIFICATE_BAG => {
             let (_kind, certificate) = typed(content)?;
             Some(Bag::Certificate(certificate.octets().ok_or(Damaged)?))
+        }
+        REVOCATION_LIST_BAG => {
+            let (_kind, list) = typed(content)?;
+            Some(Bag::RevocationList(list.octets().ok_or(Damaged)?))
         }
         _ => None,
     })

@@ -69,6 +69,19 @@ const BELOW_ONE_CA: &[(&str, &str, &str)] = &[
     ("nameConstraints=critical,permitted;dirName:d\n[d]\nO=Bank", "", "distinguished name outside"),
     ("nameConstraints=critical,excluded;dirName:d\n[d]\nO=Shop", "", "distinguished name outside"),
     ("nameConstraints=critical,permitted;otherName:1.2.3;UTF8:a", "subjectAltName=otherName:1.2.3;UTF8:b", "otherName"),
+
+    // Malformed names get the verdict of RFC 5280, which is in part stricter than Java.
+    ("nameConstraints=critical,permitted;URI:.a.example", "subjectAltName=URI:urn:other:b.a.example", "URI without a host name"),
+    ("nameConstraints=critical,permitted;URI:.a.example", "subjectAltName=URI:urn:other://b.a.example", "URI without a host name"),
+    ("nameConstraints=critical,permitted;URI:.a.example", "subjectAltName=URI:b.a.example", "URI without a host name"),
+    ("nameConstraints=critical,permitted;URI:.a.example", "subjectAltName=URI:spiffe://x@y@b.a.example/", "URI without a host name"),
+    ("nameConstraints=critical,excluded;URI:.a.example", "subjectAltName=URI:urn:other", "URI without a host name"),
+    ("nameConstraints=critical,excluded;URI:.a.example", "subjectAltName=URI:spiffe://b.%61.example/", "URI without a host name"),
+    ("nameConstraints=critical,permitted;URI:.a.example", "subjectAltName=URI:https://ann@b.a.example:8/", ACCEPTED),
+    ("nameConstraints=critical,permitted;email:a.example", "subjectAltName=URI:urn:other", ACCEPTED),
+    ("nameConstraints=critical,excluded;URI:.a.example", "subjectAltName=URI:spiffe://10.0.0.1/", "URI without a host name"),
+    ("nameConstraints=critical,excluded;email:a.example", "subjectAltName=email:a.example", "email address"),
+    ("nameConstraints=critical,permitted;DNS:a.example", "subjectAltName=DNS:b.example/.a.example", "outside"),
 ];
 
 impl World {
@@ -439,5 +452,145 @@ fn no_changed_byte_leaves_a_chain_valid() {
             changed[index] ^= 1;
             assert!(!is_valid(changed), "{index}");
         }
+    });
+}
+
+#[test]
+fn an_empty_subject_needs_a_critical_alternative_name() {
+    in_world(async |world| {
+        for extensions in [
+            "",
+            "basicConstraints=CA:FALSE",
+            "subjectAltName=DNS:a.example",
+        ] {
+            world.issue("nameless", "/", "ca", extensions);
+            for trusted in ["ca", "nameless"] {
+                assert_refused(
+                    world.verdict(&["nameless"], &[trusted]),
+                    "critical subjectAltName",
+                );
+            }
+        }
+
+        let named = format!("{CA}\nsubjectAltName=critical,DNS:a.example");
+        world.issue("named", "/", "ca", &named);
+        assert_eq!(world.verdict(&["named"], &["ca"]), Ok(()));
+
+        world.issue("ann", "/CN=ann", "named", "");
+        assert_refused(world.verdict(&["ann", "named"], &["ca"]), "names no issuer");
+    });
+}
+
+#[test]
+fn an_email_address_in_the_subject_is_constrained_beside_other_names() {
+    in_world(async |world| {
+        let extensions = format!("{CA}\nnameConstraints=critical,permitted;email:a.example");
+        world.issue("issuing", "/CN=issuing", "ca", &extensions);
+        world.issue(
+            "ann",
+            "/CN=ann/emailAddress=ann@b.example",
+            "issuing",
+            LOCALHOST,
+        );
+
+        assert_refused(
+            world.verdict(&["ann", "issuing"], &["ca"]),
+            "ann@b.example outside",
+        );
+    });
+}
+
+#[test]
+fn a_revocation_list_in_the_trust_store_is_applied() {
+    in_world(async |world| {
+        world.issue("issuing", "/CN=issuing", "ca", CA);
+        for name in ["ann", "bob"] {
+            world.issue(name, &format!("/CN={name}"), "issuing", "");
+            let store = format!("{name}.pem");
+            world.join(&store, &[&store, "issuing.crt"]);
+        }
+        let revoke = |name: &str, issuer: &str| {
+            std::fs::write(world.path("index"), "").unwrap();
+            std::fs::write(world.path("config"), "[own]\ndatabase=index").unwrap();
+            let ca = format!(
+                "ca -config config -name own -md sha256 -cert {issuer}.crt -keyfile {issuer}.key"
+            );
+            world.openssl(&format!("{ca} -revoke {name}.crt"), &[]);
+            world.openssl(&format!("{ca} -gencrl -crldays 1 -out list"), &[]);
+        };
+
+        revoke("ann", "issuing");
+        for trusted in ["ca.crt", "ann.crt"] {
+            world.join("trust", &["ca.crt", trusted, "list"]);
+            assert_refused(world.client_name("ann", "trust").await, "CN=ann is revoked");
+            assert_eq!(world.client_name("bob", "trust").await.unwrap(), "CN=bob");
+        }
+
+        revoke("issuing", "ca");
+        for trusted in ["ca.crt", "issuing.crt"] {
+            world.join("trust", &[trusted, "list"]);
+            assert_refused(
+                world.client_name("bob", "trust").await,
+                "CN=issuing is revoked",
+            );
+        }
+
+        // The same serial number means another certificate in the list of another CA.
+        revoke("ann", "ca");
+        world.join("trust", &["ca.crt", "list"]);
+        assert_eq!(world.client_name("ann", "trust").await.unwrap(), "CN=ann");
+
+        let damaged = "-----BEGIN X509 CRL-----\nAQID\n-----END X509 CRL-----";
+        std::fs::write(world.path("list"), damaged).unwrap();
+        world.join("trust", &["ca.crt", "list"]);
+        assert_refused(
+            world.client_name("bob", "trust").await,
+            "list that cannot be parsed",
+        );
+    });
+}
+
+#[test]
+fn a_renewal_that_clients_would_refuse_changes_nothing() {
+    in_world(async |world| {
+        world.issue("issuing", "/CN=issuing", "ca", CA);
+        for (name, extensions, days) in [
+            ("expired", CA, "-days -1"),
+            ("no-ca", "basicConstraints=CA:FALSE", "-days 2"),
+            ("valid", CA, "-days 2"),
+        ] {
+            world.sign("issuing", "ca", extensions, days);
+            world.join(name, &["issuing.crt"]);
+        }
+        world.issue("node", "/CN=node", "issuing", LOCALHOST);
+        let of_client = format!("{LOCALHOST}\nextendedKeyUsage=clientAuth");
+        world.issue("client", "/CN=node", "issuing", &of_client);
+
+        world.join("first", &["node.pem", "valid"]);
+        let acceptor = world.acceptor("keystore.location=first").await.unwrap();
+        let renew = async |parts: &[&str]| {
+            world.join("next", parts);
+            let verdict = acceptor
+                .check(world.settings("keystore.location=next"))
+                .await;
+            verdict.map_err(|error| error.to_string())
+        };
+
+        assert_eq!(renew(&["node.pem", "expired", "valid"]).await, Ok(()));
+        assert_refused(renew(&["node.pem"]).await, "CN=issuing is missing");
+        assert_refused(renew(&["node.pem", "no-ca"]).await, "CA:TRUE");
+        assert_refused(renew(&["client.pem", "valid"]).await, "lacks serverAuth");
+        assert_refused(renew(&["node.pem", "expired"]).await, "CN=issuing expired");
+
+        acceptor
+            .reconfigure(world.settings("keystore.location=next"))
+            .await;
+        let served = world.server_name(&acceptor, "truststore.location=ca.crt", "localhost");
+        assert_eq!(served.await.unwrap(), "CN=node");
+
+        // A start accepts that store, and reports it as expired.
+        let started = world.acceptor("keystore.location=next").await.unwrap();
+        let expiry = started.expiry().await.keystore.unwrap();
+        assert!(expiry.unsigned_abs() < UnixTime::now().as_secs());
     });
 }

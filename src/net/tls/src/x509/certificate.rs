@@ -14,6 +14,7 @@ use x509_parser::x509::X509Version;
 use crate::error::InvalidCertificate;
 use crate::x509::algorithms::KeyKind;
 use crate::x509::names::{self, CanonicalName, HostName};
+use crate::x509::revocation::RevocationList;
 use crate::{TlsError, der};
 
 /// The side of a connection that shows a certificate.
@@ -59,6 +60,9 @@ impl<'a> Certificate<'a> {
 
     /// The distinguished name, made safe for a message.
     pub(crate) fn shown_subject(&self) -> String {
+        if self.canonical_subject.is_empty() {
+            return "an empty subject".to_owned();
+        }
         names::shown(&self.subject())
     }
 
@@ -173,6 +177,37 @@ impl<'a> Certificate<'a> {
         }
 
         Ok(())
+    }
+
+    /// Checks that it names its issuer and its owner (RFC 5280, 4.1.2.4 and 4.2.1.6).
+    pub(crate) fn check_named(&self) -> Result<(), InvalidCertificate> {
+        if self.issuer().is_empty() {
+            return Err(self.refuse("names no issuer"));
+        }
+
+        let has_critical_alternative = match self.x509.subject_alternative_name() {
+            Ok(Some(names)) => names.critical && !names.value.general_names.is_empty(),
+            _ => false,
+        };
+        if self.subject().is_empty() && !has_critical_alternative {
+            return Err(self.refuse("needs a critical subjectAltName"));
+        }
+        Ok(())
+    }
+
+    pub(crate) fn check_not_revoked(
+        &self,
+        lists: &[RevocationList],
+    ) -> Result<(), InvalidCertificate> {
+        if lists.iter().any(|list| list.revokes(self)) {
+            return Err(self.refuse("is revoked by a list in the trust store"));
+        }
+        Ok(())
+    }
+
+    /// When it expires, in seconds since 1970.
+    pub(crate) fn not_after(&self) -> i64 {
+        self.x509.validity().not_after.timestamp()
     }
 
     pub(crate) fn check_validity(&self, now: UnixTime) -> Result<(), InvalidCertificate> {

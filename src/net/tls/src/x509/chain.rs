@@ -10,6 +10,7 @@ use rustls::pki_types::UnixTime;
 use crate::error::InvalidCertificate;
 use crate::x509::certificate::{Certificate, Purpose};
 use crate::x509::name_constraints::{self, NameConstraints};
+use crate::x509::revocation::RevocationList;
 use crate::x509::signature::{self, SignatureError};
 use crate::x509::{names, policies};
 
@@ -35,6 +36,7 @@ pub(crate) struct Search<'a> {
     trusted: &'a [Certificate<'a>],
     /// What the other side has sent beside its own certificate, in any order.
     sent: &'a [Certificate<'a>],
+    revocations: &'a [RevocationList],
     source: Source,
     purpose: Purpose,
     now: UnixTime,
@@ -67,6 +69,7 @@ impl<'a> Search<'a> {
     pub(crate) fn new(
         trusted: &'a [Certificate<'a>],
         sent: &'a [Certificate<'a>],
+        revocations: &'a [RevocationList],
         source: Source,
         purpose: Purpose,
         now: UnixTime,
@@ -74,6 +77,7 @@ impl<'a> Search<'a> {
         Search {
             trusted,
             sent,
+            revocations,
             source,
             purpose,
             now,
@@ -171,10 +175,13 @@ impl<'a> Search<'a> {
         anchor: &Certificate<'_>,
     ) -> Result<(), InvalidCertificate> {
         anchor.check_anchor()?;
+        anchor.check_not_revoked(self.revocations)?;
 
         let mut cas_below = 0;
         for (depth, certificate) in chain.iter().enumerate() {
+            certificate.check_named()?;
             certificate.check_validity(self.now)?;
+            certificate.check_not_revoked(self.revocations)?;
             certificate.check_extensions()?;
             if self.source == Source::System {
                 self.check_public(certificate)?;

@@ -7,5 +7,6 @@ pub(crate) mod chain;
 pub(crate) mod name_constraints;
 pub(crate) mod names;
 pub(crate) mod policies;
+pub(crate) mod revocation;
 pub(crate) mod signature;
 pub(crate) mod trust;

@@ -22,8 +22,8 @@ pub(crate) enum Name {
     Directory(CanonicalName),
     Dns(String),
     Email(String),
-    /// Only the host of a URI is constrained.
-    UriHost(String),
+    /// Only the host of a URI is constrained. `None` if a URI has no host name.
+    UriHost(Option<String>),
     /// An address. In a subtree, its mask follows.
     Ip(Vec<u8>),
     /// A kind that is not compared, by its tag.
@@ -66,7 +66,7 @@ impl NameConstraints {
                 if !distances.is_empty() && distances != MINIMUM_ZERO {
                     return None;
                 }
-                subtrees.push(Name::new(&base)?);
+                subtrees.push(Name::of_subtree(&base)?);
             }
         }
 
@@ -78,6 +78,12 @@ impl NameConstraints {
     }
 
     pub(crate) fn allows(&self, name: &Name) -> bool {
+        if !name.is_comparable() {
+            // It may be in any subtree of its kind, and is certainly in none.
+            let mut subtrees = self.permitted.iter().chain(&self.excluded);
+            return !subtrees.any(|subtree| name.is_like(subtree));
+        }
+
         let is_same_kind = |subtree: &&Name| name.is_like(subtree);
         let mut excluded = self.excluded.iter().filter(is_same_kind);
         if excluded.any(|subtree| name.may_be_in(subtree)) {
@@ -97,16 +103,16 @@ pub(crate) fn names_of(certificate: &Certificate<'_>) -> Option<Vec<Name>> {
         all.push(Name::Directory(certificate.canonical_subject.clone()));
     }
 
-    match certificate.x509.subject_alternative_name().ok()? {
-        Some(alternatives) => {
-            for name in &alternatives.value.general_names {
-                all.push(Name::new(name)?);
-            }
+    if let Some(alternatives) = certificate.x509.subject_alternative_name().ok()? {
+        for name in &alternatives.value.general_names {
+            all.push(Name::new(name)?);
         }
-        None => {
-            for address in certificate.x509.subject().iter_email() {
-                all.push(Name::Email(names::text(address)?.to_ascii_lowercase()));
-            }
+    }
+
+    // As in Java, only an alternative name of the same kind replaces an address in the subject.
+    if !all.iter().any(|name| matches!(name, Name::Email(_))) {
+        for address in certificate.x509.subject().iter_email() {
+            all.push(Name::Email(names::text(address)?.to_ascii_lowercase()));
         }
     }
 
@@ -145,12 +151,24 @@ impl Name {
         Name::Dns(plain_host(name))
     }
 
+    fn of_subtree(base: &GeneralName<'_>) -> Option<Name> {
+        match base {
+            // A subtree should have only the host, but some CAs write a whole URI.
+            GeneralName::URI(text) => {
+                let rest = text.split_once("://").map_or(*text, |(_scheme, rest)| rest);
+                let host = rest.split([':', '/']).next()?;
+                Some(Name::UriHost(Some(plain_host(host))))
+            }
+            _ => Name::new(base),
+        }
+    }
+
     fn new(name: &GeneralName<'_>) -> Option<Name> {
         Some(match name {
             GeneralName::DirectoryName(name) => Name::Directory(CanonicalName::new(name)),
             GeneralName::DNSName(name) => Name::dns(name),
             GeneralName::RFC822Name(address) => Name::Email(address.to_ascii_lowercase()),
-            GeneralName::URI(uri) => Name::UriHost(plain_host(host_of_uri(uri))),
+            GeneralName::URI(uri) => Name::UriHost(host_of_uri(uri)),
             GeneralName::IPAddress(octets) => Name::Ip(octets.to_vec()),
             GeneralName::OtherName(..) => Name::Other(0),
             GeneralName::X400Address(_) => Name::Other(3),
@@ -166,9 +184,24 @@ impl Name {
             Name::Directory(_) => "a distinguished name".into(),
             Name::Dns(name) => format!("the host name {}", names::shown(name)),
             Name::Email(address) => format!("the email address {}", names::shown(address)),
-            Name::UriHost(host) => format!("a URI with the host {}", names::shown(host)),
+            Name::UriHost(None) => "a URI without a host name".into(),
+            Name::UriHost(Some(host)) => format!("a URI with the host {}", names::shown(host)),
             Name::Ip(_) => "an IP address".into(),
             Name::Other(_) => "an unsupported kind of name, such as otherName,".into(),
+        }
+    }
+
+    /// Whether this name of a certificate has the form that constraints of its kind expect.
+    fn is_comparable(&self) -> bool {
+        match self {
+            Name::Directory(_) => true,
+            Name::Dns(pattern) => is_host_name(&pattern.replace('*', "x")),
+            Name::Email(address) => address
+                .split_once('@')
+                .is_some_and(|(_, host)| is_host_name(host)),
+            Name::UriHost(host) => host.is_some(),
+            Name::Ip(octets) => matches!(octets.len(), 4 | 16),
+            Name::Other(_) => false,
         }
     }
 
@@ -195,7 +228,7 @@ impl Name {
             (Name::Email(address), Name::Email(base)) => address
                 .rsplit_once('@')
                 .is_some_and(|(_, host)| is_host_in(host, base)),
-            (Name::UriHost(host), Name::UriHost(base)) => is_host_in(host, base),
+            (Name::UriHost(Some(host)), Name::UriHost(Some(base))) => is_host_in(host, base),
             (Name::Ip(address), Name::Ip(range)) if range.len() == 2 * address.len() => {
                 // The range is a network address, followed by its mask.
                 let (network, mask) = range.split_at(address.len());
@@ -213,8 +246,6 @@ impl Name {
                 self.is_in(subtree)
                     || HostName::Dns(pattern.clone()).covers(&HostName::Dns(base.clone()))
             }
-            // Names of this kind cannot be compared, so each may be the excluded one.
-            (Name::Other(_), _) => true,
             _ => self.is_in(subtree),
         }
     }
@@ -229,12 +260,28 @@ fn plain_host(host: &str) -> String {
     host.trim_end_matches('.').to_ascii_lowercase()
 }
 
-/// A subtree has only the host, which is returned as it is.
-fn host_of_uri(uri: &str) -> &str {
-    let Some((_scheme, rest)) = uri.split_once("://") else {
-        return uri;
-    };
-    let authority = rest.split(['/', '?', '#']).next().unwrap_or_default();
-    let address = authority.rsplit('@').next().unwrap_or_default();
-    address.split(':').next().unwrap_or_default()
+fn is_host_name(text: &str) -> bool {
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
+    text.split('.')
+        .all(|label| !label.is_empty() && label.bytes().all(is_allowed))
+}
+
+/// The host in `scheme://user@host:port/path`, if it is a name. An IP address is none, and neither
+/// is text that parsers of URIs read in different ways.
+fn host_of_uri(uri: &str) -> Option<String> {
+    let (scheme, rest) = uri.split_once(':')?;
+    let is_of_scheme = |byte: u8| byte.is_ascii_alphanumeric() || b"+-.".contains(&byte);
+    if scheme.is_empty() || !scheme.bytes().all(is_of_scheme) || rest.contains(['\\', ' ']) {
+        return None;
+    }
+
+    let authority = rest.strip_prefix("//")?.split(['/', '?', '#']).next()?;
+    let address = authority
+        .split_once('@')
+        .map_or(authority, |(_user, address)| address);
+    let (host, port) = address.split_once(':').unwrap_or((address, ""));
+
+    let host = plain_host(host);
+    let is_name = is_host_name(&host) && host.parse::<IpAddr>().is_err();
+    (is_name && port.bytes().all(|byte| byte.is_ascii_digit())).then_some(host)
 }

@@ -1,5 +1,5 @@
-//! Decides whether the certificate of the other side is trusted, as Java decides it. Revocation is
-//! not checked, which is Java's default too.
+//! Decides whether the certificate of the other side is trusted, as Java decides it. Unlike Java,
+//! it applies the revocation lists that are in the trust store.
 
 use std::sync::Arc;
 
@@ -13,6 +13,7 @@ use crate::x509::certificate::{Certificate, Purpose};
 use crate::x509::chain::{Search, Source};
 use crate::x509::name_constraints::{Name, NameConstraints};
 use crate::x509::names::CanonicalName;
+use crate::x509::revocation::RevocationList;
 
 /// The most certificates that the other side may send beside its own.
 const INTERMEDIATES_MAX: usize = 10;
@@ -25,6 +26,7 @@ pub(crate) struct Trust {
     certificates: Vec<(CanonicalName, CertificateDer<'static>)>,
     /// Whether the CAs among them vouch for others.
     trusts_issued: bool,
+    revocations: Vec<RevocationList>,
     source: Source,
     accepts_everything: bool,
     pub(crate) algorithms: WebPkiSupportedAlgorithms,
@@ -65,9 +67,18 @@ impl Trust {
         Trust {
             certificates,
             trusts_issued: true,
+            revocations: Vec::new(),
             source,
             accepts_everything: false,
             algorithms: provider.signature_verification_algorithms,
+        }
+    }
+
+    /// Refuses the certificates in `revocations`, and all that they have signed.
+    pub(crate) fn revoking(self, revocations: Vec<RevocationList>) -> Trust {
+        Trust {
+            revocations,
+            ..self
         }
     }
 
@@ -109,7 +120,9 @@ impl Trust {
         }
 
         let leaf = Certificate::parse(der)?;
+        leaf.check_named()?;
         leaf.check_validity(now)?;
+        leaf.check_not_revoked(&self.revocations)?;
         if let KeyKind::Unsupported(kind) = leaf.key_kind() {
             return Err(leaf
                 .refuse(&format!("has an unsupported kind of key: {kind}"))
@@ -148,8 +161,17 @@ impl Trust {
             }
         }
 
-        let chain = Search::new(&trusted, &sent, self.source, purpose, now).run(&leaf);
-        let chain = chain.map_err(|error| about_leaf(&leaf, error))?;
+        let search = Search::new(
+            &trusted,
+            &sent,
+            &self.revocations,
+            self.source,
+            purpose,
+            now,
+        );
+        let chain = search
+            .run(&leaf)
+            .map_err(|error| about_leaf(&leaf, error))?;
 
         let mut verified = Verified::default();
         for ca in &chain[1..] {
