@@ -15,6 +15,7 @@ mod configuration;
 mod connect;
 mod console;
 mod directories;
+mod doctor;
 mod dynamic_settings;
 mod group_command;
 mod groups;

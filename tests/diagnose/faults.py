@@ -90,7 +90,9 @@ def busy_cluster(lab: Lab) -> None:
 def crashed_brokers(lab: Lab) -> None:
     lab.cluster(SEPARATE, {"offsets.topic.num.partitions": 1, "transaction.state.log.num.partitions": 1})
     create(lab, "orders", 3, "min.insync.replicas=2")
-    lab.expect_healthy("doctor", "explain topic orders", "explain broker 3")
+    lab.expect_healthy("explain topic orders", "explain broker 3")
+    lab.expect("doctor", "single-voter", "controller 9")
+    check(len(lab.report("doctor")["findings"]) == 1, "doctor finds nothing else")
 
     create(lab, "scratch", 1)
     create(lab, "strict", 3, "min.insync.replicas=3")
@@ -222,6 +224,7 @@ def groups(lab: Lab) -> None:
     until_state(lab, "group billing", "is Empty")
     lab.milena("produce", "orders", "--partition=0", text=RECORDS)
     lab.expect("explain group billing --older-than 1s", "no-members", "50 records", dated=True)
+    lab.expect("doctor --older-than 1s", "no-members", 'group "billing"', dated=True)
     lab.milena("topic", "delete-records", "orders", "--before", "end")
     lab.expect("explain group billing", "offset-out-of-range", "orders-")
 
@@ -260,6 +263,24 @@ def share_groups(lab: Lab) -> None:
     lab.milena("produce", "jobs", "--partition=1", text="a job\n")
     lab.expect("explain group workers --older-than 1s", "lagging", "offset 0 of jobs-1", "at 127.0.0.1", dated=True)
     lab.expect("explain group workers", "member-removed", "at 127.0.0.1", "no heartbeat", dated=True)
+
+
+def dead_letters(lab: Lab) -> None:
+    lab.one_node({})
+    create(lab, "jobs", 1)
+    lab.milena("topic", "create", "dlq.jobs", "--set=errors.deadletterqueue.group.enable=true", "--set=max.message.bytes=100")
+    lab.milena("group", "alter", "workers", "--set=share.auto.offset.reset=earliest", "--set=errors.deadletterqueue.topic.name=dlq.jobs")
+    lab.milena("group", "alter", "workers", "--set=share.delivery.count.limit=2")
+
+    # A worker that cannot print its records releases them.
+    worker = [lab.binary, "consume", "jobs", "--group", "workers", "--share", "-b", lab.bootstrap]
+    with open("/dev/full", "wb") as full:
+        for _ in range(2):
+            subprocess.run(worker, stdout=full, check=False, timeout=60)
+    lab.expect("doctor", "dead-letters-failing", "broker 1")
+
+    lab.milena("topic", "alter", "dlq.jobs", "--set=max.message.bytes=100000")
+    until("the finding ends", lambda: not lab.report("doctor --older-than 1h")["findings"])
 
 
 def transactions(lab: Lab) -> None:
@@ -425,6 +446,7 @@ SCENES = [
     wrong_addresses,
     groups,
     share_groups,
+    dead_letters,
     transactions,
     machines,
     full_disk,

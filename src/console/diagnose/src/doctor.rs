@@ -3,15 +3,15 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use futures_util::future::{join, join_all};
-use milena_client::{Client, Configured};
+use futures_util::future::{join, join_all, join3};
+use milena_client::Client;
 use milena_runtime::BoxFuture;
 use milena_types::{ErrorCode, NodeId};
 use serde::Serialize;
 
 use crate::finding::Finding;
 use crate::observe::observer::Observer;
-use crate::rules::broker::Contact;
+use crate::rules::broker::{BrokerFacts, Contact};
 use crate::rules::cluster::ClusterFacts;
 use crate::text::count;
 use crate::{Error, observe, rules};
@@ -27,8 +27,8 @@ pub struct Checkup {
     pub unknown: Vec<String>,
 }
 
-/// Checks the quorum, the brokers, the replicas of the topics that the user may describe, and the
-/// transactions that are `older_than`.
+/// Checks the quorum, the brokers, and the topics, groups and connectors that the user may see.
+/// An unread record or an open transaction is a problem if it is `older_than`.
 pub fn doctor(client: &Client, older_than: Duration) -> BoxFuture<'_, Result<Checkup, Error>> {
     Box::pin(async move {
         let observer = &Observer::new(client);
@@ -39,7 +39,8 @@ pub fn doctor(client: &Client, older_than: Duration) -> BoxFuture<'_, Result<Che
         for (id, address) in observe::broker::all(observer, &cluster).await {
             questions.push(observe::broker::facts(observer, &cluster, id, address));
         }
-        let (of_quorum, brokers) = join(quorum(observer), join_all(questions)).await;
+        let of_quorum = quorum(observer, questions.len());
+        let (of_quorum, brokers) = join(of_quorum, join_all(questions)).await;
 
         let mut findings = Vec::from_iter(of_quorum);
         let mut reached: BTreeSet<NodeId> = BTreeSet::new();
@@ -65,19 +66,34 @@ pub fn doctor(client: &Client, older_than: Duration) -> BoxFuture<'_, Result<Che
             count(cluster.topics.len(), "topic")
         );
 
-        let mut settings = None;
+        let mut settings = Vec::new();
         if let Some(&id) = reached.first() {
-            let call = Box::pin(observer.client.settings(Configured::Broker(id)));
-            settings = observer.attempt("the settings of brokers", call).await;
+            settings = observe::broker::settings(observer, id).await;
         }
         let facts = ClusterFacts {
             min_isr: observe::topic::min_isr(observer, &cluster).await,
             adding: observe::topic::adding(observer, &cluster).await,
-            settings: settings.unwrap_or_default(),
+            settings,
             registered: brokers.len(),
             cluster,
         };
         findings.extend(rules::cluster::findings(&facts));
+
+        let (groups, connectors, of_queues) = join3(
+            observe::group::all(observer, older_than),
+            observe::connect::failures(observer, &facts.cluster),
+            queues(observer, &brokers),
+        )
+        .await;
+        for group in &groups {
+            findings.extend(rules::group::lasting_findings(
+                group,
+                observer.now(),
+                older_than,
+            ));
+        }
+        findings.extend(connectors.iter().flat_map(rules::connect::findings));
+        findings.extend(of_queues);
 
         findings.sort_by_key(|finding| finding.severity);
         Ok(Checkup {
@@ -88,7 +104,7 @@ pub fn doctor(client: &Client, older_than: Duration) -> BoxFuture<'_, Result<Che
     })
 }
 
-async fn quorum(observer: &Observer) -> Option<Finding> {
+async fn quorum(observer: &Observer, brokers: usize) -> Option<Finding> {
     const WHAT: &str = "the voters";
 
     let call = Box::pin(observer.controller.describe_quorum());
@@ -104,7 +120,7 @@ async fn quorum(observer: &Observer) -> Option<Finding> {
         .and_then(|topic| topic.partitions.first());
     let code = quorum.map_or(response.error_code, |quorum| quorum.error_code);
     match ErrorCode::from_wire(code).unwrap_or(ErrorCode::UnknownServerError) {
-        ErrorCode::None => rules::cluster::quorum(quorum?),
+        ErrorCode::None => rules::cluster::quorum(quorum?, brokers),
         ErrorCode::NotLeaderOrFollower | ErrorCode::RequestTimedOut => {
             Some(rules::cluster::no_controller())
         }
@@ -113,4 +129,17 @@ async fn quorum(observer: &Observer) -> Option<Finding> {
             None
         }
     }
+}
+
+async fn queues(observer: &Observer, brokers: &[BrokerFacts]) -> Vec<Finding> {
+    let mut looks = Vec::new();
+    for broker in brokers {
+        if rules::queue::has_ever_failed(&broker.node.samples) {
+            looks.push(async move {
+                let later = observe::broker::later_samples(observer, broker.id).await;
+                rules::queue::findings(broker.id, &broker.node.samples, &later)
+            });
+        }
+    }
+    join_all(looks).await.concat()
 }

@@ -1,9 +1,10 @@
 //! Explains the state of one topic, group, transactional id or broker.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
-use milena_client::{Client, ClientError};
+use milena_client::{Client, ClientError, GroupType};
 use milena_history::{EVENTS_MAX, Event, Subject};
 use milena_runtime::BoxFuture;
 use milena_types::{ErrorCode, NodeId, TopicName};
@@ -11,7 +12,8 @@ use serde::Serialize;
 
 use crate::finding::Finding;
 use crate::observe::observer::Observer;
-use crate::{Error, observe, rules};
+use crate::rules::cluster::SHARE_GROUPS_TOPIC;
+use crate::{Error, Viewer, observe, rules};
 
 /// The longest id of a group or a transaction. The question for its history must fit into a string
 /// of Kafka's protocol.
@@ -63,8 +65,26 @@ pub fn explain<'a>(
     subject: &'a Subject,
     older_than: Duration,
 ) -> BoxFuture<'a, Result<Explanation, Error>> {
+    explain_with(Observer::new(client), subject, older_than)
+}
+
+/// Like [`explain`], without what `viewer` may not see. The caller has checked that the viewer may
+/// describe the subject and the cluster.
+pub fn explain_to<'a>(
+    viewer: Arc<dyn Viewer>,
+    client: &'a Client,
+    subject: &'a Subject,
+    older_than: Duration,
+) -> BoxFuture<'a, Result<Explanation, Error>> {
+    explain_with(Observer::for_viewer(client, viewer), subject, older_than)
+}
+
+fn explain_with(
+    observer: Observer,
+    subject: &Subject,
+    older_than: Duration,
+) -> BoxFuture<'_, Result<Explanation, Error>> {
     Box::pin(async move {
-        let observer = Observer::new(client);
         let explained = match subject {
             Subject::Topic(name) => topic(&observer, name, older_than).await,
             Subject::Group(id) => group(&observer, id, older_than).await,
@@ -138,11 +158,28 @@ async fn group(observer: &Observer, id: &str, older_than: Duration) -> Result<Ex
 
     let mut findings = rules::group::findings(&facts, observer.now(), older_than);
     findings.extend(rules::transaction::blockers(&blockers));
+    if facts.group.group_type == GroupType::Share {
+        findings.extend(share_state(observer, facts.group.coordinator).await);
+    }
+
     Ok(Explained {
         summary: rules::group::summary(&facts),
         findings,
         history: facts.history,
     })
+}
+
+/// The finding that the topic for the progress of share groups cannot be created.
+async fn share_state(observer: &Observer, coordinator: NodeId) -> Option<Finding> {
+    let listing = Box::pin(observer.client.list_topics());
+    let cluster = observer.attempt("the topics", listing).await?;
+    if SHARE_GROUPS_TOPIC.exists_in(&cluster) {
+        return None;
+    }
+
+    let brokers = observe::broker::all(observer, &cluster).await;
+    let settings = observe::broker::settings(observer, coordinator).await;
+    SHARE_GROUPS_TOPIC.lacks_brokers(&settings, brokers.len())
 }
 
 async fn transaction(

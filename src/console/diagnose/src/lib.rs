@@ -11,15 +11,17 @@ mod finding;
 mod observe;
 mod rules;
 mod text;
+mod viewer;
 
 use std::time::Duration;
 
 use milena_client::ClientError;
 
 pub use doctor::{Checkup, doctor};
-pub use explain::{Explanation, explain, subject};
+pub use explain::{Explanation, explain, explain_to, subject};
 pub use finding::{Finding, Severity};
 pub use milena_history::{Event, EventKind, Subject};
+pub use viewer::{Right, Viewer};
 
 /// By default, an unread record or an open transaction is a problem from this age on.
 pub const OLDER_THAN: Duration = Duration::from_secs(60);

@@ -1,18 +1,24 @@
 //! Explain and doctor against a node in the simulated world. Each test runs twice, and both runs
 //! must be the same.
 
+use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use milena_client::{
     AclBinding, Client, ClientConfig, Consumer, ConsumerConfig, ErrorCode, GroupProtocol, NewTopic,
     NodeId, Operation, PatternType, Permission, Producer, ProducerConfig, ProducerRecord,
     ResourceType, ShareConsumer, ShareConsumerConfig, StreamsMember, StreamsMemberConfig,
-    Subtopology, Tasks, TopicName,
+    Subtopology, Tasks, TopicName, TransactionConfig, TransactionalProducer,
 };
 use milena_config::{ServerConfig, parse_properties};
-use milena_diagnose::{Error, Explanation, Finding, OLDER_THAN, Subject, doctor, explain, subject};
+use milena_diagnose::{
+    Error, Explanation, Finding, OLDER_THAN, Right, Subject, Viewer, doctor, explain, explain_to,
+    subject,
+};
 use milena_history::Question;
-use milena_runtime::Runtime;
+use milena_runtime::{BoxFuture, Runtime};
+use milena_types::Timestamp;
 use milena_world::{Node, World, double_run, start};
 
 const LIMIT: Duration = Duration::from_secs(1200);
@@ -150,6 +156,118 @@ fn doctor_finds_nothing_and_then_a_full_disk_and_a_wrong_clock() {
 }
 
 #[test]
+fn a_state_topic_that_cannot_be_created_is_named() {
+    simulate(|world| async move {
+        let (_, operator) =
+            boot(&world, "share.coordinator.state.topic.replication.factor=3").await;
+        let join = |runtime| member(runtime, "share", "orders");
+        world.node("worker").boot(start(join));
+        world.sleep(PAUSE).await;
+
+        let findings = checked(&operator).await;
+        assert_eq!(codes(&findings), ["internal-topic"]);
+        assert!(findings[0].what.contains("__share_group_state"));
+
+        let group = explained(&operator, &Subject::Group("share".to_owned())).await;
+        assert_eq!(group.unwrap().findings[0], findings[0]);
+    });
+}
+
+#[test]
+fn old_timestamps_are_no_lag_until_the_group_stops() {
+    simulate(|world| async move {
+        let (_, operator) = boot(&world, "").await;
+        world
+            .node("replay")
+            .boot(start(|runtime: Runtime| async move {
+                let producer = Producer::new(&client(&runtime), ProducerConfig::default());
+                loop {
+                    let mut record = ProducerRecord::new(TopicName::new("orders").unwrap(), "old");
+                    record.timestamp = Some(Timestamp(runtime.clock.wall().get() - 3_600_000));
+                    producer.send(record).await.unwrap().await.unwrap();
+                    runtime.sleep(Duration::from_millis(500)).await;
+                }
+            }));
+        let reader = world.node("reader");
+        reader.boot(start(|runtime: Runtime| async move {
+            let config = ConsumerConfig::new("readers");
+            let mut consumer =
+                Consumer::with_protocol(&client(&runtime), config, GroupProtocol::Classic);
+            consumer.subscribe(["orders"]).unwrap();
+            loop {
+                consumer.next().await.unwrap();
+            }
+        }));
+        world.sleep(2 * PAUSE).await;
+
+        for _ in 0..3 {
+            world.sleep(Duration::from_secs(2)).await;
+            assert_eq!(checked(&operator).await, []);
+        }
+
+        reader.kill();
+        world.sleep(PAUSE).await;
+        let findings = checked(&operator).await;
+        assert_eq!(codes(&findings), ["lagging"]);
+        assert!(findings[0].what.starts_with(r#"group "readers""#));
+    });
+}
+
+#[test]
+fn a_topology_is_not_explained_to_a_viewer_who_may_not_describe_its_topics() {
+    simulate(|world| async move {
+        let (_, operator) = boot(&world, "auto.create.topics.enable=false").await;
+        let join = |runtime| member(runtime, "streams", "payroll");
+        world.node("streams").boot(start(join));
+        world.sleep(PAUSE).await;
+
+        let explanation = operator.run(|runtime| async move {
+            let group = Subject::Group("streams".to_owned());
+            explain_to(Arc::new(Knows(&[])), &client(&runtime), &group, OLDER_THAN).await
+        });
+        let explanation = explanation.await.unwrap().unwrap();
+        assert_eq!(codes(&explanation.findings), ["not-ready"]);
+        assert!(!format!("{explanation:?}").contains("payroll"));
+    });
+}
+
+#[test]
+fn an_open_transaction_is_explained_without_the_names_that_the_viewer_may_not_describe() {
+    simulate(|world| async move {
+        let (_, operator) = boot(&world, "").await;
+        create_topic(&operator, "payroll").await;
+
+        let checks = operator.run(|runtime| async move {
+            let client = client(&runtime);
+            let config = TransactionConfig::new("bonus");
+            let mut producer = TransactionalProducer::init(&client, config).await.unwrap();
+            let mut transaction = producer.begin().await.unwrap();
+            for topic in ["orders", "payroll"] {
+                let record = ProducerRecord::new(TopicName::new(topic).unwrap(), "x");
+                transaction.send(record).await.unwrap();
+            }
+            runtime.sleep(2 * PAUSE).await;
+
+            for (kind, name, viewer) in [
+                ("topic", "orders", Knows(&["orders"])),
+                ("topic", "orders", Knows(&["orders", "bonus"])),
+                ("topic", "orders", Knows(&["orders", "bonus", "payroll"])),
+                ("transaction", "bonus", Knows(&["bonus"])),
+            ] {
+                let known = viewer.0;
+                let subject = subject(kind, name).unwrap();
+                let explanation = explain_to(Arc::new(viewer), &client, &subject, PAUSE).await;
+                let text = format!("{:?}", explanation.unwrap());
+                for name in ["orders", "bonus", "payroll"] {
+                    assert_eq!(text.contains(name), known.contains(&name), "{text}");
+                }
+            }
+        });
+        checks.await.unwrap();
+    });
+}
+
+#[test]
 fn a_restart_rebuilds_the_history_of_brokers() {
     simulate(|world| async move {
         let (node, operator) = boot(&world, "").await;
@@ -249,6 +367,20 @@ async fn ask_without_permission(runtime: Runtime) {
     );
 }
 
+/// A user who has all rights on these names, and none on others.
+struct Knows(&'static [&'static str]);
+
+impl Viewer for Knows {
+    fn allowed(
+        &self,
+        _: Right,
+        mut names: BTreeSet<String>,
+    ) -> BoxFuture<'_, Result<BTreeSet<String>, String>> {
+        names.retain(|name| self.0.contains(&name.as_str()));
+        Box::pin(async { Ok(names) })
+    }
+}
+
 fn simulate<Test: Future<Output = ()> + 'static>(test: fn(World) -> Test) {
     let result = double_run(0, LIMIT, test);
     result
@@ -345,6 +477,12 @@ async fn streams_member(client: &Client, topic: &str) {
         tasks = member.heartbeat(&tasks).await.unwrap().tasks;
         client.runtime().sleep(Duration::from_secs(2)).await;
     }
+}
+
+async fn checked(operator: &Node) -> Vec<Finding> {
+    let checkup =
+        operator.run(|runtime| async move { doctor(&client(&runtime), OLDER_THAN).await });
+    checkup.await.unwrap().unwrap().findings
 }
 
 async fn explained(operator: &Node, subject: &Subject) -> Result<Explanation, Error> {

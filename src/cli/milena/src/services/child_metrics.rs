@@ -11,6 +11,10 @@ const RESTARTS: Metric = Metric::counter(
     "milena_companion_restarts_total",
     "How often the process of a service has ended unexpectedly, or could not be started.",
 );
+const LAST_FAILURE: Metric = Metric::gauge(
+    "milena_companion_last_failure_timestamp_seconds",
+    "When the process of a service last ended unexpectedly, in seconds since 1970; 0 if never.",
+);
 
 /// The state of one child. Clones share it.
 #[derive(Clone, Default)]
@@ -19,6 +23,7 @@ pub struct ChildMetrics {
     pub service: &'static str,
     pub up: Gauge,
     pub restarts: Counter,
+    pub last_failure: Gauge,
 }
 
 impl ChildMetrics {
@@ -26,5 +31,6 @@ impl ChildMetrics {
         let labels = [("service", self.service)];
         report.add(&UP, &labels, self.up.get());
         report.add(&RESTARTS, &labels, self.restarts.get());
+        report.add(&LAST_FAILURE, &labels, self.last_failure.get());
     }
 }

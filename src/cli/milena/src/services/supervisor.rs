@@ -22,7 +22,7 @@ use milena_machine::exponential_backoff;
 use milena_node::Node;
 use milena_node::services::{self, ServiceListeners};
 use milena_runtime::Runtime;
-use milena_types::Instant;
+use milena_types::{Instant, Timestamp};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 
@@ -173,6 +173,13 @@ impl Companions {
             if service.command == "sql-server" {
                 settings.push(json!(["log.dirs", config.log_dirs.join(",")]));
             }
+            // The console keeps SQL away from the topics that this file names.
+            if service.command == "console"
+                && !config.http.connect.is_empty()
+                && let Some(file) = &config.http.connect_config
+            {
+                settings.push(json!(["milena.connect.config", file]));
+            }
 
             companions.all.push(Companion {
                 service,
@@ -299,7 +306,7 @@ impl Companions {
             for companion in &mut self.all {
                 let now = runtime.clock.now();
                 if let Err(reason) = companion.keep_running(&self.binary, address, now) {
-                    companion.ended(&reason, now);
+                    companion.ended(&reason, now, runtime.clock.wall());
                 }
             }
 
@@ -366,13 +373,14 @@ impl Companion {
         writeln!(stdin, "{}", self.message)
     }
 
-    fn ended(&mut self, reason: &io::Error, now: Instant) {
+    fn ended(&mut self, reason: &io::Error, now: Instant, wall: Timestamp) {
         self.kill();
         if std::mem::take(&mut self.is_restarting) {
             return;
         }
 
         self.metrics.restarts.inc();
+        self.metrics.last_failure.set(wall.get() / 1000);
         if now.since(self.start) > BACKOFF_MAX {
             self.failures = 0;
         }

@@ -1,14 +1,19 @@
 //! The facts about brokers.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
-use milena_client::{Cluster, HostPort};
-use milena_history::{Event, Question, Subject};
+use milena_client::{Cluster, ConfigSetting, Configured, HostPort};
+use milena_history::{Event, Question, Sample, Subject};
 use milena_types::NodeId;
 
 use super::observer::Observer;
 use crate::rules::broker::{BrokerFacts, Contact};
 use crate::rules::node::{ClockReading, NodeFacts};
+use crate::viewer::Right;
+
+/// Longer than the longest pause before a broker repeats a failed write for a share group.
+const SECOND_LOOK: Duration = Duration::from_secs(6);
 
 /// The addresses of the live brokers of `cluster`, and of the fenced ones if it lists them.
 pub(crate) async fn all(observer: &Observer, cluster: &Cluster) -> BTreeMap<NodeId, HostPort> {
@@ -76,6 +81,29 @@ pub(crate) async fn facts(
         facts.node.samples = metrics.items;
     }
     facts
+}
+
+/// The metrics of broker `id` a few seconds from now; empty if they are not known.
+pub(crate) async fn later_samples(observer: &Observer, id: NodeId) -> Vec<Sample> {
+    observer.client.runtime().sleep(SECOND_LOOK).await;
+    let answer = observer.ask(id, Question::Metrics).await;
+    answer.map(|answer| answer.items).unwrap_or_default()
+}
+
+/// The settings of broker `id`; empty if they are not known.
+pub(crate) async fn settings(observer: &Observer, id: NodeId) -> Vec<ConfigSetting> {
+    const WHAT: &str = "the settings of brokers";
+
+    let names = [id.to_string()].into();
+    if !observer
+        .may_see(WHAT, Right::DescribeBrokerConfigs, names)
+        .await
+    {
+        return Vec::new();
+    }
+
+    let call = Box::pin(observer.client.settings(Configured::Broker(id)));
+    observer.attempt(WHAT, call).await.unwrap_or_default()
 }
 
 /// What the controller has recorded about broker `id`, and the broker itself if it is live.

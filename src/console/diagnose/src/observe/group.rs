@@ -1,23 +1,30 @@
 //! The facts about a group.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use milena_client::{
-    Client, ClientError, GroupDescription, GroupLag, GroupState, GroupType, Lag, OffsetSpec,
-    PartitionLag,
+    Client, ClientError, GroupDescription, GroupFilter, GroupLag, GroupState, GroupType, Lag,
+    OffsetSpec, PartitionLag,
 };
 use milena_history::{Event, Subject};
 use milena_types::{ErrorCode, Isolation, Offset, Timestamp, TopicPartition};
 
-use super::observer::Observer;
+use super::observer::{Observer, topics_of};
 use super::transaction;
 use crate::rules::group::{Behind, GroupFacts, StreamsTopics};
 use crate::rules::transaction::Blockers;
 use crate::text::{list, quoted};
+use crate::viewer::Right;
 
 /// The search for the time of a record ends at this precision, in milliseconds.
 const PRECISION_MS: i64 = 1_000;
+/// How long the progress of a group is watched. By default, consumers commit every 5 seconds.
+const WATCH_TIME: Duration = Duration::from_secs(6);
+/// The most groups that [`all`] looks at closely.
+const GROUPS_MAX: usize = 100;
 
 /// The partitions of a group that may have a problem.
 #[derive(Default)]
@@ -33,19 +40,88 @@ pub(crate) async fn facts(
     id: &str,
     older_than: Duration,
 ) -> Result<(GroupFacts, Blockers), ClientError> {
+    let found = lag_of(&observer.client, id).await?;
+    Ok(look_closely(observer, id, found, older_than).await)
+}
+
+/// The facts about the groups that the user may describe.
+pub(crate) async fn all(observer: &Observer, older_than: Duration) -> Vec<GroupFacts> {
+    let client = &observer.client;
+    let listing = Box::pin(async {
+        let listed = client.list_groups(&GroupFilter::default()).await?;
+        let ids = Vec::from_iter(listed.into_iter().map(|group| group.id));
+        client.group_lag(&ids, Isolation::ReadUncommitted).await
+    });
+
+    let mut groups = Vec::new();
+    let mut failures = Vec::new();
+    for (id, found) in observer
+        .attempt("groups", listing)
+        .await
+        .unwrap_or_default()
+    {
+        match found {
+            Ok(found) if found.group.members.is_empty() && backlog(&found) == 0 => {}
+            Ok(found) => groups.push((id, found)),
+            Err(error) => failures.push(format!("{} ({error})", quoted(&id))),
+        }
+    }
+    if !failures.is_empty() {
+        observer.note_unknown(format!("the groups {}", list(failures)));
+    }
+
+    if groups.len() > GROUPS_MAX {
+        groups.sort_by_cached_key(|(_, found)| Reverse(backlog(found)));
+        groups.truncate(GROUPS_MAX);
+        observer.note_unknown(format!(
+            "groups after the {GROUPS_MAX} with the largest lags"
+        ));
+    }
+
+    let mut looks = Vec::new();
+    for (id, found) in groups {
+        looks.push(async move {
+            let (facts, _blockers) = look_closely(observer, &id, found, older_than).await;
+            facts
+        });
+    }
+    join_all(looks).await
+}
+
+/// The lag of a group. A partition whose lag is not a number counts as one record.
+fn backlog(group: &GroupLag) -> u64 {
+    let lags = group.partitions.values().map(|state| match state.lag {
+        Lag::Records(lag) => lag,
+        _ => 1,
+    });
+    lags.fold(0, u64::saturating_add)
+}
+
+async fn lag_of(client: &Client, id: &str) -> Result<GroupLag, ClientError> {
     let ids = [id.to_owned()];
-    let mut lags = observer
-        .client
-        .group_lag(&ids, Isolation::ReadUncommitted)
-        .await?;
+    let mut lags = client.group_lag(&ids, Isolation::ReadUncommitted).await?;
     let unanswered = || Err(ClientError::Incomplete("describing the group".to_owned()));
-    let GroupLag { group, partitions } = lags.remove(id).unwrap_or_else(unanswered)?;
+    lags.remove(id).unwrap_or_else(unanswered)
+}
+
+async fn look_closely(
+    observer: &Observer,
+    id: &str,
+    GroupLag {
+        group,
+        mut partitions,
+    }: GroupLag,
+    older_than: Duration,
+) -> (GroupFacts, Blockers) {
+    let topics = topics_of(partitions.keys());
+    let visible = observer.allowed(Right::DescribeTopic, topics).await;
+    partitions.retain(|partition, _| visible.contains(partition.topic.as_str()));
 
     let Positions {
         mut behind,
         out_of_range,
         leaderless,
-    } = positions(observer, partitions);
+    } = positions(observer, id, partitions);
     let lag = behind.values().map(|behind| behind.lag).sum();
 
     // Where the group has read all that is stable, an open transaction is to blame, and no member.
@@ -62,7 +138,11 @@ pub(crate) async fn facts(
     }
     let blockers = transaction::blockers(observer, &blocked, older_than).await;
 
-    let late = late(observer, group.group_type, &behind, older_than).await;
+    let mut late = late(observer, group.group_type, &behind, older_than).await;
+    if !late.is_empty() && !group.members.is_empty() {
+        keep_slow(observer, id, &mut late, older_than).await;
+    }
+
     let mut late_since = None;
     if let Some((worst, behind)) = late.iter().max_by_key(|(_, behind)| behind.lag) {
         let search = time_of(&observer.client, worst, behind.committed, observer.now());
@@ -73,8 +153,7 @@ pub(crate) async fn facts(
 
     let mut topics = None;
     if group.state == GroupState::NotReady {
-        let call = Box::pin(streams_topics(&observer.client, &ids));
-        topics = observer.attempt("the topology", call).await;
+        topics = visible_streams_topics(observer, id).await;
     }
 
     let facts = GroupFacts {
@@ -88,11 +167,15 @@ pub(crate) async fn facts(
         leaderless,
         topics,
     };
-    Ok((facts, blockers))
+    (facts, blockers)
 }
 
 /// Sorts the partitions of a group, and notes those whose lag is not known.
-fn positions(observer: &Observer, partitions: BTreeMap<TopicPartition, PartitionLag>) -> Positions {
+fn positions(
+    observer: &Observer,
+    id: &str,
+    partitions: BTreeMap<TopicPartition, PartitionLag>,
+) -> Positions {
     let mut positions = Positions::default();
     let mut uncommitted = Vec::new();
     let mut first_error = None;
@@ -120,7 +203,8 @@ fn positions(observer: &Observer, partitions: BTreeMap<TopicPartition, Partition
     if !uncommitted.is_empty() {
         let partitions = list(uncommitted);
         observer.note_unknown(format!(
-            "the lag in {partitions}: no offset of the group was found"
+            "the lag in {partitions}: no offset of the group {} was found",
+            quoted(id)
         ));
     }
     if let Some(error) = first_error {
@@ -141,6 +225,24 @@ async fn history(observer: &Observer, id: &str, group: &GroupDescription) -> Vec
         }
     }
     history
+}
+
+/// As in Kafka, a topology is shown only to a user who may describe all its topics.
+async fn visible_streams_topics(observer: &Observer, id: &str) -> Option<StreamsTopics> {
+    const WHAT: &str = "the topology";
+
+    let ids = [id.to_owned()];
+    let call = Box::pin(streams_topics(&observer.client, &ids));
+    let topics = observer.attempt(WHAT, call).await?;
+
+    let mut names = BTreeSet::new();
+    for subtopology in topics.topology.values() {
+        names.extend(subtopology.sources.iter().cloned());
+        names.extend(subtopology.repartition_sources.keys().cloned());
+        names.extend(subtopology.changelogs.keys().cloned());
+    }
+    let is_visible = observer.may_see(WHAT, Right::DescribeTopic, names).await;
+    is_visible.then_some(topics)
 }
 
 async fn streams_topics(client: &Client, ids: &[String; 1]) -> Result<StreamsTopics, ClientError> {
@@ -193,6 +295,31 @@ async fn late(
         }
     }
     late
+}
+
+/// Watches the group, and removes the partitions from `late` in which it keeps up. Producers choose
+/// timestamps, so a record with an old one may have arrived a moment ago.
+async fn keep_slow(
+    observer: &Observer,
+    id: &str,
+    late: &mut BTreeMap<TopicPartition, Behind>,
+    older_than: Duration,
+) {
+    let watched = WATCH_TIME.min(older_than);
+    observer.client.runtime().sleep(watched).await;
+
+    let call = Box::pin(lag_of(&observer.client, id));
+    let Some(later) = observer.attempt("the progress of a group", call).await else {
+        return;
+    };
+    for (partition, state) in later.partitions {
+        if let Some(behind) = late.get(&partition)
+            && let Some(committed) = state.committed
+            && behind.time_to_catch_up(committed.offset, watched) <= older_than
+        {
+            late.remove(&partition);
+        }
+    }
 }
 
 /// The time of the record at `offset`. Reading it would need the permission Read, so this bisects

@@ -2,6 +2,7 @@
 //! noted, so that the rest can still be judged.
 
 pub(crate) mod broker;
+pub(crate) mod connect;
 pub(crate) mod group;
 pub(crate) mod observer;
 pub(crate) mod topic;

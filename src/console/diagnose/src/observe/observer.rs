@@ -1,14 +1,17 @@
 //! Asks a cluster, and remembers what it could not find out.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use milena_client::{Client, ClientError, RpcClient, RpcError};
 use milena_history::{Answer, Event, Question, Subject};
 use milena_runtime::{BoxFuture, Shared};
-use milena_types::{ErrorCode, NodeId, Timestamp};
+use milena_types::{ErrorCode, NodeId, Timestamp, TopicPartition};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+
+use crate::viewer::{Right, Viewer};
 
 /// How long a question may take.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(6);
@@ -25,6 +28,8 @@ pub(crate) struct Observer {
     /// Whether such a request has timed out. Further ones would only cost time.
     lacks_controller: Shared<bool>,
     unknown: Shared<BTreeSet<String>>,
+    /// `None` if `client` has the login of the user.
+    viewer: Option<Arc<dyn Viewer>>,
 }
 
 impl Observer {
@@ -34,7 +39,44 @@ impl Observer {
             controller: client.with_own_connections(),
             lacks_controller: client.runtime().shared(false),
             unknown: client.runtime().shared(BTreeSet::new()),
+            viewer: None,
         }
+    }
+
+    pub(crate) fn for_viewer(client: &Client, viewer: Arc<dyn Viewer>) -> Observer {
+        Observer {
+            viewer: Some(viewer),
+            ..Observer::new(client)
+        }
+    }
+
+    /// Those of `names` on which the viewer has `right`; none if that is not known.
+    pub(crate) async fn allowed(&self, right: Right, names: BTreeSet<String>) -> BTreeSet<String> {
+        let Some(viewer) = &self.viewer else {
+            return names;
+        };
+
+        viewer.allowed(right, names).await.unwrap_or_else(|reason| {
+            self.note_unknown(format!("the permissions of the user: {reason}"));
+            BTreeSet::new()
+        })
+    }
+
+    /// Whether the viewer has `right` on all of `names`. If not, `what` is noted as unknown.
+    pub(crate) async fn may_see(&self, what: &str, right: Right, names: BTreeSet<String>) -> bool {
+        let is_allowed = self.allowed(right, names.clone()).await == names;
+        if !is_allowed {
+            self.note_unknown(format!("{what}: the user lacks a permission"));
+        }
+        is_allowed
+    }
+
+    /// Removes the partitions whose topics the viewer may not describe.
+    pub(crate) async fn keep_visible(&self, partitions: &mut BTreeSet<TopicPartition>) {
+        let topics = self
+            .allowed(Right::DescribeTopic, topics_of(&*partitions))
+            .await;
+        partitions.retain(|partition| topics.contains(partition.topic.as_str()));
     }
 
     pub(crate) fn now(&self) -> Timestamp {
@@ -151,6 +193,15 @@ impl Observer {
         }
         answer
     }
+}
+
+pub(crate) fn topics_of<'a>(
+    partitions: impl IntoIterator<Item = &'a TopicPartition>,
+) -> BTreeSet<String> {
+    partitions
+        .into_iter()
+        .map(|partition| partition.topic.to_string())
+        .collect()
 }
 
 fn is_timeout(error: &ClientError) -> bool {

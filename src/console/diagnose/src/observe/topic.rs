@@ -11,6 +11,7 @@ use super::broker;
 use super::observer::Observer;
 use crate::rules::cluster::number;
 use crate::rules::topic::{Adding, OutOfService, TopicFacts, Unhealthy};
+use crate::viewer::Right;
 
 const MIN_ISR: &str = "min.insync.replicas";
 
@@ -47,6 +48,13 @@ pub(crate) async fn facts(
 /// The `min.insync.replicas` of the topics of `cluster`.
 pub(crate) async fn min_isr(observer: &Observer, cluster: &Cluster) -> BTreeMap<TopicName, usize> {
     let names: Vec<TopicName> = cluster.topics.keys().cloned().collect();
+    let resources = names.iter().map(TopicName::to_string).collect();
+    if !observer
+        .may_see(MIN_ISR, Right::DescribeTopicConfigs, resources)
+        .await
+    {
+        return BTreeMap::new();
+    }
     let call = Box::pin(observer.client.topic_settings(&names, &[MIN_ISR]));
 
     let mut found = BTreeMap::new();

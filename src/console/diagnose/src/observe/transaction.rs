@@ -9,9 +9,10 @@ use milena_client::{
 use milena_history::Subject;
 use milena_types::{Isolation, Offset, TopicPartition};
 
-use super::observer::Observer;
+use super::observer::{Observer, topics_of};
 use crate::rules::events::age;
 use crate::rules::transaction::{Blockers, TransactionFacts};
+use crate::viewer::Right;
 
 /// Markers are late if they take longer.
 const MARKERS_WAIT: Duration = Duration::from_secs(1);
@@ -35,6 +36,8 @@ pub(crate) async fn facts(observer: &Observer, id: &str) -> Result<TransactionFa
         lacks_markers = later.state == transaction.state && later.started == transaction.started;
         transaction = later;
     }
+
+    observer.keep_visible(&mut transaction.partitions).await;
 
     let subject = Subject::Transaction(id.to_owned());
     Ok(TransactionFacts {
@@ -82,8 +85,14 @@ pub(crate) async fn blockers(
     }
 
     let mut open = Vec::new();
-    for transaction in old_transactions(observer, older_than).await {
-        if !transaction.partitions.is_disjoint(partitions) {
+    for mut transaction in old_transactions(observer, older_than).await {
+        let id = BTreeSet::from([transaction.id.clone()]);
+        if !transaction.partitions.is_disjoint(partitions)
+            && observer
+                .may_see("an open transaction", Right::DescribeTransaction, id)
+                .await
+        {
+            observer.keep_visible(&mut transaction.partitions).await;
             let subject = Subject::Transaction(transaction.id.clone());
             let history = observer
                 .broker_history(transaction.coordinator, subject)
@@ -92,15 +101,20 @@ pub(crate) async fn blockers(
         }
     }
 
-    let search = Box::pin(
-        observer
-            .client
-            .find_hanging_transactions(partitions, older_than),
-    );
-    let hanging = observer
-        .attempt("hanging transactions", search)
+    let what = "hanging transactions";
+    let mut hanging = Vec::new();
+    if observer
+        .may_see(what, Right::ReadTopic, topics_of(partitions))
         .await
-        .unwrap_or_default();
+    {
+        let search = observer
+            .client
+            .find_hanging_transactions(partitions, older_than);
+        hanging = observer
+            .attempt(what, Box::pin(search))
+            .await
+            .unwrap_or_default();
+    }
     Blockers { open, hanging }
 }
 

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use milena_client::{Cluster, ConfigSetting, HostPort};
-use milena_types::internal_topics::{CONSUMER_OFFSETS, TRANSACTION_STATE};
+use milena_types::internal_topics::{CONSUMER_OFFSETS, SHARE_GROUP_STATE, TRANSACTION_STATE};
 use milena_types::{NodeId, Timestamp, TopicName};
 use milena_wire::messages::describe_quorum_response::PartitionData as Quorum;
 
@@ -35,7 +35,11 @@ pub(crate) fn findings(facts: &ClusterFacts) -> Vec<Finding> {
     let mut findings = addresses(&facts.cluster.brokers);
     findings.extend(partitions(facts));
     findings.extend(replication_factors(facts));
-    findings.extend(impossible_internal_topics(facts));
+    for topic in [GROUPS_TOPIC, TRANSACTIONS_TOPIC, SHARE_GROUPS_TOPIC] {
+        if !topic.exists_in(&facts.cluster) {
+            findings.extend(topic.lacks_brokers(&facts.settings, facts.registered));
+        }
+    }
     findings
 }
 
@@ -45,8 +49,30 @@ pub(crate) fn no_controller() -> Finding {
     Finding::error("no-controller", what, advice)
 }
 
-/// The voters that are missing from a quorum with a leader.
-pub(crate) fn quorum(quorum: &Quorum) -> Option<Finding> {
+/// The problem of a quorum that has a leader, in a cluster with so many `brokers`.
+pub(crate) fn quorum(quorum: &Quorum, brokers: usize) -> Option<Finding> {
+    single_voter(quorum, brokers).or_else(|| missing_voters(quorum))
+}
+
+/// A cluster of one broker is not meant to survive a failure, unless it has spare controllers.
+fn single_voter(quorum: &Quorum, brokers: usize) -> Option<Finding> {
+    let [voter] = &quorum.current_voters[..] else {
+        return None;
+    };
+    let observers = BTreeSet::from_iter(quorum.observers.iter().map(|node| node.replica_id));
+    if brokers <= 1 && observers.len() <= 1 {
+        return None;
+    }
+
+    let what = format!(
+        "controller {} is the only voter, so no failed leader is replaced while it is down",
+        voter.replica_id
+    );
+    let advice = "run three controllers, and make them voters; see `milena cluster status`";
+    Some(Finding::warning("single-voter", what, advice))
+}
+
+fn missing_voters(quorum: &Quorum) -> Option<Finding> {
     // All times are from the leader's clock, and it reports its own fetch as happening now.
     let voters = &quorum.current_voters;
     let now = Timestamp(
@@ -204,41 +230,54 @@ fn replication_factors(facts: &ClusterFacts) -> Vec<Finding> {
     findings
 }
 
-/// Internal topics are created at their first use, which fails while there are too few brokers.
-fn impossible_internal_topics(facts: &ClusterFacts) -> Vec<Finding> {
-    let brokers = facts.registered;
-    let mut findings = Vec::new();
-    for (topic, key, users) in [
-        (
-            CONSUMER_OFFSETS,
-            "offsets.topic.replication.factor",
-            "group",
-        ),
-        (
-            TRANSACTION_STATE,
-            "transaction.state.log.replication.factor",
-            "transaction",
-        ),
-    ] {
-        let exists = facts
-            .cluster
-            .topics
-            .keys()
-            .any(|name| name.as_str() == topic);
-        if let Some(factor) = number(&facts.settings, key)
-            && factor > brokers
-            && !exists
-        {
-            let what = format!("no {users} works, because {topic} cannot be created");
-            let cause = format!(
-                "{key} is {factor}, and the cluster has {}",
-                count(brokers, "broker")
-            );
-            let advice = format!("start more brokers, or lower {key}");
-            findings.push(Finding::error("internal-topic", what, advice).because(Some(cause)));
-        }
+/// The topic of a coordinator. It is created at its first use, which fails while there are too few
+/// brokers.
+pub(crate) struct CoordinatorTopic {
+    name: &'static str,
+    replication_key: &'static str,
+    needed_by: &'static str,
+}
+
+const GROUPS_TOPIC: CoordinatorTopic = CoordinatorTopic {
+    name: CONSUMER_OFFSETS,
+    replication_key: "offsets.topic.replication.factor",
+    needed_by: "group",
+};
+const TRANSACTIONS_TOPIC: CoordinatorTopic = CoordinatorTopic {
+    name: TRANSACTION_STATE,
+    replication_key: "transaction.state.log.replication.factor",
+    needed_by: "transaction",
+};
+pub(crate) const SHARE_GROUPS_TOPIC: CoordinatorTopic = CoordinatorTopic {
+    name: SHARE_GROUP_STATE,
+    replication_key: "share.coordinator.state.topic.replication.factor",
+    needed_by: "share group",
+};
+
+impl CoordinatorTopic {
+    pub(crate) fn exists_in(&self, cluster: &Cluster) -> bool {
+        cluster.topics.keys().any(|name| name.as_str() == self.name)
     }
-    findings
+
+    pub(crate) fn lacks_brokers(
+        &self,
+        settings: &[ConfigSetting],
+        brokers: usize,
+    ) -> Option<Finding> {
+        let key = self.replication_key;
+        let factor = number(settings, key).filter(|factor| *factor > brokers)?;
+
+        let what = format!(
+            "no {} works, because {} cannot be created",
+            self.needed_by, self.name
+        );
+        let cause = format!(
+            "{key} is {factor}, and the cluster has {}",
+            count(brokers, "broker")
+        );
+        let advice = format!("start more brokers, or lower {key}");
+        Some(Finding::error("internal-topic", what, advice).because(Some(cause)))
+    }
 }
 
 /// The value of `key`, if it is a number.

@@ -7,7 +7,7 @@ use milena_client::{GroupDescription, GroupMember, GroupState, GroupType, Stream
 use milena_history::{Event, EventKind};
 use milena_types::{Offset, Timestamp, TopicPartition};
 
-use super::events::{RECENT, occurrences, recent};
+use super::events::{RECENT, age, occurrences, recent};
 use super::topic::see_topic;
 use crate::finding::Finding;
 use crate::text::{count, last_argument, list, quoted, span};
@@ -44,6 +44,18 @@ pub(crate) struct Behind {
     pub(crate) lag: u64,
 }
 
+impl Behind {
+    /// How long the group needs for these records, if it has committed `reached` after `elapsed`.
+    pub(crate) fn time_to_catch_up(&self, reached: Offset, elapsed: Duration) -> Duration {
+        if reached <= self.committed {
+            return Duration::MAX;
+        }
+
+        let rounds = self.end.since(self.committed) as f64 / reached.since(self.committed) as f64;
+        Duration::try_from_secs_f64(elapsed.as_secs_f64() * rounds).unwrap_or(Duration::MAX)
+    }
+}
+
 /// The topics that a streams group needs, and those that exist.
 pub(crate) struct StreamsTopics {
     pub(crate) topology: StreamsTopology,
@@ -73,6 +85,33 @@ pub(crate) fn findings(facts: &GroupFacts, now: Timestamp, older_than: Duration)
     findings.extend(lag(facts, older_than));
     findings.extend(out_of_range(facts));
     findings.extend(no_leader(facts));
+    findings
+}
+
+/// The findings for a check of the whole cluster. In a healthy one, too, some group is always
+/// starting, or has just replaced a member.
+pub(crate) fn lasting_findings(
+    facts: &GroupFacts,
+    now: Timestamp,
+    older_than: Duration,
+) -> Vec<Finding> {
+    let has_lasted = |finding: &Finding| {
+        finding
+            .since
+            .is_some_and(|since| age(now, since) >= older_than)
+    };
+
+    let mut findings = Vec::new();
+    findings.extend(state(facts).filter(has_lasted));
+    if !facts.group.members.is_empty() {
+        findings.extend(frequent_rebalances(facts, now));
+    }
+    findings.extend(lag(facts, older_than));
+    findings.extend(out_of_range(facts));
+
+    for finding in &mut findings {
+        finding.what = format!("group {}: {}", quoted(&facts.id), finding.what);
+    }
     findings
 }
 

@@ -2,9 +2,11 @@
 
 pub(crate) mod broker;
 pub(crate) mod cluster;
+pub(crate) mod connect;
 pub(crate) mod events;
 pub(crate) mod group;
 pub(crate) mod node;
+pub(crate) mod queue;
 #[cfg(test)]
 mod tests;
 mod tiering;

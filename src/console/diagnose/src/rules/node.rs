@@ -1,11 +1,12 @@
-//! What only Milena's nodes tell their clients: clocks, limits, file systems and certificates.
+//! What only Milena's nodes tell their clients: clocks, limits, file systems, certificates, and
+//! the services that they supervise.
 
 use std::time::Duration;
 
 use milena_history::Sample;
 use milena_types::{NodeId, Timestamp};
 
-use super::events::age;
+use super::events::{RECENT, age};
 use crate::finding::Finding;
 use crate::text::span;
 
@@ -58,6 +59,9 @@ pub(crate) fn findings(id: NodeId, facts: &NodeFacts, now: Timestamp) -> Vec<Fin
 
     for used in facts.series("milena_limit_used") {
         findings.extend(limit(id, facts, used));
+    }
+    for ended in facts.series("milena_companion_last_failure_timestamp_seconds") {
+        findings.extend(service(id, facts, ended, now));
     }
     for disk in facts.series("milena_disk_info") {
         findings.extend(file_system(id, disk));
@@ -127,6 +131,27 @@ fn limit(id: NodeId, facts: &NodeFacts, used: &Sample) -> Option<Finding> {
         "find the clients that use it up; if a setting has this name, you can raise that"
     };
     Some(Finding::warning("limit", what, advice))
+}
+
+fn service(id: NodeId, facts: &NodeFacts, ended: &Sample, now: Timestamp) -> Option<Finding> {
+    let time = (ended.value * 1000.0) as i64;
+    if age(now, time) > RECENT {
+        return None;
+    }
+
+    let name = format!("the {} process of broker {id}", label(ended, "service"));
+    let advice = "the node starts it again; the node's log says why it has ended";
+    let mut states = facts.series("milena_companion_up");
+    let finding = if states.any(|up| up.labels == ended.labels && up.value > 0.0) {
+        Finding::warning(
+            "service-restarted",
+            format!("{name} has recently failed"),
+            advice,
+        )
+    } else {
+        Finding::error("service-down", format!("{name} does not run"), advice)
+    };
+    Some(finding.since(Some(time)))
 }
 
 fn file_system(id: NodeId, disk: &Sample) -> Option<Finding> {

@@ -8,12 +8,14 @@ use milena_client::{
 };
 use milena_history::{Event, EventKind, Sample};
 use milena_types::{
-    LeaderEpoch, NodeId, PartitionIndex, Timestamp, TopicId, TopicName, TopicPartition,
+    LeaderEpoch, NodeId, Offset, PartitionIndex, Timestamp, TopicId, TopicName, TopicPartition,
 };
+use milena_wire::messages::describe_quorum_response::{PartitionData, ReplicaState};
 
 use super::broker::{self, BrokerFacts, Contact};
 use super::cluster::{self, ClusterFacts};
-use super::group::{self, GroupFacts, StreamsTopics};
+use super::connect::{self, Failures};
+use super::group::{self, Behind, GroupFacts, StreamsTopics};
 use super::node::{self, ClockReading, NodeFacts};
 use super::topic::{self, Adding, TopicFacts, Unhealthy};
 use crate::{Finding, OLDER_THAN};
@@ -140,6 +142,56 @@ fn a_restart_is_no_finding_but_three_recent_ones_are() {
 
     assert!(found(&[900, 20, 10]).is_empty());
     assert_eq!(found(&[30, 20, 10]), ["unstable"]);
+}
+
+#[test]
+fn one_voter_is_a_finding_only_in_a_cluster_of_several_brokers() {
+    let found = |voters: usize, brokers| {
+        let quorum = PartitionData {
+            current_voters: vec![ReplicaState::default(); voters],
+            ..PartitionData::default()
+        };
+        cluster::quorum(&quorum, brokers).map(|finding| finding.code)
+    };
+
+    assert_eq!(found(1, 1), None);
+    assert_eq!(found(1, 2), Some("single-voter"));
+    assert_eq!(found(3, 3), None);
+}
+
+#[test]
+fn the_time_to_catch_up_follows_from_the_progress() {
+    let behind = Behind {
+        committed: Offset(100),
+        end: Offset(200),
+        lag: 100,
+    };
+    let seconds = |reached| {
+        behind
+            .time_to_catch_up(Offset(reached), OLDER_THAN)
+            .as_secs()
+    };
+
+    assert_eq!([110, 200, 300].map(seconds), [600, 60, 30]);
+    assert_eq!([0, 100].map(seconds), [u64::MAX; 2]);
+}
+
+#[test]
+fn a_task_counts_as_failed_until_it_runs_or_is_deleted() {
+    let mut failures = Failures::default();
+    for key in [
+        "status-task-a-b-0",
+        "status-task-a-b-1",
+        "status-connector-c",
+    ] {
+        failures.apply(key.as_bytes(), br#"{"state":"FAILED"}"#);
+    }
+    failures.apply(b"status-task-a-b-0", br#"{"state":"RUNNING"}"#);
+    failures.apply(b"status-connector-c", b"");
+
+    let findings = connect::findings(&failures);
+    assert_eq!(codes(&findings), ["connector-failed"]);
+    assert_eq!(findings[0].what, r#"task 1 of connector "a-b" has failed"#);
 }
 
 #[test]

@@ -42,6 +42,7 @@ const QUESTIONS_MAX: usize = 2;
 /// Serves the metrics and the health of one node, until it is dropped.
 pub struct Monitor {
     parts: Shared<Parts>,
+    process: ProcessMetrics,
     servers: Vec<Server>,
     scheme: &'static str,
     logins: UserLogins,
@@ -57,6 +58,7 @@ impl Monitor {
     ) -> Result<Monitor, StartError> {
         let mut monitor = Monitor {
             parts: runtime.shared(Parts::default()),
+            process: process.clone(),
             servers: Vec::new(),
             scheme: "http",
             logins: UserLogins::None,
@@ -106,7 +108,7 @@ impl Monitor {
 
     /// Collects the node's metrics for clients of its broker. That needs no listener.
     pub(crate) fn node_metrics(&self, runtime: &Runtime, config: &ServerConfig) -> NodeMetrics {
-        let scraper = Arc::new(Scraper::new(config, None, Arc::new(|_| {})));
+        let scraper = Arc::new(Scraper::new(config, None, self.process.clone()));
         let jobs = Arc::new(Jobs::new(runtime, "questions for metrics", QUESTIONS_MAX));
         let parts = self.parts.clone();
 
