@@ -3,6 +3,7 @@
 
 mod records;
 mod secured;
+mod sql;
 
 use std::io::{Read, Write};
 use std::net::TcpStream;

@@ -6,6 +6,7 @@ use serde_json::json;
 
 use super::{ALLOW_CHANGES, Browser};
 use crate::security::run;
+use crate::support::cluster::wait_for;
 use crate::support::{Scratch, Starting, free_port, milena};
 
 const PLAIN: &str = "org.apache.kafka.common.security.plain.PlainLoginModule required \
@@ -99,4 +100,33 @@ fn a_user_sees_and_changes_only_what_its_acls_allow() {
     admin("acl allow ann --group orders -o read");
     ann.apply("reset-group", &reset).unwrap();
     assert_eq!(ann.get("group?name=orders").unwrap()["lag"], 1);
+
+    // Now the group also lags in a topic that Ann may not describe.
+    let old = "{\"value\":\"x\",\"timestamp\":1000}\n".repeat(7);
+    admin("topic create payroll --set retention.ms=-1");
+    let mut produce = milena(&["--command-config=admin", "produce", "payroll", "--json"]);
+    run(&mut produce, folder, &old).unwrap();
+    admin("group reset orders --topic payroll --to earliest --execute");
+    admin("acl allow ann --cluster -o describe");
+
+    let root = browser.as_user("admin");
+    let listed_lag = |user: &Browser| user.get("groups").unwrap()["items"][0]["lag"].clone();
+    wait_for("the lag is sampled", || {
+        (listed_lag(&root) == 8).then_some(())
+    });
+    assert_eq!(listed_lag(&ann), 1);
+
+    for (user, lag, sees_payroll) in [(&root, 8.0, true), (&ann, 1.0, false)] {
+        let group = user.get("group?name=orders").unwrap();
+        assert_eq!(
+            group["lag_history"].as_array().unwrap().last().unwrap()[1],
+            lag
+        );
+
+        let explanation = user.get("explain?kind=group&name=orders").unwrap();
+        assert_eq!(explanation.to_string().contains("payroll"), sees_payroll);
+
+        let (_, answer) = user.send("POST", "/api/changes/reset-group", &reset.to_string());
+        assert_eq!(answer.contains("payroll"), sees_payroll);
+    }
 }

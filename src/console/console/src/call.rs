@@ -26,6 +26,8 @@ pub struct Settings {
     pub connect: Option<Url>,
     /// A server with ksqlDB's REST API.
     pub sql: Option<Url>,
+    /// The topics in which Connect stores configurations and errors, as far as they are known.
+    pub connect_topics: Vec<String>,
 }
 
 /// What all requests share.

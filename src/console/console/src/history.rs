@@ -21,8 +21,8 @@ pub enum Series {
     Rate(Scope),
     /// The bytes of all replicas.
     Size(Scope),
-    /// The lag of a group.
-    Lag(String),
+    /// The lag of a group in one topic, since a user may not see all its topics.
+    Lag(String, TopicName),
 }
 
 /// The times at which a value changed; `None` while it was unknown. Most topics of a large cluster

@@ -28,13 +28,22 @@ pub async fn allows(caller: &Caller, need: Need) -> Result<bool> {
 /// Those of `topics` that the user may describe.
 pub async fn visible_topics(
     caller: &Caller,
+    topics: BTreeSet<TopicName>,
+) -> Result<BTreeSet<TopicName>> {
+    allowed_topics(caller, Operation::Describe, topics).await
+}
+
+/// Those of `topics` on which the user has `operation`.
+pub async fn allowed_topics(
+    caller: &Caller,
+    operation: Operation,
     mut topics: BTreeSet<TopicName>,
 ) -> Result<BTreeSet<TopicName>> {
     if !caller.is_limited() {
         return Ok(topics);
     }
 
-    let need = |topic: &TopicName| Need::topic(Operation::Describe, topic);
+    let need = |topic: &TopicName| Need::topic(operation, topic);
     let needs = Vec::from_iter(topics.iter().map(need));
     let grants = caller.grants(&needs).await?;
     topics.retain(|topic| grants.allows(&need(topic)));

@@ -44,9 +44,13 @@ pub struct GroupSample {
 }
 
 impl GroupSample {
-    pub fn lag(&self) -> Option<u64> {
-        let known = self.lags.values().flatten();
-        known.copied().reduce(u64::saturating_add)
+    /// Its lag in `topics`.
+    pub fn lag(&self, topics: &BTreeSet<TopicName>) -> Option<u64> {
+        let lags = self
+            .lags
+            .iter()
+            .filter(|(topic, _)| topics.contains(*topic));
+        lags.filter_map(|(_, lag)| *lag).reduce(u64::saturating_add)
     }
 }
 
@@ -274,8 +278,10 @@ impl Sample {
             values.insert(Series::Size(scope.clone()), *bytes as f64);
         }
         for (name, group) in &self.groups {
-            if let Some(lag) = group.lag() {
-                values.insert(Series::Lag(name.clone()), lag as f64);
+            for (topic, lag) in &group.lags {
+                if let Some(lag) = lag {
+                    values.insert(Series::Lag(name.clone(), topic.clone()), *lag as f64);
+                }
             }
         }
         values

@@ -94,6 +94,7 @@ impl RunConsole {
             registry: url(&http.registry),
             connect: url(&http.connect),
             sql: url(&http.sql),
+            connect_topics: connect_topics(&http)?,
         };
         Ok(Prepared {
             http,
@@ -120,6 +121,7 @@ impl RunConsole {
             registry: url("--registry", &self.registry, REGISTRY_URL)?,
             connect: url("--connect", &self.connect, CONNECT_URL)?,
             sql: url("--sql", &self.sql, SQL_URL)?,
+            connect_topics: Vec::new(),
         };
         Ok(Prepared {
             http,
@@ -151,6 +153,17 @@ impl RunConsole {
         crate::logging::audit_to(settings.get("milena.audit.log"))?;
         HttpConfig::new(&settings).map_err(|error| error.to_string())
     }
+}
+
+/// The topics for configurations and errors that the file of the node's Connect worker names.
+fn connect_topics(http: &HttpConfig) -> Result<Vec<String>, Problem> {
+    let mut topics = Vec::new();
+    for Setting { key, value, .. } in sources::read_settings(http.connect_config.as_deref())? {
+        if key == "config.storage.topic" || key == "status.storage.topic" {
+            topics.push(value.trim().to_owned());
+        }
+    }
+    Ok(topics)
 }
 
 /// Runs until SIGINT or SIGTERM.

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use milena_client::{GroupFilter, GroupLag, GroupMember, GroupState, Lag, PartitionLag};
-use milena_types::{ErrorCode, Isolation, TopicPartition};
+use milena_types::{ErrorCode, Isolation, TopicName, TopicPartition};
 use serde_json::{Value as Json, json};
 
 use crate::call::Call;
@@ -31,7 +31,13 @@ pub async fn list(call: &Call<'_>) -> Result<Json> {
     groups.retain(|group| visible.contains(&group.id));
 
     let sample = call.context.sampler.latest().await;
-    let lag_of = |name: &str| sample.groups.get(name)?.lag();
+    let mut topics = BTreeSet::new();
+    for group in visible.iter().filter_map(|name| sample.groups.get(name)) {
+        topics.extend(group.lags.keys().cloned());
+    }
+    let topics = permissions::visible_topics(&call.caller, topics).await?;
+
+    let lag_of = |name: &str| sample.groups.get(name)?.lag(&topics);
     groups.sort_by(|left, right| left.id.cmp(&right.id));
     if is_by_lag {
         groups.sort_by_cached_key(|group| Reverse(lag_of(&group.id)));
@@ -51,12 +57,20 @@ pub async fn list(call: &Call<'_>) -> Result<Json> {
 pub async fn describe(call: &Call<'_>) -> Result<Json> {
     let page = Page::of(call)?;
     let name = call.name()?;
-    let GroupLag { group, partitions } = find(call, name).await?;
+    let GroupLag {
+        mut group,
+        partitions,
+    } = find(call, name).await?;
 
     let topics = partitions.keys().map(|it| it.topic.clone()).collect();
     let topics: BTreeSet<_> = permissions::visible_topics(&call.caller, topics).await?;
     let mut partitions = Vec::from_iter(partitions);
     partitions.retain(|(partition, _)| topics.contains(&partition.topic));
+    for member in &mut group.members {
+        if let Some(assignment) = &mut member.assignment {
+            assignment.retain(|partition| topics.contains(&partition.topic));
+        }
+    }
 
     let lags = partitions.iter().filter_map(|(_, state)| lag_of(state));
     let lag = lags.reduce(u64::saturating_add);
@@ -75,6 +89,7 @@ pub async fn describe(call: &Call<'_>) -> Result<Json> {
         let owners = owners.get(partition).map(Vec::as_slice);
         partition_json(partition, state, owners.unwrap_or_default())
     });
+    let history = lag_history(call, name, &topics);
     let topics = topics.iter().take(TOPICS_MAX).map(|topic| topic.as_str());
     Ok(json!({
         "name": name,
@@ -85,7 +100,7 @@ pub async fn describe(call: &Call<'_>) -> Result<Json> {
         "epoch": group.epoch,
         "coordinator": group.coordinator.get(),
         "lag": lag,
-        "lag_history": call.context.sampler.points(Series::Lag(name.to_owned())),
+        "lag_history": history,
         "topics": Json::from_iter(topics),
         "members": Page::FIRST.json(&group.members, member_json),
         "partitions": rows,
@@ -103,6 +118,17 @@ pub async fn find(call: &Call<'_>, name: &str) -> Result<GroupLag> {
         Some(Err(error)) if error.code() != Some(ErrorCode::GroupIdNotFound) => Err(error.into()),
         _ => Err(Error::not_found(format!("There is no group {name}."))),
     }
+}
+
+fn lag_history(call: &Call<'_>, group: &str, topics: &BTreeSet<TopicName>) -> Vec<(i64, f64)> {
+    let mut sums = BTreeMap::<i64, f64>::new();
+    for topic in topics {
+        let series = Series::Lag(group.to_owned(), topic.clone());
+        for (time, lag) in call.context.sampler.points(series) {
+            *sums.entry(time).or_default() += lag;
+        }
+    }
+    Vec::from_iter(sums)
 }
 
 fn lag_of(state: &PartitionLag) -> Option<u64> {

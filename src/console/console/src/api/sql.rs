@@ -3,6 +3,8 @@
 use std::time::Duration;
 
 use milena_http::{HttpClient, Method, StatusCode};
+use milena_sql_core::ast::Statement;
+use milena_sql_core::{Context, parse};
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
 
@@ -46,13 +48,18 @@ pub async fn run(call: &Call<'_>) -> Result<Json> {
     if kind == Kind::Change {
         call.require_changes()?;
     }
-    if kind != Kind::Description {
-        records::refuse_connect_topics(call.client(), text).await?;
-    }
 
     // A comment at the end must not swallow the semicolon.
     let end = if text.contains("--") { "\n;" } else { ";" };
-    let statement = format!("{text}{end}");
+    let mut statement = format!("{text}{end}");
+    if kind == Kind::Change {
+        statement = without_variables(statement)?;
+        records::refuse_connect_patterns(call, &statement).await?;
+    }
+    if kind != Kind::Description {
+        records::refuse_connect_topics(call, &statement).await?;
+    }
+
     let properties = match body.from_beginning {
         true => json!({ "auto.offset.reset": "earliest" }),
         false => json!({}),
@@ -60,7 +67,7 @@ pub async fn run(call: &Call<'_>) -> Result<Json> {
 
     let server = Companion::Sql.client(call).await?;
     if kind != Kind::Description {
-        records::refuse_connect_sources(call.client(), &server, text).await?;
+        records::refuse_connect_sources(call, &server, &statement).await?;
     }
 
     if kind == Kind::Query {
@@ -77,6 +84,26 @@ pub async fn run(call: &Call<'_>) -> Result<Json> {
     let mut results = companions::post(&server, "/ksql", &request).await?;
     withhold_secrets(&mut results);
     Ok(json!({ "results": results }))
+}
+
+/// Replaces the variables that `script` defines. If the server did that, it could put together a
+/// name that the console has not checked.
+fn without_variables(script: String) -> Result<String> {
+    // Each request is a session of its own, so no variable was defined before.
+    if !script.contains("${") || !script.to_uppercase().contains("DEFINE") {
+        return Ok(script);
+    }
+
+    let mut statements = Vec::new();
+    for parsed in parse(&script, &Context::default()).map_err(Error::invalid)? {
+        if !matches!(
+            parsed.statement,
+            Statement::Define { .. } | Statement::Undefine { .. }
+        ) {
+            statements.push(parsed.expanded);
+        }
+    }
+    Ok(statements.join("\n"))
 }
 
 /// `CREATE CONNECTOR` answers with the configuration, and `DESCRIBE CONNECTOR` with errors that can

@@ -90,12 +90,12 @@ async fn select(
         return Ok(partitions);
     }
 
-    let mut needs = Vec::new();
-    for partition in group.partitions.keys() {
-        needs.push(Need::topic(Operation::Read, &partition.topic));
-        partitions.insert(partition.clone());
+    // The refusal names no topic, since the user may not be allowed to know of it.
+    partitions.extend(group.partitions.keys().cloned());
+    let topics = BTreeSet::from_iter(partitions.iter().map(|partition| partition.topic.clone()));
+    if permissions::allowed_topics(&call.caller, Operation::Read, topics.clone()).await? != topics {
+        return Err(call.caller.forbid("Read on all topics of the group").into());
     }
-    call.caller.require(&needs).await?;
 
     if partitions.is_empty() {
         return Err(Error::invalid("The group has no offsets: name a topic."));

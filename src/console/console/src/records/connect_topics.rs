@@ -6,14 +6,20 @@ use std::collections::BTreeSet;
 
 use milena_client::{Client, TopicInfo};
 use milena_http::{HttpClient, StatusCode};
+use milena_sql_core::ast::Statement;
+use milena_sql_core::{Context, parse};
+use milena_text::pattern::{Pattern, matches_any};
 use milena_types::{NodeId, TopicName, TopicPartition};
 use serde_json::json;
 
 use super::log_reader::{Direction, LogReader};
+use crate::call::Call;
 use crate::companions::{self, items};
 use crate::error::{Error, Result};
 use crate::position::Position;
 use crate::secrets;
+
+const USUAL_NAMES: [&str; 2] = ["connect-configs", "connect-status"];
 
 /// Connect's topics can have any name, so their first records must tell. By default they have at
 /// most five partitions.
@@ -21,24 +27,61 @@ const PARTITIONS_READ: usize = 5;
 const RECORDS_READ: usize = 100;
 
 /// Fails if `statement` names such a topic.
-pub async fn refuse_connect_topics(client: &Client, statement: &str) -> Result<()> {
+pub async fn refuse_connect_topics(call: &Call<'_>, statement: &str) -> Result<()> {
     let statement = statement.to_ascii_lowercase();
-    for (name, topic) in &client.list_topics().await?.topics {
-        if has_word(&statement, &name.as_str().to_ascii_lowercase())
-            && is_of_connect(client, name, topic).await?
-        {
-            let message = format!(
-                "The console runs no SQL on {name}, since it can have passwords of connectors."
-            );
-            return Err(Error::new(StatusCode::FORBIDDEN, message));
+    refuse_selected(call, |topic| {
+        has_word(&statement, &topic.to_ascii_lowercase())
+    })
+    .await
+}
+
+/// Fails if `script` creates a connector that subscribes to such a topic with a pattern.
+pub async fn refuse_connect_patterns(call: &Call<'_>, script: &str) -> Result<()> {
+    const KEY: &str = "topics.regex";
+
+    if !script.contains(KEY) {
+        return Ok(());
+    }
+
+    let mut patterns = Vec::new();
+    for parsed in parse(script, &Context::default()).map_err(Error::invalid)? {
+        if let Statement::CreateConnector { properties, .. } = parsed.statement {
+            for property in properties
+                .iter()
+                .filter(|property| property.name.trim() == KEY)
+            {
+                let text = property.value.to_string();
+                patterns.push(Pattern::new(text.trim()).map_err(Error::invalid)?);
+            }
+        }
+    }
+    refuse_selected(call, |topic| matches_any(&patterns, topic).unwrap_or(true)).await
+}
+
+async fn refuse_selected(call: &Call<'_>, selects: impl Fn(&str) -> bool) -> Result<()> {
+    // A persistent query that starts on an empty topic would copy the passwords that come later.
+    let known = &call.context.settings.connect_topics;
+    if USUAL_NAMES.into_iter().any(&selects) || known.iter().any(|name| selects(name)) {
+        return Err(refusal());
+    }
+
+    for (name, topic) in &call.client().list_topics().await?.topics {
+        if selects(name.as_str()) && is_of_connect(call.client(), name, topic).await? {
+            return Err(refusal());
         }
     }
     Ok(())
 }
 
+/// It names no topic, since the user may not be allowed to know of it.
+fn refusal() -> Error {
+    let message = "The console runs no SQL on a topic that can have passwords of connectors.";
+    Error::new(StatusCode::FORBIDDEN, message)
+}
+
 /// Fails if `statement` names a stream or table that the SQL server has on such a topic.
 pub async fn refuse_connect_sources(
-    client: &Client,
+    call: &Call<'_>,
     server: &HttpClient,
     statement: &str,
 ) -> Result<()> {
@@ -59,7 +102,7 @@ pub async fn refuse_connect_sources(
     if topics.is_empty() {
         return Ok(());
     }
-    refuse_connect_topics(client, &topics.join(" ")).await
+    refuse_selected(call, |topic| topics.contains(&topic)).await
 }
 
 fn has_word(text: &str, word: &str) -> bool {
@@ -77,6 +120,12 @@ async fn is_of_connect(client: &Client, name: &TopicName, topic: &TopicInfo) -> 
             let topic = name.clone();
             online.insert(TopicPartition { topic, partition });
         }
+    }
+
+    if online.is_empty() {
+        return Err(Error::unavailable(
+            "A topic of the statement has no leader.",
+        ));
     }
 
     for (partition, log) in Position::Oldest.locate(client, &online).await? {

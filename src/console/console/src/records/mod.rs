@@ -28,7 +28,7 @@ use log_reader::Direction;
 use scan::{Limits, Scan};
 use view::{Detail, Filter};
 
-pub use connect_topics::{refuse_connect_sources, refuse_connect_topics};
+pub use connect_topics::{refuse_connect_patterns, refuse_connect_sources, refuse_connect_topics};
 
 /// A cursor has an offset for each partition, and must fit into a URL.
 const PARTITIONS_MAX: usize = 1000;
