@@ -4,13 +4,16 @@
 #![no_main]
 
 mod avro;
+mod chains;
 mod csv;
 mod journal;
 mod json;
 mod key_stores;
 mod patterns;
+mod signer;
 mod sql;
 mod telemetry;
+mod tokens;
 
 use std::env;
 use std::sync::LazyLock;
@@ -25,6 +28,7 @@ fuzz_target!(|input: &[u8]| TARGET(input));
 fn chosen_target() -> fn(&[u8]) {
     match env::var("MILENA_FUZZ_TARGET").unwrap_or_default().as_str() {
         "avro" => avro::run,
+        "chains" => chains::run,
         "csv" => csv::run,
         "jaas" => jaas,
         "journal" => journal::run,
@@ -34,12 +38,15 @@ fn chosen_target() -> fn(&[u8]) {
         "postgres" => milena_connect_postgres::decode_untrusted,
         "sql" => sql::run,
         "telemetry" => telemetry::run,
+        "tokens" => tokens::run,
         name => panic!("MILENA_FUZZ_TARGET is `{name}`, which is no target"),
     }
 }
 
 fn jaas(input: &[u8]) {
-    let Ok(text) = str::from_utf8(input) else { return };
+    let Ok(text) = str::from_utf8(input) else {
+        return;
+    };
     if let Ok(jaas) = Jaas::parse(text) {
         jaas.has_placeholder(None);
         jaas.has_placeholder(Some("internal"));

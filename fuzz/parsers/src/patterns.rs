@@ -7,7 +7,9 @@ const STEPS_MAX: usize = 100_000;
 
 /// Tabs separate the pattern, the text and the replacement.
 pub fn run(input: &[u8]) {
-    let Ok(input) = str::from_utf8(input) else { return };
+    let Ok(input) = str::from_utf8(input) else {
+        return;
+    };
     let mut parts = input.split('\t');
     let source = parts.next().unwrap_or_default();
     let text = parts.next().unwrap_or_default();
@@ -15,7 +17,10 @@ pub fn run(input: &[u8]) {
 
     let Ok(pattern) = Pattern::new(source) else {
         // In quotes, even that is a pattern.
-        assert_eq!(Pattern::new(&quote(source)).unwrap().matches(source), Ok(true));
+        assert_eq!(
+            Pattern::new(&quote(source)).unwrap().matches(source),
+            Ok(true)
+        );
         return;
     };
     _ = pattern.matcher(text).limited_to(STEPS_MAX).matches();

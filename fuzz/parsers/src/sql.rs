@@ -1,13 +1,15 @@
 //! SQL: scripts, expressions and types, and the dates and decimals in them.
 
-use milena_text::date::{DatePattern, iso};
-use milena_text::decimal::Decimal;
 use milena_sql_core::ast::Statement;
 use milena_sql_core::{Context, Scope, TimePattern, parse, parse_expression, parse_type, split};
+use milena_text::date::{DatePattern, iso};
+use milena_text::decimal::Decimal;
 
 /// Reads the input as each of them. A tab separates the pattern of a date from its text.
 pub fn run(input: &[u8]) {
-    let Ok(text) = str::from_utf8(input) else { return };
+    let Ok(text) = str::from_utf8(input) else {
+        return;
+    };
     let context = Context::default();
 
     match parse(text, &context) {

@@ -9,13 +9,24 @@ use milena_telemetry::{Client, Clients, Push, Subscription};
 use milena_types::{Instant, Uuid};
 use milena_wire::messages::push_telemetry_request::PushTelemetryRequest;
 
-const CONFIG: TelemetryConfig = TelemetryConfig { max_bytes: 1 << 20, max_series: 100 };
+const CONFIG: TelemetryConfig = TelemetryConfig {
+    max_bytes: 1 << 20,
+    max_series: 100,
+};
 
 pub fn run(input: &[u8]) {
-    let subscription =
-        Subscription { id: 0, metrics: BTreeSet::from(["*".to_owned()]), interval: Duration::from_secs(1) };
-    let request = PushTelemetryRequest { metrics: input.to_vec().into(), ..Default::default() };
-    let Ok(push) = Push::decode(&request, &subscription, &CONFIG) else { return };
+    let subscription = Subscription {
+        id: 0,
+        metrics: BTreeSet::from(["*".to_owned()]),
+        interval: Duration::from_secs(1),
+    };
+    let request = PushTelemetryRequest {
+        metrics: input.to_vec().into(),
+        ..Default::default()
+    };
+    let Ok(push) = Push::decode(&request, &subscription, &CONFIG) else {
+        return;
+    };
 
     let client = Client {
         instance_id: Uuid::from_entropy(1, 1),
@@ -37,8 +48,12 @@ pub fn run(input: &[u8]) {
     let mut seen = BTreeSet::new();
     for line in text.lines().filter(|line| !line.starts_with('#')) {
         let (series, _value) = line.rsplit_once(' ').expect("a line ends with its value");
-        let is_pushed = series.contains("client_instance_id=") && !series.starts_with("milena_telemetry_client_info{");
-        assert!(series.starts_with(if is_pushed { "client_" } else { "milena_" }), "{line}");
+        let is_pushed = series.contains("client_instance_id=")
+            && !series.starts_with("milena_telemetry_client_info{");
+        assert!(
+            series.starts_with(if is_pushed { "client_" } else { "milena_" }),
+            "{line}"
+        );
         assert!(seen.insert(series), "{line} is there twice");
     }
 }
