@@ -62,6 +62,16 @@ groups:
         annotations:
           summary: "{{ $labels.job }} has {{ $value }} active controllers."
 
+      - alert: MilenaSingleVoter
+        expr: |
+          max by (job) (kafka_server_raftmetrics_number_of_voters) == 1
+            and max by (job) (kafka_controller_kafkacontroller_activebrokercount) > 1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.job }} has several brokers, but only one voter."
+
       - alert: MilenaOfflinePartitions
         # Every controller reports the same partitions.
         expr: max by (job) (kafka_controller_kafkacontroller_offlinepartitionscount) > 0
@@ -115,6 +125,93 @@ groups:
           severity: info
         annotations:
           summary: "{{ $labels.topic }}-{{ $labels.partition }} has got no record for 10 minutes."
+
+  - name: milena-groups
+    rules:
+      - alert: MilenaGroupStalled
+        # A lag of one may be the marker of a transaction.
+        expr: |
+          min_over_time(kafka_consumergroup_lag[10m]) > 1
+            and changes(kafka_consumergroup_current_offset[10m]) == 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Group {{ $labels.consumergroup }} makes no progress in {{ $labels.topic }}-{{ $labels.partition }}."
+
+      - alert: MilenaGroupRebalancing
+        expr: changes(milena_consumergroup_epoch[5m]) > 3
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Group {{ $labels.consumergroup }} keeps rebalancing."
+
+      - alert: MilenaShareStateMissing
+        expr: |
+          sum by (job) (milena_groups{type="share", state="Stable"}) > 0
+            unless sum by (job) (milena_coordinator_partitions{coordinator="share", state="active"}) > 0
+        for: 3m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The share groups of {{ $labels.job }} get no records, because no broker serves __share_group_state."
+
+      - alert: MilenaShareWritesFailing
+        expr: |
+          increase(milena_share_failed_dead_letter_writes_total[3m]) > 0
+            or increase(milena_share_failed_state_writes_total[3m]) > 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} cannot write the dead letters or the progress of a share group."
+
+      - alert: MilenaShareLocksExpiring
+        expr: increase(milena_share_expired_locks_total[5m]) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Workers keep holding records of {{ $labels.instance }} until their locks expire."
+
+      - alert: MilenaDeadLetters
+        expr: increase(milena_share_dead_letters_total[15m]) > 0
+        labels:
+          severity: info
+        annotations:
+          summary: "{{ $labels.instance }} has written dead letters."
+
+  - name: milena-tiering
+    rules:
+      - alert: MilenaTieringFailing
+        # The reason may change at each attempt, which must not start the wait again.
+        expr: |
+          sum without (reason) (milena_remote_store_failing) > 0
+            or sum without (reason) (milena_remote_stalled_partitions) > 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Tiering keeps failing on {{ $labels.instance }}, so its disks fill."
+
+      - alert: MilenaTieringBehind
+        expr: kafka_server_brokertopicmetrics_remotecopylagsegments{topic!=""} > 10
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value }} segments of {{ $labels.topic }} on {{ $labels.instance }} wait for their upload."
+
+      - alert: MilenaRemoteReadsFailing
+        expr: |
+          increase(kafka_server_brokertopicmetrics_remotefetcherrors_total{topic!=""}[3m]) > 0
+            or increase(milena_remote_damaged_downloads_total[3m]) > 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} cannot read records from the object store."
 
   - name: milena-disks
     rules:

@@ -160,7 +160,54 @@ class Proof:
         self.cluster.milena("group", "reset", "late", "--topic", "backlog", "--to", "earliest", "--execute")
 
         self.fires("MilenaConsumerGroupLag", consumergroup="late", topic="backlog")
+        self.fires("MilenaGroupStalled", consumergroup="late", topic="backlog")
         expect("the lag", self.prometheus.value('kafka_consumergroup_lag{consumergroup="late"}'), 1500)
+
+    def restless_group(self) -> None:
+        def has_fired() -> bool:
+            self.cluster.milena("consume", "backlog", "--group", "restless", "--from", "beginning", "--exit")
+            return "MilenaGroupRebalancing" in self.prometheus.ever_fired()
+
+        until("a member has come and gone often enough", has_fired)
+        self.fires("MilenaGroupRebalancing", consumergroup="restless")
+
+    def troubled_queue(self) -> None:
+        cluster = self.cluster
+        cluster.milena("topic", "create", "jobs", "--partitions", "1")
+        letters = ["--set=errors.deadletterqueue.group.enable=true", "--set=max.message.bytes=100"]
+        cluster.milena("topic", "create", "dlq.jobs", *letters)
+        settings = ["share.auto.offset.reset=earliest", "share.record.lock.duration.ms=1000"]
+        settings += ["share.delivery.count.limit=2", "errors.deadletterqueue.topic.name=dlq.jobs"]
+        cluster.milena("group", "alter", "troubled", *(f"--set={setting}" for setting in settings))
+
+        # Nobody reads what these workers print, so each hangs with one delivery of the record.
+        cluster.milena("produce", "jobs", stdin="x" * 500_000)
+        command = [cluster.binary, "consume", "jobs", "--share", "--group", "troubled", "-b", cluster.address("client1")]
+        with contextlib.ExitStack() as workers:
+            for _ in range(2):
+                worker = workers.enter_context(subprocess.Popen(command, stdout=subprocess.PIPE))
+                workers.callback(worker.kill)
+            self.fires("MilenaShareLocksExpiring")
+            self.fires("MilenaShareWritesFailing")
+
+        cluster.milena("topic", "alter", "dlq.jobs", "--set=max.message.bytes=100000")
+        self.fires("MilenaDeadLetters")
+        self.ends("MilenaShareWritesFailing")
+
+    def lost_object_store(self) -> None:
+        store = self.cluster.folder / "store"
+        away = store.rename(store.with_name("away"))
+        store.write_text("not a directory")
+        reader = self.cluster.consume("archive", "--from", "beginning")
+
+        self.fires("MilenaRemoteReadsFailing")
+        self.fires("MilenaTieringFailing")
+        self.fires("MilenaTieringBehind", topic="archive")
+
+        reader.kill()
+        store.unlink()
+        away.rename(store)
+        self.ends("MilenaTieringFailing")
 
     def unreadable_record(self) -> None:
         self.cluster.milena("produce", "orders", stdin="not JSON\n")
@@ -188,6 +235,9 @@ class Proof:
         postgres = self.cluster.postgres
         postgres.sql("INSERT INTO notes (note) VALUES (repeat('too large for the producer', 10000))")
         self.fires("MilenaConnectTaskFailed", connector="changes")
+        doctor = [self.cluster.binary, "doctor", "-b", self.cluster.address("client1")]
+        checkup = subprocess.run(doctor, capture_output=True, text=True, check=False).stdout
+        expect("doctor names the task", 'task 0 of connector "changes" has failed' in checkup, True)
 
         # Each switch ends a log file of 16 MiB.
         postgres.sql("INSERT INTO notes (note) VALUES ('short'); SELECT pg_switch_wal();" * 66)
@@ -285,8 +335,19 @@ class Proof:
         self.cluster.kill(1)
         self.fires("MilenaAllNodesDown")
 
+    def small_cluster(self) -> None:
+        self.cluster.start_small_cluster()
+        self.fires("MilenaSingleVoter")
+
+        self.cluster.milena("topic", "create", "jobs")
+        self.cluster.consume("jobs", "--share", "--group", "workers")
+        self.fires("MilenaShareStateMissing")
+
     def every_cause(self) -> None:
         self.lagging_group_and_idle_topic()
+        self.restless_group()
+        self.troubled_queue()
+        self.lost_object_store()
         self.unreadable_record()
         self.expiring_certificate()
         self.many_connections()
@@ -301,6 +362,7 @@ class Proof:
         self.restarting_node()
         self.dead_broker()
         self.lost_quorum()
+        self.small_cluster()
 
     def review_rules(self) -> None:
         fired = self.prometheus.ever_fired()

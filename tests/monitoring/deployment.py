@@ -105,6 +105,11 @@ class Deployment:
             "min.insync.replicas": 2,
             "offsets.topic.num.partitions": 3,
             "transaction.state.log.num.partitions": 3,
+            "share.coordinator.state.topic.num.partitions": 3,
+            "group.share.min.record.lock.duration.ms": 1000,
+            "milena.remote.storage.url": f"file://{self.folder}/store",
+            "remote.log.manager.task.interval.ms": 1000,
+            "log.retention.check.interval.ms": 1000,
             "group.initial.rebalance.delay.ms": 0,
             "http.listeners": ",".join(http),
             "milena.http.users": f"{USER}:{PASSWORD}",
@@ -119,6 +124,29 @@ class Deployment:
         with open(self.folder / f"node{node}.log", "ab") as log:
             command = [self.binary, "serve", "--config", f"{self.folder}/node{node}.properties"]
             self.nodes[node] = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+
+    def start_small_cluster(self) -> None:
+        """Takes the place of the dead nodes: one voter, and too few brokers for the topic of share groups."""
+        for node, roles in ((1, "broker,controller"), (2, "broker")):
+            listeners = f"PLAINTEXT://{self.address(f'client{node}')}"
+            if "controller" in roles:
+                listeners += f",CONTROLLER://{self.address('controller1')}"
+
+            file = self.folder / f"node{node}.properties"
+            settings = {
+                "node.id": node,
+                "process.roles": roles,
+                "log.dirs": self.disk(node) / "small",
+                "listeners": listeners,
+                "controller.listener.names": "CONTROLLER",
+                "controller.quorum.voters": f"1@{self.address('controller1')}",
+                "offsets.topic.num.partitions": 1,
+                "offsets.topic.replication.factor": 1,
+                "http.listeners": f"metrics://{self.address(f'metrics{node}')}",
+            }
+            write_properties(file, settings)
+            subprocess.run([self.binary, "format", "--config", file, "--cluster-id", CLUSTER_ID], check=True, stdout=subprocess.DEVNULL)
+            self.start(node)
 
     def kill(self, node: int) -> None:
         process = self.nodes.pop(node)
@@ -175,8 +203,11 @@ class Deployment:
         self.stack.callback(process.kill)
         return process
 
+    def consume(self, *arguments: str) -> subprocess.Popen[bytes]:
+        return self.background(self.binary, "consume", *arguments, "-b", self.address("client1"))
+
     def start_load(self) -> None:
-        """Keeps records flowing through every topic, a consumer group, two connectors and a query."""
+        """Keeps records flowing through every topic, two groups, an object store, two connectors and a query."""
         self.milena("topic", "create", "orders", "--partitions", "3")
         self.http("registry", "POST", "/subjects/prices-value/versions", {"schema": '"int"'})
         self.sql(
@@ -202,6 +233,11 @@ class Deployment:
         orders = "".join(f'{number}:{{"amount": {number}}}\n' for number in range(1, 51))
         self.feed(self.background(*kcat, "-P", "-K:", "-t", "orders"), orders)
         self.feed(self.background(*self.postgres.psql()), "INSERT INTO notes (note) VALUES ('short');\n")
+
+        self.consume("orders", "--share", "--group", "workers")
+        tiered = ["--set=remote.storage.enable=true", "--set=segment.ms=2000", "--set=local.retention.ms=1000"]
+        self.milena("topic", "create", "archive", "--partitions", "1", *tiered)
+        self.feed(self.background(*kcat, "-P", "-t", "archive"), orders)
 
     def feed(self, process: subprocess.Popen[bytes], text: str) -> None:
         """Gives `text` to `process` twice a second, as long as it runs."""
