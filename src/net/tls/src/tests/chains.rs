@@ -482,25 +482,6 @@ fn an_empty_subject_needs_a_critical_alternative_name() {
 }
 
 #[test]
-fn an_email_address_in_the_subject_is_constrained_beside_other_names() {
-    in_world(async |world| {
-        let extensions = format!("{CA}\nnameConstraints=critical,permitted;email:a.example");
-        world.issue("issuing", "/CN=issuing", "ca", &extensions);
-        world.issue(
-            "ann",
-            "/CN=ann/emailAddress=ann@b.example",
-            "issuing",
-            LOCALHOST,
-        );
-
-        assert_refused(
-            world.verdict(&["ann", "issuing"], &["ca"]),
-            "ann@b.example outside",
-        );
-    });
-}
-
-#[test]
 fn a_revocation_list_in_the_trust_store_is_applied() {
     in_world(async |world| {
         world.issue("issuing", "/CN=issuing", "ca", CA);

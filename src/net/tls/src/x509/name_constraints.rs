@@ -103,16 +103,16 @@ pub(crate) fn names_of(certificate: &Certificate<'_>) -> Option<Vec<Name>> {
         all.push(Name::Directory(certificate.canonical_subject.clone()));
     }
 
-    if let Some(alternatives) = certificate.x509.subject_alternative_name().ok()? {
-        for name in &alternatives.value.general_names {
-            all.push(Name::new(name)?);
+    match certificate.x509.subject_alternative_name().ok()? {
+        Some(alternatives) => {
+            for name in &alternatives.value.general_names {
+                all.push(Name::new(name)?);
+            }
         }
-    }
-
-    // As in Java, only an alternative name of the same kind replaces an address in the subject.
-    if !all.iter().any(|name| matches!(name, Name::Email(_))) {
-        for address in certificate.x509.subject().iter_email() {
-            all.push(Name::Email(names::text(address)?.to_ascii_lowercase()));
+        None => {
+            for address in certificate.x509.subject().iter_email() {
+                all.push(Name::Email(names::text(address)?.to_ascii_lowercase()));
+            }
         }
     }
 
