@@ -1,7 +1,9 @@
 //! Finds the problems of a Kafka cluster, their causes, and what to do about them.
 //!
 //! [`explain`] looks at one topic, group, transactional id or broker, and [`doctor`] at the whole
-//! cluster. `observe` collects facts with the caller's client, and so with its permissions.
+//! cluster. `observe` collects facts with the caller's client, and so with its permissions; a
+//! [`Viewer`] narrows them.
+//!
 //! The pure functions of `rules` turn facts into findings. Nothing here changes the cluster, and
 //! whatever could not be looked at is listed in the result.
 

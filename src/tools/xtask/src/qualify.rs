@@ -641,8 +641,8 @@ const SECTIONS: &[Section] = &[
     Section {
         name: "fuzz-parsers",
         shows: "coverage-guided: no SQL, JSON, Avro, CSV, Postgres message, JAAS text, key store, \
-                chain of certificates, token, \
-                pattern or journal causes a panic; two minutes a target",
+                chain of certificates, token, pattern or journal causes a panic; two minutes a \
+                target",
         command: &["fuzz/parsers/run", "120"],
     },
     Section {
