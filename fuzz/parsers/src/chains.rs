@@ -34,7 +34,7 @@ fn signed_again(encoded: &[u8], content: &[u8]) -> Option<Vec<u8>> {
 /// The value at the start of `der`, with and without its header.
 fn first_value(der: &[u8]) -> Option<(&[u8], &[u8])> {
     let (header, length) = match *der {
-        [_, length @ ..0x80, ..] => (2, u16::from(length)),
+        [_, length @ ..=0x7F, ..] => (2, u16::from(length)),
         [_, 0x81, length, ..] => (3, u16::from(length)),
         [_, 0x82, high, low, ..] => (4, u16::from_be_bytes([high, low])),
         _ => return None,
