@@ -62,12 +62,16 @@ pub(super) async fn commit(inner: &Inner, what: What) -> Result<(), ConsumerErro
         Selection::Changed
     };
 
+    let mut is_incomplete = false;
     let mut remaining = match what {
         What::Chosen(offsets) => offsets,
         What::Processed | What::Received => {
             let positions = inner
                 .inbox
-                .with(|inbox| inbox.positions_to_commit(up_to, selection))
+                .with(|inbox| {
+                    is_incomplete = inbox.has_lost_positions();
+                    inbox.positions_to_commit(up_to, selection)
+                })
                 .await;
             of_positions(positions)
         }
@@ -76,21 +80,20 @@ pub(super) async fn commit(inner: &Inner, what: What) -> Result<(), ConsumerErro
     let mut retry = inner
         .client
         .retry_change(format!("committing offsets of group {group:?}"));
-    let mut follows_rebalance = false;
     loop {
         let standing = inner.standing.with(|standing| standing.clone()).await;
+        let wanted = remaining.len();
         let ids = retain_owned(inner, &standing, &mut remaining, is_chosen).await?;
+        is_incomplete |= remaining.len() < wanted;
 
         if remaining.is_empty() {
-            // The rebalance has taken the partitions whose offsets the application wants to have
-            // stored.
-            if follows_rebalance && is_received {
+            // The application takes a success to mean that none of its records comes again.
+            if is_incomplete && is_received {
                 return Err(membership_lost(group));
             }
             return Ok(());
         }
 
-        follows_rebalance = false;
         let batch: CommittedOffsets = remaining
             .iter()
             .take(PARTITIONS_PER_REQUEST)
@@ -126,10 +129,7 @@ pub(super) async fn commit(inner: &Inner, what: What) -> Result<(), ConsumerErro
 
         match check_fencing(inner, group, &standing, &error).await {
             Fenced::No => {}
-            Fenced::Waited => {
-                follows_rebalance = true;
-                continue;
-            }
+            Fenced::Waited => continue,
             Fenced::Out(error) => return Err(error),
         }
 

@@ -118,6 +118,9 @@ pub(super) struct Inbox {
     busy_since: Option<Instant>,
     /// Whether the reader should look at the partitions again.
     has_request: bool,
+    /// Whether partitions were lost before their positions were committed. It stays set until the
+    /// application has finished with the notice of that loss.
+    has_lost_positions: bool,
 }
 
 impl Inbox {
@@ -134,6 +137,7 @@ impl Inbox {
             stamp: 0,
             busy_since: None,
             has_request: false,
+            has_lost_positions: false,
         }
     }
 
@@ -214,6 +218,9 @@ impl Inbox {
                 "the notice that the application holds is counted"
             );
             self.awaited -= 1;
+            if self.is_released() {
+                self.has_lost_positions = false;
+            }
         }
     }
 
@@ -349,6 +356,12 @@ impl Inbox {
     pub(super) fn lose(&mut self, mut lost: BTreeSet<TopicPartition>, now: Instant) {
         self.park();
         for topic_partition in &lost {
+            if let Some(partition) = self.partitions.get(topic_partition)
+                && let Some(position) = partition.position
+                && partition.committed.map(|committed| committed.offset) != Some(position.offset)
+            {
+                self.has_lost_positions = true;
+            }
             self.remove(topic_partition);
         }
 
@@ -433,6 +446,7 @@ impl Inbox {
         self.queue.clear();
         self.notices.clear();
         self.awaited = 0;
+        self.has_lost_positions = false;
         self.buffered = 0;
         self.busy_since = None;
     }
@@ -598,6 +612,11 @@ impl Inbox {
         }
 
         positions
+    }
+
+    /// Whether [`Inbox::positions_to_commit`] lacks positions because their partitions were lost.
+    pub(super) fn has_lost_positions(&self) -> bool {
+        self.has_lost_positions
     }
 
     /// The topic id of an assigned partition; zero if it is unknown. `None`: the partition is not

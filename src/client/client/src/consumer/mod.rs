@@ -174,7 +174,7 @@ struct Control {
     done: u64,
     close: Option<Close>,
     is_closed: bool,
-    /// Why the last commit failed, if the consumer is closed.
+    /// Why the last commit failed, if the consumer has left its group.
     result: Option<ConsumerError>,
     /// The coordinator refused a commit of this generation.
     refused: Option<(i32, ErrorCode)>,
@@ -340,7 +340,8 @@ impl Consumer {
         Ok(())
     }
 
-    /// Commits (with `auto_commit`), leaves the group and reads nothing any more.
+    /// Commits (with `auto_commit`), leaves the group and reads nothing any more. Returns the error
+    /// if the commit failed.
     pub async fn unsubscribe(&mut self) -> Result<(), ConsumerError> {
         let change = self.inner.set_subscription(Subscription::Nothing);
         let inner = &self.inner;
@@ -350,7 +351,7 @@ impl Consumer {
                 .with_now(|control| control.done >= change || control.is_closed)
         };
         inner.progress.until(is_done).await;
-        Ok(())
+        inner.take_last_commit()
     }
 
     /// The next record. Waits until there is one.
@@ -403,6 +404,10 @@ impl Consumer {
 
     /// Commits all records that the application has got, including the last one. Returns when the
     /// group has stored that.
+    ///
+    /// Fails with [`ConsumerError::MembershipLost`] if a partition was lost before its position was
+    /// committed. Commits succeed again once a `next` function has been called to go on after the
+    /// loss.
     pub async fn commit(&self) -> Result<(), ConsumerError> {
         self.inner.commit(What::Received).await
     }
@@ -534,11 +539,7 @@ impl Consumer {
             .progress
             .until(|| inner.control.with_now(|control| control.is_closed))
             .await;
-
-        match inner.control.with_now(|control| control.result.take()) {
-            None => Ok(()),
-            Some(error) => Err(error),
-        }
+        inner.take_last_commit()
     }
 }
 
@@ -595,6 +596,14 @@ impl Inner {
                 task.await;
                 guard.has_ended = true;
             });
+    }
+
+    /// The outcome of the commit with which the consumer has left its group.
+    fn take_last_commit(&self) -> Result<(), ConsumerError> {
+        match self.control.with_now(|control| control.result.take()) {
+            None => Ok(()),
+            Some(error) => Err(error),
+        }
     }
 
     /// Marks the consumer as closed.

@@ -2,6 +2,7 @@
 //! from an error.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::convert::Infallible;
 use std::time::Duration;
 
 use milena_rpc::{RpcClient, RpcConfig, RpcError};
@@ -20,6 +21,7 @@ use super::Inner;
 use super::answer::Answer;
 use super::membership::{Event, Standing};
 use crate::connection::backoff::backoff;
+use crate::connection::known_coordinators::Coordinator;
 use crate::error::forbidden_topic;
 use crate::groups::check;
 use crate::{Client, ClientError};
@@ -27,9 +29,12 @@ use crate::{Client, ClientError};
 /// How much longer than the rebalance timeout the coordinator may take to answer JoinGroup, as in
 /// Kafka's client.
 const JOIN_GRACE: Duration = Duration::from_secs(5);
-/// While a member waits for the others, it looks this often whether its coordinator has changed or
-/// has lost the connection. Otherwise it would wait for minutes.
-const COORDINATOR_CHECK: Duration = Duration::from_secs(10);
+/// While a member waits for the others, it checks its coordinator as often as it would send
+/// heartbeats, but within these limits.
+const CHECK_INTERVAL_MIN: Duration = Duration::from_millis(500);
+const CHECK_INTERVAL_MAX: Duration = Duration::from_secs(10);
+/// The most probes that wait behind a JoinGroup. They last for the default rebalance timeout.
+const PROBES_MAX: usize = 1_024;
 /// The first version of LeaveGroup with several members in a request.
 const SEVERAL_MEMBERS_SINCE: i16 = 3;
 
@@ -104,6 +109,7 @@ async fn connect(inner: &Inner, group: &str) -> Result<RpcClient, ClientError> {
     let config = RpcConfig {
         connect_timeout: client.config.connect_timeout,
         request_timeout: client.config.request_timeout.max(join_timeout),
+        max_in_flight: PROBES_MAX,
         lane: client.config.lane,
         ..RpcConfig::new(&client.config.client_id)
     };
@@ -119,30 +125,44 @@ async fn wait<R: Request>(
 ) -> Result<R::Response, ClientError> {
     let before = inner.client.find_coordinator(group).await?;
     let version = connection.versions().pick::<R>()?;
-    let mut reply = connection.start(version, request).await?;
+    let reply = connection.start(version, request).await?;
+
+    // These run side by side, because a look-up can hang at the very broker that has failed.
+    milena_runtime::select! {
+        reply = reply => Ok(reply?),
+        moved = until_moved(inner, group, &before) => Err(moved),
+        never = probe(inner, connection) => match never {},
+    }
+}
+
+fn check_interval(inner: &Inner) -> Duration {
+    let heartbeat_interval = inner.config.heartbeat_interval;
+    heartbeat_interval.clamp(CHECK_INTERVAL_MIN, CHECK_INTERVAL_MAX)
+}
+
+/// A broker that loses power closes no connection, and may come back as the same coordinator. Its
+/// machine resets `connection` only when something arrives on it, and then the request that waits
+/// there fails. A healthy broker answers the probes after that request, so nobody waits for them.
+async fn probe(inner: &Inner, connection: &RpcClient) -> Infallible {
+    let request = ApiVersionsRequest::default();
     loop {
-        milena_runtime::select! {
-            reply = &mut reply => return Ok(reply?),
-            () = inner.client.runtime.sleep(COORDINATOR_CHECK) => {}
-        }
+        inner.client.runtime.sleep(check_interval(inner)).await;
+        _ = connection.start(0, &request).await;
+    }
+}
 
-        // A broker that loses power closes no connection, and may come back as the same
-        // coordinator. Its machine resets this connection only when something arrives on it, and
-        // then `reply` fails. A healthy broker answers after `reply`, so nobody waits for that.
-        let probe = ApiVersionsRequest::default();
-        let sending = connection.start(0, &probe);
-        _ = inner
-            .client
-            .runtime
-            .timeout(COORDINATOR_CHECK, sending)
-            .await;
+/// Waits until `group` has another coordinator than `before`, and returns the error for that.
+async fn until_moved(inner: &Inner, group: &str, before: &Coordinator) -> ClientError {
+    let client = &inner.client;
+    let moved = ClientError::api("waiting for the group", ErrorCode::NotCoordinator.code());
+    loop {
+        client.runtime.sleep(check_interval(inner)).await;
+        client.coordinator_failed(group, &moved).await;
 
-        // Forget the coordinator and look it up again, to see whether it has changed.
-        let moved = ClientError::api("waiting for the group", ErrorCode::NotCoordinator.code());
-        inner.client.coordinator_failed(group, &moved).await;
-        let current = inner.client.find_coordinator(group).await;
-        if current.is_ok_and(|current| current != before) {
-            return Err(moved);
+        // A look-up gets as long as a heartbeat. The next one goes to another broker.
+        let current = wait_for_heartbeat(inner, group, client.find_coordinator(group)).await;
+        if current.is_ok_and(|current| current != *before) {
+            return moved;
         }
     }
 }

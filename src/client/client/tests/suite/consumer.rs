@@ -233,6 +233,59 @@ fn an_expired_member_joins_again_and_continues_at_the_last_commit() {
 }
 
 #[test]
+fn a_commit_fails_if_uncommitted_partitions_were_lost_before_it() {
+    let brokers = brokers(1);
+    let client = brokers.client();
+    let runtime = brokers.world.runtime();
+    brokers.world.run(async move {
+        let is_lost = |result: Result<(), ConsumerError>| {
+            matches!(result, Err(ConsumerError::MembershipLost { .. }))
+        };
+        let too_long = config().max_poll_interval * 2;
+        let mut consumer = consumer(&client, config());
+
+        assert_eq!(read(&mut consumer, 1).await, [1]);
+        runtime.sleep(too_long).await;
+        assert!(is_lost(consumer.commit().await));
+        assert!(is_lost(consumer.commit().await), "a retry cannot help");
+
+        // This loss takes nothing that was still to be committed.
+        assert_eq!(read(&mut consumer, 1).await, [1]);
+        consumer.commit().await.unwrap();
+        consumer.seek(&at(0), Offset(1)).unwrap();
+        runtime.sleep(too_long).await;
+        consumer.commit().await.unwrap();
+
+        assert_eq!(read(&mut consumer, 1).await, [2]);
+        runtime.sleep(too_long).await;
+        assert!(is_lost(consumer.unsubscribe().await));
+
+        consumer.subscribe([TOPIC]).unwrap();
+        assert_eq!(read(&mut consumer, 1).await, [2]);
+        runtime.sleep(too_long).await;
+        assert!(is_lost(consumer.close().await));
+    });
+}
+
+#[test]
+fn a_join_finds_a_new_coordinator_as_soon_as_a_heartbeat_would() {
+    let brokers = brokers(1);
+    let client = brokers.client();
+    let state = brokers.clone();
+    let runtime = brokers.world.runtime();
+    brokers.world.run(async move {
+        state.state().loses_join_of = Some(String::new());
+        let _consumer = consumer(&client, config());
+        runtime.sleep(Duration::from_secs(1)).await;
+        assert_eq!(state.state().loses_join_of, None);
+
+        state.state().coordinator = 2;
+        runtime.sleep(config().heartbeat_interval * 2).await;
+        assert_eq!(state.state().group.member_ids().len(), 1);
+    });
+}
+
+#[test]
 fn a_position_is_committed_again_after_a_late_commit_has_replaced_it() {
     let brokers = brokers(1);
     let client = brokers.client();
