@@ -8,6 +8,7 @@ use milena_client::{
 };
 use serde_json::{Value, json};
 
+use crate::support::cluster::wait_for;
 use crate::support::session::Session;
 use crate::support::{PATIENCE, Scratch, Server, free_port, host};
 
@@ -21,6 +22,20 @@ const SERVER: [&str; 8] = [
     "--set",
     "group.share.min.record.lock.duration.ms=1000",
 ];
+
+const AUTHORIZER: [&str; 4] = [
+    "--set",
+    "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+    "--set",
+    "allow.everyone.if.no.acl.found=true",
+];
+
+const COPIES_LETTERS: [&str; 2] = [
+    "errors.deadletterqueue.topic.name=dlq.jobs",
+    "errors.deadletterqueue.copy.record.enable=true",
+];
+
+const CREATE_LETTERS: &str = "topic create dlq.jobs --set errors.deadletterqueue.group.enable=true";
 
 const CONSUME: [&str; 5] = ["consume", "jobs", "--group", "workers", "--share"];
 
@@ -113,13 +128,7 @@ fn dropped_records_come_back_and_failed_ones_become_dead_letters() {
 
 #[test]
 fn a_single_node_writes_dead_letters_without_a_permission_of_its_own() {
-    let authorizer = [
-        "--set",
-        "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-        "--set",
-        "allow.everyone.if.no.acl.found=true",
-    ];
-    let session = Session::with("queue-acls", &[&SERVER[..], &authorizer].concat());
+    let session = Session::with("queue-acls", &[&SERVER[..], &AUTHORIZER].concat());
     let settings = ["errors.deadletterqueue.topic.name=dlq.jobs"];
     fill(&session, &settings, "a:rejected\n");
     let accepts_letters = "errors.deadletterqueue.group.enable=true";
@@ -157,6 +166,96 @@ fn a_single_node_writes_dead_letters_without_a_permission_of_its_own() {
     ];
     let letter = session.succeed(&letters, b"");
     assert!(letter.contains("Offset rejected by client."), "{letter}");
+}
+
+/// Rejects the first job, and leaves the group.
+fn reject_first(session: &Session) {
+    with_client(session, async |client| {
+        let mut worker = worker(client);
+        let rejected = expect(&mut worker, 0, 1).await;
+        rejected.reject().await.expect("it is rejected");
+        worker.close().await.expect("nothing was to be accepted");
+    });
+}
+
+fn succeed(session: &Session, line: &str) -> String {
+    session.succeed(&Vec::from_iter(line.split(' ')), b"")
+}
+
+/// Waits for the first dead letter, and returns it as JSON.
+fn first_letter(session: &Session) -> String {
+    wait_for("a dead letter", || {
+        let letters = succeed(session, "consume dlq.jobs --from beginning --exit --json");
+        letters.lines().next().map(str::to_owned)
+    })
+}
+
+#[test]
+fn dead_letters_give_no_access_that_the_acls_deny() {
+    let session = Session::with("queue-access", &[&SERVER[..], &AUTHORIZER].concat());
+    succeed(&session, CREATE_LETTERS);
+    fill(&session, &COPIES_LETTERS, "a:secret\n");
+
+    succeed(&session, "acl allow bob --operation write --topic dlq.bob");
+    let redirect = "--set=errors.deadletterqueue.topic.name=dlq.bob";
+    let said = session.fail(&["group", "alter", "workers", redirect]);
+    assert!(said.contains("needs WRITE permission"), "{said}");
+
+    // All other users may still alter the group, and read its letters.
+    succeed(
+        &session,
+        "acl allow ANONYMOUS --operation read --topic jobs",
+    );
+    reject_first(&session);
+    let letter = first_letter(&session);
+    assert!(!letter.contains("secret"), "{letter}");
+}
+
+#[test]
+fn a_new_leader_writes_dead_letters_although_nobody_fetches() {
+    // The letter cannot be written before the crash, because its topic is missing.
+    let session = queue("queue-inherited", &COPIES_LETTERS, "a:inherited\n");
+    reject_first(&session);
+
+    let Session { server, data } = session;
+    server.kill();
+    let server = Server::start(data.path(), free_port(), &SERVER);
+    let session = Session { server, data };
+
+    succeed(&session, CREATE_LETTERS);
+    let letter = first_letter(&session);
+    assert!(letter.contains("inherited"), "{letter}");
+}
+
+#[test]
+fn a_damaged_batch_does_not_stop_a_group_that_orders_by_key() {
+    let settings = ["share.key.ordering.enable=true", COPIES_LETTERS[0]];
+    let session = queue("queue-damage", &settings, "a:damaged\n");
+    session.succeed(&["produce", "jobs", "-k", ":"], b"a:intact\n");
+    succeed(&session, CREATE_LETTERS);
+
+    let Session { server, data } = session;
+    assert!(server.stop().success());
+    let segment = data.path().join("jobs-0/00000000000000000000.log");
+    let mut bytes = std::fs::read(&segment).expect("the segment exists");
+    let value = bytes.windows(7).position(|window| window == b"damaged");
+    bytes[value.expect("the batch is not compressed")] ^= 1;
+
+    let server = Server::start(data.path(), free_port(), &SERVER);
+    let session = Session { server, data };
+    std::fs::write(&segment, bytes).expect("the segment can be written");
+
+    with_client(&session, async |client| {
+        let mut worker = worker(client);
+        let job = loop {
+            if let Ok(job) = worker.next().await {
+                break job;
+            }
+        };
+        assert_eq!(job.offset.get(), 1);
+    });
+    let letter = first_letter(&session);
+    assert!(letter.contains("delivery count"), "{letter}");
 }
 
 #[test]

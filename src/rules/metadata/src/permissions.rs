@@ -2,12 +2,15 @@
 //! Requests about topics, configurations and tokens are checked in their decisions, for each
 //! resource.
 
+use std::collections::BTreeMap;
+
+use milena_config::{GroupConfig, Settings};
 use milena_security::acl::{Access, CLUSTER_NAME, Operation, ResourceType};
 use milena_types::ErrorCode;
 use milena_wire::ApiKey;
 
 use crate::api_error::ApiError;
-use crate::image::ConfigResource;
+use crate::image::{ConfigResource, Image};
 
 /// The operation on the cluster that every request of this API needs at a controller, if there is
 /// one.
@@ -79,6 +82,43 @@ pub fn check_config(
         _ => access.check(operation, ResourceType::Cluster, CLUSTER_NAME),
     };
     checked.map_err(denied)
+}
+
+/// Checks a change of a group's settings from `before` to `after`. Brokers write dead letters, and
+/// may create their topic, with their own permissions. So the user who names the topic, or has
+/// records copied into it, must be allowed to do the same.
+pub(crate) fn check_dead_letter_change(
+    image: &Image,
+    access: &Access,
+    before: &BTreeMap<String, String>,
+    after: &BTreeMap<String, String>,
+) -> Result<(), ApiError> {
+    // The brokers' own parser, so that no spelling of a value means something else to them.
+    let before = GroupConfig::new(&Settings::default(), before).share;
+    let after = GroupConfig::new(&Settings::default(), after).share;
+    let Some(topic) = &after.dead_letter_topic else {
+        return Ok(());
+    };
+
+    let starts_copying = after.copies_dead_letters && !before.copies_dead_letters;
+    if after.dead_letter_topic == before.dead_letter_topic && !starts_copying {
+        return Ok(());
+    }
+
+    // This comes first, so that only a user who may describe the topic learns whether it exists.
+    if let Err(code) = access.check(Operation::Write, ResourceType::Topic, topic) {
+        let message = "A dead-letter topic needs WRITE permission on that topic.";
+        return Err(ApiError::new(code, message));
+    }
+
+    if image.topic(topic).is_none()
+        && !access.allows_cluster(Operation::Create)
+        && let Err(code) = access.check(Operation::Create, ResourceType::Topic, topic)
+    {
+        let message = "A dead-letter topic that does not exist yet needs CREATE permission.";
+        return Err(ApiError::new(code, message));
+    }
+    Ok(())
 }
 
 /// The error with Kafka's default message.

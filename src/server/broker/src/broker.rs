@@ -48,7 +48,7 @@ use crate::replication::isr_changes::IsrChanges;
 use crate::replication::{leader, replica_repair};
 use crate::replication_throttles::Throttles;
 use crate::schema_validation::SchemaValidation;
-use crate::share::{DeadLetterWriter, ShareServices, Shares};
+use crate::share::{DeadLetterWriter, ShareServices, Shares, inherited_letters};
 use crate::snapshot::{Hosted, Snapshot};
 use crate::telemetry::Telemetry;
 use crate::tier::own_topics::METADATA_WRITER;
@@ -224,6 +224,7 @@ impl Broker {
                     "dead-letters",
                 ),
                 topic_creation: auto_topic_creation.clone(),
+                authorizer: Authorizer::from_config(&config.server.security),
             },
         };
         let shares = Shares::new(share_services, config.server.share.max_sessions);
@@ -363,6 +364,7 @@ impl Broker {
             server.producer_expiry_interval,
         );
         mover.start();
+        inherited_letters::start(&self.shares, server.node_id);
         retention::start_retention(runtime, directories, metadata, retention);
         retention::start_trash(runtime, directories);
         cleaner::start(runtime, directories, metadata, registration);

@@ -5,6 +5,7 @@ use milena_wire::messages::alter_configs_request::{AlterConfigsRequest, AlterCon
 use milena_wire::messages::create_partitions_request::{
     CreatePartitionsRequest, CreatePartitionsTopic,
 };
+use milena_wire::messages::incremental_alter_configs_request::IncrementalAlterConfigsRequest;
 
 use super::security::{acls_of, allow, error, quota, secured, upsertion};
 use super::*;
@@ -157,6 +158,48 @@ fn a_denied_deletion_reveals_only_what_the_client_may_describe() {
     assert_eq!(world.delete_one(&[], &[id]).0, ErrorCode::None);
     world.grant(Operation::Delete, CLUSTER_NAME);
     assert_eq!(world.delete_one(&["b"], &[]).0, ErrorCode::None);
+}
+
+#[test]
+fn dead_letters_go_only_where_the_user_may_write() {
+    const TOPIC: &str = "errors.deadletterqueue.topic.name";
+    const COPY: &str = "errors.deadletterqueue.copy.record.enable";
+    let set = |world: &mut World, key: &str, value: &str| {
+        let change = [(key, configs::SET, Some(value))];
+        let reply = world.ask(Request::AlterConfigs(IncrementalAlterConfigsRequest {
+            resources: vec![configs::resource(
+                crate::ConfigResource::GROUP,
+                "g",
+                &change,
+            )],
+            ..Default::default()
+        }));
+        let Reply::AlterConfigs(response) = reply else {
+            panic!("{reply:?}")
+        };
+        error(response.responses[0].error_code)
+    };
+
+    let mut world = World::of_ann();
+    world.log_in("admin");
+    let owns_group = allow("ann", Operation::AlterConfigs, ResourceType::Group, "g");
+    world.create_acls(vec![owns_group]);
+    assert_eq!(set(&mut world, TOPIC, "a"), ErrorCode::None);
+
+    // She may leave the administrator's topic as it is, or remove it.
+    world.log_in("ann");
+    assert_eq!(set(&mut world, COPY, " TRUE"), DENIED);
+    assert_eq!(set(&mut world, TOPIC, "b"), DENIED);
+    assert_eq!(set(&mut world, COPY, "false"), ErrorCode::None);
+    assert_eq!(set(&mut world, TOPIC, ""), ErrorCode::None);
+
+    world.grant(Operation::Write, "*");
+    assert_eq!(set(&mut world, TOPIC, " b "), ErrorCode::None);
+    assert_eq!(set(&mut world, COPY, "true"), ErrorCode::None);
+    assert_eq!(set(&mut world, TOPIC, "new"), DENIED);
+
+    world.grant(Operation::Create, "new");
+    assert_eq!(set(&mut world, TOPIC, "new"), ErrorCode::None);
 }
 
 #[test]

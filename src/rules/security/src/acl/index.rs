@@ -183,6 +183,18 @@ impl Acls {
         }
     }
 
+    /// Visits the ACLs of all principals that apply to the resource `name`.
+    pub(super) fn each_about<'a>(
+        &'a self,
+        resource_type: ResourceType,
+        name: &str,
+        mut visit: impl FnMut(&'a AclBinding),
+    ) {
+        self.each_pattern(resource_type, name, |pattern| {
+            self.each_entry(pattern, None, |entry| visit(&entry.acl));
+        });
+    }
+
     /// Visits the ACLs of `principal` on `pattern`.
     pub(super) fn each_on<'a>(
         &'a self,

@@ -8,6 +8,7 @@ mod audit;
 mod authorizer;
 mod binding;
 mod codes;
+mod dead_letters;
 mod host;
 mod index;
 #[cfg(test)]
@@ -18,5 +19,6 @@ pub use audit::{AUDIT_TARGET, Caller, DenialLimit, Outcome, audit, audit_as};
 pub use authorizer::{Authorizer, SERVICE_KIND};
 pub use binding::{AclBinding, AclFilter, CLUSTER_NAME, WILDCARD, WILDCARD_PRINCIPAL};
 pub use codes::{Operation, PatternType, Permission, ResourceType};
+pub use dead_letters::DeadLetterRoute;
 pub use host::{Cidr, InvalidCidr, host_text};
 pub use index::Acls;

@@ -66,6 +66,39 @@ fn ann(list: &[AclBinding]) -> Access {
 }
 
 #[test]
+fn dead_letters_leak_to_a_user_who_can_redirect_them_but_may_not_read_their_source() {
+    let route = DeadLetterRoute {
+        group: "workers",
+        source: "jobs",
+        target: "dlq.jobs",
+    };
+    let leak = |allows_without_acls: bool, list: &[&AclBinding]| {
+        let mut acls = Acls::new();
+        for (number, &binding) in list.iter().enumerate() {
+            acls.insert(id(number), binding.clone());
+        }
+        route.leaks_to(&Authorizer::new([], allows_without_acls), &acls)
+    };
+
+    let alters = AclBinding {
+        resource_type: Group,
+        host: "10.0.0.0/8".into(),
+        ..acl(Allow, AlterConfigs, "work…")
+    };
+    let reads_letters = acl(Allow, Read, "dlq.…");
+    let reads_jobs = acl(Allow, Read, "jobs");
+    let ann = Some(Principal::user("ann"));
+
+    assert_eq!(leak(false, &[&alters, &reads_letters]), ann);
+    assert_eq!(leak(false, &[&alters, &reads_letters, &reads_jobs]), None);
+    assert_eq!(leak(false, &[&alters]), None);
+    assert_eq!(leak(false, &[&reads_letters]), None);
+
+    assert_eq!(leak(true, &[]), None);
+    assert_eq!(leak(true, &[&reads_jobs]), Some(Principal::user("*")));
+}
+
+#[test]
 fn a_deny_wins_and_implies_nothing() {
     let access = ann(&[acl(Allow, All, "*"), acl(Deny, Read, "pay…")]);
     assert_eq!(

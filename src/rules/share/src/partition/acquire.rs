@@ -64,8 +64,8 @@ impl SharePartition {
     ///
     /// `batches` are all batches that the log has from `fetch.read_from` up to some offset, so the
     /// offsets between them have no records. `read_keys` gives the keys of the batch with an index,
-    /// and is called only if the group orders by key. A batch whose keys cannot be read stops the
-    /// partition there: each fetch that has no other records gets the error.
+    /// and is called only if the group orders by key. If it fails, the fetch ends before that
+    /// batch, and gets the error unless it has other records.
     pub fn acquire(
         &mut self,
         fetch: &Fetch,

@@ -42,7 +42,7 @@ pub use acquire::{AcquireMode, Fetch, LogBatch};
 pub use event::{Action, Cause, DeadLetters, Event, Settings, StateWrite, WriteId};
 pub use key_order::RecordKey;
 pub use selection::Acquired;
-pub use stored::InvalidState;
+pub use stored::{InvalidState, has_unwritten_letters};
 
 use key_order::KeyOrder;
 use ranges::Ranges;

@@ -9,7 +9,7 @@ use milena_types::{Instant, Offset};
 use super::SharePartition;
 use super::event::{Action, Cause, Settings, StateWrite, WriteId};
 use super::ranges::{State, Status, Storage, count};
-use crate::state::StateBatch;
+use crate::state::{StateBatch, StoredState, normalize};
 
 // Kafka's numbers for the states of a record.
 const AVAILABLE: i8 = 0;
@@ -30,6 +30,15 @@ pub enum InvalidState {
         .0.first_offset, .0.last_offset, .0.delivery_state, .0.delivery_count
     )]
     Batch(StateBatch),
+}
+
+/// Whether a share partition that loads `stored` has dead letters to write.
+pub fn has_unwritten_letters(stored: &StoredState) -> bool {
+    // A coordinator may return batches that later ones have replaced.
+    let batches = normalize(&stored.batches, stored.start_offset);
+    batches
+        .iter()
+        .any(|batch| batch.delivery_state == ARCHIVING)
 }
 
 impl SharePartition {

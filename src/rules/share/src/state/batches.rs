@@ -21,7 +21,7 @@ macro_rules! convert {
 pub(super) use convert;
 
 /// Sorts and merges any batches, and drops what is before `start`.
-pub(super) fn normalize(batches: &[StateBatch], start: i64) -> Vec<StateBatch> {
+pub(crate) fn normalize(batches: &[StateBatch], start: i64) -> Vec<StateBatch> {
     match batches {
         [] => Vec::new(),
         [batch] if batch.first_offset > batch.last_offset => Vec::new(),

@@ -24,6 +24,7 @@ mod terms;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use batches::normalize;
 pub use messages::StateApi;
 pub use states::{Job, Request, Settings, ShareStates, StatesOutcome};
 pub use terms::{

@@ -7,6 +7,7 @@ use milena_batch::{Record, StoredBatch};
 use milena_config::TopicConfig;
 use milena_metadata::Topic;
 use milena_probe::sometimes;
+use milena_security::acl::{Authorizer, DeadLetterRoute};
 use milena_share::partition::DeadLetters;
 use milena_types::{ErrorCode, Isolation, Offset, TopicName};
 
@@ -25,6 +26,7 @@ const BATCH_BYTES_MAX: usize = 64 << 20;
 pub(crate) struct DeadLetterWriter {
     pub(crate) producer: TopicWriter,
     pub(crate) topic_creation: AutoTopicCreation,
+    pub(crate) authorizer: Option<Authorizer>,
 }
 
 impl DeadLetterWriter {
@@ -40,6 +42,8 @@ impl DeadLetterWriter {
         let name = config.share.dead_letter_topic.as_deref();
         let name = name.ok_or("the group has no dead-letter topic any more")?;
         let (topic, settings) = self.topic(&snapshot, name).await?;
+        let copies_records =
+            config.share.copies_dead_letters && self.may_copy(&snapshot, delivery, name);
 
         let source = &delivery.partition.name;
         let now = shares.runtime.clock.wall();
@@ -50,7 +54,7 @@ impl DeadLetterWriter {
         for range in letters {
             let mut offset = range.first_offset;
             while offset <= range.last_offset {
-                let (records, last) = if config.share.copies_dead_letters {
+                let (records, last) = if copies_records {
                     source_records(delivery, offset, range.last_offset).await?
                 } else {
                     (Vec::new(), range.last_offset)
@@ -77,6 +81,32 @@ impl DeadLetterWriter {
             .await?;
         shares.counters.letters.inc_by(count);
         Ok(())
+    }
+
+    /// Whether the letters in `target` may have the keys and values of their records.
+    fn may_copy(&self, snapshot: &Snapshot, delivery: &Delivery, target: &str) -> bool {
+        let Some(authorizer) = &self.authorizer else {
+            return true;
+        };
+
+        let route = DeadLetterRoute {
+            group: delivery.group_id.as_str(),
+            source: delivery.partition.name.topic.as_str(),
+            target,
+        };
+        let Some(user) = route.leaks_to(authorizer, snapshot.image.acls()) else {
+            return true;
+        };
+
+        tracing::warn!(
+            group = %delivery.group_id,
+            partition = %delivery.partition.name,
+            "dead letters get no keys and values, because {:?} may alter the group's settings and \
+             read {target}, but may not read {}",
+            user.as_str(),
+            route.source
+        );
+        false
     }
 
     /// The topic called `name`, if it may get dead letters. Whoever can configure a group must not

@@ -1,5 +1,6 @@
 //! The task of a delivery. It loads the state, wakes the core at its deadlines, tells it of new
-//! settings, and ends the delivery when this broker no longer leads or nobody fetches any more.
+//! settings, and ends the delivery when this broker no longer leads, or when nobody fetches
+//! any more and all dead letters are written.
 
 use std::future::pending;
 use std::sync::Arc;
@@ -9,7 +10,7 @@ use milena_config::ShareOffsetReset;
 use milena_machine::React;
 use milena_probe::{reachable, sometimes};
 use milena_runtime::{Lane, select};
-use milena_share::partition::{Event, Settings, SharePartition};
+use milena_share::partition::{Event, Settings, SharePartition, has_unwritten_letters};
 use milena_share::state::StoredState;
 use milena_types::{ErrorCode, Instant, Offset, Timestamp};
 
@@ -37,19 +38,27 @@ pub(super) fn start(delivery: Arc<Delivery>) {
 }
 
 /// Reads the stored state and activates the delivery. Tries again while the share coordinator is
-/// not available, as long as the group has a session.
+/// not available, as long as the group has a session or may have dead letters to write.
 async fn load(delivery: &Arc<Delivery>) -> Result<(), ShareError> {
     let shares = &delivery.shares;
     let started = shares.runtime.clock.now();
 
     loop {
-        check_needed(delivery, &*shares.metadata.snapshot().await).await?;
-        if !shares.has_sessions(&delivery.group_id) {
+        let snapshot = shares.metadata.snapshot().await;
+        check_needed(delivery, &snapshot).await?;
+
+        let is_for_letters = !shares.has_sessions(&delivery.group_id);
+        if is_for_letters && !settings(&snapshot, &delivery.group_id).has_dead_letter_topic {
             return Err(ErrorCode::NotLeaderOrFollower.into());
         }
 
         let leader_epoch = delivery.leader_epoch.get();
         match shares.persister.read(delivery.key(), leader_epoch).await {
+            // A member has come meanwhile. Until then, the group's offsets could be reset.
+            Ok(_) if is_for_letters && shares.has_sessions(&delivery.group_id) => continue,
+            Ok(stored) if is_for_letters && !has_unwritten_letters(&stored) => {
+                return Err(ErrorCode::NotLeaderOrFollower.into());
+            }
             Ok(stored) => match activate(delivery, &stored).await {
                 Ok(()) => break,
                 // A new leader does not know the end of its log at once (KIP-207).

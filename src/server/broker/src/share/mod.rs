@@ -5,6 +5,7 @@
 mod dead_letters;
 pub(crate) mod delivery;
 mod delivery_task;
+pub(crate) mod inherited_letters;
 mod letter_batches;
 mod log_batches;
 pub(crate) mod metrics;

@@ -54,7 +54,7 @@ pub(crate) struct Delivered {
 struct Keys {
     /// The first offset whose key the core did not know before the read.
     from: Option<Offset>,
-    by_batch: BTreeMap<usize, Result<Vec<RecordKey>, ErrorCode>>,
+    by_batch: BTreeMap<usize, Vec<RecordKey>>,
 }
 
 impl Delivery {
@@ -184,7 +184,7 @@ impl Delivery {
             if active.core.unread_keys_from() != keys.from {
                 keys.by_batch.clear();
             }
-            let keys_of = |index| keys.by_batch.remove(&index).unwrap_or(Err(KEYS_NOT_READ));
+            let keys_of = |index| keys.by_batch.remove(&index).ok_or(KEYS_NOT_READ);
             active.core.acquire(&fetch, &offsets, keys_of, now, actions)
         })?;
 
@@ -240,16 +240,10 @@ impl Delivery {
             let keys = self.keys_of(batch, from).await;
 
             // The keys of a huge batch are read in parts, and the core sees it end with this part.
-            let mut is_last = keys.is_err();
-            if let Ok(keys) = &keys
-                && let Some(last) = keys.get(MAX_WINDOW as usize - 1)
-            {
-                batch.offsets.last_offset = last.offset;
-                is_last = true;
-            }
-
+            let end_of_part = keys.get(MAX_WINDOW as usize - 1).map(|last| last.offset);
             by_batch.insert(index, keys);
-            if is_last {
+            if let Some(last_offset) = end_of_part {
+                batch.offsets.last_offset = last_offset;
                 batches.truncate(index + 1);
                 break;
             }
@@ -261,7 +255,7 @@ impl Delivery {
         })
     }
 
-    async fn keys_of(&self, batch: &ReadBatch, from: Offset) -> Result<Vec<RecordKey>, ErrorCode> {
+    async fn keys_of(&self, batch: &ReadBatch, from: Offset) -> Vec<RecordKey> {
         let is_quick = match &batch.content {
             StoredBatch::V2(content) => {
                 content.header.attributes.compression() == Ok(Compression::None)
@@ -278,15 +272,22 @@ impl Delivery {
             self.shares.off_lane.run(job).await
         };
 
-        keys.map_err(|error| {
+        keys.unwrap_or_else(|error| {
             tracing::warn!(
                 group = %self.group_id,
                 partition = %self.partition.name,
                 offset = %batch.offsets.first_offset,
                 %error,
-                "the keys of a batch could not be read, so a group that orders by key stops there"
+                "the keys of a batch could not be read, so a group that orders by key gets its \
+                 records one at a time"
             );
-            ErrorCode::CorruptMessage
+
+            let first = batch.offsets.first_offset.max(from);
+            let offsets = (first.get()..=batch.offsets.last_offset.get()).map(Offset);
+            offsets
+                .take(MAX_WINDOW as usize)
+                .map(RecordKey::unreadable)
+                .collect()
         })
     }
 

@@ -24,7 +24,7 @@ use crate::api_error::ApiError;
 use crate::decide::{Decision, RECORDS_MAX};
 use crate::features::ELIGIBLE_LEADER_REPLICAS;
 use crate::image::{ConfigResource, Image, MIN_INSYNC_REPLICAS, Topic, ids};
-use crate::permissions::check_config;
+use crate::permissions::{check_config, check_dead_letter_change};
 use crate::settings::{ConfigRules, Settings};
 use crate::topic_name::check_topic_name;
 
@@ -164,7 +164,7 @@ fn alter(
     match resource.resource_type {
         ConfigResource::TOPIC => alter_topic(image, settings, resource),
         ConfigResource::BROKER => alter_broker(image, settings, resource),
-        ConfigResource::GROUP => alter_group(image, settings, resource),
+        ConfigResource::GROUP => alter_group(image, settings, access, resource),
         ConfigResource::CLIENT_METRICS => alter_client_metrics(image, settings, resource),
         other => Err(invalid_request(format!("Unknown resource type {other}"))),
     }
@@ -244,6 +244,7 @@ fn alter_topic(
 fn alter_group(
     image: &Image,
     settings: &Settings,
+    access: &Access,
     resource: &AlterConfigsResource,
 ) -> Result<Vec<MetadataRecord>, ApiError> {
     if resource.resource_name.is_empty() {
@@ -252,6 +253,8 @@ fn alter_group(
 
     let before = image.overrides(&ConfigResource::group(&resource.resource_name));
     let after = altered(settings, before, resource)?;
+    check_dead_letter_change(image, access, before, &after)?;
+
     let checked = settings.rules.check_group_change(before, &after);
     checked.map_err(|message| ApiError::new(ErrorCode::InvalidConfig, message))?;
     Ok(records(image, resource, before, &after, &[]))

@@ -117,7 +117,23 @@ fn a_held_record_whose_key_was_deleted_unread_does_not_stay_blocked() {
 }
 
 #[test]
-fn nothing_passes_a_batch_whose_keys_cannot_be_read() {
+fn a_record_with_an_unreadable_key_keeps_its_place_among_all_keys() {
+    let mut rig = Rig::new(ORDERED, &["a", "??", "ab."]);
+    assert_eq!(rig.fetch("x", 10), [(0, 0, 1), (5, 5, 1)]);
+    rig.acknowledge("x", 0, 0, ACCEPT);
+
+    for delivery in 1..=ORDERED.delivery_count_limit {
+        assert_eq!(rig.fetch("x", 10), [(1, 1, delivery)]);
+        rig.acknowledge("x", 1, 1, RELEASE);
+    }
+
+    assert_eq!(rig.fetch("x", 10), [(2, 2, 1)]);
+    rig.acknowledge("x", 2, 2, REJECT);
+    assert_eq!(rig.fetch("x", 10), [(3, 4, 1)]);
+}
+
+#[test]
+fn nothing_passes_a_batch_whose_keys_were_not_read() {
     let mut rig = Rig::new(ORDERED, &["a", "b"]);
     let fetch = Fetch {
         member: "x".into(),

@@ -59,7 +59,7 @@ pub(super) struct Log {
 
 impl Log {
     /// Appends a batch with a record for each character, which is its key. `.` is a record without
-    /// a key, and `_` one that compaction has removed.
+    /// a key, `?` one whose key cannot be read, and `_` one that compaction has removed.
     pub(super) fn append(&mut self, keys: &str) {
         for (offset, key) in (self.end..).zip(keys.bytes()) {
             if key != b'_' {
@@ -90,6 +90,11 @@ impl Log {
         let offsets = batch.first_offset.get()..=batch.last_offset.get();
         let mut keys = Vec::new();
         for (&offset, key) in self.records.range(offsets) {
+            if *key == Some(b'?') {
+                keys.push(RecordKey::unreadable(Offset(offset)));
+                continue;
+            }
+
             let key = key.as_ref().map(std::slice::from_ref);
             keys.push(RecordKey::new(Offset(offset), key));
         }
