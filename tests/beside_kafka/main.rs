@@ -8,6 +8,7 @@
 )]
 
 mod directories;
+mod drain;
 mod quorum;
 mod replication;
 mod siege;

@@ -1,7 +1,7 @@
-//! Tests of `milena cluster roll` and `milena cluster balance` with real processes.
+//! Tests of `milena cluster roll`, `drain` and `balance` with real processes.
 
-use std::io::{BufRead, BufReader};
-use std::process::Stdio;
+use std::io::{BufRead, BufReader, Write};
+use std::process::{Child, Stdio};
 
 use serde_json::Value;
 
@@ -128,5 +128,92 @@ fn a_balance_fills_an_empty_broker_and_keeps_the_throttle_of_a_user() {
         "{settings}"
     );
     assert!(!settings.contains("follower.replication"), "{settings}");
+    cluster.stop_all();
+}
+
+#[test]
+fn a_drain_keeps_racks_apart_at_an_old_metadata_version() {
+    let roles = ["broker,controller", "broker", "broker", "broker"];
+    let mut cluster = Cluster::new("drain-racks", &roles, |id, ports| {
+        let voters = format!("controller.quorum.voters=1@127.0.0.1:{}", ports[0]);
+        format!("{voters}\nbroker.rack=rack-{}", id % 2)
+    });
+    cluster.format_all(&["--cluster-id", &random_id(), "--release-version", "4.0"]);
+    cluster.start(&[0, 1, 2, 3]);
+    succeed(&cluster, "topic create orders -p 8 -r 2");
+
+    let said = succeed(&cluster, "cluster drain 4 --wait");
+    assert!(said.contains("takes no new partitions"), "{said}");
+
+    // Broker 2 is the only other one in the rack of broker 4.
+    wait_for("broker 2 has each partition", || {
+        let plan = parsed(&succeed(&cluster, "cluster balance --json"));
+        (plan["brokers"][1]["before"]["replicas"] == 8).then_some(())
+    });
+    cluster.stop_all();
+}
+
+/// Starts a drain of broker 4 that cannot end, because its throttle lets nothing pass.
+fn endless_drain(cluster: &Cluster) -> Child {
+    let address = cluster.address(1);
+    succeed(cluster, "topic create orders -p 1 -r 1");
+    succeed(cluster, "topic reassign orders --to 4 --wait");
+
+    let mut producer = milena(&["produce", "orders", "-b", &address])
+        .stdin(Stdio::piped())
+        .spawn()
+        .expect("the built binary starts");
+    let records = ("x".repeat(100_000) + "\n").repeat(100);
+    let input = producer.stdin.as_mut().expect("it is piped");
+    input.write_all(records.as_bytes()).expect("it reads");
+    assert!(producer.wait().expect("it ends").success());
+
+    let drain = milena(&[
+        "cluster",
+        "drain",
+        "4",
+        "--wait",
+        "--throttle=1",
+        "-b",
+        &address,
+    ])
+    .spawn()
+    .expect("the built binary starts");
+    wait_for("the throttle is set", || {
+        let settings = succeed(cluster, "cluster settings");
+        settings.contains("throttled.rate").then_some(())
+    });
+    drain
+}
+
+#[test]
+fn a_balance_removes_a_throttle_only_after_its_command_has_ended() {
+    let mut cluster = three_brokers("throttle-owner");
+    let mut drain = endless_drain(&cluster);
+
+    let refused = cluster.command(1, &["cluster", "balance", "--execute"]);
+    succeed(&cluster, "cluster balance --cancel");
+    drain.kill().expect("it can be killed");
+    drain.wait().expect("it ends");
+
+    let said = String::from_utf8_lossy(&refused.stderr);
+    assert!(said.contains("another command is moving"), "{said}");
+    assert!(succeed(&cluster, "cluster settings").contains("throttled.rate"));
+    assert!(succeed(&cluster, "topic settings orders").contains("0:4"));
+
+    // No topic tells of the throttle any more, and one of the rates becomes a user's.
+    succeed(&cluster, "topic delete orders");
+    succeed(
+        &cluster,
+        "cluster alter --set leader.replication.throttled.rate=777",
+    );
+    succeed(&cluster, "cluster balance --cancel");
+    let settings = wait_for("the rate of the drain is gone", || {
+        Some(succeed(&cluster, "cluster settings")).filter(|all| !all.contains("follower."))
+    });
+    assert!(
+        settings.contains("777") && !settings.contains("milena."),
+        "{settings}"
+    );
     cluster.stop_all();
 }

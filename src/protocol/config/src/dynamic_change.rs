@@ -175,6 +175,8 @@ impl ServerConfig {
         for &name in &changed {
             let reason = match dynamic_key(name) {
                 None if broker_key(name).is_some() => "it cannot change while the broker runs",
+                // The notes of the commands that throttle moves are not meant for brokers.
+                None if name.starts_with("milena.throttle.") => continue,
                 None => "it is not a key of brokers",
                 Some(key) if !key.has_effect() || name == "config.providers" => {
                     "Milena has no use for it"

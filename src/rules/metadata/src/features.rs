@@ -35,10 +35,10 @@ pub(crate) const TOKENS_SINCE: i16 = 14;
 pub(crate) const CIDR_ACLS_SINCE: i16 = 32;
 
 /// The first level of [`METADATA_VERSION`] with cordoned log directories (KIP-1066).
-pub(crate) const CORDONED_SINCE: i16 = 30;
+pub const CORDONED_SINCE: i16 = 30;
 
 /// The first level of [`METADATA_VERSION`] at which controllers can be unregistered (KIP-1312).
-pub(crate) const UNREGISTER_CONTROLLER_SINCE: i16 = 33;
+pub const UNREGISTER_CONTROLLER_SINCE: i16 = 33;
 
 /// The levels of [`METADATA_VERSION`] that added records or fields that older levels cannot read.
 const CHANGED_METADATA: [i16; 10] = [8, 11, 13, 14, 15, 17, 23, 30, 32, 33];

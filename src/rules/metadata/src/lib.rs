@@ -61,8 +61,8 @@ pub use decide::BrokerChange;
 pub use describe_configs::{describe_configs, dynamic};
 pub use events::DecisionEvents;
 pub use features::{
-    KRAFT_VERSION, METADATA_VERSION, SYNCS_BEFORE_ACK, check_initial_levels, initial_levels,
-    levels_of_release, supported_features,
+    CORDONED_SINCE, KRAFT_VERSION, METADATA_VERSION, SYNCS_BEFORE_ACK, UNREGISTER_CONTROLLER_SINCE,
+    check_initial_levels, initial_levels, levels_of_release, supported_features,
 };
 pub use image::{
     Broker, BrokerFeature, ConfigResource, Controller, Endpoint, Image, LeaderRecovery, Partition,

@@ -705,6 +705,20 @@ const SECTIONS: &[Section] = &[
         ],
     },
     Section {
+        name: "kafka-drain",
+        shows: "drain and balance work under a controller of Apache Kafka that has no cordons",
+        command: &[
+            "cargo",
+            "test",
+            "--profile=campaign",
+            "-p",
+            "milena",
+            "--test",
+            "beside_kafka",
+            "drain::",
+        ],
+    },
+    Section {
         name: "kafka-replication",
         shows: "a broker of Apache Kafka 4.3.1 and a Milena broker replicate a partition, with \
                 Kafka's controller and with Milena's",

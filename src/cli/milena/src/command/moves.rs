@@ -1,12 +1,12 @@
 //! Moves partitions to other brokers, cancels and lists moves, and elects leaders.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use clap::Args;
 use milena_client::{Client, ClientError, Cluster, Move, PartitionInfo, Reassignment};
 use milena_host::Host;
-use milena_maintenance::PlannedMove;
+use milena_maintenance::{Placed, PlannedMove};
 use milena_runtime::{Runtime, select};
 use milena_types::{NodeId, PartitionIndex, TopicName, TopicPartition};
 use serde_json::json;
@@ -129,7 +129,7 @@ pub async fn at_pace(
         begin(runtime, client, moves, true).await
     };
     let done = select! {
-        done = work => done,
+        done = throttle::while_in_use(client, work) => done,
         _ = signals.next() => Err("interrupted: the moves continue without a throttle".to_owned()),
     };
 
@@ -158,6 +158,17 @@ pub fn all_partitions(cluster: &Cluster) -> impl Iterator<Item = (TopicPartition
             (partition, info)
         })
     })
+}
+
+/// The partitions of `cluster` for a plan. Those that `sizes` leaves out count as empty.
+pub fn placed(cluster: &Cluster, sizes: &BTreeMap<TopicPartition, u64>) -> Vec<Placed> {
+    let partitions = all_partitions(cluster).map(|(partition, info)| Placed {
+        bytes: sizes.get(&partition).copied().unwrap_or(0),
+        partition,
+        replicas: info.replicas.clone(),
+        is_pinned: info.leader == NodeId::NONE,
+    });
+    partitions.collect()
 }
 
 /// Starts or cancels `moves`. Returns the error of each one that was refused.

@@ -1,7 +1,9 @@
 //! Sends requests for which the client library has no call, and reads their error codes.
 
 use milena_client::Client;
+use milena_metadata::METADATA_VERSION;
 use milena_types::ErrorCode;
+use milena_wire::messages::api_versions_request::ApiVersionsRequest;
 use milena_wire::{Request, Str};
 
 use crate::Problem;
@@ -16,6 +18,21 @@ pub async fn ask_any<R: Request>(client: &Client, request: &R) -> Result<R::Resp
         .call(request)
         .await
         .map_err(|error| error.to_string())
+}
+
+/// The cluster's level of `metadata.version`; 0 if it has none.
+pub async fn metadata_version(client: &Client) -> Result<i16, Problem> {
+    let request = ApiVersionsRequest {
+        client_software_name: Str::from_static("milena"),
+        client_software_version: Str::from_static(env!("CARGO_PKG_VERSION")),
+        ..Default::default()
+    };
+    let versions = ask_any(client, &request).await?;
+    check(versions.error_code, None)?;
+
+    let mut features = versions.finalized_features.iter();
+    let found = features.find(|feature| feature.name.as_str() == METADATA_VERSION);
+    Ok(found.map_or(0, |feature| feature.max_version_level))
 }
 
 /// Turns the error code of a response into an error.

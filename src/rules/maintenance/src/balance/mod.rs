@@ -18,6 +18,8 @@ mod terms;
 #[cfg(test)]
 mod tests;
 
+use milena_types::NodeId;
+
 use layout::Layout;
 pub use terms::{BalancePlan, Broker, Load, Placed, PlannedMove};
 
@@ -40,6 +42,35 @@ pub fn plan_balance(brokers: &[Broker], partitions: &[Placed]) -> BalancePlan {
     layout.restore_order();
     leaders::even_out(&mut layout);
 
+    BalancePlan {
+        moves: moves_to(&layout, partitions),
+        before,
+        after: layout.loads(),
+    }
+}
+
+/// Plans the moves that empty the broker `drained`, and moves no other replica. Fails with a
+/// partition that no other open broker can take.
+pub fn plan_drain<'a>(
+    brokers: &[Broker],
+    partitions: &'a [Placed],
+    drained: NodeId,
+) -> Result<Vec<PlannedMove>, &'a Placed> {
+    let mut layout = Layout::new(brokers, partitions);
+    for (partition, placed) in partitions.iter().enumerate() {
+        let Some(replica) = placed.replicas.iter().position(|id| *id == drained) else {
+            continue;
+        };
+
+        let from = layout.partitions[partition].replicas[replica];
+        let to = racks::best_receiver(&layout, partition, from).ok_or(placed)?;
+        layout.move_replica(partition, from, to);
+    }
+    Ok(moves_to(&layout, partitions))
+}
+
+/// The moves that take `partitions` to their places in `layout`.
+fn moves_to(layout: &Layout, partitions: &[Placed]) -> Vec<PlannedMove> {
     let mut moves = Vec::new();
     for (partition, placed) in partitions.iter().enumerate() {
         let to = layout.replica_ids(partition);
@@ -52,10 +83,5 @@ pub fn plan_balance(brokers: &[Broker], partitions: &[Placed]) -> BalancePlan {
             });
         }
     }
-
-    BalancePlan {
-        moves,
-        before,
-        after: layout.loads(),
-    }
+    moves
 }

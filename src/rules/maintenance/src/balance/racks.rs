@@ -34,11 +34,21 @@ fn next_step(layout: &Layout, partition: usize) -> Option<(usize, usize)> {
         .filter(|broker| layout.brokers[*broker].is_open && in_rack(*broker) > 1)
         .min_by_key(|broker| Reverse((in_rack(*broker), layout.count(*broker))))?;
 
-    let open = layout.open.iter().copied();
-    let to = open
-        .filter(|broker| in_rack(*broker) + 2 <= in_rack(from))
-        .filter(|broker| layout.may_move(partition, from, *broker))
-        .min_by_key(|broker| (in_rack(*broker), layout.count(*broker)))?;
+    let to = best_receiver(layout, partition, from)?;
+    let spreads_better = in_rack(to) + 2 <= in_rack(from);
+    (spreads_better && layout.may_move(partition, from, to)).then_some((from, to))
+}
 
-    Some((from, to))
+/// The open broker that should take the replica of `partition` on `from`: in the rack with the
+/// fewest of its other replicas, the broker with the fewest replicas.
+pub(super) fn best_receiver(layout: &Layout, partition: usize, from: usize) -> Option<usize> {
+    let others_in_rack = |broker: usize| {
+        let is_same_rack = layout.brokers[broker].rack == layout.brokers[from].rack;
+        layout.in_rack_of(partition, broker) - usize::from(is_same_rack)
+    };
+
+    let replicas = &layout.partitions[partition].replicas;
+    let open = layout.open.iter().copied();
+    open.filter(|broker| !replicas.contains(broker))
+        .min_by_key(|broker| (others_in_rack(*broker), layout.count(*broker)))
 }

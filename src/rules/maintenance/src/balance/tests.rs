@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use milena_machine::{Choose, SplitMix64};
 use milena_types::{NodeId, PartitionIndex, TopicName, TopicPartition};
 
-use super::{BalancePlan, Broker, Load, Placed, plan_balance};
+use super::{BalancePlan, Broker, Load, Placed, plan_balance, plan_drain};
 
 const SEEDS: u64 = 400;
 const GIB: u64 = 1 << 30;
@@ -234,4 +234,37 @@ fn a_hundred_thousand_partitions_are_balanced() {
     assert!(spread(&plan, |load| load.leaders as u64) <= 1);
     assert!(spread(&plan, |load| load.bytes) <= plan.after[&NodeId(1)].bytes / 9);
     assert_eq!(copies(&plan), 60_000);
+}
+
+/// The new replicas of the partitions that a drain of broker 1 moves; `None` if it is refused.
+fn drained(brokers: &[Broker], replicas: &[&[i32]]) -> Option<Vec<Vec<i32>>> {
+    let mut partitions = Vec::new();
+    for (index, replicas) in replicas.iter().enumerate() {
+        partitions.push(placed(index, replicas, 0));
+    }
+
+    let mut targets = Vec::new();
+    for planned in plan_drain(brokers, &partitions, NodeId(1)).ok()? {
+        targets.push(planned.to.iter().map(|id| id.get()).collect());
+    }
+    Some(targets)
+}
+
+#[test]
+fn a_drain_fills_the_emptiest_brokers() {
+    let moved = drained(&brokers("aaaa"), &[&[1, 2], &[2, 1], &[1, 3], &[3, 4]]);
+    assert_eq!(moved.unwrap(), [[4, 2], [2, 3], [2, 3]]);
+}
+
+#[test]
+fn a_drain_keeps_replicas_in_different_racks_where_it_can() {
+    let mut brokers = brokers("aabb");
+    let replicas: [&[i32]; 3] = [&[1, 3], &[2], &[2]];
+    assert_eq!(drained(&brokers, &replicas).unwrap(), [[2, 3]]);
+
+    brokers[1].is_open = false;
+    assert_eq!(drained(&brokers, &replicas).unwrap(), [[4, 3]]);
+
+    brokers[3].is_open = false;
+    assert_eq!(drained(&brokers, &replicas), None);
 }

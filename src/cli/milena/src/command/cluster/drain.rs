@@ -1,25 +1,18 @@
 //! `milena cluster drain`: cordons a broker, and moves its partitions to the others.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
-use milena_client::{Client, Cluster, ConfigChange, Configured, Move, Reassignment};
+use milena_client::{Client, Cluster, Move, Reassignment};
 use milena_host::Host;
-use milena_maintenance::Broker;
-use milena_types::{ErrorCode, NodeId, TopicPartition};
-use milena_wire::Str;
-use milena_wire::messages::create_topics_request::{CreatableTopic, CreateTopicsRequest};
+use milena_maintenance::{Broker, plan_drain};
+use milena_types::{NodeId, TopicPartition};
 
-use super::brokers::{self, ALL, CORDONED};
-use crate::command::moves::{POLL_INTERVAL, Pace, at_pace, reassignments, settled};
+use super::{brokers, cordon};
+use crate::command::moves::{POLL_INTERVAL, Pace, at_pace, placed, reassignments, settled};
 use crate::{Problem, output};
 
-/// How long the controller may take to learn of a cordon.
-const CORDON_MAX: Duration = Duration::from_secs(30);
 /// How often the metadata may show replicas on the broker although nothing moves any more.
 const IDLE_ROUNDS_MAX: u32 = 60;
-/// The name of the topic whose creation is only validated.
-const PROBE_TOPIC: &str = "milena-drain-probe";
 
 /// Cordons broker `id` so that it gets no new partitions, and moves those that it has.
 pub async fn run(host: &Host, client: &Client, id: i32, pace: Pace) -> Result<(), Problem> {
@@ -33,19 +26,7 @@ pub async fn run(host: &Host, client: &Client, id: i32, pace: Pace) -> Result<()
         return Err(format!("there is no broker {id}"));
     }
 
-    let cordon = ConfigChange::Set(CORDONED.to_owned(), ALL.to_owned());
-    client
-        .alter(Configured::Broker(broker), &[cordon])
-        .await
-        .map_err(|error| error.to_string())?;
-
-    let others = registered.all.iter().map(|other| other.id);
-    let usable = others.filter(|other| *other != broker && !registered.cordoned.contains(other));
-    until_controller_knows(client, broker, usable.count()).await?;
-    output::line(format_args!(
-        "broker {id} takes no new partitions, until milena cluster alter --broker {id} --unset \
-         {CORDONED}"
-    ));
+    cordon::set(client, &registered, broker).await?;
 
     // Until now, new topics could get replicas on the broker. So the moves are planned again, and
     // with `--wait` until nothing is left.
@@ -95,7 +76,6 @@ pub async fn run(host: &Host, client: &Client, id: i32, pace: Pace) -> Result<()
 
 /// What is left to do.
 struct Plan {
-    /// The cluster, with only those brokers that may get replicas.
     cluster: Cluster,
     /// The partitions that are on their way already.
     leaving: Vec<TopicPartition>,
@@ -104,80 +84,16 @@ struct Plan {
 
 async fn plan(client: &Client, brokers: &[Broker], drained: NodeId) -> Result<Plan, Problem> {
     let under_way = reassignments(client).await?;
-    let mut cluster = client
+    let cluster = client
         .list_topics()
         .await
         .map_err(|error| error.to_string())?;
 
-    let is_open = |id: NodeId| {
-        brokers
-            .iter()
-            .any(|broker| broker.id == id && broker.is_open)
-    };
-    cluster.brokers.retain(|id, _| is_open(*id));
-
     Ok(Plan {
         leaving: leaving(&under_way, drained),
-        moves: away_from(&settled(cluster.clone(), &under_way), drained)?,
+        moves: away_from(&settled(cluster.clone(), &under_way), brokers, drained)?,
         cluster,
     })
-}
-
-/// Waits until the controller places new replicas on at most `usable` brokers. A controller of
-/// Apache Kafka learns of a cordon only from a heartbeat of the broker, and no request shows what it
-/// knows. But it then refuses a topic with one more replica, even one that it should only validate.
-async fn until_controller_knows(
-    client: &Client,
-    broker: NodeId,
-    usable: usize,
-) -> Result<(), Problem> {
-    let probe = CreatableTopic {
-        name: Str::from(PROBE_TOPIC),
-        num_partitions: 1,
-        replication_factor: i16::try_from(usable + 1).unwrap_or(i16::MAX),
-        ..Default::default()
-    };
-    let request = CreateTopicsRequest {
-        topics: vec![probe],
-        validate_only: true,
-        ..Default::default()
-    };
-    let ask = async || {
-        let connection = client.any_connection().await.ok()?;
-        let reply = connection.call(&request).await.ok()?;
-        ErrorCode::from_wire(reply.topics.first()?.error_code)
-    };
-
-    let runtime = client.runtime();
-    let deadline = runtime.clock.now().after(CORDON_MAX);
-    while runtime.clock.now() < deadline {
-        match ask().await {
-            Some(ErrorCode::InvalidReplicationFactor) => return Ok(()),
-            Some(code) if code.is_error() && !code.is_retriable() => {
-                output::problem(format_args!(
-                    "cannot check that the controller knows of the cordon ({}): one of Milena \
-                     does, and one of Apache Kafka will within seconds",
-                    code.name()
-                ));
-                return Ok(());
-            }
-            _ => runtime.sleep(POLL_INTERVAL).await,
-        }
-    }
-
-    Err(format!(
-        "after {CORDON_MAX:?}, the controller still places new replicas on broker {broker}, so \
-         nothing was moved: check that the broker runs, and that metadata.version is 4.3 or newer"
-    ))
-}
-
-/// Removes the cordon of broker `id`.
-pub async fn lift_cordon(client: &Client, id: i32) -> Result<(), Problem> {
-    let lifted = ConfigChange::Unset(CORDONED.to_owned());
-    client
-        .alter(Configured::Broker(NodeId(id)), &[lifted])
-        .await
-        .map_err(|error| error.to_string())
 }
 
 /// The partitions that are being moved away from `broker`.
@@ -214,59 +130,29 @@ pub fn last_copy_on(cluster: &Cluster, broker: NodeId) -> Option<TopicPartition>
     None
 }
 
-/// The moves that empty the broker `leaving`. Each replica is replaced by one on the broker with
-/// the fewest replicas that does not have this partition yet.
-fn away_from(cluster: &Cluster, leaving: NodeId) -> Result<Vec<Move>, Problem> {
-    let mut replica_counts: BTreeMap<NodeId, usize> = cluster
-        .brokers
-        .keys()
-        .filter(|broker| **broker != leaving)
-        .map(|broker| (*broker, 0))
-        .collect();
-
-    let mut to_move = Vec::new();
-    for (topic, info) in &cluster.topics {
-        for (index, partition) in &info.partitions {
-            for replica in &partition.replicas {
-                replica_counts
-                    .entry(*replica)
-                    .and_modify(|count| *count += 1);
-            }
-            if partition.replicas.contains(&leaving) {
-                let id = TopicPartition {
-                    topic: topic.clone(),
-                    partition: *index,
-                };
-                to_move.push((id, &partition.replicas));
-            }
-        }
+/// The moves that empty the broker `drained`.
+fn away_from(cluster: &Cluster, brokers: &[Broker], drained: NodeId) -> Result<Vec<Move>, Problem> {
+    // A broker may have failed since the drain began.
+    let mut brokers = brokers.to_vec();
+    for broker in &mut brokers {
+        broker.is_open &= cluster.brokers.contains_key(&broker.id);
     }
 
-    let mut moves = Vec::new();
-    for (partition, replicas) in to_move {
-        let emptiest = replica_counts
-            .iter_mut()
-            .filter(|(broker, _)| !replicas.contains(broker))
-            .min_by_key(|(broker, count)| (**count, **broker));
-        let Some((&next, count)) = emptiest else {
-            return Err(format!(
-                "{partition} is on {} brokers, and there is no other one: add a broker, or reduce \
-                 the number of replicas first",
-                replicas.len()
-            ));
-        };
+    let partitions = placed(cluster, &BTreeMap::new());
+    let planned = plan_drain(&brokers, &partitions, drained).map_err(|stuck| {
+        format!(
+            "{} is on {} brokers, and there is no other one: add a broker, or reduce the number of \
+             replicas first",
+            stuck.partition,
+            stuck.replicas.len()
+        )
+    })?;
 
-        *count += 1;
-        let to = replicas
-            .iter()
-            .map(|replica| if *replica == leaving { next } else { *replica });
-        moves.push(Move {
-            partition,
-            to: Some(to.collect()),
-        });
-    }
-
-    Ok(moves)
+    let moves = planned.into_iter().map(|planned| Move {
+        partition: planned.partition,
+        to: Some(planned.to),
+    });
+    Ok(moves.collect())
 }
 
 #[cfg(test)]
@@ -306,20 +192,13 @@ mod tests {
         }
     }
 
-    fn to(moves: &[Move]) -> Vec<Vec<i32>> {
-        let ids = |planned: &Move| planned.to.iter().flatten().map(|node| node.get()).collect();
-        moves.iter().map(ids).collect()
-    }
-
-    #[test]
-    fn replicas_of_a_drained_broker_are_spread_evenly() {
-        let moves = away_from(
-            &cluster(4, &[&[1, 2], &[2, 1], &[1, 3], &[3, 4]]),
-            NodeId(1),
-        )
-        .unwrap();
-        assert_eq!(to(&moves), [vec![4, 2], vec![2, 3], vec![2, 3]]);
-        assert_eq!(away_from(&cluster(4, &[&[3, 4]]), NodeId(1)).unwrap(), []);
+    fn drain_first(cluster: &Cluster) -> Result<Vec<Move>, Problem> {
+        let brokers = cluster.brokers.keys().map(|&id| Broker {
+            id,
+            is_open: true,
+            rack: None,
+        });
+        away_from(cluster, &Vec::from_iter(brokers), NodeId(1))
     }
 
     #[test]
@@ -334,12 +213,12 @@ mod tests {
             removing: vec![NodeId(1)],
         };
         let settled = settled(cluster(4, &[&[4, 2, 1]]), &[leaving]);
-        assert_eq!(away_from(&settled, NodeId(1)).unwrap(), []);
+        assert_eq!(drain_first(&settled).unwrap(), []);
     }
 
     #[test]
     fn draining_without_another_broker_is_rejected() {
-        let told = away_from(&cluster(2, &[&[1, 2]]), NodeId(1)).unwrap_err();
+        let told = drain_first(&cluster(2, &[&[1, 2]])).unwrap_err();
         assert!(
             told.contains("t-0 is on 2 brokers") && told.contains("add a broker"),
             "{told}"

@@ -4,6 +4,7 @@
 mod addresses;
 mod balance;
 mod brokers;
+mod cordon;
 mod drain;
 mod quorum;
 mod roll;
@@ -12,6 +13,7 @@ use clap::{Args, Subcommand};
 use milena_client::{Client, Configured};
 use milena_config::Endpoint;
 use milena_host::Host;
+use milena_metadata::UNREGISTER_CONTROLLER_SINCE;
 use milena_runtime::Runtime;
 use milena_types::{ErrorCode, NodeId};
 use milena_wire::Str;
@@ -23,7 +25,7 @@ use milena_wire::messages::unregister_controller_request::UnregisterControllerRe
 use serde_json::{Value, json};
 
 use super::moves::Pace;
-use super::request::{ask_any, check};
+use super::request::{ask_any, check, metadata_version};
 use super::{Bootstrap, settings};
 use crate::{Problem, output};
 
@@ -435,7 +437,7 @@ async fn forget(runtime: &Runtime, bootstrap: &Bootstrap, id: i32) -> Result<(),
 
     // remove the cordon that draining has set, or the next broker with this id would get no
     // partitions
-    if let Err(problem) = drain::lift_cordon(&bootstrap.client(runtime).await?, id).await {
+    if let Err(problem) = cordon::lift(&bootstrap.client(runtime).await?, NodeId(id)).await {
         // brokers of Apache Kafka cannot change the settings of other brokers
         output::problem(format_args!(
             "the cordon of broker {id}, if there is one, could not be removed: {problem}"
@@ -453,18 +455,22 @@ async fn forget(runtime: &Runtime, bootstrap: &Bootstrap, id: i32) -> Result<(),
         output::line(format_args!("broker {id} is unregistered"));
     }
 
+    // A controller of an older cluster may not even know the next request.
+    let client = bootstrap.client(runtime).await?;
+    if was_broker && metadata_version(&client).await? < UNREGISTER_CONTROLLER_SINCE {
+        return Ok(());
+    }
+
     let request = UnregisterControllerRequest {
         controller_id: id,
         ..Default::default()
     };
-    let controller = ask(runtime, bootstrap, &request).await?;
+    let controller = ask_any(&client, &request).await?;
     match ErrorCode::from_wire(controller.error_code) {
         Some(ErrorCode::None) => {
             output::line(format_args!("controller {id} is unregistered"));
         }
-        // clusters with an older metadata.version cannot unregister controllers
-        Some(ErrorCode::ControllerIdNotRegistered | ErrorCode::UnsupportedVersion)
-            if was_broker => {}
+        Some(ErrorCode::ControllerIdNotRegistered) if was_broker => {}
         Some(ErrorCode::ControllerIdNotRegistered) => {
             return Err(format!("no broker and no controller {id} is registered"));
         }

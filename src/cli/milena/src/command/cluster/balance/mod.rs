@@ -9,14 +9,14 @@ use std::collections::BTreeMap;
 use clap::Args;
 use milena_client::{Client, Cluster, Move, Reassignment};
 use milena_host::Host;
-use milena_maintenance::{Placed, PlannedMove, plan_balance};
+use milena_maintenance::{PlannedMove, plan_balance};
 use milena_runtime::select;
 use milena_types::{ErrorCode, NodeId, TopicName, TopicPartition};
 
 use self::report::Report;
 use super::brokers::{self, Brokers};
 use crate::Problem;
-use crate::command::moves::{self, all_partitions, led_by_others, reassignments, settled};
+use crate::command::moves::{self, led_by_others, placed, reassignments, settled};
 use crate::command::{Bootstrap, throttle};
 
 /// The bytes per second if neither `--throttle` nor the cluster has a rate.
@@ -60,6 +60,16 @@ pub async fn run(host: &Host, options: Balance) -> Result<(), Problem> {
         as_json: options.json,
     };
 
+    let changes_cluster = options.execute || options.cancel;
+    let is_throttle_in_use = changes_cluster && throttle::is_in_use(client).await?;
+    if is_throttle_in_use && options.execute {
+        return Err(
+            "another command is moving partitions under its throttle: wait until it has \
+                    ended, or stop it"
+                .to_owned(),
+        );
+    }
+
     let brokers = brokers::survey(client).await?;
     let under_way = reassignments(client).await?;
     let cluster = client
@@ -70,7 +80,11 @@ pub async fn run(host: &Host, options: Balance) -> Result<(), Problem> {
 
     if options.cancel {
         let cancelled = cancel(client, &brokers, &under_way).await?;
-        throttle::remove_leftovers(client, &topics).await?;
+        if is_throttle_in_use {
+            crate::output::problem("another command still runs, and removes its throttle itself");
+        } else {
+            throttle::remove_leftovers(client, &topics).await?;
+        }
         report.cancelled(cancelled);
         return Ok(());
     }
@@ -107,8 +121,9 @@ pub async fn run(host: &Host, options: Balance) -> Result<(), Problem> {
         .map_err(|error| format!("cannot wait for signals: {error}"))?;
     let rate = take_over_throttle(client, &topics, options.throttle).await?;
 
+    let work = execute::run(client, earlier, plan.moves, rate, report);
     let done = select! {
-        done = execute::run(client, earlier, plan.moves, rate, report) => done,
+        done = throttle::while_in_use(client, work) => done,
         _ = signals.next() => Err("interrupted".to_owned()),
     };
     done.map_err(|problem| format!("{problem}; {HOW_TO_GO_ON}"))
@@ -121,10 +136,7 @@ async fn take_over_throttle(
     topics: &[TopicName],
     requested: Option<u64>,
 ) -> Result<Option<u64>, Problem> {
-    let known = throttle::cluster_rate(client).await?;
-    let was_ours = throttle::remove_leftovers(client, topics).await?;
-
-    match known.filter(|_| !was_ours) {
+    match throttle::remove_leftovers(client, topics).await? {
         None => Ok(Some(requested.unwrap_or(DEFAULT_RATE))),
         Some(known) if requested.is_some() => Err(known.conflict()),
         Some(known) => {
@@ -155,16 +167,6 @@ async fn sizes(
         }
     }
     Ok(sizes)
-}
-
-fn placed(cluster: &Cluster, sizes: &BTreeMap<TopicPartition, u64>) -> Vec<Placed> {
-    let partitions = all_partitions(cluster).map(|(partition, info)| Placed {
-        bytes: sizes.get(&partition).copied().unwrap_or(0),
-        partition,
-        replicas: info.replicas.clone(),
-        is_pinned: info.leader == NodeId::NONE,
-    });
-    partitions.collect()
 }
 
 fn as_move(begun: &Reassignment, sizes: &BTreeMap<TopicPartition, u64>) -> PlannedMove {

@@ -1,32 +1,35 @@
 //! Sets and removes the throttle of moves (KIP-73), and keeps the throttles that users have set.
 //!
 //! A throttle has two parts: rates for all brokers, and for each topic lists of the replicas to
-//! which they apply. Our entries of a list follow a mark, an entry for a partition that cannot
-//! exist. So a later command can remove what an interrupted one has left, and nothing else.
+//! which they apply. We mark our share of both, so that a later command can remove what an
+//! interrupted one has left, and nothing else. Our entries of a list stand between two entries for a
+//! partition that cannot exist.
+
+mod owner;
+mod rates;
 
 use std::collections::BTreeMap;
 
-use milena_client::{Client, ConfigChange, ConfigSetting, Configured};
+use milena_client::{Client, ConfigChange, Configured};
 use milena_maintenance::PlannedMove;
 use milena_types::{ErrorCode, TopicName};
 
 use crate::Problem;
+pub use owner::while_in_use;
+use rates::{ClusterRate, Rates};
 
 /// The topic settings that select the throttled replicas, on the sending and on the receiving side.
 const LISTS: [&str; 2] = [
     "leader.replication.throttled.replicas",
     "follower.replication.throttled.replicas",
 ];
-/// The broker settings with their rates.
-const RATES: [&str; 2] = [
-    "leader.replication.throttled.rate",
-    "follower.replication.throttled.rate",
-];
 
-/// The mark if the rates are ours too.
-const MARK_WITH_RATES: &str = "2147483647:1";
-/// The mark if the rates are a user's.
-const MARK: &str = "2147483647:0";
+/// The entry before ours.
+const START: &str = "2147483647:0";
+/// The entry after ours. Earlier releases wrote none.
+const END: &str = "2147483647:2";
+/// What earlier releases wrote in place of [`START`] if the rates were theirs too.
+const START_WITH_RATES: &str = "2147483647:1";
 /// The list that selects all replicas. It takes no further entries.
 const ALL: &str = "*";
 
@@ -37,9 +40,6 @@ pub struct Throttle {
     /// Bytes per second; `None` if the cluster has a user's rates, or if nothing is copied.
     rate: Option<u64>,
 }
-
-/// A rate that is set for all brokers.
-pub struct ClusterRate(ConfigSetting);
 
 impl Throttle {
     /// The throttle of those `moves` that copy data.
@@ -53,20 +53,13 @@ impl Throttle {
             receivers.extend(planned.added().map(|id| format!("{index}:{id}")));
         }
 
-        // Without entries, rates would throttle nothing of ours, and no mark would tell of them.
+        // Without entries, rates would throttle nothing of ours.
         let rate = rate.filter(|_| !entries.is_empty());
         Throttle { entries, rate }
     }
 
-    /// Sets the lists before the rates, so that the mark is there first. A list of all replicas
-    /// cannot take it.
+    /// Sets the lists and the rates.
     pub async fn set(&self, client: &Client) -> Result<(), Problem> {
-        let mark = if self.rate.is_some() {
-            MARK_WITH_RATES
-        } else {
-            MARK
-        };
-
         let topics: Vec<TopicName> = self.entries.keys().cloned().collect();
         for (topic, lists) in read_lists(client, &topics).await? {
             let Some(entries) = self.entries.get(&topic) else {
@@ -75,14 +68,14 @@ impl Throttle {
 
             let mut changes = Vec::new();
             for ((key, list), ours) in LISTS.into_iter().zip(&lists).zip(entries) {
-                changes.push(change(key, with_ours(list, mark, ours)));
+                changes.push(change(key, with_ours(list, ours)));
             }
             alter(client, Configured::Topic(topic.as_str()), &changes).await?;
         }
 
         if let Some(rate) = self.rate {
-            let rates = RATES.map(|key| change(key, rate.to_string()));
-            alter(client, Configured::Brokers, &rates).await?;
+            let changes = Rates::read(client).await?.to_set(rate);
+            alter(client, Configured::Brokers, &changes).await?;
         }
         Ok(())
     }
@@ -90,7 +83,8 @@ impl Throttle {
     /// Removes what [`Throttle::set`] has set, or a part of it.
     pub async fn remove(&self, client: &Client) -> Result<(), Problem> {
         if self.rate.is_some() {
-            remove_rates(client).await?;
+            let changes = Rates::read(client).await?.to_remove(self.rate);
+            alter(client, Configured::Brokers, &changes).await?;
         }
 
         // The broker that answers may not know of our entries yet, so all lists are written.
@@ -102,56 +96,50 @@ impl Throttle {
     }
 }
 
-/// Removes the throttle that an interrupted command has left on any of `topics`. Returns whether
-/// that included the rates.
-pub async fn remove_leftovers(client: &Client, topics: &[TopicName]) -> Result<bool, Problem> {
-    let has = |lists: &[String; 2], mark: &str| {
-        let mut all = lists.iter().flat_map(|list| entries_of(list));
-        all.any(|entry| entry == mark)
-    };
+/// Whether there is a throttle of a command that still runs.
+pub async fn is_in_use(client: &Client) -> Result<bool, Problem> {
+    let cluster = client
+        .list_topics()
+        .await
+        .map_err(|error| error.to_string())?;
+    let topics: Vec<TopicName> = cluster.topics.keys().cloned().collect();
 
+    let has_entries = read_lists(client, &topics).await?.values().any(has_ours);
+    if !has_entries && !Rates::read(client).await?.has_ours() {
+        return Ok(false);
+    }
+    owner::answers(client).await
+}
+
+/// Removes the rates that an interrupted command has left, and its entries for any of `topics`.
+/// Returns a rate that stays because it is a user's.
+pub async fn remove_leftovers(
+    client: &Client,
+    topics: &[TopicName],
+) -> Result<Option<ClusterRate>, Problem> {
     let all_lists = read_lists(client, topics).await?;
-    let has_rates = all_lists.values().any(|lists| has(lists, MARK_WITH_RATES));
-    if has_rates {
-        remove_rates(client).await?;
+    let mut rates = Rates::read(client).await?;
+    if all_lists
+        .values()
+        .any(|lists| has_entry(lists, START_WITH_RATES))
+    {
+        rates.claim_all();
     }
 
+    if rates.has_ours() {
+        alter(client, Configured::Brokers, &rates.to_remove(None)).await?;
+    }
     for (topic, lists) in &all_lists {
-        if has(lists, MARK_WITH_RATES) || has(lists, MARK) {
+        if has_ours(lists) {
             remove_entries(client, topic, lists).await?;
         }
     }
-    Ok(has_rates)
+    Ok(rates.of_user())
 }
 
 /// One of the rates that are set for all brokers, if there is any.
 pub async fn cluster_rate(client: &Client) -> Result<Option<ClusterRate>, Problem> {
-    let settings = client
-        .settings(Configured::Brokers)
-        .await
-        .map_err(|error| error.to_string())?;
-    let mut rates = settings
-        .into_iter()
-        .filter(|setting| RATES.contains(&setting.name.as_str()));
-    Ok(rates.next().map(ClusterRate))
-}
-
-impl ClusterRate {
-    /// Why no other rate can be set.
-    pub fn conflict(&self) -> Problem {
-        format!(
-            "{self}, perhaps for another move: wait until that is complete, or remove the setting \
-             with milena cluster alter --unset {}",
-            self.0.name
-        )
-    }
-}
-
-impl std::fmt::Display for ClusterRate {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let value = self.0.value.as_deref().unwrap_or("set");
-        write!(f, "{} is already {value}", self.0.name)
-    }
+    Ok(Rates::read(client).await?.first())
 }
 
 /// Both lists of each topic that exists.
@@ -174,11 +162,6 @@ async fn read_lists(
         all.insert(topic, lists);
     }
     Ok(all)
-}
-
-async fn remove_rates(client: &Client) -> Result<(), Problem> {
-    let changes = RATES.map(|key| ConfigChange::Unset(key.to_owned()));
-    alter(client, Configured::Brokers, &changes).await
 }
 
 async fn remove_entries(
@@ -220,24 +203,42 @@ fn entries_of(list: &str) -> impl Iterator<Item = &str> {
     entries.filter(|entry| !entry.is_empty())
 }
 
-/// The entries of `list` before our mark.
-fn users_entries(list: &str) -> Vec<&str> {
-    entries_of(list)
-        .take_while(|entry| ![MARK, MARK_WITH_RATES].contains(entry))
-        .collect()
+fn has_entry(lists: &[String; 2], wanted: &str) -> bool {
+    let mut entries = lists.iter().flat_map(|list| entries_of(list));
+    entries.any(|entry| entry == wanted)
 }
 
-/// The user's part of `list`, then `mark` and `ours`.
-fn with_ours(list: &str, mark: &str, ours: &[String]) -> String {
+fn has_ours(lists: &[String; 2]) -> bool {
+    has_entry(lists, START) || has_entry(lists, START_WITH_RATES)
+}
+
+/// The entries of `list` outside our marks.
+fn users_entries(list: &str) -> Vec<&str> {
+    let mut users = Vec::new();
+    let mut is_ours = false;
+    for entry in entries_of(list) {
+        match entry {
+            START | START_WITH_RATES => is_ours = true,
+            END => is_ours = false,
+            _ if is_ours => {}
+            _ => users.push(entry),
+        }
+    }
+    users
+}
+
+/// The user's part of `list`, then `ours` between the marks.
+fn with_ours(list: &str, ours: &[String]) -> String {
     let users = users_entries(list);
     if users == [ALL] {
         return ALL.to_owned();
     }
 
     let mut entries = users.clone();
-    entries.push(mark);
+    entries.push(START);
     let ours = ours.iter().map(String::as_str);
     entries.extend(ours.filter(|entry| !users.contains(entry)));
+    entries.push(END);
     entries.join(",")
 }
 
@@ -272,13 +273,17 @@ mod tests {
     fn the_entries_of_a_user_are_kept() {
         let ours = ["0:1".to_owned(), "0:2".to_owned()];
         for (users, both) in [
-            ("", "2147483647:0,0:1,0:2"),
-            ("7:1,0:2", "7:1,0:2,2147483647:0,0:1"),
+            ("", "2147483647:0,0:1,0:2,2147483647:2"),
+            ("7:1,0:2", "7:1,0:2,2147483647:0,0:1,2147483647:2"),
             ("*", "*"),
         ] {
-            assert_eq!(with_ours(users, MARK, &ours), both);
-            assert_eq!(with_ours(both, MARK, &ours), both);
+            assert_eq!(with_ours(users, &ours), both);
+            assert_eq!(with_ours(both, &ours), both);
             assert_eq!(users_entries(both).join(","), users);
         }
+
+        let appended = with_ours("7:1", &ours) + ",8:1";
+        assert_eq!(users_entries(&appended), ["7:1", "8:1"]);
+        assert_eq!(users_entries("7:1,2147483647:1,0:1"), ["7:1"]);
     }
 }
