@@ -41,6 +41,29 @@ pub enum MetaLogError {
         /// A file that holds records.
         path: String,
     },
+    /// A leader with this cluster's id has a log of another origin.
+    #[error(
+        "the controller at {leader} leads another metadata log than the one in `{directory}`, under \
+         the same cluster id: a second quorum was founded, or the voters have lost their disks. \
+         This node stops and keeps its records; stop the nodes that have the wrong log, and let \
+         them join with empty directories"
+    )]
+    Foreign {
+        /// The log directory.
+        directory: String,
+        /// The leader's address.
+        leader: String,
+    },
+    /// Neither the log nor the configuration names the voters, and the node expects to vote.
+    #[error(
+        "the metadata log in `{directory}` belongs to a quorum with fixed voters, where \
+         controller.quorum.auto.join.enable cannot work: start with the earlier \
+         controller.quorum.voters, and run `milena cluster upgrade-quorum` first"
+    )]
+    FixedVoters {
+        /// The log directory.
+        directory: String,
+    },
     /// The voter set for formatting is invalid.
     #[error(transparent)]
     Voters(#[from] InvalidVoters),

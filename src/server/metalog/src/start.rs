@@ -15,6 +15,7 @@ use crate::driver::messages::Messages;
 use crate::driver::quorum_state_writer::QuorumStateWriter;
 use crate::driver::snapshots::{Snapshots, restart_log_at};
 use crate::driver::{Driver, Uncommitted};
+use crate::foreign::OwnLog;
 use crate::peers::Peers;
 use crate::published::Published;
 use crate::snapshot;
@@ -66,6 +67,7 @@ impl MetaLog {
 
         let DiskState {
             setup,
+            view,
             snapshots,
             obsolete,
             restart_at,
@@ -82,6 +84,27 @@ impl MetaLog {
             }
         };
         let quorum = Quorum::new(setup);
+
+        if let Some(peers) = &peers {
+            let voters = &quorum.voters().set;
+            let has_records = expected_end.end > Offset::ZERO;
+            let directory = disk.path().to_owned();
+            if has_records && peers.auto_join && voters.count() == 0 {
+                return Err(MetaLogError::FixedVoters { directory });
+            }
+
+            let own = OwnLog {
+                port: peers.port.clone(),
+                directory,
+                epoch: quorum.epoch(),
+                view: view.map(Arc::new),
+                snapshot: snapshots.last().map(|snapshot| snapshot.id),
+                is_founder: !has_records && quorum.is_voter() && voters.count() == 1,
+            };
+            if has_records || own.is_founder {
+                own.check_servers(rt, peers).await?;
+            }
+        }
 
         // All checks have passed, so from here on the disk may change.
         if peers.is_some() {
@@ -133,7 +156,7 @@ impl MetaLog {
             reserve: points.reserve().clone(),
             inbox: inbox.clone(),
             appends,
-            messages: Messages::new(peers, incoming_sender.clone()),
+            messages: Messages::new(rt, peers, incoming_sender.clone()),
             incoming,
             published: published.clone(),
             disk: disk.clone(),
@@ -158,6 +181,8 @@ impl MetaLog {
 /// What startup found on the disk.
 struct DiskState {
     setup: Setup,
+    /// The log before its recovery.
+    view: Option<LogView>,
     /// The valid snapshots, oldest first.
     snapshots: Vec<StoredSnapshot>,
     /// Snapshot files to delete.
@@ -192,6 +217,7 @@ async fn inspect(
 
             return Ok(DiskState {
                 setup: Setup::new(config.local, voters.clone()),
+                view: None,
                 snapshots: Vec::new(),
                 obsolete: Vec::new(),
                 restart_at: None,
@@ -266,6 +292,7 @@ async fn inspect(
 
     Ok(DiskState {
         setup,
+        view,
         snapshots,
         obsolete,
         restart_at: ahead.map(|id| id.end),

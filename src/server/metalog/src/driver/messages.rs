@@ -8,9 +8,9 @@ use bytes::Bytes;
 use milena_log::LogError;
 use milena_probe::{always, sometimes};
 use milena_quorum::{Body, Endpoint, Event, FetchOutcome, LogEnd, Peer, Request, Response};
-use milena_runtime::Lane;
 use milena_runtime::sync::{mpsc, oneshot};
-use milena_types::Offset;
+use milena_runtime::{Lane, Runtime, Shared};
+use milena_types::{LeaderEpoch, Offset};
 
 use super::fetched::{FetchedBatch, LogTail, validate};
 use crate::config::{FETCHES_PENDING_MAX, PENDING_MAX};
@@ -21,7 +21,9 @@ use crate::{MetaLogError, log_reader, space};
 
 /// The driver's state for messages.
 pub(crate) struct Messages {
-    peers: Option<Peers>,
+    pub(super) peers: Option<Peers>,
+    /// The leader that has answered the previous fetch, and its epoch.
+    pub(super) trusted: Shared<Option<(Peer, LeaderEpoch)>>,
     /// Delivers responses to the driver.
     incoming: mpsc::Sender<Incoming>,
     /// Requests without an answer so far, by token.
@@ -34,9 +36,14 @@ pub(crate) struct Messages {
 }
 
 impl Messages {
-    pub(crate) fn new(peers: Option<Peers>, incoming: mpsc::Sender<Incoming>) -> Messages {
+    pub(crate) fn new(
+        rt: &Runtime,
+        peers: Option<Peers>,
+        incoming: mpsc::Sender<Incoming>,
+    ) -> Messages {
         Messages {
             peers,
+            trusted: rt.shared(None),
             incoming,
             pending: BTreeMap::new(),
             last_token: 0,
@@ -78,6 +85,7 @@ impl Driver {
                     return Ok(());
                 }
 
+                let reply = self.compare_with_rival(&request, reply);
                 let token = self.messages.add_pending(reply);
                 self.event(Event::Request { token, request }).await
             }
@@ -209,7 +217,10 @@ impl Driver {
             return;
         };
 
-        let answer = peers.port.ask(to, endpoints, request);
+        let answer = match request {
+            Request::Fetch(_) => self.fetch_after_comparison(peers, to, endpoints, request),
+            _ => peers.port.ask(to, endpoints, request),
+        };
         let incoming = self.messages.incoming.clone();
         self.rt.spawn(Lane::Control, "metalog ask", async move {
             let reply = answer.await;

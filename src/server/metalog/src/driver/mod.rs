@@ -3,6 +3,7 @@
 //! batches that an answer returns and for truncations. Syncs and writes of the election state are
 //! reported when they are done.
 
+mod comparison;
 mod fetched;
 pub(crate) mod inbox;
 pub(crate) mod messages;

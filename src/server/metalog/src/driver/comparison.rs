@@ -1,0 +1,101 @@
+//! When a running replica compares its log with a leader's; [`crate::foreign`] says how.
+
+use milena_quorum::{Endpoint, Peer, Request};
+use milena_runtime::sync::oneshot;
+use milena_runtime::{BoxFuture, Lane};
+use milena_types::Offset;
+
+use crate::driver::Driver;
+use crate::foreign::{OwnLog, Verdict};
+use crate::peers::{Peers, Reply, SendError};
+
+impl Driver {
+    /// Sends a fetch, after a comparison unless this leader has answered the previous fetch. A
+    /// leader that was silent may have been replaced by one with the same id and epoch.
+    pub(super) fn fetch_after_comparison(
+        &self,
+        peers: &Peers,
+        to: Peer,
+        endpoints: Vec<Endpoint>,
+        fetch: Request,
+    ) -> BoxFuture<'static, Result<Reply, SendError>> {
+        let own = self.own_log(peers);
+        let leader = (to, own.epoch);
+        let trusted = self.messages.trusted.clone();
+        let inbox = self.inbox.clone();
+        let is_empty = self.quorum.log_end().end == Offset::ZERO;
+
+        Box::pin(async move {
+            let is_trusted = trusted.with_now(Option::take) == Some(leader);
+            if !is_trusted && !is_empty {
+                match own.compare_in_any_epoch(to, &endpoints).await? {
+                    Verdict::Trusted => {}
+                    // The fetch would have learnt the same epoch and leader.
+                    Verdict::NotLeader(reply) => return Ok(reply),
+                    Verdict::Foreign(error) => {
+                        inbox.report(|reports| {
+                            reports.failed.get_or_insert(error);
+                        });
+                        return Err(SendError::Lost);
+                    }
+                }
+            }
+
+            let reply = own.port.ask(to, endpoints, fetch).await?;
+            if !reply.response.error.is_error() {
+                trusted.with_now(|trusted| *trusted = Some(leader));
+            }
+            Ok(reply)
+        })
+    }
+
+    /// Compares the logs if `request` announces another leader that this leader will not follow,
+    /// because its epoch is not higher. Otherwise two clusters would run side by side.
+    ///
+    /// Returns where the core's answer goes. A foreign rival gets none: it would follow this node's
+    /// higher epoch, and its whole quorum would stop in place of this node.
+    pub(super) fn compare_with_rival(
+        &self,
+        request: &Request,
+        reply: oneshot::Sender<Reply>,
+    ) -> oneshot::Sender<Reply> {
+        let (Some(peers), Request::BeginQuorumEpoch(rival)) = (&self.messages.peers, request)
+        else {
+            return reply;
+        };
+        if !self.quorum.leadership().is_self
+            || rival.epoch > self.quorum.epoch()
+            || rival.endpoints.is_empty()
+        {
+            return reply;
+        }
+
+        let own = self.own_log(peers);
+        let rival = rival.clone();
+        let inbox = self.inbox.clone();
+        let (held_reply, answer) = oneshot::channel();
+        self.rt.spawn(Lane::Control, "metalog compare", async move {
+            let verdict = own.compare_in_any_epoch(Peer::Node(rival.leader), &rival.endpoints);
+            if let Ok(Verdict::Foreign(error)) = verdict.await {
+                inbox.report(|reports| {
+                    reports.failed.get_or_insert(error);
+                });
+            } else if let Ok(answer) = answer.await {
+                // The rival may have stopped waiting.
+                let _ = reply.send(answer);
+            }
+        });
+        held_reply
+    }
+
+    fn own_log(&self, peers: &Peers) -> OwnLog {
+        OwnLog {
+            port: peers.port.clone(),
+            directory: self.directory.clone(),
+            epoch: self.quorum.epoch(),
+            view: Some(self.log.view()),
+            snapshot: self.snapshots.newest(),
+            is_founder: false,
+        }
+    }
+}
