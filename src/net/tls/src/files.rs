@@ -61,7 +61,7 @@ impl Contents {
                 let chain = chain.map_or("", |chain| chain.expose());
                 Some([key.expose(), chain].join("\n").into_bytes())
             }
-            (None, Some(path)) => Some(named_by("ssl.keystore.location", runtime, path).await?),
+            (None, Some(path)) => Some(key_store(runtime, path).await?),
             (None, None) => None,
         };
 
@@ -80,6 +80,21 @@ impl Contents {
             truststore,
         })
     }
+}
+
+/// The key store at `path`: a file, or a directory with the two files of a Kubernetes Secret. If
+/// they are replaced between the two reads, the key does not match, and the next look mends that.
+async fn key_store(runtime: &Runtime, path: &str) -> Result<Vec<u8>, TlsError> {
+    const KEY: &str = "ssl.keystore.location";
+
+    let is_directory = matches!(runtime.storage.peek(path).await, Ok(Some(_)));
+    if !is_directory {
+        return named_by(KEY, runtime, path).await;
+    }
+
+    let key = named_by(KEY, runtime, &format!("{path}/tls.key")).await?;
+    let chain = named_by(KEY, runtime, &format!("{path}/tls.crt")).await?;
+    Ok([key, chain].join(&b'\n'))
 }
 
 /// The content of the file at `path`, which is the value of the setting `key`.

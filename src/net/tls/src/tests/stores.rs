@@ -243,6 +243,43 @@ fn a_changed_store_is_used_unless_it_is_bad() {
     });
 }
 
+#[test]
+fn a_secret_is_read_again_when_kubernetes_swaps_its_link() {
+    use std::os::unix::fs::symlink;
+
+    in_world(async |world| {
+        let publish = |name: &str| {
+            std::fs::create_dir_all(world.path(&format!("secret/{name}"))).unwrap();
+            for kind in ["key", "crt"] {
+                world.join(
+                    &format!("secret/{name}/tls.{kind}"),
+                    &[&format!("{name}.{kind}")],
+                );
+            }
+            symlink(name, world.path("secret/..new")).unwrap();
+            std::fs::rename(world.path("secret/..new"), world.path("secret/..data")).unwrap();
+        };
+        publish("server");
+        symlink("..data/tls.key", world.path("secret/tls.key")).unwrap();
+        symlink("..data/tls.crt", world.path("secret/tls.crt")).unwrap();
+
+        let acceptor = world.acceptor("keystore.location=secret").await.unwrap();
+        let serves = async |name: &str| {
+            let trust = format!("truststore.location={name}.crt");
+            world
+                .server_name(&acceptor, &trust, "localhost")
+                .await
+                .is_ok()
+        };
+        assert!(serves("server").await);
+
+        world.issue("next", "/CN=server", "ca", LOCALHOST);
+        publish("next");
+        world.runtime.sleep(Duration::from_secs(1)).await;
+        assert!(serves("next").await && !serves("server").await);
+    });
+}
+
 proptest! {
     #[test]
     fn arbitrary_bytes_are_no_key_store(bytes in prop::collection::vec(any::<u8>(), 0..60), label in "(ENCRYPTED |EC )?") {
