@@ -236,6 +236,11 @@ impl Server {
         assert!(status.success(), "SIGTERM was sent");
     }
 
+    /// Whether the process has ended.
+    pub fn has_ended(&mut self) -> bool {
+        self.child.try_wait().expect("it was started").is_some()
+    }
+
     /// Waits until the process has ended.
     pub fn wait_for_end(&mut self) {
         self.child.wait().expect("the server ends");

@@ -88,6 +88,7 @@ fn run(cli: Cli) -> Result<(), Problem> {
             #[cfg(feature = "console")]
             Command::Console(options) => services::console::run(&host, options).await,
             Command::Dev(dev) => command::dev::run(&host, dev).await,
+            Command::Probe(options) => command::probe::run(&runtime, options).await,
             Command::Format(options) => command::format::run(&runtime, options).await,
             Command::RandomUuid => {
                 command::format::random_uuid(&runtime);

@@ -17,6 +17,7 @@ use milena_wire::metadata_record::MetadataRecord;
 
 use crate::KRAFT_VERSIONS;
 use crate::data_directory::{self, DirectoryError, Mounted};
+use crate::founding::{self, IfEmpty};
 use crate::listeners;
 use crate::quorum::controller_listener;
 
@@ -273,12 +274,14 @@ pub async fn format(
 
 /// Formats the directories of `config` for the cluster `cluster_id` if none of them is formatted,
 /// as Kafka's container images do. `voters` count for a controller without
-/// `controller.quorum.voters`, and may be empty. Does nothing if the initial voters are unknown.
+/// `controller.quorum.voters`, and may be empty; then `if_empty` counts. Does nothing if the
+/// initial voters are unknown.
 pub async fn format_new(
     runtime: &Runtime,
     config: &ServerConfig,
     cluster_id: &str,
     voters: Vec<InitialController>,
+    if_empty: Option<IfEmpty>,
     users: Vec<AddScram>,
 ) -> Result<(), FormatError> {
     for path in config.log_dirs.iter().chain([&config.metadata_log_dir]) {
@@ -290,6 +293,12 @@ pub async fn format_new(
     let needs_voters = config.roles.controller && config.quorum.voters.is_empty();
     let first = if needs_voters && !voters.is_empty() {
         Format::InitialControllers(voters)
+    } else if needs_voters && let Some(if_empty) = if_empty {
+        match founding::is_founder(runtime, config, cluster_id, if_empty).await {
+            Ok(true) => Format::Standalone,
+            Ok(false) => Format::NoInitialControllers,
+            Err(error) => return Err(FormatError::Request(error.to_string())),
+        }
     } else if config.quorum.is_own {
         Format::Alone
     } else if needs_voters {

@@ -8,6 +8,7 @@ mod descriptors;
 mod dynamic_settings;
 mod error;
 mod format;
+mod founding;
 mod listeners;
 mod monitor;
 mod node;
@@ -25,6 +26,7 @@ pub use format::{
     Format, FormatError, FormatOutcome, Formatted, Formatting, InitialController, format,
     format_new,
 };
+pub use founding::IfEmpty;
 pub use monitor::{Monitor, ProcessMetrics};
 pub use node::Node;
 

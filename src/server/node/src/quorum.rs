@@ -101,7 +101,11 @@ fn log_config(config: &ServerConfig, properties: &MetaProperties) -> MetaLogConf
     }
 }
 
-fn port_config(config: &ServerConfig, cluster_id: &str, security: ClientSecurity) -> RpcPortConfig {
+pub(crate) fn port_config(
+    config: &ServerConfig,
+    cluster_id: &str,
+    security: ClientSecurity,
+) -> RpcPortConfig {
     RpcPortConfig {
         security,
         cluster_id: cluster_id.to_owned(),

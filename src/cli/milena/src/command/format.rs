@@ -1,7 +1,7 @@
 //! `milena format`: assigns the directories of a node to a cluster, and sets the initial voters,
 //! like kafka-storage. `milena serve` does the same for a new node whose environment asks for it.
 
-use clap::Args;
+use clap::{Args, ValueEnum};
 use milena_config::{FirstStart, ScramUser, ServerConfig};
 use milena_node::{Format, FormatOutcome, Formatted, Formatting, InitialController, Node};
 use milena_runtime::Runtime;
@@ -68,6 +68,17 @@ pub struct FormatNode {
     /// Skip directories that are already formatted
     #[arg(long, short = 'g')]
     ignore_formatted: bool,
+}
+
+/// The values of `milena serve --if-empty`.
+#[derive(Clone, Copy, ValueEnum)]
+pub enum IfEmpty {
+    /// Join the quorum, which need not exist yet
+    Join,
+    /// Write nothing until another controller knows a quorum, and then join it
+    Wait,
+    /// Like wait, but found the quorum if all others know none; for one controller only
+    Found,
 }
 
 /// Formats the directories.
@@ -148,10 +159,14 @@ pub async fn at_first_start(
     runtime: &Runtime,
     config: &ServerConfig,
     first_start: &FirstStart,
+    if_empty: Option<IfEmpty>,
 ) -> Result<(), Problem> {
     let users = users_of(first_start)?;
     let (origin, cluster_id) = match &first_start.cluster_id {
         Some((variable, id)) => (format!("{variable}={id}"), id.clone()),
+        None if if_empty.is_some() => {
+            return Err("--if-empty needs the cluster's id in the variable CLUSTER_ID".to_owned());
+        }
         None if config.quorum.is_own && !users.is_empty() => {
             ("a new cluster".to_owned(), random_id(runtime))
         }
@@ -169,7 +184,13 @@ pub async fn at_first_start(
         }
     }
 
-    let formatted = milena_node::format_new(runtime, config, &cluster_id, voters, users).await;
+    let if_empty = if_empty.map(|choice| match choice {
+        IfEmpty::Join => milena_node::IfEmpty::Join,
+        IfEmpty::Wait => milena_node::IfEmpty::Wait,
+        IfEmpty::Found => milena_node::IfEmpty::Found,
+    });
+    let formatted =
+        milena_node::format_new(runtime, config, &cluster_id, voters, if_empty, users).await;
     formatted.map_err(|error| format!("{origin}: {error}"))
 }
 

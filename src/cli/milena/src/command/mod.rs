@@ -14,6 +14,7 @@ pub mod group;
 mod loggers;
 pub mod moves;
 mod partitions;
+pub mod probe;
 pub mod produce;
 pub mod profile;
 pub mod quota;
@@ -80,6 +81,8 @@ pub enum Command {
     Console(crate::services::console::RunConsole),
     /// Prepare a node's directories for a cluster of several nodes
     Format(format::FormatNode),
+    /// Ask the node on this machine whether it is alive, ready, or safe to stop
+    Probe(probe::Probe),
     /// Print a random id for a cluster or a directory
     RandomUuid,
     /// Create, list, describe and change topics; add partitions, show offsets, delete records

@@ -9,7 +9,9 @@ use milena_host::Host;
 use milena_node::{DirectoryError, Node, StartError};
 use milena_runtime::select;
 
+use super::format::{IfEmpty, at_first_start};
 use crate::input::configuration::{Configuration, Configured};
+use crate::input::memory;
 use crate::services::supervisor::Companions;
 use crate::services::{monitor, usual_ports};
 use crate::{Problem, output};
@@ -43,6 +45,9 @@ pub struct Serve {
     /// Print this line once the node serves, for a program that waits for it
     #[arg(long, value_name = "TEXT")]
     ready_line: Option<String>,
+    /// What a controller of the cluster CLUSTER_ID does if its directories are empty
+    #[arg(long, value_name = "ACTION")]
+    if_empty: Option<IfEmpty>,
 }
 
 /// Runs until SIGINT or SIGTERM, or until the node fails.
@@ -64,6 +69,7 @@ pub async fn run(host: &Host, serve: Serve) -> Result<(), Problem> {
         } else if !has_file && !has_variables {
             usual_ports::add_console(settings);
         }
+        memory::fit_to_limit(memory::NODE, settings);
     })?;
     crate::logging::audit_to(config.security.audit_log.as_deref())?;
 
@@ -77,7 +83,10 @@ pub async fn run(host: &Host, serve: Serve) -> Result<(), Problem> {
     let runtime = host.runtime();
     let mut companions = Companions::of(&runtime, &config).await?;
     let monitor = monitor::start(&runtime, host.usage_reader(), &config, &companions).await?;
-    super::format::at_first_start(&runtime, &config, &first_start).await?;
+    select! {
+        formatted = at_first_start(&runtime, &config, &first_start, serve.if_empty) => formatted?,
+        _ = signals.next() => return Ok(()),
+    }
 
     let id_from = config
         .settings

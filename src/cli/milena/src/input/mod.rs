@@ -4,6 +4,7 @@ pub mod arguments;
 pub mod client_file;
 pub mod configuration;
 pub mod http_login;
+pub mod memory;
 pub mod password;
 pub mod position;
 pub mod profiles;

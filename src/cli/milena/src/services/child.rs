@@ -44,6 +44,10 @@ pub struct Parent {
 pub fn attach_to_parent() -> Result<Parent, Problem> {
     const SILENT: &str = "the parent process sent no settings";
 
+    // When memory runs out, Linux ends the largest process, which may be the broker. The highest
+    // score makes it end this one first. Other systems have no such file.
+    let _ = std::fs::write("/proc/self/oom_score_adj", "1000");
+
     let line = io::stdin()
         .lines()
         .next()

@@ -1,7 +1,7 @@
 //! The Schema Registry, Connect, the SQL server and the console: the commands that run them, and
 //! how `milena serve` keeps them running as its children.
 
-mod child;
+pub mod child;
 mod child_metrics;
 #[cfg(feature = "connect")]
 pub mod connect;

@@ -18,6 +18,7 @@ use super::child;
 use super::sql_state::StateDirectory;
 use crate::input::client_file::{brokers, or_local};
 use crate::input::http_login::service_keys;
+use crate::input::memory;
 use crate::input::sources::{self, LocalSources};
 use crate::{Problem, output};
 
@@ -150,7 +151,8 @@ fn is_of_url(key: &str) -> bool {
         .any(|prefix| key.strip_prefix(prefix).is_some_and(Url::is_key))
 }
 
-fn config(settings: Vec<Setting>) -> Result<Config, Problem> {
+fn config(mut settings: Vec<Setting>) -> Result<Config, Problem> {
+    memory::fit_to_limit(memory::SQL, &mut settings);
     let settings = resolve_providers(settings, &LocalSources).map_err(|error| error.to_string())?;
     let values: BTreeMap<String, String> = settings
         .iter()

@@ -68,6 +68,9 @@ impl Quorum {
         );
         reachable!("quorum: the voter set changes");
 
+        // A leader has joined, and must stay out if this change removes it.
+        self.auto_join = false;
+
         let record = ControlRecord::Voters(next.to_wire());
         let next = Voters {
             set: next,

@@ -6,7 +6,7 @@
 //!   leader.
 //! - A controller that is not a voter joins, if `controller.quorum.auto.join.enable` is set
 //!   (KIP-1186). After a disk was replaced this takes two steps, remove and add, because the voter
-//!   set holds one directory per node.
+//!   set holds one directory per node. A process joins only once, or it would undo its own removal.
 
 use milena_machine::Now;
 use milena_probe::reachable;
@@ -19,6 +19,10 @@ use crate::{Quorum, Request, Voter};
 impl Quorum {
     /// The voter change to request from the leader instead of the next fetch, if any.
     pub(crate) fn wanted_change(&mut self, now: Now) -> Option<Request> {
+        if self.has_joined() {
+            self.auto_join = false;
+        }
+
         let change = self.own_change(now.monotonic);
         let timeout = self.timeouts.fetch;
         let Role::Follower(follower) = &mut self.role else {
@@ -41,6 +45,14 @@ impl Quorum {
             epoch: Some(self.epoch()),
             ack_when_committed: false,
         }))
+    }
+
+    /// Whether this follower is a voter for certain. A log that is behind may lack its removal, and
+    /// a record that is not committed may be truncated.
+    fn has_joined(&self) -> bool {
+        let committed = self.leader_high_watermark;
+        let has_caught_up = committed.is_some_and(|end| end.offset() <= self.log.end);
+        self.is_voter() && has_caught_up && self.voters.is_committed(committed)
     }
 
     /// The change that this follower's own entry needs, if the next check is due.
@@ -95,15 +107,22 @@ mod tests {
     use std::time::Duration;
 
     use milena_machine::React;
-    use milena_types::{LeaderEpoch, NodeId, Timestamp, Uuid};
+    use milena_types::{HighWatermark, LeaderEpoch, NodeId, Offset, Timestamp, Uuid};
 
     use super::*;
     use crate::voters::tests::voter;
     use crate::{Action, ElectionState, Event, Setup, VoterSet, Voters, VotersOrigin};
 
-    /// The change that a follower of voter 1 requests after the fetch timeout. The voters are 1 to
-    /// 3.
     fn asked(change: impl Fn(&mut Setup)) -> Option<Change> {
+        asked_after(change, |_, _| {})
+    }
+
+    /// The change that a follower of voter 1 requests after `meanwhile` and the fetch timeout. The
+    /// voters are 1 to 3.
+    fn asked_after(
+        change: impl Fn(&mut Setup),
+        meanwhile: impl Fn(&mut Quorum, Now),
+    ) -> Option<Change> {
         let set = VoterSet::new((1..=3).map(voter).collect()).unwrap();
         let voters = Voters {
             set,
@@ -130,6 +149,7 @@ mod tests {
             wall: Timestamp(0),
         };
         quorum.on_event(Event::Started, at(0), &mut actions);
+        meanwhile(&mut quorum, at(1));
 
         let Role::Follower(follower) = &mut quorum.role else {
             panic!("not a follower")
@@ -171,6 +191,18 @@ mod tests {
         assert!(matches!(joins, Some(Change::Add(own)) if own.key == voter(4).key));
         let replaced = asked(|setup| setup.local.directory = Uuid::ONE);
         assert_eq!(replaced, Some(Change::Remove(voter(2).key)));
+    }
+
+    #[test]
+    fn a_removed_voter_joins_again_only_if_it_was_behind_since_its_start() {
+        for (committed, joins) in [(0, false), (5, true)] {
+            let remove = |quorum: &mut Quorum, now| {
+                quorum.leader_high_watermark = Some(HighWatermark(Offset(committed)));
+                assert_eq!(quorum.wanted_change(now), None);
+                quorum.voters.set = quorum.voters.set.without(NodeId(2)).unwrap();
+            };
+            assert_eq!(asked_after(|_| {}, remove).is_some(), joins);
+        }
     }
 
     #[test]

@@ -78,6 +78,11 @@ enum Action {
         #[command(flatten)]
         bootstrap: Bootstrap,
     },
+    /// Move the voters of controller.quorum.voters into the metadata log, so that they can change
+    UpgradeQuorum {
+        #[command(flatten)]
+        bootstrap: Bootstrap,
+    },
     /// Restart one node after the other, without taking a partition out of service
     Roll(roll::Roll),
     /// Even out replicas, leaders and bytes across brokers and racks
@@ -160,6 +165,9 @@ pub async fn run(host: &Host, cluster: Cluster) -> Result<(), Problem> {
             bootstrap,
         } => add(runtime, &bootstrap, &controller).await,
         Action::Remove { id, bootstrap } => remove(runtime, &bootstrap, id).await,
+        Action::UpgradeQuorum { bootstrap } => {
+            quorum::upgrade(&bootstrap.client(runtime).await?).await
+        }
         Action::Roll(options) => Box::pin(roll::run(host, options)).await,
         Action::Balance(options) => Box::pin(balance::run(host, options)).await,
         Action::Drain {
