@@ -99,7 +99,9 @@ class Pod:
             wait_for(f"http://{self.container.address}:{ports[request['port']]}{request['path']}")
 
     def run_hook(self) -> None:
-        self.container.execute(*self.spec["lifecycle"]["preStop"]["exec"]["command"])
+        variables = [f"{name}={value}" for name, value in self.variables.items()]
+        command = self.spec["lifecycle"]["preStop"]["exec"]["command"]
+        self.container.execute("env", *variables, *command)
 
 
 def check_chart(engine: Engine, chart: Path, *values: str) -> None:

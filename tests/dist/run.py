@@ -4,7 +4,7 @@
     tests/dist/run.py [DIRECTORY]      without a directory of packages, builds them
 
 It runs in a network of its own, so it needs root. It also needs iproute2, util-linux, kcat, skopeo,
-umoci, helm, docker-compose and PyYAML, but no container engine.
+umoci, helm, openssl, docker-compose and PyYAML, but no container engine.
 """
 
 import os
@@ -18,6 +18,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
+import chart
 import deployments
 import modules
 import stock_client
@@ -169,6 +170,7 @@ def check_all(packages: Path, scratch: Path) -> None:
     larger = ["--set=nodes=4", "--set=companions={registry,connect,sql}"]
     deployments.check_chart(engine, one("*-chart.tgz"), *larger)
     print("ok: the chart with a further broker and all companions")
+    chart.check_all(engine.rootfs / "usr/bin/milena", one("*-chart.tgz"), [])
 
 
 def main() -> None:

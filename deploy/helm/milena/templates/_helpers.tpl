@@ -32,16 +32,11 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{ .Values.clusterId | default (printf "%sA" (trunc 21 $hash)) }}
 {{- end -}}
 
-{{/* The port of the companion that is passed. */}}
+{{/* The port of the HTTP service that is passed. */}}
 {{- define "milena.port" -}}
-{{ get (dict "registry" 8081 "connect" 8083 "sql" 8088) . }}
+{{ get (dict "metrics" 9404 "console" 8080 "registry" 8081 "connect" 8083 "sql" 8088) . }}
 {{- end -}}
 
-{{/* A value of `settings` in a properties file. Helm would write 86400000 as 8.64e+07. */}}
-{{- define "milena.property" -}}
-{{- if kindIs "string" . -}}
-{{ . | replace "\\" "\\\\" | replace "\n" "\\n" }}
-{{- else -}}
-{{ toJson . }}
-{{- end -}}
+{{- define "milena.firstNodePort" -}}
+{{ .Values.external.firstNodePort | default 30094 | int }}
 {{- end -}}

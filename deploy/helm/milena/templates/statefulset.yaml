@@ -1,4 +1,5 @@
 {{- $name := include "milena.name" . -}}
+{{- $files := (include (print .Template.BasePath "/configmap.yaml") . | fromYaml).data -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -16,31 +17,21 @@ spec:
       labels: {{- include "milena.labels" . | nindent 8 }}
       annotations:
         # A change of the settings restarts the nodes, one at a time.
-        checksum/settings: {{ include (print .Template.BasePath "/configmap.yaml") . | sha256sum }}
+        checksum/settings: {{ omit $files "release" "client.properties" | toJson | sha256sum }}
         {{- with .Values.podAnnotations }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
     spec:
-      automountServiceAccountToken: false
-      # A Service named kafka would set variables that look like settings.
-      enableServiceLinks: false
+      {{- include "milena.pod" . | nindent 6 }}
       terminationGracePeriodSeconds: {{ add .Values.catchUpSeconds 120 }}
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 1000
-        runAsGroup: 1000
-        fsGroup: 1000
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile:
-          type: RuntimeDefault
-      {{- with .Values.image.pullSecrets }}
-      imagePullSecrets: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.nodeSelector }}
-      nodeSelector: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.tolerations }}
-      tolerations: {{- toYaml . | nindent 8 }}
+      {{- with .Values.rackLabel }}
+      topologySpreadConstraints:
+        - topologyKey: {{ . }}
+          maxSkew: 1
+          # A volume ties its pod to a zone, where a strict rule could keep the pod from starting.
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {{- include "milena.labels" $ | nindent 14 }}
       {{- end }}
       {{- if .Values.affinity }}
       affinity: {{- toYaml .Values.affinity | nindent 8 }}
@@ -56,8 +47,7 @@ spec:
       {{- end }}
       containers:
         - name: milena
-          image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          {{- include "milena.container" . | nindent 10 }}
           command: [bash, /etc/milena/start]
           env:
             - name: POD_NAME
@@ -66,6 +56,20 @@ spec:
                   fieldPath: metadata.name
             - name: CLUSTER_ID
               value: {{ include "milena.clusterId" . | quote }}
+            - name: MILENA_COMMAND_CONFIG
+              value: /etc/milena/client.properties
+            {{- if (.Values.external).type }}
+            - name: HOST_IP
+              valueFrom:
+                fieldRef:
+                  fieldPath: status.hostIP
+            {{- end }}
+            {{- with .Values.rackLabel }}
+            - name: KAFKA_BROKER_RACK
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.labels['{{ . }}']
+            {{- end }}
             {{- with .Values.env }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
@@ -73,15 +77,18 @@ spec:
             - { name: kafka, containerPort: 9092 }
             - { name: controller, containerPort: 9093 }
             - { name: metrics, containerPort: 9404 }
+            {{- if (.Values.external).type }}
+            - { name: external, containerPort: 9094 }
+            {{- end }}
             {{- range .Values.companions }}
             - { name: {{ . }}, containerPort: {{ include "milena.port" . }} }
             {{- end }}
           livenessProbe:
-            httpGet: { path: /livez, port: metrics }
+            {{- include "milena.probe" (list . "livez") | nindent 12 }}
             timeoutSeconds: 5
             failureThreshold: 6
           readinessProbe:
-            httpGet: { path: /readyz, port: metrics }
+            {{- include "milena.probe" (list . "readyz") | nindent 12 }}
             periodSeconds: 2
             timeoutSeconds: 2
           lifecycle:
@@ -89,24 +96,14 @@ spec:
               exec:
                 command: [bash, /etc/milena/wait-for-others]
           resources: {{- toYaml .Values.resources | nindent 12 }}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities:
-              drop: [ALL]
           volumeMounts:
             - { name: data, mountPath: /var/lib/kafka }
-            - { name: settings, mountPath: /etc/milena, readOnly: true }
-            - { name: tmp, mountPath: /tmp }
-            {{- with .Values.volumeMounts }}
-            {{- toYaml . | nindent 12 }}
+            {{- include "milena.mounts" . | nindent 12 }}
+            {{- range .Values.volumeMounts }}
+            {{- if eq .name "data" }}
+            - {{ toJson . }}
             {{- end }}
-      volumes:
-        - { name: settings, configMap: { name: {{ $name }} } }
-        - { name: tmp, emptyDir: {} }
-        {{- with .Values.volumes }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
+            {{- end }}
   volumeClaimTemplates:
     - metadata:
         name: data
