@@ -243,8 +243,8 @@ async fn inspect(
     let start = stored_start.max(segments_start);
 
     let ValidSnapshots {
-        snapshots,
-        obsolete,
+        mut snapshots,
+        mut obsolete,
         voters: snapshot_voters,
     } = valid_snapshots(disk, start).await?;
     let newest = snapshots.last().map(|snapshot| snapshot.id);
@@ -272,6 +272,12 @@ async fn inspect(
         };
         epochs = EpochStarts::default();
         log_start = id.end;
+
+        // A leader takes the epoch before its log start from its oldest snapshot. With an older
+        // one, it would send the newest again and again to a follower that has it.
+        for older in snapshots.drain(..snapshots.len() - 1) {
+            obsolete.push(names::checkpoint(older.id.end, older.id.epoch));
+        }
     }
 
     let mut earlier_voters = voters.clone();

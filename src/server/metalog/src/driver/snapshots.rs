@@ -467,7 +467,9 @@ impl Driver {
         );
 
         let replaced = std::mem::replace(&mut self.snapshots.stored, vec![snapshot]);
-        let replaced: Vec<SnapshotId> = replaced.iter().map(|snapshot| snapshot.id).collect();
+        let mut replaced: Vec<SnapshotId> = replaced.iter().map(|snapshot| snapshot.id).collect();
+        // An earlier snapshot with the same id had the same file.
+        replaced.retain(|earlier| *earlier != id);
         self.uncommitted.truncated(Offset::ZERO);
         self.snapshots.truncated(Offset::ZERO);
         if let Some(voters) = &voters {
