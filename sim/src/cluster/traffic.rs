@@ -115,6 +115,11 @@ impl Reader {
             }
             ApiKey::Fetch => {
                 let request: FetchRequest = milena_wire::decode(bytes, header.api_version).ok()?;
+                if request.replica_id < 0 && request.replica_state.replica_id < 0 {
+                    // A read that compares two logs names no replica, and promises nothing.
+                    return None;
+                }
+
                 let partition = request.topics.first()?.partitions.first()?;
                 let epoch = LeaderEpoch(partition.current_leader_epoch);
                 let offset = Offset(partition.fetch_offset);
