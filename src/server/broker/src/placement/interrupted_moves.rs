@@ -3,24 +3,29 @@
 //! copies tell: directories whose names end with `-future`.
 //!
 //! A partial copy is not continued, because the original may have been compacted or truncated
-//! since. The clean-up that follows removes it (`stray_logs.rs`).
+//! since. The clean-up that follows removes it (`stray_logs.rs`). A copy without an original is
+//! never removed: it may have the last of the records.
 
 use milena_log::{LogFiles, copied, names};
 use milena_metadata::Image;
 use milena_probe::sometimes;
+use milena_runtime::{Entry, EntryKind, io};
 use milena_types::{NodeId, TopicIdPartition};
 
 use crate::log_directories::LogDirectories;
 use crate::placement::deferred_logs::{Listing, replica_named};
 use crate::placement::replica_moves::ReplicaMoves;
 
-/// A copy of a log that Apache Kafka was filling.
+/// A copy of a log that a move was filling.
 struct FutureLog {
     id: TopicIdPartition,
     /// The name of its directory.
     name: String,
     /// The name of the log that it was to replace.
     original: String,
+    /// Whether Apache Kafka made it for this topic. A copy of Milena's does not show that its move
+    /// is still wanted: the move may have been cancelled just before the stop.
+    is_from_kafka: bool,
 }
 
 /// Adds the interrupted moves of `node` to `moves`, and stores them before any copy is removed.
@@ -37,17 +42,21 @@ pub(crate) async fn resume(
         let destination = listings[number].directory.id();
         for future in future_logs(&listings[number], image, node).await {
             if listings.iter().any(|listing| listing.has(&future.original)) {
-                moves.add(future.id, destination).await;
+                if future.is_from_kafka {
+                    moves.add(future.id, destination).await;
+                }
                 continue;
             }
 
-            // Kafka tells the controller of the new directory once the copy has caught up, and then
-            // renames the copy. It appends to the original in between, so an original that may
-            // return with an offline directory is the better log.
+            // Kafka tells the controller of the new directory once the copy has caught up.
             let registered = image.partition(future.id.topic_id, future.id.partition);
             let assigned = registered.and_then(|registered| registered.directory_of(node));
-            if assigned == Some(destination) && !directories.is_any_offline() {
-                promote(&mut listings[number], future).await;
+            let has_caught_up = future.is_from_kafka && assigned == Some(destination);
+
+            let listing = &mut listings[number];
+            if let Err(error) = keep(directories, listing, &future, has_caught_up).await {
+                let reason = format!("renaming `{}` failed: {error}", future.name);
+                listing.directory.fail(&reason);
             }
         }
     }
@@ -64,11 +73,11 @@ pub(crate) async fn resume(
     }
 }
 
-/// Apache Kafka's copies in `listing` that belong to replicas on `node`.
+/// The copies in `listing` that belong to replicas on `node`.
 async fn future_logs(listing: &Listing, image: &Image, node: NodeId) -> Vec<FutureLog> {
     let mut found = Vec::new();
     for entry in &listing.entries {
-        if !names::is_future_dir(&entry.name) {
+        if entry.kind != EntryKind::Directory || !names::is_future_dir(&entry.name) {
             continue;
         }
 
@@ -80,47 +89,71 @@ async fn future_logs(listing: &Listing, image: &Image, node: NodeId) -> Vec<Futu
             continue;
         };
 
-        // A copy with the marker is Milena's. If the file does not list it, its move was cancelled.
-        match LogFiles::read(listing.directory.disk(), &entry.name).await {
-            Ok(files)
-                if files.topic_id == Some(id.topic_id) && !copied::is_marked(&files.entries) =>
-            {
-                found.push(FutureLog {
-                    id,
-                    name: entry.name.clone(),
-                    original: original.to_owned(),
-                });
+        let is_from_kafka = match LogFiles::read(listing.directory.disk(), &entry.name).await {
+            Ok(files) => files.topic_id == Some(id.topic_id) && !copied::is_marked(&files.entries),
+            Err(error) => {
+                tracing::warn!(%error, "the copy of a moving replica cannot be read");
+                false
             }
-            Ok(_) => {}
-            Err(error) => tracing::warn!(%error, "the copy of a moving replica cannot be read"),
-        }
+        };
+        found.push(FutureLog {
+            id,
+            name: entry.name.clone(),
+            original: original.to_owned(),
+            is_from_kafka,
+        });
     }
     found
 }
 
-/// Makes `future` the log of its partition. Kafka's checkpoints already have it under that name.
-async fn promote(listing: &mut Listing, future: FutureLog) {
+/// Keeps `future`, whose original no working directory has, from the clean-up of `listing`.
+async fn keep(
+    directories: &LogDirectories,
+    listing: &mut Listing,
+    future: &FutureLog,
+    has_caught_up: bool,
+) -> io::Result<()> {
     let FutureLog { name, original, .. } = future;
-    let directory = &listing.directory;
-    let disk = directory.disk();
+    let disk = listing.directory.disk();
+    let directory = disk.path();
+    listing.entries.retain(|entry| entry.name != *name);
 
-    let renamed = match disk.rename(&name, &original).await {
-        Ok(()) => disk.sync_dir("").await,
-        error => error,
-    };
-    if let Err(error) = renamed {
-        directory.fail(&format!("renaming `{name}` failed: {error}"));
-        listing.entries.retain(|entry| entry.name != name);
-        return;
+    // Kafka appends to the original until it renames the copy. So an original that may return is
+    // the better log, even if the copy had caught up.
+    if directories.is_any_offline() {
+        tracing::warn!(
+            directory,
+            "`{original}` may be in an offline log directory, so its copy `{name}` is left alone"
+        );
+        return Ok(());
     }
 
-    tracing::warn!(
-        directory = disk.path(),
-        "no log directory has `{original}`, so its copy `{name}`, which had caught up, replaces it"
-    );
-    let entry = listing.entries.iter_mut().find(|entry| entry.name == name);
-    entry.expect("the copy was listed").name = original;
-    listing
-        .entries
-        .sort_by(|left, right| left.name.cmp(&right.name));
+    if has_caught_up {
+        // Kafka's checkpoints already have the copy under this name.
+        disk.rename(name, original).await?;
+        tracing::warn!(
+            directory,
+            "no log directory has `{original}`, so its copy `{name}` replaces it"
+        );
+
+        let position = listing
+            .entries
+            .partition_point(|entry| entry.name < *original);
+        let entry = Entry {
+            name: original.clone(),
+            kind: EntryKind::Directory,
+        };
+        listing.entries.insert(position, entry);
+    } else {
+        let stem = name.trim_end_matches(names::FUTURE_DIR_SUFFIX);
+        let aside = format!("{stem}{}", names::STRAY_DIR_SUFFIX);
+        disk.rename(name, &aside).await?;
+        tracing::warn!(
+            directory,
+            "no log directory has `{original}`: its partial copy is kept as `{aside}` and not \
+             served; delete it if you do not need it"
+        );
+    }
+
+    disk.sync_dir("").await
 }
