@@ -7,7 +7,9 @@ use bytes::Bytes;
 use milena_batch::{Batch, BatchHeader};
 use milena_log::checkpoint::decode_offsets;
 use milena_log::clean::SWAP;
-use milena_log::names::{DELETED_DIR_SUFFIX, LOG_STARTS, RECOVERY_POINTS, SegmentFile, base_of};
+use milena_log::names::{
+    DELETED_DIR_SUFFIX, LOG_STARTS, RECOVERY_POINTS, SegmentFile, base_of, restart_epochs_file,
+};
 use milena_types::Offset;
 use milena_world::DiskControl;
 
@@ -76,6 +78,14 @@ fn segments(disk: &DiskControl, dir: &str) -> Vec<(Offset, String)> {
     }
 
     let segments: Vec<(Offset, String)> = segments.into_iter().collect();
+
+    // A restart after records in the store has replaced all segments before its own.
+    if let Some(last) = segments.last()
+        && names.contains(&restart_epochs_file(last.0))
+    {
+        return vec![last.clone()];
+    }
+
     let start = durable_offsets(disk, LOG_STARTS)
         .get(dir)
         .copied()

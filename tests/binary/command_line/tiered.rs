@@ -24,6 +24,10 @@ impl Store {
 
     /// A new cluster of one node with this store.
     fn cluster(&self) -> Session {
+        self.cluster_with(&[])
+    }
+
+    fn cluster_with(&self, more: &[&str]) -> Session {
         let url = format!("--set=milena.remote.storage.url={}", self.url());
         let settings = [
             &url,
@@ -32,7 +36,7 @@ impl Store {
             "--set=log.initial.task.delay.ms=0",
             "--set=rlmm.config.remote.log.metadata.topic.num.partitions=2",
         ];
-        Session::with("tiered", &settings)
+        Session::with("tiered", &[&settings[..], more].concat())
     }
 
     /// The files of all objects with this suffix, oldest segment first.
@@ -150,6 +154,47 @@ fn a_restore_reports_a_gap_and_refuses_another_store() {
     let restored = tiers(&new, "orders");
     assert_eq!(restored["start"], 20);
     assert_eq!(restored["end"], 30);
+}
+
+#[test]
+fn a_restore_names_missing_and_short_objects_and_what_does_not_come_back() {
+    let store = Store(Scratch::new("store"));
+    let command = format!("topic restore --from {}", store.url());
+    let arguments = Vec::from_iter(command.split(' '));
+    fill(&store.cluster());
+
+    let new = store.cluster();
+    let newest = store.files("log").pop().unwrap();
+    fs::write(&newest, "short").unwrap();
+    assert!(new.fail(&arguments).contains("it has 5 bytes instead of"));
+    fs::remove_file(&newest).unwrap();
+    assert!(new.fail(&arguments).contains("it is missing"));
+
+    fs::remove_file(newest.with_extension("rsm-manifest")).unwrap();
+    let (_, said) = run(&new, &command);
+    let end = &tiers(&new, "orders")["end"];
+    assert!(said.contains(&format!("ends at offset {end};")), "{said}");
+    assert!(said.contains("the store has no schemas"), "{said}");
+}
+
+#[test]
+fn a_restore_needs_no_right_to_read_the_settings_of_brokers() {
+    let store = Store(Scratch::new("store"));
+    let from = store.url();
+    let records = fill(&store.cluster());
+
+    let new = store.cluster_with(&[
+        "--set=authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+        "--set=allow.everyone.if.no.acl.found=true",
+    ]);
+    run(&new, "acl allow ANONYMOUS --cluster --operation alter");
+
+    let (_, said) = run(&new, &format!("topic restore --from {from}"));
+    assert!(said.contains("cannot check"), "{said}");
+    assert_eq!(
+        run(&new, "consume orders --from beginning --exit").0,
+        records
+    );
 }
 
 #[test]

@@ -3,6 +3,7 @@
 
 mod platform;
 mod queue;
+mod tiered;
 
 use std::fs;
 use std::path::{Path, PathBuf};

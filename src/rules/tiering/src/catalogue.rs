@@ -4,11 +4,12 @@
 //! election some have records that the log does not have. So every question about offsets comes
 //! with the [`History`] of the replica that asks.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use milena_types::{LeaderEpoch, Offset, Uuid};
+use milena_types::{LeaderEpoch, NodeId, Offset, Timestamp, Uuid};
 
+use crate::deleted::Deleted;
 use crate::history::History;
 use crate::record::{Change, Record};
 use crate::segment::{RemoteSegment, SegmentState};
@@ -21,8 +22,10 @@ pub struct Catalogue {
     finished: BTreeMap<(Offset, Uuid), Arc<RemoteSegment>>,
     /// The most offsets that a finished segment has spanned. It limits a search.
     longest: i64,
-    /// The largest end offset of a finished segment that was deleted later.
-    deleted_to: Offset,
+    /// The records of finished segments that were deleted later.
+    deleted: Deleted,
+    /// The finished segments that a leader has given up too late.
+    given_up_late: BTreeSet<Uuid>,
 }
 
 /// The part of a finished segment that belongs to a log.
@@ -41,6 +44,7 @@ impl Catalogue {
     pub fn apply(&mut self, record: Record) {
         match record {
             Record::Segment(segment) => {
+                self.given_up_late.remove(&segment.id.id);
                 if !self.segments.contains_key(&segment.id.id) {
                     self.insert(segment);
                 }
@@ -57,14 +61,19 @@ impl Catalogue {
         // A leader gave up on an upload, but it finished first. Replicas may have deleted their
         // local copies since.
         let was_finished = known.state == SegmentState::CopyFinished;
-        if change.state <= known.state || (was_finished && change.only_if_unfinished) {
+        if was_finished && change.only_if_unfinished {
+            self.given_up_late.insert(known.id.id);
+            return;
+        }
+        if change.state <= known.state {
             return;
         }
 
+        self.given_up_late.remove(&known.id.id);
         self.segments.remove(&known.id.id);
         if was_finished {
             self.finished.remove(&(known.end, known.id.id));
-            self.deleted_to = self.deleted_to.max(known.end);
+            self.deleted.add(&known);
         }
 
         self.insert(RemoteSegment {
@@ -143,8 +152,41 @@ impl Catalogue {
         last.map_or(from, |part| part.end)
     }
 
-    pub(crate) fn deleted_to(&self) -> Offset {
-        self.deleted_to
+    /// Records that change nothing here, but make Kafka read the topic as Milena does.
+    ///
+    /// Kafka does not know [`Change::only_if_unfinished`], and would delete the objects of a segment
+    /// that was given up too late. So that deletion is ended, and the segment is recorded again.
+    /// This corrects one segment at a time, so that its records fit into one batch.
+    pub fn corrections_for_kafka(&self, broker: NodeId, now: Timestamp) -> Vec<Record> {
+        let Some(segment) = self.given_up_late.first().and_then(|id| self.get(*id)) else {
+            return Vec::new();
+        };
+
+        let finished = Change {
+            id: segment.id.clone(),
+            state: SegmentState::CopyFinished,
+            broker,
+            event_time: now,
+            only_if_unfinished: false,
+        };
+        let forgotten = Change {
+            state: SegmentState::DeleteFinished,
+            only_if_unfinished: true,
+            ..finished.clone()
+        };
+        let started = RemoteSegment {
+            state: SegmentState::CopyStarted,
+            ..RemoteSegment::clone(segment)
+        };
+        vec![
+            Record::Change(forgotten),
+            Record::Segment(started),
+            Record::Change(finished),
+        ]
+    }
+
+    pub(crate) fn deleted(&self) -> &Deleted {
+        &self.deleted
     }
 
     /// The finished segments that contain `offset`, by end offset.

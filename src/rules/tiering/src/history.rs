@@ -33,10 +33,15 @@ impl History {
         segment.start
     }
 
-    /// Whether the log knows the epoch of `offset`, or will write that offset itself.
-    pub(crate) fn knows(&self, offset: Offset) -> bool {
-        let first = self.epochs.first();
-        first.is_some_and(|(_, start)| *start <= offset)
+    /// The leader epoch of the record at `offset`, or the one in which the log will write it.
+    pub(crate) fn epoch_at(&self, offset: Offset) -> Option<LeaderEpoch> {
+        self.entry_at(offset).map(|(epoch, _)| epoch)
+    }
+
+    /// Like `epoch_at`, with the first offset of that epoch.
+    pub(crate) fn entry_at(&self, offset: Offset) -> Option<(LeaderEpoch, Offset)> {
+        let begun = self.epochs.partition_point(|(_, start)| *start <= offset);
+        self.epochs[..begun].last().copied()
     }
 
     fn end_of(&self, epoch: LeaderEpoch) -> Option<Offset> {

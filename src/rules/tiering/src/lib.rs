@@ -6,7 +6,9 @@
 
 mod catalogue;
 mod copy;
+mod deleted;
 mod history;
+mod lost_epochs;
 mod record;
 mod removal;
 mod removal_retries;
@@ -22,6 +24,6 @@ pub use record::{BadRecord, Change, METADATA_TOPIC, Record, metadata_partition};
 pub use removal::{Reason, Removal};
 pub use removal_retries::RemovalRetries;
 pub use replica::{LocalSegment, Replica};
-pub use restore::{RESTORED_EPOCH, newest_run};
+pub use restore::{RESTORED_EPOCH, newest_segment, restored_run};
 pub use retention::Retention;
 pub use segment::{RemoteSegment, SegmentId, SegmentState, Source};

@@ -101,11 +101,24 @@ impl Replica<'_> {
             return self.is_covered(segment).then_some(Reason::Covered);
         }
 
-        // A leader that has lost its disk must not empty the store as well: the records can still
-        // be restored from there. They stay until the log has others at their offsets.
-        let is_replaced = segment.end <= self.high_watermark;
-        let can_go = is_replaced || retention.has_expired(newest_of(segment), now);
-        (can_go && self.history.knows(first_served)).then_some(Reason::Unreferenced)
+        let can_go = self.is_replaced(segment) || retention.has_expired(newest_of(segment), now);
+        let is_known = self.history.epoch_at(first_served).is_some();
+        (can_go && is_known).then_some(Reason::Unreferenced)
+    }
+
+    /// Whether an unclean election has put other records at all offsets of `segment`.
+    fn is_replaced(&self, segment: &RemoteSegment) -> bool {
+        // A log that began after the segment's last epoch may just have lost its disk. It must not
+        // empty the store as well, which has the only copy of the old records.
+        let first_epoch = self.history.epochs.first().map(|(epoch, _)| *epoch);
+        if segment.epoch_at(segment.last_offset()) < first_epoch {
+            return false;
+        }
+
+        // The leader epochs alone prove nothing, since they come from a file that may be old.
+        let first_served = segment.start.max(self.history.start);
+        let copied_to = self.catalogue.copied_to(&self.history, first_served);
+        copied_to >= segment.end.min(self.local_start) && segment.end <= self.high_watermark
     }
 
     /// Whether another segment has all records of `segment`. Of two with the same offsets, every

@@ -93,14 +93,28 @@ impl Replica<'_> {
     /// The offset after the records that an earlier leader has deleted from the store. That leader
     /// may have failed before this replica learned its new log start offset.
     ///
-    /// Offsets that are missing although nothing was deleted move nothing: their metadata is lost,
-    /// and an operator must look at it.
+    /// A log whose start was not recorded begins at offset 0. It moves on to the first record that
+    /// its leader epochs or the catalogue know.
+    ///
+    /// Other missing offsets move nothing, and no segment falls below the start because of them:
+    /// their metadata is lost, and an operator must look at it.
     fn first_readable(&self) -> Offset {
-        let explained_to = self.catalogue.deleted_to().min(self.local_start);
+        let deleted = self.catalogue.deleted();
+        let first_epoch = self.history.epochs.first();
+        let first_known = first_epoch.map_or(self.local_start, |(_, start)| *start);
+        let explained_to = deleted.end().max(first_known).min(self.local_start);
+
         let mut start = self.history.start;
         while start < explained_to {
             let missing = self.catalogue.copied_to(&self.history, start);
             if missing >= explained_to {
+                break;
+            }
+
+            let mut segments = self.catalogue.finished();
+            let passes_segment =
+                segments.any(|segment| segment.start <= missing && segment.end > start);
+            if passes_segment && !deleted.contains(&self.history, missing) {
                 break;
             }
 

@@ -145,6 +145,67 @@ fn segments_of_another_history_stay_until_the_log_has_replaced_their_records() {
     }
 }
 
+#[test]
+fn missing_or_old_leader_epochs_delete_nothing_and_are_recovered() {
+    let mut catalogue = catalogue([
+        segment(1, 0..10),
+        in_epochs(segment(2, 10..20), &[(1, 10), (2, 15)]),
+        in_epochs(segment(3, 20..30), &[(2, 20), (3, 25)]),
+        in_epochs(segment(4, 26..30), &[(3, 26)]),
+    ]);
+    catalogue.apply(Record::Change(change(4, SegmentState::DeleteFinished)));
+    let whole = epochs(&[(0, 0), (1, 10), (2, 15), (3, 25)]);
+
+    let mut leader = replica(&catalogue, &[30, 40]);
+    for known in [
+        &[(3, 30)][..],
+        &[(4, 30)],
+        &[(0, 0), (3, 30)],
+        &[(0, 0), (1, 10), (4, 30)],
+    ] {
+        leader.history.epochs = epochs(known);
+        assert_eq!(start(&leader, -1, -1), 0, "{known:?}");
+        assert_eq!(removed(&leader), [], "{known:?}");
+
+        let recovered = catalogue.recovered_epochs(&leader.history, leader.local_start);
+        assert_eq!(recovered.as_ref(), Some(&whole), "{known:?}");
+    }
+
+    leader.history.epochs = whole;
+    assert_eq!(
+        catalogue.recovered_epochs(&leader.history, Offset(30)),
+        None
+    );
+}
+
+#[test]
+fn a_log_without_a_recorded_start_moves_on_to_its_first_known_record() {
+    let catalogue = catalogue([segment(1, 10..20)]);
+    let mut leader = replica(&catalogue, &[20, 30]);
+    for first_known in [10, 20] {
+        leader.history.epochs = epochs(&[(0, first_known)]);
+        assert_eq!(start(&leader, -1, -1), 10);
+    }
+}
+
+#[test]
+fn a_deleted_duplicate_does_not_explain_an_older_gap() {
+    let mut catalogue = catalogue([segment(1, 0..10), segment(3, 20..30), segment(4, 22..28)]);
+    catalogue.apply(Record::Change(change(4, SegmentState::DeleteFinished)));
+    assert_eq!(start(&replica(&catalogue, &[30, 40]), -1, -1), 0);
+}
+
+#[test]
+fn a_leader_that_has_lost_its_disk_leaves_the_old_segments_to_retention() {
+    let catalogue = catalogue([segment(1, 0..10)]);
+    let mut leader = replica(&catalogue, &[0, 40]);
+    leader.history.epochs = epochs(&[(1, 0)]);
+    assert_eq!(removed(&leader), []);
+
+    let retention = Retention { ms: 5, bytes: -1 };
+    assert_eq!(leader.removals(METADATA_OFFSET, retention, NOW).len(), 1);
+}
+
 proptest! {
     /// Leaders that roll at different offsets have copied a log of 100 records.
     #[test]

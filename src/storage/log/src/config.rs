@@ -31,6 +31,9 @@ pub struct LogConfig {
     /// Whether the topic is compacted, or was before, so that records may have been removed.
     /// Missing offsets between complete batches are not damage then.
     pub compacted: bool,
+    /// Whether records before the first segment may lie in an object store:
+    /// `remote.storage.enable`. Then the log may start below that segment.
+    pub is_tiered: bool,
 }
 
 impl LogConfig {
@@ -50,6 +53,7 @@ impl LogConfig {
         },
         producer_id_expiration_ms: 86_400_000,
         compacted: false,
+        is_tiered: false,
     };
 }
 

@@ -86,7 +86,6 @@ pub mod names;
 mod open;
 pub mod producers;
 mod read;
-mod remote_part;
 pub mod retention;
 pub mod scrub;
 mod segment;

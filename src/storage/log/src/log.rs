@@ -38,8 +38,8 @@ pub struct Log {
     pub(crate) start: Offset,
     /// The log start offset, if the records from there up to `start` are in an object store.
     pub(crate) remote_start: Option<Offset>,
-    /// Whether the directory may have a file about such records.
-    pub(crate) has_remote_files: bool,
+    /// Whether it is known to have the marker that keeps releases of storage format 5 out.
+    pub(crate) has_format_marker: bool,
     /// The segments before the active one, oldest first.
     pub(crate) rolled: Arc<Vec<Arc<Segment>>>,
     pub(crate) active: Segment,

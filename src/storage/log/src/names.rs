@@ -4,10 +4,9 @@ use milena_types::{Offset, PartitionIndex, TopicName, Uuid};
 
 /// The file with the start offsets of the leader epochs.
 pub const LEADER_EPOCH_CHECKPOINT: &str = "leader-epoch-checkpoint";
-/// The file with the log start offset and the older leader epochs of a log whose first records lie
-/// only in an object store.
+/// The file in which storage format 5 kept the start of a tiered log. Now it is only a marker.
 pub const REMOTE_PART: &str = "remote-part-checkpoint";
-/// The next content of [`REMOTE_PART`], while the log restarts after records in the store.
+/// The next content of [`REMOTE_PART`], while such a log restarted after records in the store.
 pub const REMOTE_PART_NEXT: &str = "remote-part-checkpoint.next";
 /// The file with the topic id.
 pub const PARTITION_METADATA: &str = "partition.metadata";
@@ -96,6 +95,11 @@ impl SegmentFile {
 pub fn segment_file(base: Offset, file: SegmentFile) -> String {
     assert!(base >= Offset::ZERO, "a base offset is not negative");
     format!("{:020}{}", base.get(), file.suffix())
+}
+
+/// The file with the next leader epochs, while a log restarts at `at` after records in a store.
+pub fn restart_epochs_file(at: Offset) -> String {
+    format!("{:020}.epochs", at.get())
 }
 
 /// The base offset in `name` if it is the name of a segment's `file`; otherwise `None`.

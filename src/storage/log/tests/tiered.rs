@@ -1,14 +1,44 @@
 //! Tests of logs whose oldest records lie only in an object store, with a crash at every step.
 
-use crate::support::{DIR, batch, commit, create, open, produced};
+use crate::support::{DIR, SMALL, batch, commit, create, open, points, produced};
 use milena_log::epochs::LeaderEpochs;
-use milena_log::{LocalRetention, Log, LogError, ReadError};
+use milena_log::{LocalRetention, Log, LogConfig, LogError, ReadError};
 use milena_types::{LeaderEpoch, Offset, ProducerId, Timestamp};
 use milena_world::{CrashDisk, block_on};
 
 const PRODUCER: ProducerId = ProducerId(7);
 const WRITTEN: Timestamp = Timestamp(1_000);
 const LATER: Timestamp = Timestamp(50_000);
+
+const STARTS: &str = "log-start-offset-checkpoint";
+const EPOCHS: &str = "orders-0/leader-epoch-checkpoint";
+const FORMAT_5_FILE: &str = "orders-0/remote-part-checkpoint";
+
+fn open_tiered(disk: &CrashDisk) -> Result<Log, LogError> {
+    let config = LogConfig {
+        is_tiered: true,
+        ..SMALL
+    };
+    let mounted = disk.mount();
+    let points = points(&mounted)?;
+    let (log, _) = block_on(Log::open_with(&mounted, &points, DIR, config, WRITTEN))?;
+    Ok(log)
+}
+
+fn text(disk: &CrashDisk, path: &str) -> Option<String> {
+    let bytes = disk.contents(path)?;
+    Some(String::from_utf8(bytes).unwrap())
+}
+
+/// A closed log that starts at offset 5, and on its disk at 25.
+fn closed_with_remote_part(seed: u64) -> CrashDisk {
+    let disk = CrashDisk::new(seed);
+    let mut log = log_of(&disk, WRITTEN.get());
+    block_on(retain(&mut log, 30)).unwrap();
+    block_on(log.raise_start(Offset(5), Offset(49))).unwrap();
+    block_on(log.close()).unwrap();
+    disk
+}
 
 /// Four segments that end at 13, 25, 37 and 49, in the epochs 1 to 4. `PRODUCER` has offset 0.
 fn log_of(disk: &CrashDisk, timestamp: i64) -> Log {
@@ -71,7 +101,7 @@ fn crash_at_each_step(
             drop(log);
             for _ in 0..2 {
                 disk.power_loss();
-                let (log, _) = open(&disk.mount(), DIR).unwrap();
+                let log = open_tiered(&disk).unwrap();
                 check(&log, done.is_ok());
             }
 
@@ -115,7 +145,7 @@ fn an_idle_log_leaves_the_disk_whatever_its_timestamps_are() {
 
         drop(log);
         disk.power_loss();
-        let (log, _) = open(&disk.mount(), DIR).unwrap();
+        let log = open_tiered(&disk).unwrap();
         assert_eq!(epochs(&log), [(1, 0), (2, 13), (3, 25), (4, 37)]);
     }
 }
@@ -125,8 +155,9 @@ fn a_crash_during_local_retention_keeps_the_start_the_epochs_and_the_producers()
     crash_at_each_step(
         |disk| log_of(disk, WRITTEN.get()),
         async |log| retain(log, 30).await,
-        |log, is_done| {
-            assert!(starts(log) == (0, 25) || (!is_done && starts(log) == (0, 0)));
+        |log, _| {
+            assert!(matches!(starts(log), (0, 0 | 13 | 25)));
+            assert_eq!(log.log_end_offset().offset(), Offset(49));
             assert_eq!(epochs(log), [(1, 0), (2, 13), (3, 25), (4, 37)]);
             assert!(log.producers().get(PRODUCER).is_some());
         },
@@ -191,6 +222,11 @@ fn a_restart_from_the_tier_happens_completely_or_not_at_all() {
                 return;
             }
 
+            if !is_done && log.log_end_offset().offset() == Offset(5) {
+                assert_eq!(starts(log), (5, 5), "it has only learned the log start");
+                return;
+            }
+
             finished_by_opening += u32::from(!is_done);
             assert_eq!(starts(log), (5, 37));
             assert_eq!(log.log_end_offset().offset(), Offset(37));
@@ -210,4 +246,83 @@ fn a_missing_snapshot_is_computed_from_the_records() {
     let path = format!("{DIR}/00000000000000000025.snapshot");
     block_on(disk.mount().remove(&path)).unwrap();
     assert_eq!(block_on(log.snapshot_at(Offset(25))).unwrap(), stored);
+}
+
+#[test]
+fn the_checkpoints_cover_both_tiers_as_in_kafka() {
+    let disk = closed_with_remote_part(0);
+    assert_eq!(text(&disk, STARTS).unwrap(), "0\n1\norders 0 5\n");
+    assert_eq!(
+        text(&disk, EPOCHS).unwrap(),
+        "0\n4\n1 5\n2 13\n3 25\n4 37\n"
+    );
+    assert_eq!(starts(&open_tiered(&disk).unwrap()), (5, 25));
+
+    let (untiered, _) = open(&disk.mount(), DIR).unwrap();
+    assert_eq!(starts(&untiered), (25, 25));
+}
+
+#[test]
+fn a_missing_or_unreadable_file_never_raises_the_start() {
+    for (path, start) in [(STARTS, 0), (EPOCHS, 5)] {
+        let disk = closed_with_remote_part(0);
+        block_on(disk.mount().remove(path)).unwrap();
+        assert_eq!(starts(&open_tiered(&disk).unwrap()), (start, 25), "{path}");
+
+        disk.plant(path, b"\xff");
+        assert_eq!(starts(&open_tiered(&disk).unwrap()), (start, 25), "{path}");
+    }
+
+    let disk = closed_with_remote_part(0);
+    disk.plant(STARTS, b"0\n1\norders 0 25\n");
+    disk.plant(FORMAT_5_FILE, b"\xff");
+    assert_eq!(starts(&open_tiered(&disk).unwrap()), (0, 25));
+}
+
+/// Opens a log of format 5 that `plant` has made, with a power loss at each step.
+fn migrate_at_each_step(plant: impl Fn(&CrashDisk), local_start: i64) {
+    for seed in 0..4 {
+        for step in 0.. {
+            let disk = closed_with_remote_part(seed);
+            disk.plant(STARTS, format!("0\n1\norders 0 {local_start}\n").as_bytes());
+            plant(&disk);
+
+            disk.fail_in(step);
+            drop(open_tiered(&disk));
+            let failures = disk.heal();
+            for _ in 0..2 {
+                disk.power_loss();
+                let log = open_tiered(&disk).unwrap();
+                assert_eq!(starts(&log), (5, local_start), "step {step}");
+                assert_eq!(epochs(&log), [(1, 5), (2, 13), (3, 25), (4, 37)]);
+                assert!(log.producers().get(PRODUCER).is_some());
+                assert_eq!(text(&disk, FORMAT_5_FILE).unwrap(), "format 6\n");
+            }
+
+            if failures == 0 {
+                assert!(step > 1, "no step was interrupted");
+                break;
+            }
+        }
+    }
+}
+
+#[test]
+fn format_5_is_migrated_whenever_the_power_fails() {
+    let plant = |disk: &CrashDisk| {
+        disk.plant(EPOCHS, b"0\n2\n3 25\n4 37\n");
+        disk.plant(FORMAT_5_FILE, b"5 25\n0\n2\n1 5\n2 13\n");
+    };
+    migrate_at_each_step(plant, 25);
+}
+
+#[test]
+fn an_interrupted_restart_of_format_5_is_finished_and_migrated() {
+    let disk = CrashDisk::new(0);
+    let snapshot = block_on(log_of(&disk, WRITTEN.get()).snapshot_at(Offset(37))).unwrap();
+    let next = [&b"5 60\n0\n4\n1 5\n2 13\n3 25\n4 37\n\0"[..], &snapshot].concat();
+    migrate_at_each_step(
+        |disk| disk.plant(&format!("{FORMAT_5_FILE}.next"), &next),
+        60,
+    );
 }

@@ -34,6 +34,6 @@ pub use marker::{MARKER, has_segment, is_own_file, probe_write, read_marker, wri
 pub use objects::{EndState, delete, list_segments, read_end_state, read_manifest};
 pub use reader::{Reader, ReaderStats};
 pub use remote_log::{LogSegment, RemoteBatches, RemoteLog, Segments};
-pub use restore::restorable;
+pub use restore::{Restorable, restorable};
 pub use timestamps::FoundRecord;
 pub use upload::{SegmentFiles, upload};

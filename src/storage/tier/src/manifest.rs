@@ -138,9 +138,12 @@ impl Manifest {
             serde_json::from_slice(bytes).map_err(|error| damaged(&error.to_string()))?;
 
         let metadata = &json.remote_log_segment_metadata;
-        if let Some(extension) = &metadata.milena
-            && extension.manifest_crc32c != json.checksum()
-        {
+        let is_intact = match &metadata.milena {
+            Some(extension) => extension.manifest_crc32c == json.checksum(),
+            // damage in the name of Milena's field must not switch the checks off
+            None => !String::from_utf8_lossy(bytes).contains("\"manifestCrc32c\":"),
+        };
+        if !is_intact {
             return Err(damaged("its checksum is wrong"));
         }
         if let Some(feature) = json.unsupported_feature() {
@@ -217,8 +220,9 @@ struct ChunkIndexJson {
     final_transformed_chunk_size: Option<u32>,
 }
 
+/// The plug-in writes this from a class of Kafka, so each release of Kafka may add fields.
 #[derive(Clone, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[serde(rename_all = "camelCase")]
 struct MetadataJson {
     remote_log_segment_id: SegmentIdJson,
     start_offset: i64,

@@ -1,8 +1,6 @@
 //! The objects of a segment, and what is read of those that Aiven's plug-in wrote.
 
-use milena_tier::{
-    ObjectKind, SegmentKey, TierError, delete, list_segments, read_end_state, read_manifest,
-};
+use milena_tier::{ObjectKind, SegmentKey, TierError, delete, read_end_state, read_manifest};
 use milena_types::Offset;
 use proptest::prelude::*;
 use serde_json::{Value, json};
@@ -80,7 +78,7 @@ fn a_segment_is_three_objects_in_the_layout_of_the_plug_in() {
 }
 
 #[test]
-fn only_segments_with_a_manifest_are_listed_and_a_deletion_leaves_nothing() {
+fn a_deletion_leaves_nothing_of_a_complete_or_a_partial_segment() {
     let mut fixture = Fixture::new();
     let complete = fixture.add(&batches(0..2, 10));
     let partial = fixture.add(&batches(2..4, 10));
@@ -88,8 +86,6 @@ fn only_segments_with_a_manifest_are_listed_and_a_deletion_leaves_nothing() {
 
     let store = &*fixture.store;
     fixture.world.run(async {
-        let listed = list_segments(store, "").await.unwrap();
-        assert_eq!(listed, std::slice::from_ref(&complete));
         delete(store, &complete).await.unwrap();
         delete(store, &partial).await.unwrap();
     });

@@ -73,6 +73,7 @@ impl BrokerSettings {
                 producer_id_expiration_ms: self.producer_id_expiration_ms.with_now(|ms| *ms),
                 // offsets may be missing if the topic may have been compacted
                 compacted: topic.cleanup_policy.compact || topic.deletes_nothing,
+                is_tiered: topic.tiering.is_enabled,
             },
             replica: ReplicaConfig {
                 min_insync_replicas: u32::try_from(topic.min_insync_replicas).unwrap_or(1).max(1),

@@ -11,11 +11,13 @@ use milena_log::producers::NewMarker;
 use milena_log::{LocalRetention, Log, LogError, LogView, OFFSET_MAX};
 use milena_probe::sometimes;
 use milena_replica::{Acks, Event};
+use milena_tiering::Catalogue;
 use milena_types::{ErrorCode, LeaderEpoch, LogEndOffset, Offset};
 
 use crate::partition::Partition;
 use crate::partition::append::Origin;
 use crate::partition::transactions::marker_batch;
+use crate::tier::history_of;
 
 const CLOSED: &str = "its log is closed";
 
@@ -46,6 +48,34 @@ impl Partition {
                 self.deletion_failed(&error);
             }
         }
+    }
+
+    /// Takes the leader epochs of the remote records from `catalogue`, if the log has lost them.
+    pub(crate) async fn recover_epochs(&self, catalogue: &Catalogue) {
+        let recovered =
+            |view: &LogView| catalogue.recovered_epochs(&history_of(view), view.local_start());
+
+        // appends do not wait for the usual case
+        if recovered(&self.state.with_now(|state| state.view())).is_none() {
+            return;
+        }
+
+        let mut writer = self.writer.lock().await;
+        let Some(log) = writer.as_mut() else { return };
+        let Some(entries) = recovered(&log.view()) else {
+            return;
+        };
+
+        let mut epochs = LeaderEpochs::default();
+        for (epoch, start) in entries {
+            epochs.assign(epoch, start);
+        }
+        log.set_remote_epochs(epochs);
+        self.show(log).await;
+        tracing::warn!(
+            partition = %self.name,
+            "the leader epochs of remote records were missing, and were taken from their metadata"
+        );
     }
 
     /// Raises the log start offset to `to`, if this broker still leads in `epoch`.

@@ -410,8 +410,11 @@ impl ReplicaMover {
         }
         new.close().await.map_err(text)?;
 
+        // The log can have a remote part before the topic's new settings have reached it.
+        let mut config = *log.config();
+        config.is_tiered |= start.offset() < log.local_start();
+
         let dir = partition.name.to_string();
-        let config = *log.config();
         let disk = copy.destination.disk();
         let points = copy.destination.points();
         let cleaned = from.points().cleaned().get(&dir);

@@ -17,8 +17,8 @@ use crate::log_directories::log_directory::LogDirectory;
 use crate::placement::deferred_logs::{Listing, replica_named};
 use crate::placement::log_removal::LogRemoval;
 
-/// A directory that file systems create.
-const LOST_AND_FOUND: &str = "lost+found";
+/// The directories that file systems and Kafka's tiered storage create.
+const NOT_LOGS: [&str; 2] = ["lost+found", "remote-log-index-cache"];
 /// The most names in one message.
 const NAMED_MAX: usize = 3;
 
@@ -147,7 +147,7 @@ impl StrayLogs {
         let expected = replica_named(image, self.node_id, &dir).map(|(topic, _)| topic.id);
 
         let outcome = match found {
-            _ if dir == METADATA_LOG || dir == LOST_AND_FOUND => Outcome::Left,
+            _ if dir == METADATA_LOG || NOT_LOGS.contains(&&*dir) => Outcome::Left,
             RootEntry::Deleted => {
                 points
                     .deletion_queue()

@@ -14,7 +14,6 @@ use milena_tiering::{Catalogue, RESTORED_EPOCH, Record, RemoteSegment, SegmentId
 use milena_types::{LeaderEpoch, Offset, Timestamp};
 
 use super::changes::Changes;
-use super::service::key_of;
 use crate::partition::Partition;
 
 /// The state with which a log continues after `segment`, whose objects have the state `stored`.
@@ -64,9 +63,19 @@ pub(super) async fn adopt(
     let store = &**changes.tier.store();
     let end = restored_end(catalogue);
     let found = milena_tier::restorable(store, source, partition.id.partition, end).await;
+    let Some(found) = found.map_err(|error| changes.failed(&error))? else {
+        if let Some(end) = end {
+            return Err(format!(
+                "its source no longer has the records before offset {end}"
+            ));
+        }
+        tracing::warn!(partition = %partition.name, "the store has no segment to restore");
+        partition.restore_nothing().await;
+        return Ok(());
+    };
 
     let mut segments = Vec::new();
-    for segment in found.map_err(|error| changes.failed(&error))? {
+    for segment in found.segments {
         segments.push(RemoteSegment {
             id: SegmentId {
                 topic: partition.name.topic.clone(),
@@ -81,19 +90,7 @@ pub(super) async fn adopt(
         });
     }
 
-    let (Some(newest), Some(oldest)) = (segments.first(), segments.last()) else {
-        if let Some(end) = end {
-            return Err(format!(
-                "its source no longer has the records before offset {end}"
-            ));
-        }
-        tracing::warn!(partition = %partition.name, "the store has no segment to restore");
-        partition.restore_nothing().await;
-        return Ok(());
-    };
-
-    let stored = milena_tier::read_end_state(store, &key_of(newest)).await;
-    let state = end_state_of(newest, stored.map_err(|error| changes.failed(&error))?);
+    let state = end_state_of(&segments[0], found.end_state);
 
     // The newest segment goes first. It tells a later leader where the restore ends, even if the
     // source has grown since.
@@ -106,7 +103,7 @@ pub(super) async fn adopt(
     changes.write(partition.id, &records).await?;
     changes.tier.current_catalogue(partition.id).await?;
 
-    let offsets = oldest.start..newest.end;
+    let offsets = found.offsets.clone();
     partition
         .restore(epoch, offsets, state.epochs, state.producer_snapshot)
         .await?;
@@ -115,8 +112,8 @@ pub(super) async fn adopt(
     tracing::info!(
         partition = %partition.name,
         source = %source.topic,
-        start = %oldest.start,
-        end = %newest.end,
+        start = %found.offsets.start,
+        end = %found.offsets.end,
         "partition restored from the object store"
     );
     Ok(())

@@ -81,6 +81,9 @@ impl Round<'_> {
         if is_enabled {
             let changes = &self.services.changes;
             let known = catalogue.as_deref().ok();
+            if let Some(catalogue) = known {
+                self.partition.recover_epochs(catalogue).await;
+            }
             retain_locally(changes, self.partition, self.settings, known, self.seen).await;
         } else {
             tier.end_failure(StoreCall::FindCopy(id));
@@ -121,7 +124,11 @@ impl Round<'_> {
     }
 
     async fn lead(&mut self, epoch: LeaderEpoch, catalogue: &Catalogue) -> Result<Next, String> {
-        let now = self.services.changes.runtime.clock.wall();
+        let changes = &self.services.changes;
+        let now = changes.runtime.clock.wall();
+        let corrections = catalogue.corrections_for_kafka(changes.node_id, now);
+        changes.write(self.partition.id, &corrections).await?;
+
         let retention = self.retention();
         let readable = self.readable(epoch).await?;
         let replica = replica_of(catalogue, &readable);

@@ -75,7 +75,7 @@ impl Log {
             writer: Writer::new(points.clone(), dir),
             start: Offset::ZERO,
             remote_start: None,
-            has_remote_files: false,
+            has_format_marker: false,
             rolled: Arc::default(),
             active: Segment::empty(Offset::ZERO, file, config.index_interval_bytes),
             // there is no clock here; without timestamps, only the size limit rolls the first

@@ -13,10 +13,10 @@
 
 mod adopt;
 mod below_start;
+mod format5;
 mod rebuild;
 pub mod recovery;
 mod reindex;
-mod remote_part;
 mod unchanged;
 pub(crate) mod unexpected_files;
 
@@ -34,12 +34,13 @@ use crate::files::partition_metadata;
 use crate::journal::marker;
 use crate::log::FileState;
 use crate::names::{
-    DELETED_SUFFIX, LEADER_EPOCH_CHECKPOINT, LOG_STARTS, REMOTE_PART, SegmentFile, TRUNCATING,
-    base_of, join, segment_file, segment_of,
+    DELETED_SUFFIX, LEADER_EPOCH_CHECKPOINT, LOG_STARTS, SegmentFile, TRUNCATING, base_of, join,
+    segment_file, segment_of,
 };
 use crate::open::rebuild::Findings;
 use crate::open::recovery::{Damage, Plan, plan};
 use crate::open::unexpected_files::warn_about_unknown_files;
+use crate::write::tiered_restart;
 use crate::{Log, LogConfig, LogError, LogView, OFFSET_MAX, RecoveryPoints, clean};
 
 /// How often a log is read if the disk loses data between two reads.
@@ -142,8 +143,13 @@ impl Log {
                 files.entries = list_entries(disk, dir).await?;
             }
 
+            let resumed = tiered_restart::resume(disk, dir, &files.entries).await;
+            if resumed.map_err(failed(dir, "finishing its restart failed"))? {
+                files.entries = list_entries(disk, dir).await?;
+            }
+
             let local_start = points.log_starts().get(dir);
-            if remote_part::resume_restart(disk, dir, &files.entries, local_start).await? {
+            if format5::resume_restart(disk, dir, &files.entries, local_start).await? {
                 files.entries = list_entries(disk, dir).await?;
             }
 
@@ -212,7 +218,6 @@ impl Log {
             return Err(incomplete(dir, &found, recovery_point));
         };
 
-        let remote = remote_part::read_listed(disk, dir, entries, REMOTE_PART).await?;
         let (mut found, below) = opener
             .find_served(entries, &bases, start, is_clean)
             .await
@@ -252,10 +257,7 @@ impl Log {
             .begin_at(&mut log, start, below)
             .await
             .map_err(io("starting over at its log start failed"))?;
-        if let Some(remote) = &remote {
-            log.has_remote_files = true;
-            log.continue_from(remote);
-        }
+        log.migrate_format5(entries).await?;
         log.correct_epochs(found.stored_epochs.as_ref())
             .await
             .map_err(io("writing its leader epochs failed"))?;
@@ -572,7 +574,7 @@ impl Opener<'_> {
             writer: Writer::new(points.clone(), self.dir),
             start: rolled.first().map_or(active.base, |first| first.base),
             remote_start: None,
-            has_remote_files: false,
+            has_format_marker: false,
             rolled: Arc::new(rolled.into_iter().map(Arc::new).collect()),
             active,
             active_created: self.now,
@@ -591,8 +593,8 @@ impl Opener<'_> {
         }
     }
 
-    /// Sets the log start offset to `start`, which is durable, or to the first segment's base
-    /// offset if that is larger. A log that ends below `start` restarts there. Its batches and the
+    /// Sets the log start offset to `start`, which is durable. Only a tiered log can start below
+    /// its first segment. A log that ends below `start` restarts there. Its batches and the
     /// segments `below` are set aside, because only that one number says that they were deleted.
     async fn begin_at(
         &self,
@@ -600,6 +602,9 @@ impl Opener<'_> {
         start: Offset,
         mut below: Vec<Offset>,
     ) -> io::Result<()> {
+        if self.config.is_tiered && start < log.start {
+            log.remote_start = Some(start);
+        }
         if start <= log.active.end {
             log.start_at(start.max(log.start));
             return Ok(());

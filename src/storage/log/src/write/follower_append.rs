@@ -218,7 +218,7 @@ impl Log {
         self.prepare_restart().await?;
         reachable!("log: more offsets were missing than a segment can span");
 
-        if self.start == self.active.end {
+        if self.log_start_offset().offset() == self.active.end {
             return match self.restart_at(to).await {
                 Ok(()) => Ok(()),
                 Err(LogError::NoSpace { dir }) => Err(AppendError::NoSpace { dir }),

@@ -9,11 +9,13 @@ use milena_probe::{always, reachable};
 use milena_runtime::{Open, io};
 use milena_types::{LogStartOffset, Offset};
 
-use super::snapshots;
+use super::{snapshots, tiered_restart};
+use crate::epochs::LeaderEpochs;
+use crate::error::failed;
 use crate::names::{SegmentFile, join, segment_file};
 use crate::producers::Producers;
 use crate::segment::Segment;
-use crate::segment::remove::{remove_segment, remove_segments};
+use crate::segment::remove::remove_segments;
 use crate::{Log, LogError};
 
 /// The number of segments at the front that a log starting at `start` does not need. `bases`: the
@@ -55,27 +57,21 @@ impl Log {
             return Ok(self.log_start_offset());
         }
 
-        if to < self.start {
-            self.write_remote_part(to, self.start).await?;
-            return Ok(self.log_start_offset());
-        }
+        // After an error, the file may have either value. The higher one only deletes what the
+        // request asked to delete.
+        self.record_start(to).await?;
 
-        self.drop_remote_part().await?;
-        self.raise_local_start(to).await
+        reachable!("log: the log start was raised");
+        self.remote_start = (to < self.start).then_some(to);
+        self.start_at(to.max(self.start));
+        Ok(self.log_start_offset())
     }
 
-    /// Raises the first offset on this disk to `to`, durably.
-    pub(crate) async fn raise_local_start(
-        &mut self,
-        to: Offset,
-    ) -> Result<LogStartOffset, LogError> {
-        if to <= self.start {
-            return Ok(self.log_start_offset());
-        }
-
+    /// Writes `start` to the checkpoint, durably.
+    pub(crate) async fn record_start(&mut self, start: Offset) -> Result<(), LogError> {
         self.note_change();
         let points = self.writer.points();
-        points.log_starts().set(&self.dir, to);
+        points.log_starts().set(&self.dir, start);
 
         let mut written = points.log_starts().flush().await;
         if points.reserve().release_if_full(&written).await {
@@ -83,19 +79,7 @@ impl Log {
             written = points.log_starts().flush().await;
         }
 
-        if let Err(error) = written {
-            // the file may now have either value; the higher one only deletes what the request
-            // asked to delete
-            return Err(LogError::Io {
-                dir: self.dir.clone(),
-                what: "writing its log start offset failed",
-                error,
-            });
-        }
-
-        reachable!("log: the log start was raised");
-        self.start_at(to);
-        Ok(self.log_start_offset())
+        written.map_err(failed(&self.dir, "writing its log start offset failed"))
     }
 
     /// Removes all records and continues with an empty log at `at`, which is above the log end
@@ -104,15 +88,17 @@ impl Log {
     /// unchanged.
     pub async fn restart_at(&mut self, at: Offset) -> Result<(), LogError> {
         self.check_no_pending_syncs()?;
-        self.drop_remote_part().await?;
-        self.restart_with(at, Producers::default()).await
+        self.restart_with(at, at, &Producers::default(), None).await
     }
 
-    /// The steps of a restart at `at`, after which the log knows `producers`.
-    pub(crate) async fn restart_with(
+    /// The steps of a restart at `at`, after which the checkpoint has `start` and the log knows
+    /// `producers`. A restart after records in a store has their `remote_epochs`.
+    pub(super) async fn restart_with(
         &mut self,
         at: Offset,
-        producers: Producers,
+        start: Offset,
+        producers: &Producers,
+        remote_epochs: Option<&LeaderEpochs>,
     ) -> Result<(), LogError> {
         always!(
             at > self.active.end,
@@ -123,21 +109,21 @@ impl Log {
         self.cuts += 1;
         let points = self.writer.points().clone();
 
-        // after a crash from here on, the log ends below its start offset, and the next opening
-        // restarts it there
-        points.log_starts().set(&self.dir, at);
-        let mut begun = self.start_durably_at(at, &producers).await;
+        // after a crash from here on, a log that ends below `start` is restarted there by the next
+        // opening
+        points.log_starts().set(&self.dir, start);
+        let mut begun = self.start_durably_at(at, producers, remote_epochs).await;
         if points.reserve().release_if_full(&begun).await {
-            begun = self.start_durably_at(at, &producers).await;
+            begun = self.start_durably_at(at, producers, remote_epochs).await;
         }
 
         if begun.as_ref().is_err_and(crate::is_no_space) {
-            // if the checkpoint already has `at`, the next opening restarts the log, which is fine
-            // because the leader no longer has its records
-            points.log_starts().set(&self.dir, self.start);
+            // if the checkpoint already has `start`, the next opening applies it, which is fine
+            // because the leader no longer has the records below it
+            let start_before = self.log_start_offset().offset();
+            points.log_starts().set(&self.dir, start_before);
 
-            // the file must go, because the log may later create a segment with this name
-            match remove_segment(&self.disk, &self.dir, at).await {
+            match tiered_restart::abandon(&self.disk, &self.dir, at).await {
                 Ok(()) => {
                     return Err(LogError::NoSpace {
                         dir: self.dir.clone(),
@@ -169,13 +155,18 @@ impl Log {
         &mut self,
         at: Offset,
         producers: &Producers,
+        remote_epochs: Option<&LeaderEpochs>,
     ) -> io::Result<Vec<Offset>> {
         self.prepare_change().await?;
+        if let Some(epochs) = remote_epochs {
+            tiered_restart::prepare(&self.disk, &self.dir, at, producers, epochs).await?;
+        }
+
         self.writer.points().log_starts().flush().await?;
         self.restart_empty_with(at, producers).await
     }
 
-    /// Sets the first offset on this disk to `start`, which is already durable.
+    /// Sets the first offset on this disk to `start`, in memory.
     pub(crate) fn start_at(&mut self, start: Offset) {
         always!(start >= self.start, "the log start offset never decreases");
         always!(

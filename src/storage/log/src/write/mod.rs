@@ -16,4 +16,5 @@ pub(crate) mod retain;
 pub mod roll;
 pub(crate) mod snapshots;
 pub(crate) mod tiered;
+pub(crate) mod tiered_restart;
 mod truncate;

@@ -18,6 +18,7 @@ use milena_types::{LogStartOffset, Offset, Timestamp};
 
 use crate::directory::deletion_queue::Deletion;
 use crate::names::{DELETED_SUFFIX, is_aside, join, segment_of};
+use crate::open::unexpected_files::is_known;
 use crate::retention::{Plan, SegmentAge, plan};
 use crate::segment::Segment;
 use crate::{Log, LogError};
@@ -182,19 +183,32 @@ impl Log {
     /// Renames all files of the removed segments, and adds them to the deletion queue.
     async fn rename_gone(&self) -> io::Result<()> {
         for entry in self.disk.list(&self.dir).await? {
-            let is_gone = segment_of(&entry.name).is_some_and(|base| self.gone.contains(&base));
+            let Some(base) = segment_of(&entry.name) else {
+                continue;
+            };
+
+            // a crash may have left the indexes of a segment that was deleted earlier
+            let is_left_over = is_known(&entry.name) && Some(&base) < self.gone.first();
+            let is_gone = self.gone.contains(&base) || is_left_over;
             let has_last_name = entry.name.ends_with(DELETED_SUFFIX) || is_aside(&entry.name);
             if !is_gone || entry.kind != EntryKind::File || has_last_name {
                 continue;
             }
 
-            let path = join(&self.dir, &entry.name);
-            let last_name = format!("{path}{DELETED_SUFFIX}");
-            self.disk.rename(&path, &last_name).await?;
-            let queue = self.writer.points().deletion_queue();
-            queue.delete_later(Deletion::File(last_name), self.config.file_delete_delay_ms);
+            self.delete_later(&entry.name).await?;
         }
 
+        Ok(())
+    }
+
+    /// Renames the file `name`, and adds it to the deletion queue.
+    pub(super) async fn delete_later(&self, name: &str) -> io::Result<()> {
+        let path = join(&self.dir, name);
+        let last_name = format!("{path}{DELETED_SUFFIX}");
+        self.disk.rename(&path, &last_name).await?;
+
+        let queue = self.writer.points().deletion_queue();
+        queue.delete_later(Deletion::File(last_name), self.config.file_delete_delay_ms);
         Ok(())
     }
 }

@@ -1,15 +1,14 @@
 //! A log whose oldest records lie only in an object store (KIP-405).
 //!
-//! `log-start-offset-checkpoint` keeps the *local* start offset, so the recovery of segments knows
-//! nothing about tiers. The file [`REMOTE_PART`] adds the lower log start offset, and the leader
-//! epochs in between. It is written before the local start rises over copied records, and removed
-//! before the local start rises over deleted ones. So a crash neither loses records nor brings
-//! deleted ones back.
+//! Its files mean what they mean in Kafka. `log-start-offset-checkpoint` and the leader epochs
+//! cover both tiers, and the local part begins with the first segment.
+//!
+//! The leader deletes the objects below the log start offset. So that offset never follows from
+//! the segments: a tiered log that the checkpoint does not list starts at 0.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
-use milena_probe::{always, reachable};
 use milena_runtime::{Disk, io};
 use milena_types::{Offset, Timestamp};
 
@@ -17,10 +16,9 @@ use super::retain::Retained;
 use super::snapshots;
 use crate::epochs::LeaderEpochs;
 use crate::error::failed;
-use crate::files::checkpoint::{read_bytes_up_to, replace};
-use crate::names::{REMOTE_PART, REMOTE_PART_NEXT, SegmentFile, join, segment_file};
+use crate::files::checkpoint::read_bytes_up_to;
+use crate::names::{SegmentFile, join, segment_file};
 use crate::producers::Producers;
-use crate::remote_part::RemotePart;
 use crate::retention::{Plan, Retention, SegmentAge, plan};
 use crate::segment::Segment;
 use crate::{Log, LogError, is_no_space};
@@ -91,6 +89,19 @@ impl Log {
             return Ok(self.retained(Plan::default()));
         }
 
+        if let Err(error) = self.mark_format().await
+            && !is_no_space(&error)
+        {
+            return Err(failed(&self.dir, "marking its format failed")(error));
+        }
+
+        // Kafka does not list an untiered log that starts with its first segment.
+        let log_start = self.log_start_offset().offset();
+        let recorded = self.writer.points().log_starts().get(&self.dir);
+        if recorded.unwrap_or(Offset::ZERO) < log_start {
+            self.record_start(log_start).await?;
+        }
+
         let limits = Retention {
             delete: true,
             ms: retention.ms,
@@ -117,27 +128,53 @@ impl Log {
             return Ok(self.retained(plan));
         }
 
-        let first_kept = self.rolled[plan.delete - 1].end;
-        self.sync_snapshot(first_kept)
-            .await
-            .map_err(|error| self.fence_retention(error))?;
-
-        if first_kept > self.start {
-            let log_start = self.log_start_offset().offset();
-            self.write_remote_part(log_start, first_kept).await?;
-            self.raise_local_start(first_kept).await?;
+        // The deletion is what frees a full disk, and the store's metadata has the epochs too.
+        if let Err(error) = self.write_settled_epochs().await
+            && !is_no_space(&error)
+        {
+            return Err(failed(&self.dir, "writing its leader epochs failed")(error));
         }
 
-        let gone = self.detach(plan.delete);
+        let deleted = self.delete_oldest(plan.delete).await;
+        plan.delete = deleted.map_err(|error| self.fence_retention(error))?;
         tracing::info!(
             log = %self.dir,
             local_start = %self.start,
-            segments = gone.len(),
+            segments = plan.delete,
             "local segments deleted"
         );
-        self.gone.extend(gone);
         self.queue_deletions().await;
         Ok(self.retained(plan))
+    }
+
+    /// Deletes up to `count` segments, and returns how many. An error is a failed sync.
+    ///
+    /// No checkpoint says that these segments are gone. If a power loss brought one back without
+    /// its successor, the log would have a gap. So each deletion is durable before the next begins,
+    /// and before the segment's other files go.
+    async fn delete_oldest(&mut self, count: usize) -> io::Result<usize> {
+        self.disk.sync_dir(&self.dir).await?;
+        for deleted in 0..count {
+            let oldest = self.rolled[0].clone();
+            self.sync_snapshot(oldest.end).await?;
+
+            let name = segment_file(oldest.base, SegmentFile::Log);
+            if let Err(error) = self.delete_later(&name).await
+                && error.kind() != io::ErrorKind::NotFound
+            {
+                tracing::warn!(log = %self.dir, name, %error, "a segment could not be deleted yet");
+                return Ok(deleted);
+            }
+            self.disk.sync_dir(&self.dir).await?;
+
+            if oldest.end > self.start {
+                self.remote_start = Some(self.log_start_offset().offset());
+                self.start_at(oldest.end);
+            }
+            let gone = self.detach(1);
+            self.gone.extend(gone);
+        }
+        Ok(count)
     }
 
     fn retained(&self, plan: Plan) -> Retained {
@@ -147,150 +184,39 @@ impl Log {
         }
     }
 
-    /// Like [`Log::restart_at`], but the records from `log_start` up to `at` are in the store.
-    /// `epochs` and the producer `snapshot` come from the segment that ends at `at`. After a crash
-    /// the log is either unchanged or has all of this.
-    pub async fn restart_from_tier(
-        &mut self,
-        at: Offset,
-        log_start: Offset,
-        mut epochs: LeaderEpochs,
-        snapshot: Bytes,
-        now: Timestamp,
-    ) -> Result<(), LogError> {
-        self.check_no_pending_syncs()?;
-        let producers =
-            Producers::decode_snapshot(&snapshot, at, now).map_err(|reason| LogError::BadFile {
-                path: format!("{}: the producer snapshot at offset {at}", self.dir),
-                reason: reason.to_string(),
-            })?;
-
-        let start = log_start.max(self.log_start_offset().offset()).min(at);
-        epochs.truncate_from_end(at);
-        epochs.truncate_from_start(start);
-        let part = RemotePart {
-            start,
-            end: at,
-            epochs,
-            snapshot,
-        };
-
-        // The restart takes effect when the local start offset is `at`. After a crash from then on,
-        // the next opening finishes it from this file.
-        let next = join(&self.dir, REMOTE_PART_NEXT);
-        self.has_remote_files = true;
-        match self.replace_file(&next, &part).await {
-            Err(error) if is_no_space(&error) => {
-                return Err(LogError::NoSpace {
-                    dir: self.dir.clone(),
-                });
-            }
-            written => written.map_err(failed(&self.dir, "writing its remote part failed"))?,
-        }
-
-        self.restart_with(at, producers).await?;
-        self.continue_from(&part);
-
-        if let Err(error) = put_next_in_place(&self.disk, &self.dir).await {
-            self.fence(format!("restarting the log failed: {error}"));
-            return Err(failed(&self.dir, "writing its remote part failed")(error));
-        }
-
-        reachable!("tier: a log restarted after its remote part");
-        Ok(())
-    }
-
-    /// Puts `part` in front of the local segments, in memory.
-    pub(crate) fn continue_from(&mut self, part: &RemotePart) {
-        if part.start >= self.start {
-            return;
-        }
-
-        let mut epochs = part.epochs.clone();
+    /// Replaces the leader epochs below the local start offset, in memory. The checkpoint gets them
+    /// when a segment is rolled or deleted, or the log is closed.
+    pub fn set_remote_epochs(&mut self, mut epochs: LeaderEpochs) {
         epochs.truncate_from_end(self.start);
+        epochs.truncate_from_start(self.log_start_offset().offset());
 
-        // The checkpoint may date from before a restart from the store. Its last epoch then seems to
-        // begin at the local start, and would replace all newer epochs of the remote part.
-        let newest_remote = epochs.entries().last().map(|entry| entry.epoch);
-        for local in self.epochs.entries() {
-            if Some(local.epoch) >= newest_remote {
-                epochs.assign(local.epoch, local.start);
+        // The last epoch of an old checkpoint seems to go on at the local start, and would replace
+        // all newer epochs of the remote part.
+        let newest_remote = epochs.latest();
+        let mut local = (*self.epochs).clone();
+        local.truncate_from_start(self.start);
+        for entry in local.entries() {
+            if Some(entry.epoch) >= newest_remote {
+                epochs.assign(entry.epoch, entry.start);
             }
         }
 
+        self.note_change();
         self.epochs = Arc::new(epochs);
-        self.remote_start = Some(part.start);
     }
 
-    /// Records durably that the log starts at `start`, and that the store has its records up to
-    /// `end`.
-    pub(crate) async fn write_remote_part(
-        &mut self,
-        start: Offset,
-        end: Offset,
-    ) -> Result<(), LogError> {
-        always!(self.log_start_offset().offset() <= start && start < end);
+    /// Writes the leader epochs that have records to their checkpoint.
+    pub(crate) async fn write_settled_epochs(&self) -> io::Result<()> {
         let mut epochs = (*self.epochs).clone();
-        epochs.truncate_from_start(start);
-        let part = RemotePart {
-            start,
-            end,
-            epochs,
-            snapshot: Bytes::new(),
-        };
+        epochs.truncate_from_end(self.active.end);
 
-        let io = || failed(&self.dir, "writing its remote part failed");
-        self.has_remote_files = true;
-
-        // a restart that failed for lack of space must not be finished later
-        let next = join(&self.dir, REMOTE_PART_NEXT);
-        snapshots::remove(&self.disk, &next).await.map_err(io())?;
-
-        let path = join(&self.dir, REMOTE_PART);
-        self.replace_file(&path, &part).await.map_err(io())?;
-
-        self.note_change();
-        self.remote_start = Some(start);
-        self.epochs = Arc::new(part.epochs);
-        Ok(())
-    }
-
-    /// Raises the log start offset to the local one, durably.
-    pub(crate) async fn drop_remote_part(&mut self) -> Result<(), LogError> {
-        if !self.has_remote_files {
-            return Ok(());
-        }
-
-        let io = || failed(&self.dir, "removing its remote part failed");
-        for name in [REMOTE_PART_NEXT, REMOTE_PART] {
-            let path = join(&self.dir, name);
-            snapshots::remove(&self.disk, &path).await.map_err(io())?;
-        }
-        self.disk.sync_dir(&self.dir).await.map_err(io())?;
-
-        self.note_change();
-        self.has_remote_files = false;
-        self.remote_start = None;
-        Arc::make_mut(&mut self.epochs).truncate_from_start(self.start);
-        Ok(())
-    }
-
-    async fn replace_file(&self, path: &str, part: &RemotePart) -> io::Result<()> {
-        let written = replace(&self.disk, path, part.encode()).await;
+        let written = self.write_epochs(&epochs).await;
         let reserve = self.writer.points().reserve();
         if reserve.release_if_full(&written).await {
-            // the deletion that follows is what frees space on the full disk
-            return replace(&self.disk, path, part.encode()).await;
+            return self.write_epochs(&epochs).await;
         }
         written
     }
-}
-
-/// The last step of a restart.
-pub(crate) async fn put_next_in_place(disk: &Arc<dyn Disk>, dir: &str) -> io::Result<()> {
-    let next = join(dir, REMOTE_PART_NEXT);
-    disk.rename(&next, &join(dir, REMOTE_PART)).await?;
-    disk.sync_dir(dir).await
 }
 
 /// A record from the future must not keep its segment on the disk (KAFKA-20609).

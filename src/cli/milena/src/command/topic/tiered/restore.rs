@@ -4,16 +4,14 @@
 //! their directory. Its leaders then adopt the segments from their own store. Nothing is copied.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Range;
 use std::time::Duration;
 
 use clap::Args;
-use futures_util::{StreamExt, stream};
 use milena_client::{Client, Isolation, NewTopic, OffsetSpec};
 use milena_config::{RESTORE_FROM, RestoreSource};
 use milena_runtime::{ObjectStore, Runtime};
-use milena_tier::{list_segments, read_manifest};
-use milena_tiering::{RemoteSegment, newest_run};
+use milena_tier::{Restorable, SegmentKey, TierError, restorable};
+use milena_tiering::Source;
 use milena_types::{Offset, PartitionIndex, TopicName, TopicPartition};
 
 use super::store_access::{StoreAccess, brokers_url};
@@ -21,8 +19,6 @@ use crate::command::{Bootstrap, contact, settings};
 use crate::input::time::parse_duration;
 use crate::{Problem, output};
 
-/// How many manifests are downloaded at once.
-const DOWNLOADS: usize = 16;
 /// The time between two looks at the leaders.
 const PAUSE: Duration = Duration::from_millis(200);
 
@@ -62,17 +58,15 @@ pub struct Restore {
     bootstrap: Bootstrap,
 }
 
-/// What the store has of one partition.
-struct Found {
-    /// The newest offsets without a gap, which are restored.
-    offsets: Range<Offset>,
-    segments: usize,
-    bytes: u64,
-    /// The first offset that the store has, which may lie before a gap.
-    oldest: Offset,
+/// What the store has of a topic.
+#[derive(Default)]
+struct Survey {
+    restorable: Partitions,
+    /// For each partition with any object, the base offset of the last one.
+    last_bases: BTreeMap<PartitionIndex, Offset>,
 }
 
-type Partitions = BTreeMap<PartitionIndex, Found>;
+type Partitions = BTreeMap<PartitionIndex, Restorable>;
 
 /// Restores the topic, and waits until it can be read.
 pub async fn run(runtime: &Runtime, options: Restore) -> Result<(), Problem> {
@@ -85,7 +79,8 @@ pub async fn run(runtime: &Runtime, options: Restore) -> Result<(), Problem> {
 
     let found = survey(&*store, &source).await?;
     let topic = options.new_topic(&source, &found)?;
-    print(&found);
+    print(&found.restorable);
+    warn(&found);
     if options.dry_run {
         return Ok(());
     }
@@ -98,7 +93,7 @@ pub async fn run(runtime: &Runtime, options: Restore) -> Result<(), Problem> {
         created.result.map_err(|error| format!("{name}: {error}"))?;
     }
 
-    let adoption = until_adopted(&client, &name, &found);
+    let adoption = until_adopted(&client, &name, &found.restorable);
     let adoption = contact::wait_for(runtime, "the leaders to adopt the segments", adoption);
     if runtime.timeout(options.timeout, adoption).await.is_err() {
         return Err(format!(
@@ -107,6 +102,7 @@ pub async fn run(runtime: &Runtime, options: Restore) -> Result<(), Problem> {
         ));
     }
 
+    check_starts(&client, &name, &found.restorable).await;
     output::line(format_args!("restored {name} from {url}/{source}"));
     Ok(())
 }
@@ -157,51 +153,40 @@ async fn find_source(
     ))
 }
 
-/// Reads all manifests of the topic. One that cannot be read is an error, since its segment may be
-/// the newest.
-async fn survey(store: &dyn ObjectStore, source: &RestoreSource) -> Result<Partitions, Problem> {
-    let keys = list_segments(store, &source.to_string()).await;
-    let keys = keys.map_err(|error| error.to_string())?;
-
-    let mut segments = BTreeMap::<PartitionIndex, Vec<RemoteSegment>>::new();
-    let mut downloads = stream::iter(&keys)
-        .map(|key| read_manifest(store, key))
-        .buffered(DOWNLOADS);
-    while let Some(manifest) = downloads.next().await {
-        let segment = manifest
-            .map_err(|error| error.to_string())?
-            .remote_segment();
-        segments
-            .entry(segment.id.partition)
-            .or_default()
-            .push(segment);
+async fn survey(store: &dyn ObjectStore, source: &RestoreSource) -> Result<Survey, Problem> {
+    let mut survey = Survey::default();
+    let objects = store.list(&source.to_string()).await;
+    for object in objects.map_err(|error| error.to_string())? {
+        if let Some((key, _)) = SegmentKey::parse(&object.key) {
+            let last_base = survey.last_bases.entry(key.partition).or_default();
+            *last_base = key.start.max(*last_base);
+        }
     }
 
-    let mut partitions = Partitions::new();
-    for (partition, segments) in segments {
-        partitions.extend(Found::among(segments).map(|found| (partition, found)));
+    let source = Source {
+        topic: source.topic.clone(),
+        topic_id: source.id,
+    };
+    for &partition in survey.last_bases.keys() {
+        let found = restorable(store, &source, partition, None).await;
+        if let Some(found) = found.map_err(|error| explain(&error))? {
+            survey.restorable.insert(partition, found);
+        }
     }
-    Ok(partitions)
+    Ok(survey)
 }
 
-impl Found {
-    fn among(segments: Vec<RemoteSegment>) -> Option<Found> {
-        let oldest = segments.iter().map(|segment| segment.start).min()?;
-        let newest_first = newest_run(segments, None);
-        let sizes = newest_first.iter().map(|segment| u64::from(segment.size));
-
-        Some(Found {
-            offsets: newest_first.last()?.start..newest_first.first()?.end,
-            segments: newest_first.len(),
-            bytes: sizes.sum(),
-            oldest,
-        })
+fn explain(error: &TierError) -> Problem {
+    if matches!(error, TierError::Damaged { .. }) || error.is_not_found() {
+        return format!("{error}; to restore without this segment, move its .rsm-manifest away");
     }
+    error.to_string()
 }
 
 impl Restore {
-    fn new_topic(&self, source: &RestoreSource, found: &Partitions) -> Result<NewTopic, Problem> {
-        let Some(last) = found.keys().next_back() else {
+    fn new_topic(&self, source: &RestoreSource, found: &Survey) -> Result<NewTopic, Problem> {
+        let last = found.last_bases.keys().next_back();
+        let Some(last) = last.filter(|_| !found.restorable.is_empty()) else {
             return Err(format!("the store has no complete segment of {source}"));
         };
 
@@ -231,32 +216,59 @@ impl Restore {
 fn print(partitions: &Partitions) {
     let mut rows = Vec::new();
     for (partition, found) in partitions {
+        let sizes = found.segments.iter().map(|segment| u64::from(segment.size));
         rows.push(vec![
             partition.to_string(),
             found.offsets.start.to_string(),
             found.offsets.end.to_string(),
-            found.segments.to_string(),
-            found.bytes.to_string(),
+            found.segments.len().to_string(),
+            sizes.sum::<u64>().to_string(),
         ]);
     }
     output::table(&["PARTITION", "START", "END", "SEGMENTS", "BYTES"], &rows);
+}
 
-    for (partition, found) in partitions {
-        let Found {
-            oldest, offsets, ..
-        } = found;
-        if *oldest < offsets.start {
+/// Says what does not come back.
+fn warn(survey: &Survey) {
+    for (partition, last_base) in &survey.last_bases {
+        let Some(found) = survey.restorable.get(partition) else {
+            output::problem(format_args!(
+                "warning: partition {partition} has no complete segment, and starts empty"
+            ));
+            continue;
+        };
+
+        if let Some(oldest) = found.left_out_from {
             output::problem(format_args!(
                 "warning: partition {partition} has a gap before offset {}, so the older segments \
                  from offset {oldest} on are left out",
-                offsets.start
+                found.offsets.start
+            ));
+        }
+        if *last_base >= found.offsets.end {
+            output::problem(format_args!(
+                "warning: partition {partition} ends at offset {}; its later objects have no \
+                 manifest, or an unclean election has replaced their records",
+                found.offsets.end
             ));
         }
     }
+
+    output::problem(format_args!(
+        "note: the store has no schemas. If the records refer to a Schema Registry, import their \
+         schemas with the old ids first, or they may be decoded with other schemas"
+    ));
 }
 
 async fn check_cluster(client: &Client, url: &str, source: &RestoreSource) -> Result<(), Problem> {
-    if let Some(theirs) = brokers_url(client).await?
+    // This only gives a better message, so it must not need more rights than the restore does.
+    let theirs = brokers_url(client).await.unwrap_or_else(|problem| {
+        output::progress(format_args!(
+            "cannot check that {url} is the brokers' store: {problem}"
+        ));
+        None
+    });
+    if let Some(theirs) = theirs
         && theirs.trim_end_matches('/') != url
     {
         return Err(format!(
@@ -278,11 +290,7 @@ async fn check_cluster(client: &Client, url: &str, source: &RestoreSource) -> Re
 
 /// Returns when each partition has reached the end of its segments.
 async fn until_adopted(client: &Client, topic: &TopicName, found: &Partitions) {
-    let mut waiting = BTreeSet::from_iter(found.keys().map(|partition| TopicPartition {
-        topic: topic.clone(),
-        partition: *partition,
-    }));
-
+    let mut waiting = partitions_of(topic, found);
     loop {
         // Errors are expected while the leaders open the partitions.
         let ends =
@@ -299,4 +307,34 @@ async fn until_adopted(client: &Client, topic: &TopicName, found: &Partitions) {
         }
         client.runtime().sleep(PAUSE).await;
     }
+}
+
+/// Warns of partitions that do not start where the table has said.
+async fn check_starts(client: &Client, topic: &TopicName, found: &Partitions) {
+    let mut unconfirmed = partitions_of(topic, found);
+    let starts = client.partition_offsets(
+        &unconfirmed,
+        OffsetSpec::Earliest,
+        Isolation::ReadUncommitted,
+    );
+    for (partition, start) in starts.await.unwrap_or_default() {
+        let expected = found[&partition.partition].offsets.start;
+        if start.is_ok_and(|start| start.offset <= expected) {
+            unconfirmed.remove(&partition);
+        }
+    }
+
+    for partition in unconfirmed {
+        output::problem(format_args!(
+            "warning: the leader of {partition} does not confirm the start offset above; retention \
+             may have moved it, and milena topic describe shows where it is"
+        ));
+    }
+}
+
+fn partitions_of(topic: &TopicName, found: &Partitions) -> BTreeSet<TopicPartition> {
+    BTreeSet::from_iter(found.keys().map(|partition| TopicPartition {
+        topic: topic.clone(),
+        partition: *partition,
+    }))
 }
