@@ -131,12 +131,21 @@ fn a_tiered_topic_of_kafka_is_taken_over_and_left_as_kafka_reads_it() {
 #[test]
 fn missing_old_and_unreadable_checkpoints_delete_no_object() {
     for release in releases("plug-in") {
-        for epochs in [None, Some("0\n1\n0 0\n"), Some("?")] {
+        let damages = [
+            [None, None],
+            [Some("?"), Some("?")],
+            [None, Some("0\n1\n0 0\n")],
+            // the start of an earlier topic of this name
+            [Some("0\n1\nhistory 0 4500\n"), Some("0\n1\n0 0\n")],
+        ];
+        for texts in damages {
             let data = unpacked(&release, "plug-in");
-            fs::remove_file(data.path().join(STARTS)).unwrap();
-            match epochs {
-                Some(text) => fs::write(data.path().join(EPOCHS), text).unwrap(),
-                None => fs::remove_file(data.path().join(EPOCHS)).unwrap(),
+            for (name, text) in [STARTS, EPOCHS].into_iter().zip(texts) {
+                let path = data.path().join(name);
+                match text {
+                    Some(text) => fs::write(path, text).unwrap(),
+                    None => fs::remove_file(path).unwrap(),
+                }
             }
 
             // nothing says any more that the first records were deleted

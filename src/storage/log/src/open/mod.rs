@@ -258,6 +258,9 @@ impl Log {
             .await
             .map_err(io("starting over at its log start failed"))?;
         log.migrate_format5(entries).await?;
+        if is_clean && let Some(stored) = &found.stored_epochs {
+            log.check_tiered_start(stored).await?;
+        }
         log.correct_epochs(found.stored_epochs.as_ref())
             .await
             .map_err(io("writing its leader epochs failed"))?;

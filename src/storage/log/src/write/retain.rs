@@ -17,8 +17,7 @@ use milena_runtime::{EntryKind, io};
 use milena_types::{LogStartOffset, Offset, Timestamp};
 
 use crate::directory::deletion_queue::Deletion;
-use crate::names::{DELETED_SUFFIX, is_aside, join, segment_of};
-use crate::open::unexpected_files::is_known;
+use crate::names::{DELETED_SUFFIX, SegmentFile, base_of, is_aside, join, segment_of};
 use crate::retention::{Plan, SegmentAge, plan};
 use crate::segment::Segment;
 use crate::{Log, LogError};
@@ -188,7 +187,10 @@ impl Log {
             };
 
             // a crash may have left the indexes of a segment that was deleted earlier
-            let is_left_over = is_known(&entry.name) && Some(&base) < self.gone.first();
+            let is_derived = SegmentFile::BESIDE
+                .iter()
+                .any(|kind| base_of(&entry.name, *kind).is_some());
+            let is_left_over = is_derived && Some(&base) < self.gone.first();
             let is_gone = self.gone.contains(&base) || is_left_over;
             let has_last_name = entry.name.ends_with(DELETED_SUFFIX) || is_aside(&entry.name);
             if !is_gone || entry.kind != EntryKind::File || has_last_name {

@@ -184,6 +184,33 @@ impl Log {
         }
     }
 
+    /// Compares the start of a log that was closed cleanly with its `stored` leader epochs. Closing
+    /// makes the two agree, so otherwise one file is old or damaged. A start that is too high would
+    /// delete objects, so the lower one counts. The leader raises it past records that are gone.
+    pub(crate) async fn check_tiered_start(
+        &mut self,
+        stored: &LeaderEpochs,
+    ) -> Result<(), LogError> {
+        let recorded = self.log_start_offset().offset();
+        let first = stored
+            .entries()
+            .first()
+            .map_or(recorded, |first| first.start);
+        if !self.config.is_tiered || first >= recorded {
+            return Ok(());
+        }
+
+        tracing::warn!(
+            log = %self.dir,
+            %recorded,
+            %first,
+            "the leader epochs begin below the log start offset, so the records from there on are kept"
+        );
+        self.record_start(first).await?;
+        self.remote_start = Some(first);
+        Ok(())
+    }
+
     /// Replaces the leader epochs below the local start offset, in memory. The checkpoint gets them
     /// when a segment is rolled or deleted, or the log is closed.
     pub fn set_remote_epochs(&mut self, mut epochs: LeaderEpochs) {
