@@ -16,7 +16,7 @@ use serde_json::Value;
 use super::{output, releases, unpack};
 use crate::support::cluster::wait_for;
 use crate::support::session::Session;
-use crate::support::{ANY_PORT, Scratch, Server, contents, foreign};
+use crate::support::{Scratch, Server, contents, foreign, free_port};
 
 const STARTS: &str = "node/log-start-offset-checkpoint";
 const EPOCHS: &str = "node/history-0/leader-epoch-checkpoint";
@@ -32,14 +32,33 @@ fn store_url(data: &Scratch) -> String {
 }
 
 fn start(data: Scratch) -> Session {
-    let url = format!("--set=milena.remote.storage.url={}", store_url(&data));
-    let settings = [
-        &url,
-        "--set=node.id=1",
-        "--set=remote.log.manager.task.interval.ms=50",
-        "--set=rlmm.config.remote.log.metadata.topic.num.partitions=3",
-    ];
-    let server = Server::start(&data.path().join("node"), ANY_PORT, &settings);
+    let mut properties = format!(
+        "node.id=1\n\
+         log.dirs={}/node\n\
+         http.listeners=\n\
+         milena.remote.storage.url={}\n\
+         remote.log.manager.task.interval.ms=50\n\
+         rlmm.config.remote.log.metadata.topic.num.partitions=3\n",
+        data.path().display(),
+        store_url(&data)
+    );
+
+    // Kafka ran with a static quorum, which only its settings name.
+    if data.path().join("node/remote-log-index-cache").exists() {
+        let controller = format!("127.0.0.1:{}", free_port());
+        properties += &format!(
+            "process.roles=broker,controller\n\
+             controller.listener.names=CONTROLLER\n\
+             controller.quorum.voters=1@{controller}\n\
+             listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://{controller}\n"
+        );
+    } else {
+        properties += "listeners=PLAINTEXT://127.0.0.1:0\n";
+    }
+
+    let file = data.path().join("server.properties");
+    fs::write(&file, properties).unwrap();
+    let server = Server::begin(&file).serves();
     Session { server, data }
 }
 

@@ -123,7 +123,13 @@ async fn strike(cluster: Cluster, args: Args, reach: Reach) {
     if reach == Reach::Derived {
         files.retain(|path, _| can_be_rebuilt(cluster.plan(), &disk, path));
     }
-    if files.is_empty() {
+
+    // After a clean stop, old epochs put the start of a tiered log in doubt, and it goes back.
+    let lowers_start = file == "epochs"
+        && args.word("how") == "old"
+        && cluster.plan().has_tiering()
+        && disk.contents(CLEAN_SHUTDOWN).is_some();
+    if files.is_empty() || lowers_start {
         return;
     }
 
@@ -198,8 +204,10 @@ fn can_be_rebuilt(plan: &Plan, disk: &DiskControl, path: &str) -> bool {
     match path {
         // Only this file tells damage from a torn end.
         RECOVERY_POINTS => !may_lose(DataLoss::Corruption),
-        // Only this file knows a start inside a segment.
-        LOG_STARTS => plan.acts.iter().all(|act| act.kind != "delete-records"),
+        // Only this file knows a start inside a segment, or below the first one.
+        LOG_STARTS => {
+            !plan.has_tiering() && plan.acts.iter().all(|act| act.kind != "delete-records")
+        }
         // Without its marker, a log gets no records back from the journal.
         _ if path.ends_with(".journal.deleted") => !may_lose(DataLoss::Unsynced),
         // Only snapshots know the producers of deleted records.

@@ -31,7 +31,7 @@ pub use keys::{
 };
 pub use manifest::{Manifest, SegmentInfo};
 pub use marker::{MARKER, has_segment, is_own_file, probe_write, read_marker, write_marker};
-pub use objects::{EndState, delete, list_segments, read_end_state, read_manifest};
+pub use objects::{EndState, delete, read_end_state, read_manifest};
 pub use reader::{Reader, ReaderStats};
 pub use remote_log::{LogSegment, RemoteBatches, RemoteLog, Segments};
 pub use restore::{Restorable, restorable};

@@ -1,4 +1,4 @@
-//! Lists, downloads and deletes the objects of segments, without a cache.
+//! Downloads and deletes the objects of segments, without a cache.
 
 use bytes::Bytes;
 use milena_batch::crc32c;
@@ -16,23 +16,6 @@ pub struct EndState {
     pub epochs: LeaderEpochs,
     /// The producer snapshot at its end, in Kafka's format.
     pub producer_snapshot: Bytes,
-}
-
-/// The complete segments below `directory`, which is that of a topic or a partition. They are
-/// sorted by partition and base offset.
-pub async fn list_segments(
-    store: &dyn ObjectStore,
-    directory: &str,
-) -> Result<Vec<SegmentKey>, TierError> {
-    let mut segments = Vec::new();
-    for object in store.list(directory).await? {
-        if let Some((segment, ObjectKind::Manifest)) = SegmentKey::parse(&object.key) {
-            segments.push(segment);
-        }
-    }
-
-    segments.sort();
-    Ok(segments)
 }
 
 /// Downloads and checks the manifest of a segment.

@@ -80,8 +80,8 @@ pub async fn run(runtime: &Runtime, options: Restore) -> Result<(), Problem> {
     let found = survey(&*store, &source).await?;
     let topic = options.new_topic(&source, &found)?;
     print(&found.restorable);
-    warn(&found);
     if options.dry_run {
+        warn(&found);
         return Ok(());
     }
 
@@ -92,6 +92,7 @@ pub async fn run(runtime: &Runtime, options: Restore) -> Result<(), Problem> {
     for created in created.map_err(|error| error.to_string())? {
         created.result.map_err(|error| format!("{name}: {error}"))?;
     }
+    warn(&found);
 
     let adoption = until_adopted(&client, &name, &found.restorable);
     let adoption = contact::wait_for(runtime, "the leaders to adopt the segments", adoption);
@@ -256,7 +257,7 @@ fn warn(survey: &Survey) {
 
     output::problem(format_args!(
         "note: the store has no schemas. If the records refer to a Schema Registry, import their \
-         schemas with the old ids first, or they may be decoded with other schemas"
+         schemas with the old ids before you register any other, or they may be decoded wrongly"
     ));
 }
 
