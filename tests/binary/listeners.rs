@@ -3,7 +3,7 @@
 
 use std::fs;
 use std::io::ErrorKind;
-use std::net::TcpListener;
+use std::net::{TcpListener, TcpStream};
 
 use milena_host::Host;
 use milena_rpc::RpcClient;
@@ -201,4 +201,50 @@ fn brokers_replicate_over_the_listener_between_them() {
         "no node uses the listener for clients"
     );
     cluster.stop_all();
+}
+
+#[test]
+fn controllers_that_listen_at_every_address_form_a_cluster() {
+    let roles = ["broker,controller", "controller", "broker"];
+    let mut cluster = Cluster::new("listeners-everywhere", &roles, |id, ports| {
+        let listeners = match id {
+            1 => format!("PLAINTEXT://127.0.0.1:0,CONTROLLER://0.0.0.0:{}", ports[0]),
+            2 => format!("CONTROLLER://0.0.0.0:{}", ports[1]),
+            _ => "PLAINTEXT://127.0.0.1:0".to_owned(),
+        };
+        format!(
+            "listeners={listeners}\nadvertised.listeners=PLAINTEXT://127.0.0.1:0\n\
+             controller.quorum.voters=1@127.0.0.1:{},2@127.0.0.1:{}",
+            ports[0], ports[1]
+        )
+    });
+    cluster.format_all(&["--cluster-id", &random_id()]);
+    cluster.start(&[0, 1, 2]);
+
+    cluster.succeed(2, &["topic", "create", TOPIC, "-r", "2"]);
+}
+
+#[test]
+fn the_ipv4_wildcard_includes_ipv6_unless_another_listener_has_the_port_there() {
+    if TcpListener::bind("[::1]:0").is_err() {
+        eprintln!("skipped: this machine has no IPv6");
+        return;
+    }
+
+    let ports = free_ports(2);
+    let mut cluster = Cluster::new("listeners-ipv6", &["broker,controller"], |_, _| {
+        format!(
+            "listeners=PLAINTEXT://0.0.0.0:{0},FOUR://0.0.0.0:{1},SIX://[::1]:{1}\n\
+             listener.security.protocol.map=PLAINTEXT:PLAINTEXT,FOUR:PLAINTEXT,SIX:PLAINTEXT",
+            ports[0], ports[1]
+        )
+    });
+    cluster.start(&[0]);
+    assert_eq!(cluster.address(0), format!("0.0.0.0:{}", ports[0]));
+
+    for port in ports {
+        for host in ["127.0.0.1", "::1"] {
+            assert!(TcpStream::connect((host, port)).is_ok(), "{host} {port}");
+        }
+    }
 }

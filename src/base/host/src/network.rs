@@ -23,7 +23,9 @@ impl Network for TcpNetwork {
         port: u16,
     ) -> BoxFuture<'a, io::Result<Box<dyn Listener>>> {
         Box::pin(async move {
-            let candidates = if host.is_empty() {
+            // As in Java, 0.0.0.0 includes IPv6. It keeps its name in the listener's address.
+            let is_ipv4_wildcard = host == "0.0.0.0";
+            let candidates = if host.is_empty() || is_ipv4_wildcard {
                 every_interface(port).to_vec()
             } else {
                 addresses(host, port).await?
@@ -33,7 +35,10 @@ impl Network for TcpNetwork {
             for address in candidates {
                 match bind(address) {
                     Ok(listener) => {
-                        let local = listener.local_addr()?;
+                        let mut local = listener.local_addr()?;
+                        if is_ipv4_wildcard {
+                            local.set_ip(Ipv4Addr::UNSPECIFIED.into());
+                        }
                         return Ok(Box::new(TcpPort { listener, local }) as Box<dyn Listener>);
                     }
                     Err(error) => last_error = Some(error),
@@ -128,7 +133,10 @@ fn connection(stream: TcpStream, peer: SocketAddr) -> io::Result<Connection> {
 
 fn bind(address: SocketAddr) -> io::Result<TcpListener> {
     let socket = if address.is_ipv6() {
-        TcpSocket::new_v6()?
+        let socket = TcpSocket::new_v6()?;
+        // otherwise net.ipv6.bindv6only decides whether the wildcard address accepts IPv4
+        rustix::net::sockopt::set_ipv6_v6only(&socket, false)?;
+        socket
     } else {
         TcpSocket::new_v4()?
     };

@@ -4,7 +4,7 @@
 use std::net::IpAddr;
 
 use crate::roles::Roles;
-use crate::{ConfigError, Endpoint, Listener, SecurityProtocol, Settings};
+use crate::{ConfigError, Endpoint, Listener, SecurityProtocol, Settings, Voter};
 
 /// The listeners of a node.
 pub(crate) struct Network {
@@ -38,8 +38,18 @@ impl Network {
         let is_broker = |listener: &&Listener| !controller_names.contains(&listener.name);
         check_roles(settings, roles, &listeners, is_broker)?;
 
+        // As in Kafka, brokers and controllers may share one value of `advertised.listeners`.
+        let is_of_own_role = |listener: &Listener| {
+            if is_broker(&listener) {
+                roles.broker
+            } else {
+                roles.controller
+            }
+        };
         let explicit = match settings.get("advertised.listeners") {
-            Some(text) if !text.is_empty() => listeners_advertised(settings, &listeners, protocol)?,
+            Some(text) if !text.is_empty() => {
+                listeners_advertised(settings, &listeners, protocol, is_of_own_role)?
+            }
             _ => Vec::new(),
         };
         let all = if explicit.is_empty() {
@@ -137,25 +147,15 @@ impl Network {
         }
     }
 
-    /// Replaces `0.0.0.0` in advertised addresses. A node that is the only voter is advertised as
-    /// `localhost`. In a cluster that would be wrong for every other node, so it is an error.
-    pub(crate) fn advertise_wildcards(
+    /// Replaces `0.0.0.0` in the addresses for clients. A node that is the only voter is advertised
+    /// as `localhost`. In a cluster that would be wrong for every other node, so it is an error.
+    pub(crate) fn advertise_broker_wildcards(
         &mut self,
         settings: &Settings,
-        quorum_servers: &[Endpoint],
         is_only_voter: bool,
         warnings: &mut Vec<String>,
     ) -> Result<(), ConfigError> {
-        let is_local = quorum_servers
-            .iter()
-            .all(|server| is_loopback(&server.host));
-        let brokers = self.advertised.iter_mut().map(|listener| (listener, true));
-        let controllers = self
-            .controllers
-            .iter_mut()
-            .map(|listener| (listener, false));
-
-        for (listener, is_broker) in brokers.chain(controllers) {
+        for listener in &mut self.advertised {
             if !is_wildcard(&listener.endpoint.host) {
                 continue;
             }
@@ -168,23 +168,31 @@ impl Network {
                 return Err(settings.refuse("listeners", reason));
             }
 
-            if is_broker {
-                warnings.push(format!(
-                    "clients of {listener} are told to connect to `localhost`: set \
-                     advertised.listeners to the name under which they reach this node"
-                ));
-            }
-
+            warnings.push(format!(
+                "clients of {listener} are told to connect to `localhost`: set \
+                 advertised.listeners to the name under which they reach this node"
+            ));
             listener.endpoint.host = "localhost".to_owned();
-            if !is_broker && !is_local {
-                warnings.push(format!(
-                    "other nodes are told to reach this controller at {listener}: set \
-                     advertised.listeners to the name under which they do"
-                ));
-            }
         }
 
         Ok(())
+    }
+
+    /// Replaces `0.0.0.0` in the addresses of this controller. Before Kafka 3.9 they could not be
+    /// advertised, so many clusters have such files (KAFKA-18281). The other nodes already reach
+    /// `own_voter`, this node's entry in `controller.quorum.voters`. Without one, this machine's
+    /// name is advertised, as in Kafka.
+    pub(crate) fn advertise_controller_wildcards(&mut self, own_voter: Option<&Voter>) {
+        let host = match own_voter {
+            Some(voter) if !is_wildcard(&voter.endpoint.host) => voter.endpoint.host.as_str(),
+            _ => "",
+        };
+
+        for listener in &mut self.controllers {
+            if is_wildcard(&listener.endpoint.host) {
+                listener.endpoint.host = host.to_owned();
+            }
+        }
     }
 
     /// Whether `server` is certainly this node: host and port are those of one of its listeners.
@@ -414,10 +422,12 @@ fn listeners_advertised(
     settings: &Settings,
     own: &[Listener],
     protocol: impl Fn(&str) -> Option<SecurityProtocol>,
+    is_of_own_role: impl Fn(&Listener) -> bool,
 ) -> Result<Vec<Listener>, ConfigError> {
     const KEY: &str = "advertised.listeners";
 
-    let advertised = listeners(settings, KEY, protocol)?;
+    let mut advertised = listeners(settings, KEY, protocol)?;
+    advertised.retain(is_of_own_role);
     for listener in &advertised {
         if !own.iter().any(|other| other.name == listener.name) {
             let reason = format!("{} is not among the listeners", listener.name);

@@ -100,21 +100,43 @@ fn only_a_single_node_advertises_a_wildcard_address_as_localhost() {
         );
 
         let brokers = format!("listeners=PLAINTEXT://{every}:9092,CONTROLLER://a:9093\n{CLUSTER}");
-        let controllers =
-            format!("listeners=PLAINTEXT://a:9092,CONTROLLER://{every}:9093\n{CLUSTER}");
-        for text in [brokers, controllers] {
-            let reason = refused(&text);
-            assert!(
-                reason.contains("not an address that other nodes can connect to"),
-                "{reason}"
-            );
-        }
+        let reason = refused(&brokers);
+        assert!(
+            reason.contains("not an address that other nodes can connect to"),
+            "{reason}"
+        );
     }
 
     let advertised = "advertised.listeners=PLAINTEXT://a:9092,CONTROLLER://a:9093\n";
     load(&format!(
         "listeners=PLAINTEXT://0.0.0.0:9092,CONTROLLER://0.0.0.0:9093\n{advertised}{CLUSTER}"
     ));
+}
+
+#[test]
+fn a_controller_at_a_wildcard_address_advertises_its_voters_host_or_the_machines_name() {
+    for (quorum, expected) in [
+        ("voters=1@a:9093", "CONTROLLER://a:9093"),
+        ("voters=2@b:9093,1@a:9093", "CONTROLLER://a:9093"),
+        ("voters=1@0.0.0.0:9093", "CONTROLLER://:9093"),
+        ("bootstrap.servers=localhost:9093", "CONTROLLER://:9093"),
+        ("bootstrap.servers=a:9093,b:9093", "CONTROLLER://:9093"),
+    ] {
+        for node in [
+            "process.roles=controller\nlisteners=CONTROLLER://0.0.0.0:9093",
+            "listeners=PLAINTEXT://0.0.0.0:9092,CONTROLLER://[::]:9093",
+        ] {
+            let text = format!(
+                "node.id=1\n{node}\ncontroller.quorum.{quorum}\n\
+                 advertised.listeners=PLAINTEXT://c:9092"
+            );
+            assert_eq!(
+                shown(&load(&text).advertised_controllers),
+                [expected],
+                "{text}"
+            );
+        }
+    }
 }
 
 #[test]

@@ -50,16 +50,29 @@ impl Listeners {
         runtime: &Runtime,
         config: &ServerConfig,
     ) -> Result<Listeners, StartError> {
-        let mut brokers = Vec::new();
-        for listener in config.broker_listeners() {
-            brokers.push(listen(runtime, listener.clone()).await?);
+        // 0.0.0.0 takes its port for IPv6 too, if that is free. So it is bound last: another
+        // listener may have the same port at an IPv6 address.
+        let mut wanted: Vec<&Listener> = config
+            .broker_listeners()
+            .chain(config.controller_listeners())
+            .collect();
+        wanted.sort_by_key(|listener| listener.endpoint.host == "0.0.0.0");
+
+        let mut bound = BTreeMap::new();
+        for listener in wanted {
+            bound.insert(
+                listener.name.clone(),
+                listen(runtime, listener.clone()).await?,
+            );
         }
 
-        let mut controllers = Vec::new();
-        for listener in config.controller_listeners() {
-            controllers.push(listen(runtime, listener.clone()).await?);
-        }
-
+        let mut take = |listener: &Listener| {
+            bound
+                .remove(&listener.name)
+                .expect("the names of listeners differ")
+        };
+        let brokers = config.broker_listeners().map(&mut take).collect();
+        let controllers = config.controller_listeners().map(take).collect();
         Ok(Listeners {
             brokers,
             controllers,

@@ -239,7 +239,9 @@ impl ServerConfig {
             transactions::adapt_to_single_node(&mut settings);
         }
 
-        network.advertise_wildcards(&settings, &quorum.servers(), quorum.is_own, &mut warnings)?;
+        let own_voter = quorum.voters.iter().find(|voter| voter.id == node_id);
+        network.advertise_controller_wildcards(own_voter);
+        network.advertise_broker_wildcards(&settings, quorum.is_own, &mut warnings)?;
         check_early_start(&settings, &network)?;
 
         ConnectionsConfig::warn_of_unused(&settings, &network, &mut warnings);
