@@ -17,6 +17,7 @@ mod console;
 mod directories;
 mod doctor;
 mod dynamic_settings;
+mod feature_levels;
 mod founding;
 mod group_command;
 mod groups;

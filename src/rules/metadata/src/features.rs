@@ -113,6 +113,11 @@ pub fn initial_levels() -> Vec<(String, i16)> {
         .collect()
 }
 
+/// The lowest feature levels with which this version can write the first records of a cluster.
+pub fn lowest_levels() -> Vec<(String, i16)> {
+    vec![(METADATA_VERSION.to_owned(), TRANSACTIONS_SINCE)]
+}
+
 /// The feature levels of a Kafka release. The error lists the known releases.
 pub fn levels_of_release(release: &str) -> Result<Vec<(String, i16)>, String> {
     let Some((_, differences)) = RELEASES.iter().find(|(name, _)| *name == release) else {

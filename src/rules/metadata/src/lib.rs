@@ -35,6 +35,7 @@ mod decide;
 mod describe_configs;
 mod error_reply;
 mod events;
+mod feature_needs;
 mod features;
 mod image;
 mod mutation_quota;
@@ -60,9 +61,10 @@ pub use config_resources::list_config_resources;
 pub use decide::BrokerChange;
 pub use describe_configs::{describe_configs, dynamic};
 pub use events::DecisionEvents;
+pub use feature_needs::unmet_feature_needs;
 pub use features::{
     CORDONED_SINCE, KRAFT_VERSION, METADATA_VERSION, SYNCS_BEFORE_ACK, UNREGISTER_CONTROLLER_SINCE,
-    check_initial_levels, initial_levels, levels_of_release, supported_features,
+    check_initial_levels, initial_levels, levels_of_release, lowest_levels, supported_features,
 };
 pub use image::{
     Broker, BrokerFeature, ConfigResource, Controller, Endpoint, Image, LeaderRecovery, Partition,

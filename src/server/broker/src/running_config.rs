@@ -5,13 +5,31 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use milena_config::{GroupConfig, RunningConfig, ServerConfig};
-use milena_metadata::{ConfigResource, Image, dynamic};
+use milena_metadata::{ConfigResource, Image, dynamic, unmet_feature_needs};
 use milena_probe::sometimes;
 
 use crate::snapshot::Snapshot;
 
 /// The configuration in `image`. It is the very value of `before` if no dynamic setting changed.
 pub(crate) fn after(server: &ServerConfig, before: &Snapshot, image: &Image) -> Arc<RunningConfig> {
+    let config = with_dynamic_settings(server, before, image);
+
+    let unmet = unmet_feature_needs(image, &config.settings);
+    if !unmet.is_empty() {
+        let reported = unmet_feature_needs(&before.image, &before.config.settings);
+        for sentence in unmet.difference(&reported) {
+            tracing::warn!("{sentence}");
+        }
+    }
+
+    config
+}
+
+fn with_dynamic_settings(
+    server: &ServerConfig,
+    before: &Snapshot,
+    image: &Image,
+) -> Arc<RunningConfig> {
     let earlier = dynamic(&before.image, server.node_id);
     let now = dynamic(image, server.node_id);
     if earlier == now {

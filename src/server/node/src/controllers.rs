@@ -11,8 +11,8 @@ use milena_controller::{
 };
 use milena_log::meta_properties::MetaProperties;
 use milena_metadata::{CommittedReply, Loggers, Request, Requester, SecuritySettings, TokenRules};
-use milena_metalog::MetaLog;
 use milena_metalog::names::BOOTSTRAP_RECORDS;
+use milena_metalog::{MetaLog, MetaLogError};
 use milena_rpc::{ClientSecurity, Reply};
 use milena_runtime::{BoxFuture, Disk, Runtime, SecurityProtocol};
 use milena_security::acl::Authorizer;
@@ -90,15 +90,13 @@ fn token_rules(config: &SecurityConfig) -> Option<TokenRules> {
 }
 
 /// The initial feature levels and SCRAM credentials of a new cluster, as stored on `disk` by
-/// formatting with Milena or Kafka. They are used only while the metadata log has no content.
+/// formatting with Milena or Kafka. They are used only while the metadata log has no content, but
+/// read at every start: after an early crash, the log may hold nothing but an election.
 pub(crate) async fn bootstrap(
     disk: &Arc<dyn Disk>,
     config: &ServerConfig,
 ) -> Result<Bootstrap, StartError> {
-    let mut chosen = Bootstrap::default();
-
-    // The records are needed if the metadata log is empty. A secured node reads them in any case:
-    // its log may contain only an election, and without its first users nobody could log in.
+    // Without its first users, nobody could log in to a secured cluster.
     let security = &config.security;
     let is_secured = security.authorizer.is_some()
         || security
@@ -106,29 +104,50 @@ pub(crate) async fn bootstrap(
             .values()
             .any(|listener| listener.protocol() != SecurityProtocol::Plaintext);
 
-    if is_secured || !milena_metalog::holds_records(disk).await? {
-        for record in milena_metalog::bootstrap_records(disk).await? {
-            match record {
-                MetadataRecord::FeatureLevel(level) => chosen
-                    .levels
-                    .push((level.name.to_string(), level.feature_level)),
-                MetadataRecord::UserScramCredential(user) => chosen.credentials.push(user),
-                other => tracing::warn!(
-                    record = other.name(),
-                    "an initial record from formatting is not supported and was ignored"
-                ),
-            }
+    let (mut chosen, problem) = match milena_metalog::bootstrap_records(disk).await {
+        Ok(records) => {
+            let chosen = chosen_by(records);
+            let Err(reason) = milena_metadata::check_initial_levels(&chosen.levels) else {
+                return Ok(chosen);
+            };
+            let sentence = format!("`{}/{BOOTSTRAP_RECORDS}`: {reason}", disk.path());
+            (chosen, StartError::NotYet(sentence))
+        }
+        Err(damage @ MetaLogError::BootstrapRecords { .. }) if !is_secured => {
+            (Bootstrap::default(), damage.into())
+        }
+        Err(error) => return Err(error.into()),
+    };
+    if !milena_metalog::holds_records(disk).await? {
+        return Err(problem);
+    }
+
+    // The file of a cluster that has run for years may name levels that are long gone, and is not
+    // needed. If it is needed after all, low levels can be raised, but high ones not lowered.
+    tracing::warn!(%problem, "the feature levels from formatting are ignored");
+    chosen.levels = milena_metadata::lowest_levels();
+    Ok(chosen)
+}
+
+fn chosen_by(records: Vec<MetadataRecord>) -> Bootstrap {
+    let mut chosen = Bootstrap::default();
+    for record in records {
+        match record {
+            MetadataRecord::FeatureLevel(level) => chosen
+                .levels
+                .push((level.name.to_string(), level.feature_level)),
+            MetadataRecord::UserScramCredential(user) => chosen.credentials.push(user),
+            other => tracing::warn!(
+                record = other.name(),
+                "an initial record from formatting is not supported and was ignored"
+            ),
         }
     }
 
     if chosen.levels.is_empty() {
         chosen.levels = milena_metadata::initial_levels();
     }
-
-    let unknown =
-        |reason| StartError::NotYet(format!("`{}/{BOOTSTRAP_RECORDS}`: {reason}", disk.path()));
-    milena_metadata::check_initial_levels(&chosen.levels).map_err(unknown)?;
-    Ok(chosen)
+    chosen
 }
 
 /// The channel to the active controller, for a node with other controllers; `own` is the controller

@@ -13,7 +13,7 @@ use milena_metalog::{
 };
 use milena_rpc::ClientSecurity;
 use milena_runtime::{Disk, Lane, Runtime};
-use milena_types::Uuid;
+use milena_types::{Offset, Uuid};
 
 use crate::KRAFT_VERSIONS;
 
@@ -72,12 +72,37 @@ pub(crate) async fn start(
         MetaLog::start(runtime, disk, points, committer.clone(), log_config).await?
     };
 
+    if config.roles.controller && config.quorum.auto_join {
+        runtime.spawn(
+            Lane::Control,
+            "auto-join-check",
+            warn_of_fixed_voters(metalog.clone()),
+        );
+    }
+
     Ok(Member {
         metalog,
         port,
         has_peers,
         committer,
     })
+}
+
+/// Warns if no controller can join the quorum. That is known once the log has been caught up with.
+async fn warn_of_fixed_voters(metalog: MetaLog) {
+    let mut subscription = metalog.subscribe(Offset::ZERO);
+    while metalog.kraft_version() == 0 && subscription.next().await.is_some() {
+        let is_caught_up = metalog
+            .known_high_watermark()
+            .is_some_and(|end| subscription.position() >= end.offset());
+        if is_caught_up && metalog.kraft_version() == 0 {
+            tracing::warn!(
+                "controller.quorum.auto.join.enable has no effect: it needs kraft.version=1, but \
+                 the cluster has level 0"
+            );
+            return;
+        }
+    }
 }
 
 fn log_config(config: &ServerConfig, properties: &MetaProperties) -> MetaLogConfig {

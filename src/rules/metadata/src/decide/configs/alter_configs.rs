@@ -22,6 +22,7 @@ use milena_wire::metadata_record::MetadataRecord;
 
 use crate::api_error::ApiError;
 use crate::decide::{Decision, RECORDS_MAX};
+use crate::feature_needs::check_dead_letter_topic;
 use crate::features::ELIGIBLE_LEADER_REPLICAS;
 use crate::image::{ConfigResource, Image, MIN_INSYNC_REPLICAS, Topic, ids};
 use crate::permissions::{check_config, check_dead_letter_change};
@@ -255,7 +256,10 @@ fn alter_group(
     let after = altered(settings, before, resource)?;
     check_dead_letter_change(image, access, before, &after)?;
 
-    let checked = settings.rules.check_group_change(before, &after);
+    let checked = settings
+        .rules
+        .check_group_change(before, &after)
+        .and_then(|()| check_dead_letter_topic(image, before, &after));
     checked.map_err(|message| ApiError::new(ErrorCode::InvalidConfig, message))?;
     Ok(records(image, resource, before, &after, &[]))
 }
