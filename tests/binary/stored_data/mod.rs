@@ -1,6 +1,7 @@
 //! Data that earlier releases stored must open whole. Each folder in `tests/data/stored` is named
 //! after the commit that wrote it, and holds archives of nodes, with what clients read from them.
 
+mod aged;
 mod platform;
 mod queue;
 mod tiered;

@@ -223,6 +223,13 @@ impl BatchHeader {
             .then_some(self.base_timestamp)
     }
 
+    /// Whether a leader has given the batch its epoch. Messages of formats v0 and v1 have none, and
+    /// neither have the batches into which compaction converts them. Both can follow batches with
+    /// an epoch, if the topic once went back to an old format.
+    pub fn has_leader_epoch(&self) -> bool {
+        self.partition_leader_epoch != LeaderEpoch::UNKNOWN
+    }
+
     /// The offset of the last record.
     pub fn last_offset(&self) -> Offset {
         self.base_offset.plus(i64::from(self.last_offset_delta))

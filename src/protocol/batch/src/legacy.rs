@@ -1,4 +1,4 @@
-//! Reads messages of formats v0 and v1 from old segments; Milena never writes them. A compressed
+//! Reads messages of formats v0 and v1 from old segments; Milena never creates them. A compressed
 //! message is a wrapper whose value contains the messages. In v0 the inner offsets are absolute. In
 //! v1 they are relative, and the wrapper has the offset of the last message (KIP-31).
 
@@ -32,6 +32,9 @@ pub(crate) const MESSAGE_LEN_MIN: i32 = SIZE_MIN as i32;
 
 /// The smallest batch of any format: a v0 message without key and value.
 pub const STORED_LEN_MIN: usize = PREFIX + SIZE_MIN;
+
+const WRONG_OFFSETS: BatchError =
+    BatchError::Legacy("the offsets in a wrapper do not lead up to its own offset");
 
 /// Parses the header at the start of `bytes`, for any format. Messages of formats v0 and v1 have no
 /// leader epoch, producer or record count. For a wrapper only the last offset is known without
@@ -121,6 +124,26 @@ impl StoredBatch {
         match self {
             StoredBatch::V2(batch) => batch.check_crc(),
             StoredBatch::Legacy(batch) => batch.check_crc(),
+        }
+    }
+
+    /// Checks the CRC, and returns the header. Unlike [`parse_stored_header`], it has the first
+    /// offset of a wrapper, which is decompressed within `limits` for that.
+    pub fn checked_header(&self, limits: &Limits) -> Result<BatchHeader, BatchError> {
+        self.check_crc()?;
+        match self {
+            StoredBatch::V2(batch) => Ok(batch.header),
+            StoredBatch::Legacy(batch) => batch.header_from(self.first_offset(limits)?),
+        }
+    }
+
+    /// Checks the CRC, and returns the batch in format v2. A message or wrapper of an old format
+    /// becomes one batch with the same records and codec, as in Kafka's cleaner (KIP-724).
+    pub fn into_checked_v2(self, limits: &Limits) -> Result<Batch, BatchError> {
+        self.check_crc()?;
+        match self {
+            StoredBatch::V2(batch) => Ok(batch),
+            StoredBatch::Legacy(batch) => batch.to_v2(limits),
         }
     }
 
@@ -247,6 +270,39 @@ impl LegacyBatch {
             wrapper: self.clone(),
             done: false,
         })
+    }
+
+    /// The header, given the offset of the `first` message.
+    fn header_from(&self, first: Offset) -> Result<BatchHeader, BatchError> {
+        let Ok(last_offset_delta @ 0..) = i32::try_from(self.offset.since(first)) else {
+            return Err(WRONG_OFFSETS);
+        };
+
+        Ok(BatchHeader {
+            base_offset: first,
+            last_offset_delta,
+            ..parse_stored_header(&self.bytes)?
+        })
+    }
+
+    fn to_v2(&self, limits: &Limits) -> Result<Batch, BatchError> {
+        let records: Vec<Record> = self.records(limits)?.collect::<Result<_, _>>()?;
+        let (Some(first), Some(last)) = (records.first(), records.last()) else {
+            return Err(BatchError::Legacy("the wrapper is empty"));
+        };
+
+        // Compaction leaves gaps in a wrapper, but `retaining` relies on the order.
+        let is_ascending = records.is_sorted_by(|earlier, later| earlier.offset < later.offset);
+        if !is_ascending || last.offset > self.offset {
+            return Err(WRONG_OFFSETS);
+        }
+
+        let header = BatchHeader {
+            magic: MAGIC,
+            ..self.header_from(first.offset)?
+        };
+        let without_records = Batch::sealed(header, &[]);
+        Ok(without_records.retaining(&records, None, limits, &mut Codecs::new()))
     }
 
     /// The key and the value, as slices of the message.

@@ -1,5 +1,5 @@
 //! Record batches of format v2 (KIP-98), written and checked exactly as Kafka does. Formats v0 and
-//! v1 can be read from old segments and are never written.
+//! v1 can be read from old segments and converted to v2, and are never created.
 //!
 //! No input makes this crate panic or allocate more than the given limits. Uncompressed records are
 //! read in place and never copied. Kafka's own classes can read all output. The crate does no I/O,

@@ -251,3 +251,47 @@ fn mutated_old_messages_never_panic() {
         "{read} read, {refused} refused: a vacuous test"
     );
 }
+
+#[test]
+fn old_messages_are_converted_to_batches_with_the_same_records() {
+    let limits = Limits::default();
+    for name in [
+        "v0-none",
+        "v0-gzip",
+        "v0-snappy",
+        "v0-lz4",
+        "v1-none",
+        "v1-snappy",
+        "v1-lz4",
+        "v1-gzip-append-time",
+    ] {
+        for entry in entries(golden(name)) {
+            let converted = StoredBatch::Legacy(entry.clone()).into_checked_v2(&limits);
+            let batch = Batch::parse(converted.unwrap().bytes).unwrap();
+            batch.check_crc().unwrap();
+
+            let found: Vec<Record> = batch
+                .records(&limits)
+                .unwrap()
+                .map(Result::unwrap)
+                .collect();
+            assert_eq!(found, records(&entry), "{name}");
+            assert_eq!(batch.header.attributes, entry.attributes, "{name}");
+            assert_eq!(batch.header.last_offset(), entry.offset, "{name}");
+        }
+    }
+}
+
+#[test]
+fn a_wrapper_that_ends_before_its_messages_is_not_converted() {
+    // No CRC covers the offset.
+    let mut bytes = golden("v0-gzip").to_vec();
+    bytes[..8].copy_from_slice(&(BASE + 1).to_be_bytes());
+
+    let wrapper = StoredBatch::Legacy(entries(bytes.into()).remove(0));
+    let converted = wrapper.into_checked_v2(&Limits::default());
+    assert!(
+        matches!(converted, Err(BatchError::Legacy(_))),
+        "{converted:?}"
+    );
+}

@@ -119,6 +119,15 @@ pub enum DirectoryError {
         /// The directory with the metadata log.
         other: String,
     },
+    /// The topics in the directory are known only to ZooKeeper.
+    #[error(
+        "the data directory {path} belongs to a broker on ZooKeeper, and has no metadata log: \
+         migrate the cluster to KRaft with Apache Kafka 3.9 first"
+    )]
+    NotMigrated {
+        /// The directory for the metadata log.
+        path: String,
+    },
     /// The directory is new, and its cluster is unknown.
     #[error(
         "the data directory {path} is not formatted, and this node has other controllers: format \
@@ -224,7 +233,25 @@ pub async fn check_all(
         });
     }
 
+    if config.roles.controller {
+        check_migrated(metadata).await?;
+    }
+
     Ok(CheckedDirectories { mounted, offline })
+}
+
+/// Checks that a controller does not start on the directory of a broker that is still on ZooKeeper.
+/// It would found a cluster without topics, in which every log is a stray one.
+async fn check_migrated(metadata: &Mounted) -> Result<(), DirectoryError> {
+    let is_from_zookeeper = MetaProperties::is_from_zookeeper(&metadata.disk)
+        .await
+        .map_err(|error| unusable(&metadata.path, error))?;
+    if is_from_zookeeper && !milena_metalog::holds_records(&metadata.disk).await? {
+        return Err(DirectoryError::NotMigrated {
+            path: metadata.path.clone(),
+        });
+    }
+    Ok(())
 }
 
 impl CheckedDirectories {

@@ -8,7 +8,8 @@
 )]
 
 use crate::support::{DIR, SMALL, batch, off_lane, raw, runtime};
-use milena_log::clean::{CleanError, CleanRules, KeyMemory, KeySecret, TaskContext, Throttle};
+use milena_batch::{Batch, Limits, Record, StoredBatch};
+use milena_log::clean::{CleanRules, KeyMemory, KeySecret, TaskContext, Throttle};
 use milena_log::names::join;
 use milena_log::{Log, LogConfig, RecoveryReport};
 use milena_types::{LeaderEpoch, Offset, Timestamp};
@@ -239,8 +240,8 @@ fn a_corrupted_old_message_above_the_recovery_point_is_truncated() {
 }
 
 #[test]
-fn a_log_with_old_messages_is_not_compacted_and_stays_unchanged() {
-    for name in ["v0-none", "v1-gzip"] {
+fn compaction_converts_old_messages_also_behind_batches_with_a_leader_epoch() {
+    for name in ["v0-none", "v0-lz4", "v1-none", "v1-gzip"] {
         let disk = upgraded(name);
         let mounted = disk.mount();
         let points = crate::support::points(&mounted).expect("no recovery points");
@@ -248,7 +249,7 @@ fn a_log_with_old_messages_is_not_compacted_and_stays_unchanged() {
             compacted: true,
             ..ROOMY
         };
-        let (log, _) = block_on(Log::open_with(&mounted, &points, DIR, config, Timestamp(0)))
+        let (mut log, _) = block_on(Log::open_with(&mounted, &points, DIR, config, Timestamp(0)))
             .expect("it opens");
         let rules = CleanRules {
             min_dirty_ratio: 0.0,
@@ -271,13 +272,50 @@ fn a_log_with_old_messages_is_not_compacted_and_stays_unchanged() {
         let end = Offset(153);
         let dirt = log.dirty_section(None, end, &rules, Timestamp(TIME));
         let mut cleaning = log.begin_cleaning(dirt, end, rules, Timestamp(TIME));
-        let refused =
-            block_on(cleaning.prepare(&context, memory)).expect_err("only format v2 is rewritten");
-        assert!(
-            matches!(refused, CleanError::OldFormat(_)),
-            "{name}: {refused}"
+        block_on(cleaning.prepare(&context, memory)).unwrap();
+        while let Some(new) = block_on(cleaning.next_group(&context)).unwrap() {
+            block_on(log.swap_in(new)).unwrap();
+        }
+        drop((cleaning, log));
+
+        // Without its index, the segment is checked batch by batch.
+        disk.vanish(&join(DIR, "00000000000000000000.index"));
+        let (log, _) =
+            block_on(Log::open_with(&mounted, &points, DIR, config, Timestamp(0))).unwrap();
+        assert_eq!(log.log_end_offset().offset(), end, "{name}");
+
+        let slice = block_on(
+            log.view()
+                .read(Offset(FIRST), 1 << 20, Offset(FIRST + COUNT), true),
         );
-        let path = join(DIR, "00000000000000000100.log");
-        assert_eq!(disk.contents(&path), Some(golden(name)), "{name}");
+        let mut bytes = block_on(slice.unwrap().bytes()).unwrap();
+        let mut kept = Vec::new();
+        while let Some(batch) = Batch::split_first(&mut bytes).expect("format v2") {
+            kept.extend(
+                batch
+                    .records(&Limits::default())
+                    .unwrap()
+                    .map(Result::unwrap),
+            );
+        }
+        assert_eq!(kept, newest_of_each_key(name), "{name}");
     }
+}
+
+fn newest_of_each_key(name: &str) -> Vec<Record> {
+    let mut bytes = golden(name).into();
+    let mut newest: Vec<Record> = Vec::new();
+    while let Some(StoredBatch::Legacy(message)) = StoredBatch::split_first(&mut bytes).unwrap() {
+        for record in message
+            .records(&Limits::default())
+            .unwrap()
+            .map(Result::unwrap)
+        {
+            newest.retain(|earlier| earlier.key != record.key);
+            newest.push(record);
+        }
+    }
+
+    newest.retain(|record| record.key.is_some());
+    newest
 }

@@ -674,6 +674,12 @@ const SECTIONS: &[Section] = &[
         ],
     },
     Section {
+        name: "kafka-aged",
+        shows: "a cluster lives through Apache Kafka 2.8 on ZooKeeper, 3.9 and 4.3; Milena \
+                replicates it in both directions, takes it over, compacts it, and gives it back",
+        command: &["tests/with-milena", "tests/aged/move.py"],
+    },
+    Section {
         name: "kafka-quorum",
         shows: "a quorum of two Apache Kafka 4.3.1 voters and one Milena voter survives the loss \
                 of each kind of active controller",

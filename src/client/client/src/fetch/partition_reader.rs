@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use bytes::Bytes;
-use milena_batch::{Batch, Codecs, Limits, Record, read_end_marker};
+use milena_batch::{Batch, Codecs, Limits, Record, StoredBatch, read_end_marker};
 use milena_probe::always;
 use milena_runtime::BoxFuture;
 use milena_types::{
@@ -416,8 +416,8 @@ pub(crate) fn visit_batches(
 
     // The broker may return part of the last batch. `split_first` ignores that part, and it is
     // fetched again.
-    while let Some(batch) = Batch::split_first(&mut bytes)? {
-        batch.check_crc()?;
+    while let Some(stored) = StoredBatch::split_first(&mut bytes)? {
+        let batch = stored.into_checked_v2(&Limits::default())?;
         let header = batch.header;
 
         let last_offset = header.last_offset().get();

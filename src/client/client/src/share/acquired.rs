@@ -4,7 +4,7 @@
 use std::ops::RangeInclusive;
 
 use bytes::Bytes;
-use milena_batch::{Batch, BatchError, Codecs, Limits, Record};
+use milena_batch::{BatchError, Codecs, Limits, Record, StoredBatch};
 use milena_wire::messages::share_fetch_response::AcquiredRecords;
 
 /// What a fetch has acquired in one partition.
@@ -76,8 +76,8 @@ struct Decoded {
 impl Decoded {
     fn read(&mut self, mut batches: Bytes, ranges: &[AcquiredRecords]) -> Result<(), BatchError> {
         let mut codecs = Codecs::default();
-        while let Some(batch) = Batch::split_first(&mut batches)? {
-            batch.check_crc()?;
+        while let Some(stored) = StoredBatch::split_first(&mut batches)? {
+            let batch = stored.into_checked_v2(&Limits::default())?;
 
             let header = batch.header;
             let is_wanted = overlaps(ranges, header.base_offset.get(), header.last_offset().get());

@@ -2,7 +2,7 @@
 //! schemas, and the metadata of tiered storage.
 
 use bytes::Bytes;
-use milena_batch::{Batch, BatchError, Limits, Record};
+use milena_batch::{Batch, BatchError, Limits, Record, StoredBatch};
 use milena_rpc::RpcClient;
 use milena_types::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, TopicName};
 use milena_wire::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
@@ -96,8 +96,8 @@ impl Reader<'_> {
 /// The checked batches in `bytes`. There must be at least one.
 pub(crate) fn batches_of(mut bytes: Bytes) -> Result<Vec<Batch>, Failure> {
     let mut batches = Vec::new();
-    while let Some(batch) = Batch::split_first(&mut bytes)? {
-        batch.check_crc()?;
+    while let Some(stored) = StoredBatch::split_first(&mut bytes)? {
+        let batch = stored.into_checked_v2(&Limits::default())?;
         batches.push(batch);
     }
 

@@ -32,7 +32,7 @@ pub(crate) fn after_failure(error: &CleanError) -> AfterFailure {
         CleanError::Stopped(_) | CleanError::NoSpace | CleanError::Read(_) => {
             AfterFailure::RetryLater
         }
-        CleanError::Damaged { .. } | CleanError::OldFormat(_) => AfterFailure::Exclude,
+        CleanError::Damaged { .. } => AfterFailure::Exclude,
         CleanError::Write(_) => AfterFailure::FailDirectory,
     }
 }
@@ -248,9 +248,5 @@ mod tests {
             reason: "rot".to_owned(),
         };
         assert_eq!(after_failure(&damaged), AfterFailure::Exclude);
-        assert_eq!(
-            after_failure(&CleanError::OldFormat(Offset(3))),
-            AfterFailure::Exclude
-        );
     }
 }

@@ -1,7 +1,7 @@
 //! Splits replicated records into chunks that each fit one segment. Pure.
 
 use bytes::Bytes;
-use milena_batch::Batch;
+use milena_batch::{BatchError, StoredBatch, parse_stored_header};
 use milena_log::AppendError;
 use milena_probe::sometimes;
 use milena_types::{LeaderEpoch, Offset};
@@ -17,16 +17,19 @@ pub(crate) fn chunks(
     limit: usize,
     epoch: LeaderEpoch,
 ) -> Result<Vec<Bytes>, AppendError> {
+    let invalid = |error: BatchError| AppendError::Invalid(error.to_string());
+
     let mut chunks = Vec::new();
     let mut rest = records.clone();
     // The chunk that is being collected: its bytes in `records`, and its first offset.
     let mut start = 0;
     let mut end = 0;
     let mut base = Offset::ZERO;
-    while let Some(batch) =
-        Batch::split_first(&mut rest).map_err(|error| AppendError::Invalid(error.to_string()))?
+    while StoredBatch::split_first(&mut rest)
+        .map_err(invalid)?
+        .is_some()
     {
-        let header = batch.header;
+        let header = parse_stored_header(&records[end..]).map_err(invalid)?;
         if header.partition_leader_epoch > epoch {
             sometimes!("a leader sent a batch of a later leader epoch");
             break;

@@ -165,8 +165,8 @@ impl SwapDirectory<'_> {
             }
 
             while let (Some(original), Some(cleaned)) = (&old.current, &swap.current) {
-                // Kafka's cleaner rewrites the wrappers of formats v0 and v1
-                if cleaned.magic < MAGIC {
+                // a wrapper of format v0 or v1 may start at a later offset once Kafka has cleaned it
+                if original.magic < MAGIC || cleaned.magic < MAGIC {
                     break;
                 }
 

@@ -13,7 +13,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use milena_batch::{Batch, BatchError, Codecs, Limits};
+use milena_batch::{Batch, BatchError, Codecs, Limits, StoredBatch};
 use milena_probe::{always, reachable};
 use milena_runtime::{Disk, Open, Runtime};
 use milena_types::{Offset, Timestamp};
@@ -330,7 +330,7 @@ impl Cleaning {
             while let Some(chunk) = batches.next_chunk(context).await? {
                 let job = move || -> Result<(Mapper, Option<Offset>), CleanError> {
                     for batch in chunk {
-                        if let Some(full_at) = mapper.batch(&batch)? {
+                        if let Some(full_at) = mapper.batch(&in_format_v2(batch)?)? {
                             return Ok((mapper, Some(full_at)));
                         }
                     }
@@ -397,6 +397,11 @@ impl Cleaning {
                     let last = chunk.len() - 1;
                     let mut kept = Vec::new();
                     for (index, batch) in chunk.into_iter().enumerate() {
+                        let batch = match in_format_v2(batch) {
+                            Ok(batch) => batch,
+                            Err(error) => return (filter, Err(error)),
+                        };
+
                         let offset = batch.header.base_offset;
                         let ends_segment = is_last_chunk && index == last;
                         match filter.keep(batch, ends_segment) {
@@ -528,7 +533,7 @@ impl Batches {
     async fn next_chunk(
         &mut self,
         context: &TaskContext<'_>,
-    ) -> Result<Option<Vec<Batch>>, CleanError> {
+    ) -> Result<Option<Vec<StoredBatch>>, CleanError> {
         check_not_stopped(context)?;
 
         let mut chunk = Vec::new();
@@ -541,10 +546,12 @@ impl Batches {
                 Step::Batch { batch, .. } => {
                     self.chain.follow(&batch.header).map_err(damaged)?;
                     bytes += batch.bytes.len();
-                    chunk.push(batch);
+                    chunk.push(StoredBatch::V2(batch));
                 }
-                Step::Legacy { header, .. } => {
-                    return Err(CleanError::OldFormat(header.last_offset()));
+                Step::Legacy { header, batch, .. } => {
+                    self.chain.follow(&header).map_err(damaged)?;
+                    bytes += batch.bytes.len();
+                    chunk.push(StoredBatch::Legacy(batch));
                 }
                 Step::End => break,
                 Step::Fault(fault) => return Err(damaged(fault.reason().to_owned())),
@@ -553,6 +560,18 @@ impl Batches {
 
         context.throttle.spent(context.runtime, bytes as u64).await;
         Ok((!chunk.is_empty()).then_some(chunk))
+    }
+}
+
+/// Cleaned segments have only format v2, as in Kafka (KIP-724): the old formats can hold neither a
+/// delete horizon nor an empty batch.
+fn in_format_v2(batch: StoredBatch) -> Result<Batch, CleanError> {
+    let offset = batch.last_offset();
+    match batch {
+        StoredBatch::V2(batch) => Ok(batch),
+        old => old
+            .into_checked_v2(&Limits::default())
+            .map_err(|error| damaged(offset, &error)),
     }
 }
 

@@ -22,12 +22,6 @@ pub enum CleanError {
         /// What is wrong.
         reason: String,
     },
-    /// A batch has a format that compaction does not rewrite.
-    #[error(
-        "the log cannot be compacted: the message at offset {0} is of format v0 or v1, which was \
-         written before Kafka 0.11; copy the topic, or let retention remove its old segments"
-    )]
-    OldFormat(Offset),
     /// The log could not be read. A retry may succeed.
     #[error("reading the log failed while it was cleaned: {0}")]
     Read(io::Error),

@@ -1,5 +1,5 @@
 //! `meta.properties`: the cluster, the node and the id of a log directory (KIP-858). Kafka's
-//! format, version 1.
+//! format. Version 1 is written. A broker that once ran on ZooKeeper keeps version 0 for good.
 
 use std::sync::Arc;
 
@@ -24,6 +24,8 @@ pub struct MetaProperties {
 /// The id of a directory that has none yet.
 pub const UNASSIGNED: DirectoryId = DirectoryId::ONE;
 
+const ZOOKEEPER_VERSION: &str = "0";
+
 impl MetaProperties {
     /// The content of the file.
     pub fn encode(&self) -> String {
@@ -35,30 +37,25 @@ impl MetaProperties {
 
     /// Parses the content of the file, or returns what is wrong with it.
     pub fn decode(text: &str) -> Result<MetaProperties, String> {
-        let mut properties = Vec::new();
-        for line in text.lines().map(str::trim) {
-            let is_comment = line.starts_with(['#', '!']);
-            if !is_comment && let Some((key, value)) = line.split_once('=') {
-                properties.push((key.trim(), value.trim()));
+        let get = |key: &str| property(text, key).ok_or_else(|| format!("`{key}` is missing"));
+
+        let node_key = match get("version")? {
+            ZOOKEEPER_VERSION => "broker.id",
+            "1" => "node.id",
+            other => {
+                return Err(format!(
+                    "version {other} is not supported, only 0 and 1 are"
+                ));
             }
-        }
-        let get = |key: &str| match properties.iter().find(|(name, _)| *name == key) {
-            Some((_, value)) if !value.is_empty() => Ok(*value),
-            _ => Err(format!("`{key}` is missing")),
         };
 
-        let version = get("version")?;
-        if version != "1" {
-            return Err(format!("version {version} is not supported, only 1 is"));
-        }
-
-        let node_id = get("node.id")?
+        let node_id = get(node_key)?
             .parse()
             .map(NodeId)
-            .map_err(|_| "`node.id` is not a number".to_owned())?;
+            .map_err(|_| format!("`{node_key}` is not a number"))?;
         if node_id.get() < 0 {
             return Err(format!(
-                "`node.id` is {node_id}, but it must not be negative"
+                "`{node_key}` is {node_id}, but it must not be negative"
             ));
         }
 
@@ -103,6 +100,19 @@ impl MetaProperties {
         };
         MetaProperties::decode(&text).map(Some).map_err(bad)
     }
+
+    /// Whether a broker on ZooKeeper created the file. It may have been migrated since.
+    pub async fn is_from_zookeeper(disk: &Arc<dyn Disk>) -> io::Result<bool> {
+        let text = read_text(disk, META_PROPERTIES).await?;
+        Ok(text.is_some_and(|text| property(&text, "version") == Some(ZOOKEEPER_VERSION)))
+    }
+}
+
+/// The value of `key`, unless it is empty. A comment never matches, because it starts with a sign.
+fn property<'a>(text: &'a str, key: &str) -> Option<&'a str> {
+    let mut pairs = text.lines().filter_map(|line| line.split_once('='));
+    let (_, value) = pairs.find(|(name, _)| name.trim() == key)?;
+    Some(value.trim()).filter(|value| !value.is_empty())
 }
 
 #[cfg(test)]
@@ -156,8 +166,8 @@ mod tests {
             );
         }
 
-        let other = MetaProperties::decode(&TEXT.replace("version=1", "version=0"));
-        assert!(other.unwrap_err().contains("version 0"));
+        let other = MetaProperties::decode(&TEXT.replace("version=1", "version=2"));
+        assert!(other.unwrap_err().contains("version 2"));
         assert!(MetaProperties::decode(&TEXT.replace("=3", "=-3")).is_err());
     }
 }

@@ -641,7 +641,7 @@ impl Opener<'_> {
         loop {
             match scan.step().await? {
                 Step::Batch { batch, .. } => pieces.push(batch.bytes),
-                Step::Legacy { bytes, .. } => pieces.push(bytes),
+                Step::Legacy { batch, .. } => pieces.push(batch.bytes),
                 Step::End => break,
                 Step::Fault(fault) => {
                     reachable!("log: data disappeared during recovery");

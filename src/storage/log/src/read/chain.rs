@@ -75,7 +75,7 @@ impl Chain {
         let base = header.base_offset;
         let epoch = header.partition_leader_epoch;
 
-        // the header of a wrapper of format v0 or v1 has only the last offset, and no epoch
+        // the header of a wrapper of format v0 or v1 has only the last offset
         let is_legacy = header.magic != MAGIC;
         let fits = match self.next {
             Link::From(next) => base == next || (base > next && (self.has_holes || is_legacy)),
@@ -99,7 +99,7 @@ impl Chain {
             ));
         }
 
-        if !is_legacy
+        if header.has_leader_epoch()
             && let Some(known) = self.epochs.epoch_at(base)
             && known != epoch
         {

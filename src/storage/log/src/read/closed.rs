@@ -77,6 +77,15 @@ impl LogView {
         let mut epochs = (*self.epochs).clone();
         epochs.truncate_from_end(segment.end);
 
+        // Replicas recognise a copy by its leader epochs. One without any would never count as
+        // copied, and would be uploaded again in every round.
+        if epochs.latest().is_none() {
+            return Err(io::Error::other(
+                "the segment has no leader epoch, as with records in formats v0 and v1, so tiering \
+                 waits until retention or a request deletes it",
+            ));
+        }
+
         Ok(ClosedSegment {
             file: segment.file.clone(),
             transaction_index: transaction_index.freeze(),

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use bytes::{Buf, Bytes, BytesMut};
 use milena_batch::{
-    Batch, BatchError, BatchHeader, HEADER_LEN, Limits, MAGIC, STORED_LEN_MIN, StoredBatch,
+    Batch, BatchHeader, HEADER_LEN, LegacyBatch, Limits, MAGIC, STORED_LEN_MIN, StoredBatch,
     parse_stored_header,
 };
 use milena_probe::{always, reachable};
@@ -50,8 +50,8 @@ pub(crate) enum Step {
         position: u64,
         /// Its header, converted to format v2.
         header: BatchHeader,
-        /// Its bytes.
-        bytes: Bytes,
+        /// The message.
+        batch: LegacyBatch,
     },
     /// The end of the file.
     End,
@@ -102,10 +102,10 @@ impl Scan {
 
     /// The header of the batch at this position if its checksum is correct, whatever its offset.
     pub async fn intact_here(mut self) -> io::Result<Option<BatchHeader>> {
-        let Ok((header, batch)) = self.batch_here().await? else {
+        let Ok((_, batch)) = self.batch_here().await? else {
             return Ok(None);
         };
-        Ok(checked(header, &batch).ok())
+        Ok(batch.checked_header(&Limits::default()).ok())
     }
 
     /// Whether there is a batch of an unknown format at this position.
@@ -139,8 +139,8 @@ impl Scan {
             return Ok(Step::End);
         }
 
-        let (header, batch) = match self.batch_here().await? {
-            Ok(found) => found,
+        let batch = match self.batch_here().await? {
+            Ok((_, batch)) => batch,
             Err(reason) => {
                 let fault = match self.unknown_here() {
                     Some(description) => Fault::Unknown(description),
@@ -149,7 +149,7 @@ impl Scan {
                 return Ok(Step::Fault(fault));
             }
         };
-        let header = match checked(header, &batch) {
+        let header = match batch.checked_header(&Limits::default()) {
             Ok(header) => header,
             Err(error) => return Ok(Step::Fault(Fault::Torn(error.to_string()))),
         };
@@ -169,9 +169,9 @@ impl Scan {
         }
 
         // the CRC does not cover the leader epoch, so the only possible check is that it does not
-        // decrease (KIP-101). Formats before v2 have no epoch
+        // decrease (KIP-101)
         if let Some(epoch) = self.epoch
-            && header.magic == MAGIC
+            && header.has_leader_epoch()
             && header.partition_leader_epoch < epoch
         {
             let reason = format!(
@@ -192,11 +192,14 @@ impl Scan {
 
         Ok(match batch {
             StoredBatch::V2(batch) => Step::Batch { position, batch },
-            StoredBatch::Legacy(batch) => Step::Legacy {
-                position,
-                header,
-                bytes: batch.bytes,
-            },
+            StoredBatch::Legacy(batch) => {
+                reachable!("log: a segment holds messages of a format before v2");
+                Step::Legacy {
+                    position,
+                    header,
+                    batch,
+                }
+            }
         })
     }
 
@@ -229,8 +232,10 @@ impl Scan {
 
         let is_followed = if self.position == self.len {
             next_base == Some(header.next_offset())
-        } else if let Ok((next, batch)) = self.batch_here().await? {
-            checked(next, &batch).is_ok_and(|next| next.base_offset == header.next_offset())
+        } else if let Ok((_, batch)) = self.batch_here().await? {
+            batch
+                .checked_header(&Limits::default())
+                .is_ok_and(|next| next.base_offset == header.next_offset())
         } else {
             false
         };
@@ -334,27 +339,4 @@ impl Scan {
         self.buffer = bytes.freeze();
         Ok(())
     }
-}
-
-/// Returns the header of a batch if its CRC is correct. The header of a wrapper has only the last
-/// offset; its first offset comes from the messages in it.
-fn checked(mut header: BatchHeader, batch: &StoredBatch) -> Result<BatchHeader, BatchError> {
-    batch.check_crc()?;
-    if header.magic == MAGIC {
-        return Ok(header);
-    }
-
-    reachable!("log: a segment holds messages of a format before v2");
-    let first = batch.first_offset(&Limits::default())?;
-    let last = batch.last_offset();
-    let Ok(delta @ 0..) = i32::try_from(last.since(first)) else {
-        return Err(BatchError::Legacy(
-            "the last offset in a wrapper differs from its own offset",
-        ));
-    };
-
-    header.base_offset = first;
-    header.last_offset_delta = delta;
-    always!(header.last_offset() == last);
-    Ok(header)
 }

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use milena_batch::{Batch, BatchHeader, TimestampType};
+use milena_batch::{Batch, BatchHeader, Limits, StoredBatch, TimestampType};
 use milena_probe::{always, buggify, reachable};
 use milena_runtime::{File, Open, io};
 use milena_types::{LeaderEpoch, Offset, Timestamp};
@@ -182,13 +182,7 @@ impl Log {
         let mut has_holes = false;
         let mut pending = self.producers.start_append();
         while !rest.is_empty() {
-            let invalid = |error: milena_batch::BatchError| AppendError::Invalid(error.to_string());
-            let Some(batch) = Batch::split_first(&mut rest).map_err(invalid)? else {
-                return Err(AppendError::Invalid("the bytes end within a batch".into()));
-            };
-            batch.check_crc().map_err(invalid)?;
-
-            let header = batch.header;
+            let (header, batch) = split_checked(&mut rest)?;
             let is_hole = header.base_offset > next && may_have_holes;
             if header.base_offset != next && !is_hole {
                 return Err(AppendError::NotContiguous {
@@ -198,6 +192,7 @@ impl Log {
             }
 
             if let Some(latest) = epoch
+                && header.has_leader_epoch()
                 && header.partition_leader_epoch < latest
             {
                 return Err(AppendError::StaleLeaderEpoch {
@@ -219,8 +214,11 @@ impl Log {
             has_holes |= is_hole;
             next = header.next_offset();
 
-            let producer = ProducerBatch::of(&batch);
-            pending.learn(&self.producers, &producer, header.base_offset, now);
+            // The old formats have no producers.
+            if let StoredBatch::V2(batch) = &batch {
+                let producer = ProducerBatch::of(batch);
+                pending.learn(&self.producers, &producer, header.base_offset, now);
+            }
             placed.headers.push(header);
         }
 
@@ -502,6 +500,18 @@ impl Log {
 
         Ok(handles)
     }
+}
+
+/// Splits the first batch off `bytes` from another node, and checks its CRC. It may have any format:
+/// replicas are equal byte for byte, also in records from before Kafka 0.11.
+pub(super) fn split_checked(bytes: &mut Bytes) -> Result<(BatchHeader, StoredBatch), AppendError> {
+    let invalid = |error: milena_batch::BatchError| AppendError::Invalid(error.to_string());
+    let Some(batch) = StoredBatch::split_first(bytes).map_err(invalid)? else {
+        return Err(AppendError::Invalid("the bytes end within a batch".into()));
+    };
+
+    let header = batch.checked_header(&Limits::default()).map_err(invalid)?;
+    Ok((header, batch))
 }
 
 /// Gives a new segment its full length (`preallocate`). Zeroes are not a batch, so recovery cuts

@@ -10,12 +10,12 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use milena_batch::{Batch, BatchHeader};
+use milena_batch::BatchHeader;
 use milena_probe::{always, reachable};
 use milena_runtime::{File, Open, io};
 use milena_types::{Offset, Timestamp};
 
-use super::append::CheckedBatches;
+use super::append::{CheckedBatches, split_checked};
 use super::roll::reaches;
 use super::snapshots;
 use crate::epochs::LeaderEpochs;
@@ -51,11 +51,8 @@ impl Log {
             Arc::make_mut(&mut self.epochs).truncate_from_end(self.active.end);
         }
 
-        let first = Batch::split_first(&mut bytes.clone());
-        let first = first.map_err(|error| AppendError::Invalid(error.to_string()))?;
-        let first = match first {
-            Some(batch) if self.contains_start(&batch.header) => batch.header,
-            _ => return self.append_after_end(bytes, now).await,
+        let Some(first) = self.batch_around_start(&bytes) else {
+            return self.append_after_end(bytes, now).await;
         };
 
         // check everything before anything changes
@@ -74,12 +71,16 @@ impl Log {
         }
     }
 
-    /// Whether the log is empty and its start offset lies inside the batch `first`, after its first
-    /// record.
-    fn contains_start(&self, first: &BatchHeader) -> bool {
-        self.start == self.active.end
-            && first.base_offset < self.start
-            && first.next_offset() > self.start
+    /// The first batch of `bytes`, if the log is empty and its start offset lies inside that batch,
+    /// after its first record.
+    fn batch_around_start(&self, bytes: &Bytes) -> Option<BatchHeader> {
+        if self.start != self.active.end {
+            return None;
+        }
+
+        // The append itself reports a bad batch.
+        let (first, _) = split_checked(&mut bytes.clone()).ok()?;
+        (first.base_offset < self.start && first.next_offset() > self.start).then_some(first)
     }
 
     /// Appends batches at or after the log end offset.

@@ -238,7 +238,8 @@ impl Replay<'_> {
     /// epoch.
     fn has_right_epoch(&self, header: &BatchHeader) -> bool {
         let known = self.log.epochs.epoch_at(header.base_offset);
-        known.is_none_or(|epoch| epoch == header.partition_leader_epoch)
+        !header.has_leader_epoch()
+            || known.is_none_or(|epoch| epoch == header.partition_leader_epoch)
     }
 
     fn scan(&self, segment: &Segment, position: u64, next: Offset) -> Scan {

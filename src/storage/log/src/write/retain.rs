@@ -89,6 +89,7 @@ impl Log {
             self.queue_deletions().await;
         }
 
+        self.warn_if_held_by_untimed_segment(now);
         Ok(Retained {
             plan,
             log_start_offset: self.log_start_offset(),
@@ -98,6 +99,30 @@ impl Log {
     fn plan_retention(&self, bound: Offset, now: Timestamp) -> Plan {
         let ages: Vec<SegmentAge> = self.segments().map(Segment::age).collect();
         plan(&ages, self.start, bound, self.config.retention, now)
+    }
+
+    /// A segment without timestamps, as in format v0, ages only while this process runs. With a
+    /// long retention it may never expire, and it keeps all later segments with it.
+    fn warn_if_held_by_untimed_segment(&self, now: Timestamp) {
+        let retention = self.config.retention;
+        let is_untimed =
+            |segment: &Arc<Segment>| segment.size > 0 && segment.max_timestamp().is_none();
+        if !retention.delete || retention.ms < 0 || !self.rolled.first().is_some_and(is_untimed) {
+            return;
+        }
+
+        if let Some(timed) = self
+            .segments()
+            .find(|segment| segment.max_timestamp().is_some())
+            && now.get().saturating_sub(timed.age().newest.get()) > retention.ms
+        {
+            tracing::warn!(
+                log = %self.dir,
+                offset = %timed.base,
+                "expired records are kept, because the records below this offset have no \
+                 timestamps and age from the node's start; `milena topic delete-records` removes them"
+            );
+        }
     }
 
     pub(crate) fn segments(&self) -> impl Iterator<Item = &Segment> {
