@@ -83,7 +83,6 @@ fn each_setting_that_needs_a_higher_level_is_warned_of_once() {
 #[test]
 fn a_crash_directly_after_the_first_election_keeps_the_levels_from_formatting() {
     const SEGMENT: &str = "__cluster_metadata-0/00000000000000000000.log";
-    const QUORUM_STATE: &str = "__cluster_metadata-0/quorum-state";
 
     let mut elected = node_of("4.2", "levels-elected", "");
     elected.start(&[0]);
@@ -97,7 +96,10 @@ fn a_crash_directly_after_the_first_election_keeps_the_levels_from_formatting() 
     let election = BatchHeader::parse(&log).unwrap();
     assert!(election.attributes.is_control());
     fs::write(to.join(SEGMENT), &log[..election.total_len()]).unwrap();
-    fs::copy(from.join(QUORUM_STATE), to.join(QUORUM_STATE)).unwrap();
+    for name in ["quorum-state", "partition.metadata"] {
+        let path = format!("__cluster_metadata-0/{name}");
+        fs::copy(from.join(&path), to.join(&path)).unwrap();
+    }
 
     crashed.start(&[0]);
     assert_eq!(metadata_version(&crashed), 29);

@@ -183,14 +183,19 @@ impl Network {
     /// `own_voter`, this node's entry in `controller.quorum.voters`. Without one, this machine's
     /// name is advertised, as in Kafka.
     pub(crate) fn advertise_controller_wildcards(&mut self, own_voter: Option<&Voter>) {
-        let host = match own_voter {
-            Some(voter) if !is_wildcard(&voter.endpoint.host) => voter.endpoint.host.as_str(),
-            _ => "",
-        };
-
+        let known = own_voter.filter(|voter| !is_wildcard(&voter.endpoint.host));
         for listener in &mut self.controllers {
-            if is_wildcard(&listener.endpoint.host) {
-                listener.endpoint.host = host.to_owned();
+            if !is_wildcard(&listener.endpoint.host) {
+                continue;
+            }
+
+            match known {
+                // The entry is for the first listener. Its port may be mapped to the local one.
+                Some(voter) if listener.name == self.controller_names[0] => {
+                    listener.endpoint.clone_from(&voter.endpoint);
+                }
+                Some(voter) => listener.endpoint.host.clone_from(&voter.endpoint.host),
+                None => listener.endpoint.host.clear(),
             }
         }
     }

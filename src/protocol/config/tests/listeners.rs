@@ -117,7 +117,7 @@ fn only_a_single_node_advertises_a_wildcard_address_as_localhost() {
 fn a_controller_at_a_wildcard_address_advertises_its_voters_host_or_the_machines_name() {
     for (quorum, expected) in [
         ("voters=1@a:9093", "CONTROLLER://a:9093"),
-        ("voters=2@b:9093,1@a:9093", "CONTROLLER://a:9093"),
+        ("voters=2@b:9093,1@a:19093", "CONTROLLER://a:19093"),
         ("voters=1@0.0.0.0:9093", "CONTROLLER://:9093"),
         ("bootstrap.servers=localhost:9093", "CONTROLLER://:9093"),
         ("bootstrap.servers=a:9093,b:9093", "CONTROLLER://:9093"),
