@@ -194,6 +194,7 @@ mod tests {
         let now = Instant::default();
         schedule.retry_later(id(0), now, Duration::ZERO, "no space".to_owned());
         assert_eq!(next(&schedule, now), Some(1));
+        schedule.cleaned(id(1));
         assert_eq!(next(&schedule, now.after(BACKOFF_MIN)), Some(0));
     }
 
