@@ -2,6 +2,7 @@
 
 use milena_batch::Batch;
 use milena_log::names::{HIGH_WATERMARKS, LOG_STARTS, RECOVERY_POINTS};
+use milena_log::producers::Producers;
 use milena_log::txn_index::{ABORTED_TXN_LEN, AbortedTxn};
 use milena_log::{Log, LogConfig, OffsetCheckpoint, Retention};
 use milena_types::{LeaderEpoch, Offset, Timestamp, Uuid};
@@ -142,6 +143,18 @@ fn a_wrong_producer_in_a_transaction_index_is_corrected_at_the_start() {
 
     drop(open(&disk, true).unwrap());
     assert_eq!(disk.contents(index), right);
+}
+
+#[test]
+fn an_empty_snapshot_does_not_make_a_scrub_expose_aborted_records() {
+    let (disk, _) = with_aborts();
+    let empty = Producers::default().encode_snapshot();
+    disk.plant("orders-0/00000000000000000014.snapshot", &empty);
+    let (mut log, _) = open(&disk, true).unwrap();
+
+    let scrubbed = scrub(&log, 14);
+    block_on(log.repair_transaction_index(&scrubbed)).unwrap();
+    assert_eq!(aborted(&log)[0].first_offset, Offset::ZERO);
 }
 
 #[test]

@@ -199,6 +199,10 @@ impl Scrub {
         let producers = snapshot.and_then(|bytes| {
             Producers::decode_snapshot(&bytes, segment.base, Timestamp::NONE).ok()
         });
+
+        // An empty snapshot proves nothing. If Apache Kafka finds no snapshot after a clean shutdown,
+        // it writes empty ones for the last two segments, whichever transactions were open there.
+        let producers = producers.filter(|known| known.entries().next().is_some());
         Ok(Aborts::new(
             producers.as_ref().map(|known| known.transactions().open()),
         ))
