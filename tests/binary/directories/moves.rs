@@ -99,6 +99,21 @@ fn a_partial_copy_without_an_original_is_kept() {
     assert_eq!(fs::read(aside.join(SEGMENT)).unwrap(), segment);
 }
 
+#[test]
+fn a_copy_is_kept_if_the_original_has_lost_its_files() {
+    let data = Scratch::new("emptied");
+    let folders = [data.path()];
+    write_one_record(&folders);
+    let original = data.path().join("letters-0");
+    let segment = fs::read(original.join(SEGMENT)).unwrap();
+    fs::rename(&original, future_log(data.path())).unwrap();
+    fs::create_dir(&original).unwrap();
+
+    start(&folders).kill();
+    let aside = data.path().join(format!("{COPY}-stray"));
+    assert_eq!(fs::read(aside.join(SEGMENT)).unwrap(), segment);
+}
+
 /// Leaves a stopped node with one partition, in the first folder.
 fn write_one_record(folders: &[&Path]) {
     let server = start(folders);

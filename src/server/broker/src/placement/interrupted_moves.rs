@@ -3,10 +3,10 @@
 //! copies tell: directories whose names end with `-future`.
 //!
 //! A partial copy is not continued, because the original may have been compacted or truncated
-//! since. The clean-up that follows removes it (`stray_logs.rs`). A copy without an original is
-//! never removed: it may have the last of the records.
+//! since. The clean-up that follows removes it (`stray_logs.rs`). If a replica of this node has
+//! lost its original, the copy is kept: it may have the last of the records.
 
-use milena_log::{LogFiles, copied, names};
+use milena_log::{LogError, LogFiles, copied, names, partition_metadata};
 use milena_metadata::Image;
 use milena_probe::sometimes;
 use milena_runtime::{Entry, EntryKind, io};
@@ -41,7 +41,7 @@ pub(crate) async fn resume(
     for number in 0..listings.len() {
         let destination = listings[number].directory.id();
         for future in future_logs(&listings[number], image, node).await {
-            if listings.iter().any(|listing| listing.has(&future.original)) {
+            if has_log(listings, &future.original).await {
                 if future.is_from_kafka {
                     moves.add(future.id, destination).await;
                 }
@@ -52,9 +52,11 @@ pub(crate) async fn resume(
             let registered = image.partition(future.id.topic_id, future.id.partition);
             let assigned = registered.and_then(|registered| registered.directory_of(node));
             let has_caught_up = future.is_from_kafka && assigned == Some(destination);
+            let is_name_free = !listings.iter().any(|listing| listing.has(&future.original));
+            let may_replace = has_caught_up && is_name_free;
 
             let listing = &mut listings[number];
-            if let Err(error) = keep(directories, listing, &future, has_caught_up).await {
+            if let Err(error) = keep(directories, listing, &future, may_replace).await {
                 let reason = format!("renaming `{}` failed: {error}", future.name);
                 listing.directory.fail(&reason);
             }
@@ -71,6 +73,22 @@ pub(crate) async fn resume(
             "interrupted moves between log directories begin again"
         );
     }
+}
+
+/// Whether one of the `listings` has the log `dir`. A directory without a topic id does not count:
+/// replicas are often moved because their disk is failing, and it may have lost the files.
+async fn has_log(listings: &[Listing], dir: &str) -> bool {
+    for listing in listings {
+        if !listing.has(dir) {
+            continue;
+        }
+
+        let topic_id = partition_metadata::read(listing.directory.disk(), dir).await;
+        if !matches!(topic_id, Ok(None) | Err(LogError::BadFile { .. })) {
+            return true;
+        }
+    }
+    false
 }
 
 /// The copies in `listing` that belong to replicas on `node`.
@@ -111,7 +129,7 @@ async fn keep(
     directories: &LogDirectories,
     listing: &mut Listing,
     future: &FutureLog,
-    has_caught_up: bool,
+    may_replace: bool,
 ) -> io::Result<()> {
     let FutureLog { name, original, .. } = future;
     let disk = listing.directory.disk();
@@ -128,7 +146,7 @@ async fn keep(
         return Ok(());
     }
 
-    if has_caught_up {
+    if may_replace {
         // Kafka's checkpoints already have the copy under this name.
         disk.rename(name, original).await?;
         tracing::warn!(
@@ -150,7 +168,7 @@ async fn keep(
         disk.rename(name, &aside).await?;
         tracing::warn!(
             directory,
-            "no log directory has `{original}`: its partial copy is kept as `{aside}` and not \
+            "`{original}` is missing or damaged: its partial copy is kept as `{aside}` and not \
              served; delete it if you do not need it"
         );
     }

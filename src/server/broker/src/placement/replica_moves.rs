@@ -261,8 +261,16 @@ impl ReplicaMover {
     /// any more.
     async fn copy(&self, id: TopicIdPartition, to: DirectoryId) -> Result<(), String> {
         let hosted = self.metadata.snapshot().await.hosted.get(&id).cloned();
-        let Some(Hosted::Online(partition)) = hosted else {
-            return Ok(());
+        let partition = match hosted {
+            Some(Hosted::Online(partition)) => partition,
+            Some(Hosted::Offline { .. }) => {
+                tracing::warn!(
+                    ?id,
+                    "a move to another log directory is cancelled: the replica is out of service"
+                );
+                return Ok(());
+            }
+            None => return Ok(()),
         };
 
         // compaction must not change the files meanwhile, nor remove transaction markers of records
@@ -275,6 +283,10 @@ impl ReplicaMover {
             .find(|directory| directory.id() == to)
             .cloned();
         let Some(destination) = destination else {
+            tracing::warn!(
+                partition = %partition.name,
+                "a move to another log directory is cancelled: that directory is not online"
+            );
             return Ok(());
         };
         if from.id() == to || from.has_failed() {

@@ -193,7 +193,14 @@ impl StrayLogs {
                     "a start removed an incomplete log that belongs elsewhere now",
                     !is_copy
                 );
-                self.removal.delete_later(log_directory, &dir).await?;
+
+                // There is no delay: a resumed move needs the space, and Apache Kafka cannot parse
+                // the name of a deleted copy.
+                let removal = LogRemoval {
+                    delay_ms: 0,
+                    ..self.removal.clone()
+                };
+                removal.delete_later(log_directory, &dir).await?;
                 Outcome::Removed
             }
             RootEntry::UnknownTopic => {
