@@ -354,3 +354,48 @@ fn clients_cannot_take_the_metadata_of_remote_segments_away() {
 
     assert_eq!(tiered.kill_and_restart().read(), lines(0..30));
 }
+
+/// A node whose topic is not tiered yet. Its closed segment has a young record between two old
+/// ones, and a time index that knows only the first record.
+fn with_old_time_index(name: &str) -> Tiered {
+    let store = Scratch::new(&format!("{name}-store"));
+    let tiered = Tiered::start(Scratch::new(name), store);
+    tiered.run(
+        "topic create orders -p 1 --set=retention.ms=-1 --set=index.interval.bytes=1 \
+         --set=segment.ms=9223372036854775807",
+    );
+    let write_young = || tiered.session.succeed(&["produce", TOPIC], b"young");
+    tiered.write(5..6);
+    write_young();
+    tiered.write(2..3);
+    tiered.run("topic alter orders --set=segment.ms=3600000");
+    write_young();
+
+    let Session { server, data } = tiered.session;
+    assert!(server.stop().success());
+    let index = data.path().join("orders-0/00000000000000000000.timeindex");
+    let first_entry = [&5000_i64.to_be_bytes()[..], &0_u32.to_be_bytes()].concat();
+    fs::write(index, first_entry).unwrap();
+    Tiered::start(data, tiered.store)
+}
+
+#[test]
+fn an_old_time_index_does_not_expire_a_segment_before_its_copy() {
+    let tiered = with_old_time_index("age-local");
+    tiered.run("topic alter orders --set=remote.storage.enable=true --set=retention.ms=3600000");
+    tiered.move_to_store(4);
+    assert_eq!(tiered.read(), "5\nyoung\n2\nyoung\n");
+}
+
+#[test]
+fn an_old_time_index_does_not_expire_the_copy_of_its_segment() {
+    let tiered = with_old_time_index("age-remote");
+    tiered.run("topic alter orders --set=remote.storage.enable=true");
+    tiered.move_to_store(4);
+
+    // A leader applies the retention before it copies another segment.
+    tiered.run("topic alter orders --set=retention.ms=3600000");
+    tiered.session.succeed(&["produce", TOPIC], b"last");
+    tiered.move_to_store(5);
+    assert_eq!(tiered.read(), "5\nyoung\n2\nyoung\nlast\n");
+}

@@ -78,6 +78,20 @@ impl Partition {
         );
     }
 
+    /// Whether the local segments with `offsets` are as old as the view says. Otherwise their time
+    /// index was wrong, and the caller must decide again with the new view.
+    pub(crate) async fn confirm_ages(&self, offsets: Range<Offset>) -> Result<bool, String> {
+        let mut writer = self.writer.lock().await;
+        let log = writer.as_mut().ok_or(CLOSED)?;
+
+        let corrected = log.correct_ages(offsets).await;
+        let was_wrong = corrected.map_err(|error| error.to_string())?;
+        if was_wrong {
+            self.show(log).await;
+        }
+        Ok(!was_wrong)
+    }
+
     /// Raises the log start offset to `to`, if this broker still leads in `epoch`.
     pub(crate) async fn raise_start_in_epoch(
         &self,

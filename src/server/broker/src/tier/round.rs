@@ -137,6 +137,15 @@ impl Round<'_> {
         let start = replica.retained_start(retention, now);
         let has_risen = start > replica.history.start;
         if has_risen {
+            let by_size = Retention {
+                bytes: retention.bytes,
+                ..Retention::NONE
+            };
+            let expired = replica.retained_start(by_size, now)..start;
+            if !self.partition.confirm_ages(expired).await? {
+                return Ok(Next::Now);
+            }
+
             self.partition.raise_start_in_epoch(epoch, start).await?;
             reachable!("tier: retention raised the log start");
             return Ok(Next::Now);
@@ -151,7 +160,13 @@ impl Round<'_> {
         let may_copy = !self.settings.tiering.is_copy_disabled;
         if may_copy && let Some(segment) = replica.next_copy(self.copy_lag(), now) {
             check_failed_copies(catalogue, segment)?;
-            self.copy(epoch, segment).await?;
+            if self
+                .partition
+                .confirm_ages(segment.base..segment.end)
+                .await?
+            {
+                self.copy(epoch, segment).await?;
+            }
             return Ok(Next::Now);
         }
 

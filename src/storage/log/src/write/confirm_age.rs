@@ -1,6 +1,8 @@
-//! Confirms the age of a segment before retention deletes it. The age of an adopted segment is the
-//! last entry of its time index. If that file is old or cut short, a later batch can be newer.
+//! Confirms the age of a segment before retention deletes it, or tiering records that age for its
+//! copy. The age of an adopted segment is the last entry of its time index. If that file is old or
+//! cut short, a later batch can be newer.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use milena_types::{Offset, Timestamp};
@@ -10,6 +12,28 @@ use crate::segment::{Segment, SegmentIndex};
 use crate::{Log, LogError, LogView, ReadError};
 
 impl Log {
+    /// Compares the ages of the rolled segments that overlap `offsets` with their batches. Returns
+    /// true as soon as it has corrected one; then publish a new view, and call it again.
+    pub async fn correct_ages(&mut self, offsets: Range<Offset>) -> Result<bool, LogError> {
+        let first = self
+            .rolled
+            .partition_point(|segment| segment.end <= offsets.start);
+        let end = self
+            .rolled
+            .partition_point(|segment| segment.base < offsets.end);
+
+        for number in first..end {
+            let indexed = self.rolled[number].age();
+            self.confirm_age(number).await?;
+
+            // An error in a later segment must not keep the caller from publishing this one.
+            if self.rolled[number].age() != indexed {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
     /// Compares the age of the rolled segment with this `number` with its batches, and corrects it.
     pub(crate) async fn confirm_age(&mut self, number: usize) -> Result<(), LogError> {
         let segment = self.rolled[number].clone();
