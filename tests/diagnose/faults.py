@@ -224,7 +224,7 @@ def groups(lab: Lab) -> None:
     until_state(lab, "group billing", "is Empty")
     lab.milena("produce", "orders", "--partition=0", text=RECORDS)
     lab.expect("explain group billing --older-than 1s", "no-members", "50 records", dated=True)
-    lab.expect("doctor --older-than 1s", "no-members", 'group "billing"', dated=True)
+    check(not lab.report("doctor --older-than 1s")["findings"], "a group that was stopped is no finding of doctor")
     lab.milena("topic", "delete-records", "orders", "--before", "end")
     lab.expect("explain group billing", "offset-out-of-range", "orders-")
 

@@ -1,21 +1,20 @@
 //! The users of a secured node, and their ACLs.
 
 use std::fs;
+use std::path::Path;
 
 use serde_json::json;
 
 use super::{ALLOW_CHANGES, Browser};
 use crate::security::run;
 use crate::support::cluster::wait_for;
-use crate::support::{Scratch, Starting, free_port, milena};
+use crate::support::{Scratch, Server, Starting, free_port, milena};
 
 const PLAIN: &str = "org.apache.kafka.common.security.plain.PlainLoginModule required \
                      username=admin password=\"admin-pw\"";
 
-#[test]
-fn a_user_sees_and_changes_only_what_its_acls_allow() {
-    let scratch = Scratch::new("console-secured");
-    let folder = scratch.path();
+/// A node in `folder` with the users `admin` and `ann`.
+fn start(folder: &Path, options: &[&str]) -> Server {
     let port = free_port();
     let controller = free_port();
     let node = format!(
@@ -45,12 +44,21 @@ fn a_user_sees_and_changes_only_what_its_acls_allow() {
     fs::write(folder.join("admin"), client).unwrap();
 
     let mut serve = milena(&["serve", "--config=node", ALLOW_CHANGES]);
-    let mut server = Starting::of(serve.current_dir(folder)).serves();
+    Starting::of(serve.args(options).current_dir(folder)).serves()
+}
+
+fn run_as_admin(folder: &Path, line: &str) {
+    let mut command = milena(&["--command-config", "admin"]);
+    run(command.args(line.split(' ')), folder, "record\n").unwrap();
+}
+
+#[test]
+fn a_user_sees_and_changes_only_what_its_acls_allow() {
+    let scratch = Scratch::new("console-secured");
+    let folder = scratch.path();
+    let mut server = start(folder, &[]);
     let browser = Browser::of(&mut server);
-    let admin = |line: &str| {
-        let mut command = milena(&["--command-config", "admin"]);
-        run(command.args(line.split(' ')), folder, "record\n").unwrap()
-    };
+    let admin = |line: &str| run_as_admin(folder, line);
     for name in ["orders", "salaries"] {
         admin(&format!("topic create {name}"));
         admin(&format!("produce {name}"));
@@ -129,4 +137,63 @@ fn a_user_sees_and_changes_only_what_its_acls_allow() {
         let (_, answer) = user.send("POST", "/api/changes/reset-group", &reset.to_string());
         assert_eq!(answer.contains("payroll"), sees_payroll);
     }
+}
+
+#[test]
+fn the_failures_of_a_broker_name_no_hidden_topic() {
+    let scratch = Scratch::new("console-failures");
+    let folder = scratch.path();
+    let url = format!(
+        "--set=milena.remote.storage.url=file://{}/store",
+        folder.display()
+    );
+    let options = [
+        &url,
+        "--set=log.dirs=data,second",
+        "--set=remote.log.manager.task.interval.ms=50",
+        "--set=rlmm.config.remote.log.metadata.topic.num.partitions=1",
+        "--set=rlmm.config.remote.log.metadata.topic.replication.factor=1",
+    ];
+    let mut server = start(folder, &options);
+    let browser = Browser::of(&mut server);
+    let admin = |line: &str| run_as_admin(folder, line);
+    admin("acl allow ann --cluster -o describe");
+
+    let explain = |user| {
+        let explanation = browser.as_user(user).get("explain?kind=broker&name=1");
+        explanation.unwrap().to_string()
+    };
+    let assert_hidden = |topic: &str| {
+        wait_for(topic, || explain("admin").contains(topic).then_some(()));
+        let of_ann = explain("ann");
+        assert!(!of_ann.contains(topic), "{of_ann}");
+    };
+    let replace_by_file = |directory: &Path| {
+        fs::rename(directory, directory.with_extension("gone")).unwrap();
+        fs::write(directory, "").unwrap();
+    };
+
+    admin("topic create payroll --set=remote.storage.enable=true --set=local.retention.ms=1");
+    admin("produce payroll");
+    let objects = wait_for("an upload", || {
+        let mut entries = fs::read_dir(folder.join("store")).ok()?.flatten();
+        entries.find(|entry| entry.file_name().to_string_lossy().starts_with("payroll"))
+    });
+    wait_for("the upload ends", || {
+        let mut entries = fs::read_dir(objects.path().join("0")).ok()?.flatten();
+        entries.find(|entry| entry.file_name().to_string_lossy().ends_with("manifest"))
+    });
+    replace_by_file(&objects.path());
+    admin("produce payroll");
+    assert_hidden("payroll");
+    assert!(explain("ann").contains("why tiering fails"));
+
+    replace_by_file(&folder.join("second"));
+    admin("topic create bonuses --partitions=4");
+    assert_hidden("bonuses");
+
+    admin("acl allow ann --topic bonuses -o describe");
+    wait_for("Ann sees the failed log", || {
+        explain("ann").contains("bonuses").then_some(())
+    });
 }

@@ -13,7 +13,7 @@ use crate::finding::Finding;
 use crate::observe::observer::Observer;
 use crate::rules::broker::{BrokerFacts, Contact};
 use crate::rules::cluster::ClusterFacts;
-use crate::text::count;
+use crate::text::{count, list, quoted};
 use crate::{Error, observe, rules};
 
 /// The result of [`doctor`].
@@ -79,19 +79,13 @@ pub fn doctor(client: &Client, older_than: Duration) -> BoxFuture<'_, Result<Che
         };
         findings.extend(rules::cluster::findings(&facts));
 
-        let (groups, connectors, of_queues) = join3(
-            observe::group::all(observer, older_than),
+        let (of_groups, connectors, of_queues) = join3(
+            groups(observer, older_than),
             observe::connect::failures(observer, &facts.cluster),
             queues(observer, &brokers),
         )
         .await;
-        for group in &groups {
-            findings.extend(rules::group::lasting_findings(
-                group,
-                observer.now(),
-                older_than,
-            ));
-        }
+        findings.extend(of_groups);
         findings.extend(connectors.iter().flat_map(rules::connect::findings));
         findings.extend(of_queues);
 
@@ -129,6 +123,28 @@ async fn quorum(observer: &Observer, brokers: usize) -> Option<Finding> {
             None
         }
     }
+}
+
+async fn groups(observer: &Observer, older_than: Duration) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    let mut idle = Vec::new();
+    for group in observe::group::all(observer, older_than).await {
+        let found = rules::group::lasting_findings(&group, observer.now(), older_than);
+        if !rules::group::is_idle(&group) {
+            findings.extend(found);
+        } else if !found.is_empty() {
+            idle.push(quoted(&group.id));
+        }
+    }
+
+    if !idle.is_empty() {
+        observer.note_unknown(format!(
+            "whether the groups that lag and have no members should run: {}; see `milena explain \
+             group`",
+            list(idle)
+        ));
+    }
+    findings
 }
 
 async fn queues(observer: &Observer, brokers: &[BrokerFacts]) -> Vec<Finding> {

@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use milena_client::{
     AclBinding, Client, ClientConfig, Consumer, ConsumerConfig, ErrorCode, GroupProtocol, NewTopic,
-    NodeId, Operation, PatternType, Permission, Producer, ProducerConfig, ProducerRecord,
-    ResourceType, ShareConsumer, ShareConsumerConfig, StreamsMember, StreamsMemberConfig,
-    Subtopology, Tasks, TopicName, TransactionConfig, TransactionalProducer,
+    NodeId, OffsetReset, Operation, PatternType, Permission, Producer, ProducerConfig,
+    ProducerRecord, ResourceType, ShareConsumer, ShareConsumerConfig, StreamsMember,
+    StreamsMemberConfig, Subtopology, Tasks, TopicName, TransactionConfig, TransactionalProducer,
 };
 use milena_config::{ServerConfig, parse_properties};
 use milena_diagnose::{
@@ -210,6 +210,42 @@ fn old_timestamps_are_no_lag_until_the_group_stops() {
         let findings = checked(&operator).await;
         assert_eq!(codes(&findings), ["lagging"]);
         assert!(findings[0].what.starts_with(r#"group "readers""#));
+
+        world.sleep(OLDER_THAN).await;
+        assert_eq!(codes(&checked(&operator).await), ["no-members"]);
+    });
+}
+
+#[test]
+fn a_group_that_was_stopped_is_named_by_doctor_but_is_no_finding() {
+    simulate(|world| async move {
+        let (_, operator) = boot(&world, "").await;
+        let checks = operator.run(|runtime| async move {
+            let client = client(&runtime);
+            let producer = Producer::new(&client, ProducerConfig::default());
+            for _ in 0..5 {
+                let record = ProducerRecord::new(TopicName::new("orders").unwrap(), "x");
+                producer.send(record).await.unwrap().await.unwrap();
+            }
+
+            for (group, protocol) in [
+                ("daily", GroupProtocol::Classic),
+                ("nightly", GroupProtocol::Consumer { assignor: None }),
+            ] {
+                let mut config = ConsumerConfig::new(group);
+                config.offset_reset = OffsetReset::Earliest;
+                let mut consumer = Consumer::with_protocol(&client, config, protocol);
+                consumer.subscribe(["orders"]).unwrap();
+                consumer.next().await.unwrap();
+                consumer.close().await.unwrap();
+            }
+            runtime.sleep(2 * OLDER_THAN).await;
+
+            let checkup = doctor(&client, OLDER_THAN).await.unwrap();
+            assert_eq!(checkup.findings, []);
+            assert!(checkup.unknown.concat().contains(r#""daily", "nightly""#));
+        });
+        checks.await.unwrap();
     });
 }
 

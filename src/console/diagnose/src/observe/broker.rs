@@ -4,12 +4,13 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use milena_client::{Cluster, ConfigSetting, Configured, HostPort};
-use milena_history::{Event, Question, Sample, Subject};
+use milena_history::{Event, EventKind, Question, Sample, Subject};
 use milena_types::NodeId;
 
 use super::observer::Observer;
 use crate::rules::broker::{BrokerFacts, Contact};
 use crate::rules::node::{ClockReading, NodeFacts};
+use crate::rules::tiering;
 use crate::viewer::Right;
 
 /// Longer than the longest pause before a broker repeats a failed write for a share group.
@@ -67,7 +68,7 @@ pub(crate) async fn facts(
             theirs: own.time,
             answered: observer.now(),
         });
-        facts.history = merged(facts.history, own.items);
+        facts.history = merged(facts.history, visible_events(observer, own.items).await);
     }
     facts.contact = Contact::Reached;
 
@@ -78,7 +79,7 @@ pub(crate) async fn facts(
     facts.log_dirs = log_dirs.unwrap_or_default();
 
     if let Some(metrics) = observer.ask(id, Question::Metrics).await {
-        facts.node.samples = metrics.items;
+        facts.node.samples = visible_samples(observer, metrics.items).await;
     }
     facts
 }
@@ -112,10 +113,50 @@ pub(crate) async fn history(observer: &Observer, cluster: &Cluster, id: NodeId) 
     if !cluster.brokers.contains_key(&id) {
         return of_controller;
     }
-    merged(
-        of_controller,
-        observer.broker_history(id, Subject::Broker(id)).await,
-    )
+
+    let own = observer.broker_history(id, Subject::Broker(id)).await;
+    merged(of_controller, visible_events(observer, own).await)
+}
+
+/// A broker's own `events`, without the failures of logs that the viewer may not describe.
+async fn visible_events(observer: &Observer, mut events: Vec<Event>) -> Vec<Event> {
+    let is_failure = |event: &Event| event.kind == EventKind::StorageFailed;
+    if !events.iter().any(is_failure) {
+        return events;
+    }
+
+    let hidden = observer.hidden_topics().await;
+    let names_hidden_log = |text: &str| match &hidden {
+        Some(topics) => topics
+            .iter()
+            .any(|topic| text.contains(&format!("{topic}-"))),
+        None => true,
+    };
+
+    let before = events.len();
+    events.retain(|event| !(is_failure(event) && names_hidden_log(&event.text)));
+    if events.len() < before {
+        observer.note_unknown("failed logs of topics that the user may not describe".to_owned());
+    }
+    events
+}
+
+/// The reason why tiering fails can name a topic, and may be cut off within that name. So only a
+/// viewer who may describe all topics gets it.
+async fn visible_samples(observer: &Observer, mut samples: Vec<Sample>) -> Vec<Sample> {
+    let has_reason = |sample: &Sample| tiering::reason(sample).is_some();
+    if !samples.iter().any(has_reason) {
+        return samples;
+    }
+
+    let hidden = observer.hidden_topics().await;
+    if hidden.is_none_or(|topics| !topics.is_empty()) {
+        observer.note_unknown("why tiering fails: that needs Describe on all topics".to_owned());
+        for sample in samples.iter_mut().filter(|sample| has_reason(sample)) {
+            sample.labels.clear();
+        }
+    }
+    samples
 }
 
 fn merged(mut events: Vec<Event>, more: Vec<Event>) -> Vec<Event> {

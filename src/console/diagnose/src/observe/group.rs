@@ -71,10 +71,13 @@ pub(crate) async fn all(observer: &Observer, older_than: Duration) -> Vec<GroupF
     }
 
     if groups.len() > GROUPS_MAX {
-        groups.sort_by_cached_key(|(_, found)| Reverse(backlog(found)));
+        // Abandoned groups have the largest lags, and must not crowd out those that run.
+        groups.sort_by_cached_key(|(_, found)| {
+            (found.group.members.is_empty(), Reverse(backlog(found)))
+        });
         groups.truncate(GROUPS_MAX);
         observer.note_unknown(format!(
-            "groups after the {GROUPS_MAX} with the largest lags"
+            "groups after the first {GROUPS_MAX}; those with members and large lags come first"
         ));
     }
 

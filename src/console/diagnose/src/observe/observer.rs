@@ -71,6 +71,19 @@ impl Observer {
         is_allowed
     }
 
+    /// The topics that the viewer may not describe; `None` if they are not known.
+    pub(crate) async fn hidden_topics(&self) -> Option<BTreeSet<String>> {
+        if self.viewer.is_none() {
+            return Some(BTreeSet::new());
+        }
+
+        let listing = Box::pin(self.client.list_topics());
+        let cluster = self.attempt("the topics", listing).await?;
+        let all = BTreeSet::from_iter(cluster.topics.keys().map(ToString::to_string));
+        let visible = self.allowed(Right::DescribeTopic, all.clone()).await;
+        Some(&all - &visible)
+    }
+
     /// Removes the partitions whose topics the viewer may not describe.
     pub(crate) async fn keep_visible(&self, partitions: &mut BTreeSet<TopicPartition>) {
         let topics = self

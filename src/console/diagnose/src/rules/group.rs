@@ -88,6 +88,13 @@ pub(crate) fn findings(facts: &GroupFacts, now: Timestamp, older_than: Duration)
     findings
 }
 
+/// Whether the group has no members, and its last one is not known to have failed. A job that runs
+/// once a night leaves such a group, and so does a command that was tried once.
+pub(crate) fn is_idle(facts: &GroupFacts) -> bool {
+    let last_cause = rebalance_cause(&facts.history).map(|event| event.kind);
+    facts.group.members.is_empty() && last_cause != Some(EventKind::MemberRemoved)
+}
+
 /// The findings for a check of the whole cluster. In a healthy one, too, some group is always
 /// starting, or has just replaced a member.
 pub(crate) fn lasting_findings(

@@ -9,6 +9,6 @@ pub(crate) mod node;
 pub(crate) mod queue;
 #[cfg(test)]
 mod tests;
-mod tiering;
+pub(crate) mod tiering;
 pub(crate) mod topic;
 pub(crate) mod transaction;

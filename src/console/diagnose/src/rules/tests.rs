@@ -17,6 +17,7 @@ use super::cluster::{self, ClusterFacts};
 use super::connect::{self, Failures};
 use super::group::{self, Behind, GroupFacts, StreamsTopics};
 use super::node::{self, ClockReading, NodeFacts};
+use super::queue;
 use super::topic::{self, Adding, TopicFacts, Unhealthy};
 use crate::{Finding, OLDER_THAN};
 
@@ -192,6 +193,27 @@ fn a_task_counts_as_failed_until_it_runs_or_is_deleted() {
     let findings = connect::findings(&failures);
     assert_eq!(codes(&findings), ["connector-failed"]);
     assert_eq!(findings[0].what, r#"task 1 of connector "a-b" has failed"#);
+}
+
+#[test]
+fn failed_writes_of_share_state_count_only_while_they_rise() {
+    let failures = |value| {
+        [Sample {
+            name: "milena_share_failed_state_writes_total".to_owned(),
+            labels: Default::default(),
+            value,
+        }]
+    };
+    let found = |later| {
+        codes(&queue::findings(
+            NodeId(1),
+            &failures(3.0),
+            &failures(later),
+        ))
+    };
+
+    assert!(found(3.0).is_empty());
+    assert_eq!(found(4.0), ["share-state-failing"]);
 }
 
 #[test]

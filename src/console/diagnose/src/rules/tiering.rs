@@ -43,8 +43,10 @@ fn raised<'a>(facts: &'a NodeFacts, metric: &'a str) -> Option<&'a Sample> {
     facts.series(metric).find(|sample| sample.value > 0.0)
 }
 
-fn reason(sample: &Sample) -> Option<String> {
-    sample.labels.get("reason").cloned()
+/// Why tiering fails, if `sample` says so.
+pub(crate) fn reason(sample: &Sample) -> Option<String> {
+    let is_failure = sample.name.starts_with("milena_remote_") && sample.value > 0.0;
+    sample.labels.get("reason").filter(|_| is_failure).cloned()
 }
 
 #[cfg(test)]
