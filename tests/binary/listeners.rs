@@ -225,6 +225,7 @@ fn controllers_that_listen_at_every_address_form_a_cluster() {
 }
 
 #[test]
+#[allow(clippy::disallowed_macros, reason = "a skipped test says so")]
 fn the_ipv4_wildcard_includes_ipv6_unless_another_listener_has_the_port_there() {
     if TcpListener::bind("[::1]:0").is_err() {
         eprintln!("skipped: this machine has no IPv6");

@@ -199,7 +199,10 @@ impl<'a> Certificate<'a> {
         &self,
         lists: &[RevocationList],
     ) -> Result<(), InvalidCertificate> {
-        if lists.iter().any(|list| list.revokes(self)) {
+        if lists
+            .iter()
+            .any(|list| list.revokes(&self.canonical_issuer, &self.x509.serial))
+        {
             return Err(self.refuse("is revoked by a list in the trust store"));
         }
         Ok(())

@@ -12,7 +12,6 @@ use x509_parser::revocation_list::CertificateRevocationList;
 use x509_parser::x509::ReasonCode;
 
 use crate::der::{SEQUENCE, Value, dotted};
-use crate::x509::certificate::Certificate;
 use crate::x509::names::CanonicalName;
 
 /// The extension with which an entry names another CA than the issuer of its list.
@@ -57,9 +56,8 @@ impl RevocationList {
         })
     }
 
-    pub(crate) fn revokes(&self, certificate: &Certificate<'_>) -> bool {
-        self.issuer == certificate.canonical_issuer
-            && self.serial_numbers.contains(&certificate.x509.serial)
+    pub(crate) fn revokes(&self, issuer: &CanonicalName, serial_number: &BigUint) -> bool {
+        self.issuer == *issuer && self.serial_numbers.contains(serial_number)
     }
 }
 

@@ -13,7 +13,7 @@ pub(crate) mod read;
 pub(crate) mod refused;
 pub(crate) mod report_queue;
 pub(crate) mod settings;
-mod tiering;
+pub(crate) mod tiering;
 pub(crate) mod traffic;
 pub(crate) mod transactions;
 pub(crate) mod verifications;

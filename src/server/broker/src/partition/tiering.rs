@@ -11,15 +11,24 @@ use milena_log::producers::NewMarker;
 use milena_log::{LocalRetention, Log, LogError, LogView, OFFSET_MAX};
 use milena_probe::sometimes;
 use milena_replica::{Acks, Event};
-use milena_tiering::Catalogue;
+use milena_tiering::{Catalogue, History};
 use milena_types::{ErrorCode, LeaderEpoch, LogEndOffset, Offset};
 
 use crate::partition::Partition;
 use crate::partition::append::Origin;
 use crate::partition::transactions::marker_batch;
-use crate::tier::history_of;
 
 const CLOSED: &str = "its log is closed";
+
+/// The offsets and leader epochs of a log.
+pub(crate) fn history_of(view: &LogView) -> History {
+    let epochs = view.epochs().entries().iter();
+    History {
+        start: view.log_start_offset.offset(),
+        end: view.log_end_offset.offset(),
+        epochs: epochs.map(|entry| (entry.epoch, entry.start)).collect(),
+    }
+}
 
 impl Partition {
     /// Deletes local segments. `retention_of` sees the log while nothing can truncate it.

@@ -15,8 +15,9 @@ use milena_types::{Offset, TopicIdPartition, Uuid};
 
 use super::changes::Changes;
 use super::failures::StoreCall;
-use super::service::{history_of, key_of};
+use super::service::key_of;
 use crate::partition::Partition;
+use crate::partition::tiering::history_of;
 
 /// The remote segments with local records of a partition that this broker has seen in its store.
 #[derive(Default)]

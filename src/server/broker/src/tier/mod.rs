@@ -21,5 +21,5 @@ mod tasks;
 
 pub(crate) use failures::StoreCall;
 pub(crate) use metrics::TierCount;
-pub(crate) use service::{Tier, history_of, key_of, open_store};
+pub(crate) use service::{Tier, key_of, open_store};
 pub(crate) use tasks::TierTasks;

@@ -23,10 +23,11 @@ use milena_types::{ErrorCode, Instant, Isolation, Offset, Timestamp, TopicIdPart
 
 use super::failures::StoreCall;
 use super::metrics::TierCount;
-use super::service::{Tier, history_of, key_of};
+use super::service::{Tier, key_of};
 use crate::fetch::purgatory::Purgatory;
 use crate::metadata_view::MetadataView;
 use crate::partition::Partition;
+use crate::partition::tiering::history_of;
 use crate::replication_throttles::Throttle;
 
 /// Failed reads are logged at most this often, because clients repeat them without end.

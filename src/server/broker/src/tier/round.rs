@@ -23,9 +23,9 @@ use super::failures::StoreCall;
 use super::local_retention::{SeenCopies, retain_locally};
 use super::metrics::{Amount, Sizes, TierCount};
 use super::restore;
-use super::service::history_of;
 use crate::partition::Partition;
 use crate::partition::read::Readable;
+use crate::partition::tiering::history_of;
 use crate::replication_throttles::Throttle;
 use crate::snapshot::Snapshot;
 

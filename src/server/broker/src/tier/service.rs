@@ -5,12 +5,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use milena_config::TieringConfig;
-use milena_log::LogView;
 use milena_metadata::Topic;
 use milena_metrics::Report;
 use milena_runtime::{ObjectStore, Runtime, Shared, StoreLocation};
 use milena_tier::SegmentKey;
-use milena_tiering::{Catalogue, History, METADATA_TOPIC, RemoteSegment};
+use milena_tiering::{Catalogue, METADATA_TOPIC, RemoteSegment};
 use milena_types::{ErrorCode, Instant, PartitionIndex, TopicIdPartition, TopicName};
 
 use super::catalogues::{Catalogues, index_in};
@@ -46,16 +45,6 @@ pub(crate) fn open_store(
     };
     let opened = runtime.objects.open(&location);
     opened.map_err(|error| format!("the object store for tiered storage cannot be used: {error}"))
-}
-
-/// The offsets and leader epochs of a log.
-pub(crate) fn history_of(view: &LogView) -> History {
-    let epochs = view.epochs().entries().iter();
-    History {
-        start: view.log_start_offset.offset(),
-        end: view.log_end_offset.offset(),
-        epochs: epochs.map(|entry| (entry.epoch, entry.start)).collect(),
-    }
 }
 
 /// The name of the objects of `segment`.
