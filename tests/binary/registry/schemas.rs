@@ -226,3 +226,27 @@ fn schemas_are_managed_and_their_records_are_written_and_decoded() {
         format!("{order}\n{order}\n{{\"n\":5}}\n\0\0\0\0c\n")
     );
 }
+
+#[test]
+fn a_schema_that_only_another_topic_has_is_reported_once() {
+    let settings = ["--set=http.listeners=registry://127.0.0.1:0"];
+    let mut session = Session::with("foreign-schema", &settings);
+    let url = super::registry_of(&mut session.server);
+    schema(
+        &url,
+        &schema_files(),
+        "register sizes-value size.json",
+        0,
+        "id 1",
+    );
+
+    for (topic, warnings) in [("sizes", 0), ("restored", 1)] {
+        session.succeed(&["produce", topic], &b"\0\0\0\0\x01\x02\n".repeat(2));
+        let read = ["consume", topic, "--from=beginning", "--exit", "-r", &url];
+        let output = session.run(&read, b"");
+        assert_eq!(output.stdout, b"\"Large\"\n".repeat(2));
+
+        let said = String::from_utf8(output.stderr).unwrap();
+        assert_eq!(said.matches("belongs to sizes-value").count(), warnings);
+    }
+}

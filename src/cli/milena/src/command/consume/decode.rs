@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use milena_client::Record;
 use milena_client::registry::{RecordPart, Registry, RegistryError, SchemaId};
 use milena_runtime::Runtime;
-use milena_types::PartitionIndex;
+use milena_types::{TopicName, TopicPartition};
 
 use super::Consume;
 use super::decoded::Decoded;
@@ -18,6 +18,8 @@ const WARNINGS_MAX: u64 = 10;
 
 pub struct Decoder {
     registry: Registry,
+    /// The schemas whose subjects were compared with a topic.
+    checked: BTreeSet<(TopicName, SchemaId)>,
     unusable: BTreeSet<SchemaId>,
     warnings: u64,
 }
@@ -29,6 +31,7 @@ impl Decoder {
         let url = schema::url_beside(&consume.bootstrap, given, &consume.login)?;
         Ok(Decoder {
             registry: Registry::new(runtime, url),
+            checked: BTreeSet::new(),
             unusable: BTreeSet::new(),
             warnings: 0,
         })
@@ -37,7 +40,7 @@ impl Decoder {
     /// Decodes the value of `record`, and its key if that is shown.
     pub(super) async fn key_and_value(
         &mut self,
-        partition: PartitionIndex,
+        partition: &TopicPartition,
         record: &Record,
         shows_key: bool,
     ) -> Result<[Option<Decoded>; 2], Problem> {
@@ -53,7 +56,7 @@ impl Decoder {
     /// `None` if the data is to be shown as it is. Fails only if the registry cannot be asked.
     async fn decode(
         &mut self,
-        partition: PartitionIndex,
+        partition: &TopicPartition,
         record: &Record,
         part: RecordPart,
     ) -> Result<Option<Decoded>, Problem> {
@@ -71,7 +74,10 @@ impl Decoder {
 
         let reason = match self.registry.schema(id).await {
             Ok(schema) => match schema.decode(&payload) {
-                Ok(json) => return Ok(Some(decoded(json, id))),
+                Ok(json) => {
+                    self.warn_if_foreign(&partition.topic, id).await;
+                    return Ok(Some(decoded(json, id)));
+                }
                 Err(error) => error.to_string(),
             },
             Err(error) if is_unusable(&error) => {
@@ -90,13 +96,41 @@ impl Decoder {
             } else {
                 ""
             };
-            let place = format!("offset {} of partition {partition}", record.offset);
+            let place = format!(
+                "offset {} of partition {}",
+                record.offset, partition.partition
+            );
             output::problem(format!(
                 "cannot decode the {name} at {place} with schema {id}: {reason}{last}"
             ));
         }
 
         Ok(None)
+    }
+
+    /// Warns once of a schema that only other topics have. Each registry counts its ids from 1, so
+    /// a restored or copied record can name an unrelated schema that happens to fit its bytes.
+    async fn warn_if_foreign(&mut self, topic: &TopicName, id: SchemaId) {
+        if matches!(id, SchemaId::Guid(_)) || !self.checked.insert((topic.clone(), id)) {
+            return;
+        }
+
+        // Decoding must not need the right to see subjects.
+        let subjects = self.registry.subjects(id).await.unwrap_or_default();
+        let is_foreign = |subject: &String| {
+            let owner = subject
+                .strip_suffix("-value")
+                .or(subject.strip_suffix("-key"));
+            owner.is_some_and(|owner| owner != topic.as_str())
+        };
+        if let Some(subject) = subjects.first()
+            && subjects.iter().all(is_foreign)
+        {
+            output::problem(format!(
+                "warning: schema {id} belongs to {subject}, not to {topic}; if these records were \
+                 written with another registry, they are decoded wrongly"
+            ));
+        }
     }
 }
 

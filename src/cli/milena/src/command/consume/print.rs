@@ -92,9 +92,7 @@ impl Printer {
                     Some(Template(pieces)) => pieces.contains(&Piece::Key),
                     None => true,
                 };
-                decoder
-                    .key_and_value(partition.partition, record, shows_key)
-                    .await?
+                decoder.key_and_value(partition, record, shows_key).await?
             }
             None => [None, None],
         };
