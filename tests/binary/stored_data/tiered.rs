@@ -20,6 +20,7 @@ use crate::support::{Scratch, Server, contents, foreign, free_port};
 
 const STARTS: &str = "node/log-start-offset-checkpoint";
 const EPOCHS: &str = "node/history-0/leader-epoch-checkpoint";
+const REMOTE_PART: &str = "node/history-0/remote-part-checkpoint";
 
 fn unpacked(release: &Path, archive: &str) -> Scratch {
     let scratch = Scratch::new(&format!("stored-{archive}"));
@@ -132,6 +133,35 @@ fn a_journal_a_share_group_and_a_tiered_topic_of_format_5_go_on() {
         let jobs = run(&session, "consume jobs --group workers --share -n 8");
         assert_eq!(numbers(&jobs), Vec::from_iter(13..=20));
         assert_eq!(starts_for_kafka(&stop(session)), [0, 0]);
+    }
+}
+
+#[test]
+fn a_log_of_format_5_without_its_checkpoints_keeps_its_objects() {
+    for release in releases("storage") {
+        for removed in [&[REMOTE_PART][..], &[REMOTE_PART, EPOCHS]] {
+            let data = unpacked(&release, "storage");
+            for name in removed {
+                fs::remove_file(data.path().join(name)).unwrap();
+            }
+
+            let session = go_on(data, 5001..8000);
+            assert_eq!(read(&session, "history"), Vec::from_iter(1..8000));
+        }
+    }
+}
+
+#[test]
+fn a_start_that_is_too_high_after_a_kill_deletes_no_object() {
+    for release in releases("storage") {
+        let session = go_on(unpacked(&release, "storage"), 5001..8000);
+        run(&session, "topic delete-records history --before 100");
+        session.server.kill();
+
+        let data = session.data;
+        fs::write(data.path().join(STARTS), "0\n1\nhistory 0 7990\n").unwrap();
+        let session = go_on(data, 8000..11_000);
+        assert_eq!(read(&session, "history"), Vec::from_iter(101..11_000));
     }
 }
 

@@ -124,12 +124,7 @@ async fn strike(cluster: Cluster, args: Args, reach: Reach) {
         files.retain(|path, _| can_be_rebuilt(cluster.plan(), &disk, path));
     }
 
-    // After a clean stop, old epochs put the start of a tiered log in doubt, and it goes back.
-    let lowers_start = file == "epochs"
-        && args.word("how") == "old"
-        && cluster.plan().has_tiering()
-        && disk.contents(CLEAN_SHUTDOWN).is_some();
-    if files.is_empty() || lowers_start {
+    if files.is_empty() {
         return;
     }
 

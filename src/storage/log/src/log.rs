@@ -38,8 +38,7 @@ pub struct Log {
     pub(crate) start: Offset,
     /// The log start offset, if the records from there up to `start` are in an object store.
     pub(crate) remote_start: Option<Offset>,
-    /// Whether it is known to have the marker that keeps releases of storage format 5 out.
-    pub(crate) has_format_marker: bool,
+    pub(crate) start_marker: StartMarker,
     /// The segments before the active one, oldest first.
     pub(crate) rolled: Arc<Vec<Arc<Segment>>>,
     pub(crate) active: Segment,
@@ -124,6 +123,17 @@ pub struct Unsynced {
     pub(crate) entry: Option<PendingEntry>,
     /// The bytes that the log had kept for an entry, whether or not it could make one.
     pub(crate) kept_bytes: u64,
+}
+
+/// What a log knows about the file that confirms its start (`open/tiered_start.rs`).
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum StartMarker {
+    /// The log has not been tiered.
+    Absent,
+    /// The file may exist, and may not be durable.
+    Unsynced,
+    /// The file confirms every start up to this offset.
+    Durable(Offset),
 }
 
 impl Log {

@@ -14,14 +14,15 @@ const STARTS: &str = "log-start-offset-checkpoint";
 const EPOCHS: &str = "orders-0/leader-epoch-checkpoint";
 const FORMAT_5_FILE: &str = "orders-0/remote-part-checkpoint";
 
+const TIERED: LogConfig = LogConfig {
+    is_tiered: true,
+    ..SMALL
+};
+
 fn open_tiered(disk: &CrashDisk) -> Result<Log, LogError> {
-    let config = LogConfig {
-        is_tiered: true,
-        ..SMALL
-    };
     let mounted = disk.mount();
     let points = points(&mounted)?;
-    let (log, _) = block_on(Log::open_with(&mounted, &points, DIR, config, WRITTEN))?;
+    let (log, _) = block_on(Log::open_with(&mounted, &points, DIR, TIERED, WRITTEN))?;
     Ok(log)
 }
 
@@ -198,6 +199,8 @@ fn a_restart_from_the_tier_happens_completely_or_not_at_all() {
         block_on(log.append(vec![batch(0, 2, 20, 0)], LeaderEpoch(1), WRITTEN)).unwrap();
         commit(&mut log, &mounted);
 
+        log.set_config(TIERED);
+
         // This checkpoint survives the restart, and must not replace the epochs from the store.
         disk.plant(&format!("{DIR}/leader-epoch-checkpoint"), b"0\n1\n1 0\n");
         log
@@ -279,6 +282,49 @@ fn a_missing_or_unreadable_file_never_raises_the_start() {
     assert_eq!(starts(&open_tiered(&disk).unwrap()), (0, 25));
 }
 
+#[test]
+fn a_start_that_is_too_high_costs_no_record_of_either_tier_after_a_crash() {
+    for wrong in [14, 25, 37, 40, 1000] {
+        let disk = CrashDisk::new(0);
+        let mut log = log_of(&disk, WRITTEN.get());
+        block_on(retain(&mut log, 30)).unwrap();
+        block_on(log.raise_start(Offset(5), Offset(49))).unwrap();
+        drop(log);
+
+        disk.plant(STARTS, format!("0\n1\norders 0 {wrong}\n").as_bytes());
+        for _ in 0..2 {
+            disk.power_loss();
+            let log = open_tiered(&disk).unwrap();
+            assert_eq!(starts(&log), (5, 25), "{wrong}");
+            assert_eq!(log.log_end_offset().offset(), Offset(49));
+        }
+    }
+}
+
+#[test]
+fn either_the_marker_or_the_epochs_confirm_a_start() {
+    let disk = closed_with_remote_part(0);
+    disk.plant(EPOCHS, b"0\n1\n1 0\n");
+    assert_eq!(starts(&open_tiered(&disk).unwrap()), (5, 25));
+
+    // Kafka has deleted records, and left the marker as it was.
+    let disk = closed_with_remote_part(0);
+    disk.plant(STARTS, b"0\n1\norders 0 14\n");
+    disk.plant(EPOCHS, b"0\n3\n2 14\n3 25\n4 37\n");
+    assert_eq!(starts(&open_tiered(&disk).unwrap()), (14, 25));
+}
+
+#[test]
+fn records_that_were_deleted_before_tiering_began_do_not_come_back() {
+    let disk = CrashDisk::new(0);
+    let mut log = log_of(&disk, WRITTEN.get());
+    block_on(log.raise_start(Offset(14), Offset(49))).unwrap();
+    drop(log);
+
+    disk.power_loss();
+    assert_eq!(starts(&open_tiered(&disk).unwrap()), (14, 14));
+}
+
 /// Opens a log of format 5 that `plant` has made, with a power loss at each step.
 fn migrate_at_each_step(plant: impl Fn(&CrashDisk), local_start: i64) {
     for seed in 0..4 {
@@ -296,7 +342,7 @@ fn migrate_at_each_step(plant: impl Fn(&CrashDisk), local_start: i64) {
                 assert_eq!(starts(&log), (5, local_start), "step {step}");
                 assert_eq!(epochs(&log), [(1, 5), (2, 13), (3, 25), (4, 37)]);
                 assert!(log.producers().get(PRODUCER).is_some());
-                assert_eq!(text(&disk, FORMAT_5_FILE).unwrap(), "format 6\n");
+                assert_eq!(text(&disk, FORMAT_5_FILE).unwrap(), "format 6\n5\n");
             }
 
             if failures == 0 {

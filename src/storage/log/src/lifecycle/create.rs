@@ -9,7 +9,7 @@ use milena_types::{Offset, Timestamp, TopicId};
 use crate::directory::submission::Writer;
 use crate::error::failed;
 use crate::files::partition_metadata;
-use crate::log::FileState;
+use crate::log::{FileState, StartMarker};
 use crate::names::{PARTITION_METADATA, SegmentFile, base_of, join, parent, segment_file};
 use crate::segment::Segment;
 use crate::write::append::preallocate;
@@ -75,7 +75,7 @@ impl Log {
             writer: Writer::new(points.clone(), dir),
             start: Offset::ZERO,
             remote_start: None,
-            has_format_marker: false,
+            start_marker: StartMarker::Absent,
             rolled: Arc::default(),
             active: Segment::empty(Offset::ZERO, file, config.index_interval_bytes),
             // there is no clock here; without timestamps, only the size limit rolls the first

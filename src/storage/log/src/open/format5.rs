@@ -6,8 +6,8 @@
 //! replaced last. After a crash, the next opening repeats the steps with the same result.
 //!
 //! A release of format 5 would take the first segment for the start of a migrated log, and delete
-//! the older objects. So every tiered log keeps that file with the content [`MARKER`], which such a
-//! release refuses. Nothing else depends on the marker.
+//! the older objects. So every tiered log keeps that file with a content that such a release refuses
+//! (`tiered_start.rs`).
 
 use std::sync::Arc;
 
@@ -17,13 +17,11 @@ use milena_types::{Offset, Timestamp};
 
 use crate::epochs::LeaderEpochs;
 use crate::error::failed;
-use crate::files::checkpoint::{read_bytes_up_to, replace};
 use crate::names::{REMOTE_PART, REMOTE_PART_NEXT, SegmentFile, join, segment_file};
+use crate::open::tiered_start::{self, read};
 use crate::producers::Producers;
 use crate::write::snapshots;
 use crate::{Log, LogError, OFFSET_MAX};
-
-const MARKER: &[u8] = b"format 6\n";
 
 /// The old content of [`REMOTE_PART`]. Its first line has the two offsets. The leader epochs follow,
 /// as in their own checkpoint. A restart added a zero byte and a producer snapshot.
@@ -39,16 +37,12 @@ struct RemotePart {
 }
 
 impl Log {
-    /// Migrates this log if it has format 5. It was just opened, and its directory has `entries`.
-    pub(super) async fn migrate_format5(&mut self, entries: &[Entry]) -> Result<(), LogError> {
-        if !entries.iter().any(|entry| entry.name == REMOTE_PART) {
-            return Ok(());
-        }
-
+    /// Migrates this log if it has format 5. It was just opened, and has the file [`REMOTE_PART`].
+    pub(super) async fn migrate_format5(&mut self) -> Result<(), LogError> {
         let path = join(&self.dir, REMOTE_PART);
         let content = read(&self.disk, &path).await;
         let content = content.map_err(failed(&self.dir, "reading its remote part failed"))?;
-        if content == MARKER {
+        if tiered_start::decode(&content).is_some() {
             return Ok(());
         }
 
@@ -72,28 +66,11 @@ impl Log {
 
         // Once the start is lower, a deleted segment that came back would count as part of the log.
         self.disk.sync_dir(&dir).await.map_err(io())?;
-        self.record_start(self.log_start_offset().offset()).await?;
+        let start = self.log_start_offset().offset();
+        self.record_start(start).await?;
 
-        self.mark_format().await.map_err(io())?;
+        self.confirm_start(start).await.map_err(io())?;
         tracing::info!(log = dir, "the tiered log was migrated to Kafka's files");
-        Ok(())
-    }
-
-    /// Makes the marker durable, once after each opening.
-    pub(crate) async fn mark_format(&mut self) -> io::Result<()> {
-        if self.has_format_marker {
-            return Ok(());
-        }
-
-        let path = join(&self.dir, REMOTE_PART);
-        if read(&self.disk, &path).await? == MARKER {
-            // the process that wrote it may have been killed before this sync
-            self.disk.sync_dir(&self.dir).await?;
-        } else {
-            replace(&self.disk, &path, MARKER.to_vec()).await?;
-        }
-
-        self.has_format_marker = true;
         Ok(())
     }
 }
@@ -152,12 +129,6 @@ async fn finish_restart(
     disk.sync_dir(dir).await?;
     let next = join(dir, REMOTE_PART_NEXT);
     disk.rename(&next, &join(dir, REMOTE_PART)).await
-}
-
-/// A missing file counts as empty.
-async fn read(disk: &Arc<dyn Disk>, path: &str) -> io::Result<Bytes> {
-    let content = read_bytes_up_to(disk, path, snapshots::SNAPSHOT_MAX).await?;
-    Ok(content.unwrap_or_default())
 }
 
 impl RemotePart {

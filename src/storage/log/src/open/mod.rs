@@ -17,6 +17,7 @@ mod format5;
 mod rebuild;
 pub mod recovery;
 mod reindex;
+mod tiered_start;
 mod unchanged;
 pub(crate) mod unexpected_files;
 
@@ -32,7 +33,7 @@ use crate::error::failed;
 use crate::files::checkpoint::{read_text, replace};
 use crate::files::partition_metadata;
 use crate::journal::marker;
-use crate::log::FileState;
+use crate::log::{FileState, StartMarker};
 use crate::names::{
     DELETED_SUFFIX, LEADER_EPOCH_CHECKPOINT, LOG_STARTS, SegmentFile, TRUNCATING, base_of, join,
     segment_file, segment_of,
@@ -180,12 +181,20 @@ impl Log {
     ) -> Result<Option<(Log, RecoveryReport)>, LogError> {
         let io = |what| failed(dir, what);
         let recovery_point = points.get(dir);
-        let start = points.log_starts().get(dir).unwrap_or(Offset::ZERO);
         let entries = &files.entries[..];
         warn_about_unknown_files(dir, entries);
 
         let bases = of_kind(entries, SegmentFile::Log);
         let is_clean = files.topic_id.is_some() && points.was_closed_cleanly(dir);
+
+        let recorded_start = points.log_starts().get(dir).unwrap_or(Offset::ZERO);
+        let mut fallback = None;
+        if config.is_tiered && recorded_start > Offset::ZERO {
+            fallback = tiered_start::check(disk, dir, entries, recorded_start, is_clean)
+                .await
+                .map_err(io("checking its log start offset failed"))?;
+        }
+        let start = fallback.map_or(recorded_start, |fallback| fallback.open_at);
 
         // no recovery point is known for a log that was copied here by hand, or whose checkpoint
         // was deleted
@@ -257,9 +266,12 @@ impl Log {
             .begin_at(&mut log, start, below)
             .await
             .map_err(io("starting over at its log start failed"))?;
-        log.migrate_format5(entries).await?;
-        if is_clean && let Some(stored) = &found.stored_epochs {
-            log.check_tiered_start(stored).await?;
+        if tiered_start::has_marker(entries) {
+            log.start_marker = StartMarker::Unsynced;
+            log.migrate_format5().await?;
+        }
+        if let Some(fallback) = fallback {
+            log.fall_back(fallback).await?;
         }
         log.correct_epochs(found.stored_epochs.as_ref())
             .await
@@ -577,7 +589,7 @@ impl Opener<'_> {
             writer: Writer::new(points.clone(), self.dir),
             start: rolled.first().map_or(active.base, |first| first.base),
             remote_start: None,
-            has_format_marker: false,
+            start_marker: StartMarker::Absent,
             rolled: Arc::new(rolled.into_iter().map(Arc::new).collect()),
             active,
             active_created: self.now,

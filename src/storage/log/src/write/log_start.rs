@@ -57,6 +57,9 @@ impl Log {
             return Ok(self.log_start_offset());
         }
 
+        let confirmed = self.confirm_start(to).await;
+        confirmed.map_err(failed(&self.dir, "marking its start failed"))?;
+
         // After an error, the file may have either value. The higher one only deletes what the
         // request asked to delete.
         self.record_start(to).await?;
@@ -104,6 +107,15 @@ impl Log {
             at > self.active.end,
             "a log restarts only above its end offset, not at {at}"
         );
+
+        match self.confirm_start(start).await {
+            Err(error) if crate::is_no_space(&error) => {
+                return Err(LogError::NoSpace {
+                    dir: self.dir.clone(),
+                });
+            }
+            confirmed => confirmed.map_err(failed(&self.dir, "marking its start failed"))?,
+        }
 
         self.leave_journal().await?;
         self.cuts += 1;

@@ -89,14 +89,14 @@ impl Log {
             return Ok(self.retained(Plan::default()));
         }
 
-        if let Err(error) = self.mark_format().await
+        let log_start = self.log_start_offset().offset();
+        if let Err(error) = self.mark_start(log_start).await
             && !is_no_space(&error)
         {
-            return Err(failed(&self.dir, "marking its format failed")(error));
+            return Err(failed(&self.dir, "marking its start failed")(error));
         }
 
         // Kafka does not list an untiered log that starts with its first segment.
-        let log_start = self.log_start_offset().offset();
         let recorded = self.writer.points().log_starts().get(&self.dir);
         if recorded.unwrap_or(Offset::ZERO) < log_start {
             self.record_start(log_start).await?;
@@ -182,33 +182,6 @@ impl Log {
             plan,
             log_start_offset: self.log_start_offset(),
         }
-    }
-
-    /// Compares the start of a log that was closed cleanly with its `stored` leader epochs. Closing
-    /// makes the two agree, so otherwise one file is old or damaged. A start that is too high would
-    /// delete objects, so the lower one counts. The leader raises it past records that are gone.
-    pub(crate) async fn check_tiered_start(
-        &mut self,
-        stored: &LeaderEpochs,
-    ) -> Result<(), LogError> {
-        let recorded = self.log_start_offset().offset();
-        let first = stored
-            .entries()
-            .first()
-            .map_or(recorded, |first| first.start);
-        if !self.config.is_tiered || first >= recorded {
-            return Ok(());
-        }
-
-        tracing::warn!(
-            log = %self.dir,
-            %recorded,
-            %first,
-            "the leader epochs begin below the log start offset, so the records from there on are kept"
-        );
-        self.record_start(first).await?;
-        self.remote_start = Some(first);
-        Ok(())
     }
 
     /// Replaces the leader epochs below the local start offset, in memory. The checkpoint gets them
