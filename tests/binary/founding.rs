@@ -30,11 +30,13 @@ fn ask(server: &Server, arguments: &[&str]) -> String {
     })
 }
 
+fn voters(server: &Server) -> usize {
+    let status = ask(server, &["cluster", "status", "--json"]);
+    status.matches("\"voter\"").count()
+}
+
 fn until_three_voters(server: &Server) {
-    wait_for("three voters", || {
-        let status = ask(server, &["cluster", "status", "--json"]);
-        (status.matches("\"voter\"").count() == 3).then_some(())
-    });
+    wait_for("three voters", || (voters(server) == 3).then_some(()));
 }
 
 fn assert_stops(mut server: Server, reason: &str) {
@@ -136,8 +138,16 @@ fn fixed_voters_leave_the_configuration_only_after_they_are_in_the_log() {
     let fixed = format!("--set={fixed}");
     assert!(begin(&cluster, 0, &fixed).serves().stop().success());
 
+    // A refused start creates neither of these files.
+    let data = &cluster.members[0].data;
+    for name in [".milena-journal", ".milena-reserve"] {
+        fs::remove_file(data.join(name)).unwrap();
+    }
+    let before = contents(data);
+
     let too_early = begin(&cluster, 0, "--if-empty=wait").started();
     assert_stops(too_early, "milena cluster upgrade-quorum");
+    assert!(contents(data) == before, "the directory has changed");
 
     let server = begin(&cluster, 0, &fixed).serves();
     ask(&server, &["cluster", "upgrade-quorum"]);
@@ -145,4 +155,32 @@ fn fixed_voters_leave_the_configuration_only_after_they_are_in_the_log() {
 
     let servers = [0, 1, 2].map(|index| begin(&cluster, index, "--if-empty=wait").serves());
     until_three_voters(&servers[0]);
+}
+
+#[test]
+fn a_log_that_ends_before_the_voters_became_changeable_catches_up() {
+    let cluster = three_that_join("missed-upgrade");
+    let fixed = static_voters(&[cluster.members[0].controller.unwrap()]);
+    let leader = begin(&cluster, 0, &format!("--set={fixed}")).serves();
+    assert!(
+        begin(&cluster, 1, "--if-empty=join")
+            .serves()
+            .stop()
+            .success()
+    );
+
+    let too_early = begin(&cluster, 1, "--if-empty=join").started();
+    assert_stops(too_early, "milena cluster upgrade-quorum");
+
+    ask(&leader, &["cluster", "upgrade-quorum"]);
+    let _third = begin(&cluster, 2, "--if-empty=join").serves();
+
+    // A start is still refused if the leader answers late.
+    let mut second = begin(&cluster, 1, "--if-empty=join").started();
+    wait_for("three voters", || {
+        if second.has_ended() {
+            second = begin(&cluster, 1, "--if-empty=join").started();
+        }
+        (voters(&leader) == 3).then_some(())
+    });
 }

@@ -83,12 +83,17 @@ struct Witness {
 }
 
 impl OwnLog {
-    /// Fails if one of the bootstrap servers leads another log, and none leads this one.
-    pub(crate) async fn check_servers(
+    /// Whether one of the bootstrap servers leads this log. Fails if only another log has a leader.
+    pub(crate) async fn find_leader(
         &self,
         rt: &Runtime,
         peers: &Peers,
-    ) -> Result<(), MetaLogError> {
+    ) -> Result<bool, MetaLogError> {
+        // This node does not answer yet, so every start would wait for the timeout.
+        if peers.names_only_itself {
+            return Ok(false);
+        }
+
         let (sender, mut verdicts) = mpsc::channel(1);
         for (server, index) in peers.bootstrap.iter().zip(0..u16::MAX) {
             if peers.endpoints.contains(server) {
@@ -106,10 +111,10 @@ impl OwnLog {
         }
         drop(sender);
 
-        let mut result = Ok(());
+        let mut result = Ok(false);
         while let Ok(Some(verdict)) = rt.timeout(START_TIMEOUT, verdicts.recv()).await {
             match verdict {
-                Ok(Verdict::Trusted) => return Ok(()),
+                Ok(Verdict::Trusted) => return Ok(true),
                 Ok(Verdict::Foreign(error)) => result = Err(error),
                 Ok(Verdict::NotLeader(_)) | Err(_) => {}
             }

@@ -62,6 +62,7 @@ pub use peers::{Peers, QuorumDescription, QuorumPort, Reply, SendError};
 pub use rpc_port::{RpcPort, RpcPortConfig};
 pub use serve::{serve, supports};
 pub use snapshot::policy::SnapshotConfig;
+pub use start::CheckedLog;
 pub use subscription::{MetaEvent, MetaSubscription};
 
 pub use milena_quorum::{

@@ -59,6 +59,8 @@ pub struct Peers {
     pub configured: Vec<Voter>,
     /// The bootstrap servers, which are asked for the leader.
     pub bootstrap: Vec<Endpoint>,
+    /// Whether all bootstrap servers are this node, perhaps under other names than `endpoints`.
+    pub names_only_itself: bool,
     /// The timeouts of the quorum.
     pub timeouts: Timeouts,
     /// Whether this node requests to be added to the voter set.

@@ -34,30 +34,19 @@ impl MetaLog {
         committer: Committer,
         config: MetaLogConfig,
     ) -> Result<MetaLog, MetaLogError> {
-        MetaLog::run(rt, disk, points, committer, config, None).await
+        let checked = MetaLog::check(rt, disk, points, config, None).await?;
+        checked.start(rt, committer).await
     }
 
-    /// Like [`MetaLog::start`], but with other replicas: as one of several voters, or as an
-    /// observer.
-    pub async fn join(
+    /// The first half of a start, which changes nothing on `disk`. With `peers`, this node is one
+    /// of several voters, or an observer.
+    pub async fn check(
         rt: &Runtime,
         disk: &Arc<dyn Disk>,
         points: &RecoveryPoints,
-        committer: Committer,
-        config: MetaLogConfig,
-        peers: Peers,
-    ) -> Result<MetaLog, MetaLogError> {
-        MetaLog::run(rt, disk, points, committer, config, Some(peers)).await
-    }
-
-    async fn run(
-        rt: &Runtime,
-        disk: &Arc<dyn Disk>,
-        points: &RecoveryPoints,
-        committer: Committer,
         mut config: MetaLogConfig,
         peers: Option<Peers>,
-    ) -> Result<MetaLog, MetaLogError> {
+    ) -> Result<CheckedLog, MetaLogError> {
         // Log segments are deleted only when a snapshot covers them.
         config.log.retention = Retention {
             delete: false,
@@ -65,62 +54,84 @@ impl MetaLog {
             bytes: -1,
         };
 
-        let DiskState {
-            setup,
-            view,
-            snapshots,
-            obsolete,
-            restart_at,
-            voters,
-            bytes_since,
-        } = inspect(disk, points, &config, peers.as_ref()).await?;
-        let expected_end = setup.log;
-
+        let found = inspect(disk, points, &config, peers.as_ref()).await?;
         let setup = match &peers {
-            Some(peers) => with_peers(setup, peers, rt),
+            Some(peers) => with_peers(found.setup, peers, rt),
             None => {
-                setup.check_alone()?;
-                setup
+                found.setup.check_alone()?;
+                found.setup
             }
         };
         let quorum = Quorum::new(setup);
 
         if let Some(peers) = &peers {
-            let voters = &quorum.voters().set;
-            let has_records = expected_end.end > Offset::ZERO;
-            let directory = disk.path().to_owned();
-            if has_records && peers.auto_join && voters.count() == 0 {
-                return Err(MetaLogError::FixedVoters { directory });
-            }
-
+            let has_records = quorum.log_end().end > Offset::ZERO;
             let own = OwnLog {
                 port: peers.port.clone(),
-                directory,
+                directory: disk.path().to_owned(),
                 epoch: quorum.epoch(),
-                view: view.map(Arc::new),
-                snapshot: snapshots.last().map(|snapshot| snapshot.id),
-                is_founder: !has_records && quorum.is_voter() && voters.count() == 1,
+                view: found.view.map(Arc::new),
+                snapshot: found.files.snapshots.last().map(|snapshot| snapshot.id),
+                is_founder: !has_records && quorum.is_voter() && quorum.voters().set.count() == 1,
             };
+
             if has_records || own.is_founder {
-                own.check_servers(rt, peers).await?;
+                let has_leader = own.find_leader(rt, peers).await?;
+                if !has_leader && lacks_voters(&quorum, peers) {
+                    return Err(MetaLogError::FixedVoters {
+                        directory: own.directory,
+                    });
+                }
             }
         }
 
-        // All checks have passed, so from here on the disk may change.
+        Ok(CheckedLog {
+            disk: disk.clone(),
+            points: points.clone(),
+            config,
+            peers,
+            quorum,
+            files: found.files,
+        })
+    }
+}
+
+/// A metadata log with which this node may take part in the quorum.
+pub struct CheckedLog {
+    disk: Arc<dyn Disk>,
+    points: RecoveryPoints,
+    config: MetaLogConfig,
+    peers: Option<Peers>,
+    quorum: Quorum,
+    files: Files,
+}
+
+impl CheckedLog {
+    /// Recovers the log and starts its tasks. [`MetaLog::start`] describes `committer`.
+    pub async fn start(self, rt: &Runtime, committer: Committer) -> Result<MetaLog, MetaLogError> {
+        let CheckedLog {
+            ref disk,
+            ref points,
+            config,
+            peers,
+            quorum,
+            files,
+        } = self;
+
         if peers.is_some() {
             make_directory(disk).await?;
         }
 
         let mut log = open(rt, disk, points, &config).await?;
         let failed = |what: &str, error: LogError| MetaLogError::log(disk.path(), what, &error);
-        if let Some(end) = restart_at {
+        if let Some(end) = files.restart_at {
             restart_at_snapshot(rt, points, &mut log, end)
                 .await
                 .map_err(|error| failed("moving the log to the end of a snapshot", error))?;
         }
 
-        check_end(&log, expected_end).map_err(|error| failed("reading the log", error))?;
-        if let Err(error) = snapshot::files::remove(disk, &obsolete).await {
+        check_end(&log, quorum.log_end()).map_err(|error| failed("reading the log", error))?;
+        if let Err(error) = snapshot::files::remove(disk, &files.obsolete).await {
             tracing::warn!(
                 %error,
                 "unfinished or obsolete metadata snapshots could not be deleted; the next start \
@@ -128,8 +139,8 @@ impl MetaLog {
             );
         }
 
-        let trigger = SnapshotTrigger::new(bytes_since, rt.now().monotonic);
-        let snapshots = Snapshots::new(snapshots, voters, trigger);
+        let trigger = SnapshotTrigger::new(files.bytes_since, rt.now().monotonic);
+        let snapshots = Snapshots::new(files.snapshots, files.voters, trigger);
         let published = Arc::new(Published::new(
             rt,
             quorum.leadership(),
@@ -144,6 +155,9 @@ impl MetaLog {
             rt: rt.clone(),
             directory: disk.path().to_owned(),
             config: config.clone(),
+            expects_voters: peers
+                .as_ref()
+                .is_some_and(|peers| lacks_voters(&quorum, peers)),
             quorum,
             log,
             committer,
@@ -178,11 +192,22 @@ impl MetaLog {
     }
 }
 
+/// Whether this node wants to join voters that its records do not name. Either the quorum has fixed
+/// voters, or this log ends before they became changeable. Only a leader's log can tell.
+fn lacks_voters(quorum: &Quorum, peers: &Peers) -> bool {
+    peers.auto_join && quorum.log_end().end > Offset::ZERO && quorum.voters().set.count() == 0
+}
+
 /// What startup found on the disk.
 struct DiskState {
     setup: Setup,
     /// The log before its recovery.
     view: Option<LogView>,
+    files: Files,
+}
+
+/// What recovery needs to know about the snapshots and the log.
+struct Files {
     /// The valid snapshots, oldest first.
     snapshots: Vec<StoredSnapshot>,
     /// Snapshot files to delete.
@@ -218,11 +243,13 @@ async fn inspect(
             return Ok(DiskState {
                 setup: Setup::new(config.local, voters.clone()),
                 view: None,
-                snapshots: Vec::new(),
-                obsolete: Vec::new(),
-                restart_at: None,
-                voters: vec![voters],
-                bytes_since: 0,
+                files: Files {
+                    snapshots: Vec::new(),
+                    obsolete: Vec::new(),
+                    restart_at: None,
+                    voters: vec![voters],
+                    bytes_since: 0,
+                },
             });
         }
         Err(error) => {
@@ -299,11 +326,13 @@ async fn inspect(
     Ok(DiskState {
         setup,
         view,
-        snapshots,
-        obsolete,
-        restart_at: ahead.map(|id| id.end),
-        voters,
-        bytes_since,
+        files: Files {
+            snapshots,
+            obsolete,
+            restart_at: ahead.map(|id| id.end),
+            voters,
+            bytes_since,
+        },
     })
 }
 

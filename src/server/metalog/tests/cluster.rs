@@ -219,6 +219,7 @@ impl Cluster {
             endpoints: voter(id.get()).endpoints,
             configured: Vec::new(),
             bootstrap: (1..=3).flat_map(|id| voter(id).endpoints).collect(),
+            names_only_itself: false,
             timeouts: Timeouts::default(),
             auto_join: false,
         };
@@ -226,9 +227,8 @@ impl Cluster {
         let node = block_on(async {
             let points = RecoveryPoints::load(&rt, &disk).await.unwrap();
             let committer = Committer::start(&rt, Lane::Control, disk.clone());
-            MetaLog::join(&rt, &disk, &points, committer, config, peers)
-                .await
-                .unwrap()
+            let checked = MetaLog::check(&rt, &disk, &points, config, Some(peers)).await;
+            checked.unwrap().start(&rt, committer).await.unwrap()
         });
 
         if self.uses_kafka {

@@ -5,9 +5,9 @@
 //! 1. Serve metrics and health. Open the other ports, without accepting connections.
 //! 2. Check and lock the log directories. Read the key stores and the other security settings.
 //! 3. If there are other controllers, check that they belong to the same cluster. Then format new
-//!    directories.
-//! 4. Recover the metadata log, start the controller, and accept connections from controllers and
-//!    brokers.
+//!    directories. Read the metadata log, and compare it with the leader's.
+//! 4. Replay the journals, recover the metadata log, start the controller, and accept connections
+//!    from controllers and brokers.
 //! 5. Start the broker: register, report missing logs, and wait until the broker is unfenced.
 //! 6. Accept connections from clients. Most logs are opened meanwhile.
 
@@ -145,28 +145,27 @@ impl Node {
 
         let mut directories = checked.prepare(runtime, &config, voter_endpoint).await?;
         let properties = directories.metadata().properties.clone();
-        let loaded = load(runtime, &config, &mut directories).await?;
+        let disk = directories.metadata().disk.clone();
+        let points = RecoveryPoints::load(runtime, &disk).await?;
 
-        let metadata = loaded
-            .iter()
-            .find(|directory| directory.role().metadata)
-            .expect("without the metadata log's directory none is loaded");
         let bootstrap = if config.roles.controller {
-            controllers::bootstrap(metadata.disk(), &config).await?
+            controllers::bootstrap(&disk, &config).await?
         } else {
             controllers::Bootstrap::default()
         };
-
-        let member = quorum::start(
+        let checked_member = quorum::check(
             runtime,
             &config,
-            metadata.disk(),
-            metadata.points(),
+            &disk,
+            &points,
             &properties,
             own_endpoints,
             security.controller.clone(),
         )
         .await?;
+
+        let loaded = load(runtime, &config, &mut directories, &points).await?;
+        let member = quorum::start(runtime, &config, &disk, checked_member).await?;
 
         let controller = config.roles.controller.then(|| {
             let loggers = loggers.clone();
@@ -508,10 +507,11 @@ async fn load(
     runtime: &Runtime,
     config: &ServerConfig,
     all: &mut NodeDirectories,
+    metadata_points: &RecoveryPoints,
 ) -> Result<Vec<LogDirectory>, LogError> {
     let mut loaded = Vec::new();
     for usable in &all.usable {
-        match load_one(runtime, config, usable).await {
+        match load_one(runtime, config, usable, metadata_points).await {
             Ok(directory) => loaded.push(directory),
             Err(error) if usable.role.metadata => return Err(error),
             Err(error) => {
@@ -533,8 +533,14 @@ async fn load_one(
     runtime: &Runtime,
     config: &ServerConfig,
     directory: &NodeDirectory,
+    metadata_points: &RecoveryPoints,
 ) -> Result<LogDirectory, LogError> {
-    let points = RecoveryPoints::load(runtime, &directory.disk).await?;
+    let points = if directory.role.metadata {
+        metadata_points.clone()
+    } else {
+        RecoveryPoints::load(runtime, &directory.disk).await?
+    };
+
     if let Err(error) = points.reserve().fill().await {
         // if the disk has a problem, later operations report it
         tracing::warn!(

@@ -8,8 +8,8 @@ use milena_log::meta_properties::MetaProperties;
 use milena_log::{Committer, LogConfig, RecoveryPoints};
 use milena_metalog::wire::fetch::FetchLimits;
 use milena_metalog::{
-    Endpoint, MetaLog, MetaLogConfig, MetaLogError, Peers, ReplicaKey, RpcPort, RpcPortConfig,
-    SnapshotConfig, Timeouts, Voter,
+    CheckedLog, Endpoint, MetaLog, MetaLogConfig, MetaLogError, Peers, ReplicaKey, RpcPort,
+    RpcPortConfig, SnapshotConfig, Timeouts, Voter,
 };
 use milena_rpc::ClientSecurity;
 use milena_runtime::{Disk, Lane, Runtime};
@@ -47,8 +47,15 @@ pub(crate) fn controller_listener(config: &ServerConfig) -> String {
         .unwrap_or_default()
 }
 
-/// Starts the metadata log on `disk`. `own` has the addresses of this node's controller.
-pub(crate) async fn start(
+/// A member whose metadata log has passed its checks, and does not run yet.
+pub(crate) struct CheckedMember {
+    log: CheckedLog,
+    port: RpcPort,
+}
+
+/// Checks the metadata log on `disk`, and changes nothing. `own` has the addresses of this node's
+/// controller.
+pub(crate) async fn check(
     runtime: &Runtime,
     config: &ServerConfig,
     disk: &Arc<dyn Disk>,
@@ -56,21 +63,25 @@ pub(crate) async fn start(
     properties: &MetaProperties,
     own: Vec<Endpoint>,
     security: ClientSecurity,
-) -> Result<Member, MetaLogError> {
-    let committer = Committer::start(runtime, Lane::Control, disk.clone());
-    let log_config = log_config(config, properties);
+) -> Result<CheckedMember, MetaLogError> {
     let port = RpcPort::new(
         runtime,
         port_config(config, &properties.cluster_id, security),
     );
+    let peers = has_other_controllers(config).then(|| peers(config, port.clone(), own));
+    let log = MetaLog::check(runtime, disk, points, log_config(config, properties), peers).await?;
+    Ok(CheckedMember { log, port })
+}
 
-    let has_peers = has_other_controllers(config);
-    let metalog = if has_peers {
-        let peers = peers(config, port.clone(), own);
-        MetaLog::join(runtime, disk, points, committer.clone(), log_config, peers).await?
-    } else {
-        MetaLog::start(runtime, disk, points, committer.clone(), log_config).await?
-    };
+/// Starts the metadata log on `disk`.
+pub(crate) async fn start(
+    runtime: &Runtime,
+    config: &ServerConfig,
+    disk: &Arc<dyn Disk>,
+    checked: CheckedMember,
+) -> Result<Member, MetaLogError> {
+    let committer = Committer::start(runtime, Lane::Control, disk.clone());
+    let metalog = Box::pin(checked.log.start(runtime, committer.clone())).await?;
 
     if config.roles.controller && config.quorum.auto_join {
         runtime.spawn(
@@ -82,8 +93,8 @@ pub(crate) async fn start(
 
     Ok(Member {
         metalog,
-        port,
-        has_peers,
+        port: checked.port,
+        has_peers: has_other_controllers(config),
         committer,
     })
 }
@@ -167,6 +178,7 @@ fn peers(config: &ServerConfig, port: RpcPort, own: Vec<Endpoint>) -> Peers {
         endpoints: own,
         configured: quorum.voters.iter().map(voter).collect(),
         bootstrap: quorum.servers().iter().map(named).collect(),
+        names_only_itself: quorum.is_own,
         timeouts: Timeouts {
             election: quorum.election_timeout,
             election_backoff_max: quorum.election_backoff_max,

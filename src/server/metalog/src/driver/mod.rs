@@ -48,6 +48,8 @@ pub(crate) struct Driver {
     pub(crate) rt: Runtime,
     pub(crate) directory: String,
     pub(crate) config: MetaLogConfig,
+    /// Whether this node stops if its log names no voters even after it has caught up.
+    pub(crate) expects_voters: bool,
     pub(crate) quorum: Quorum,
     pub(crate) log: Log,
     pub(crate) committer: Committer,
@@ -235,6 +237,8 @@ impl Driver {
                             .await;
                     }
                     Action::Commit(watermark) => {
+                        self.check_voters_are_known()?;
+
                         let bytes = self.uncommitted.committed(watermark.offset());
                         self.snapshots.trigger.committed(bytes);
                         self.published.metrics.note_commit(watermark.offset());
@@ -275,6 +279,18 @@ impl Driver {
             }
         }
 
+        Ok(())
+    }
+
+    /// Stops a fixed voter that has lost `controller.quorum.voters`. As an observer it would look
+    /// healthy, and a rolling update would go on until no voter is left.
+    fn check_voters_are_known(&self) -> Result<(), MetaLogError> {
+        let has_caught_up = self.quorum.high_watermark() == self.quorum.known_high_watermark();
+        if self.expects_voters && has_caught_up && self.quorum.voters().set.count() == 0 {
+            return Err(MetaLogError::FixedVoters {
+                directory: self.directory.clone(),
+            });
+        }
         Ok(())
     }
 
