@@ -78,10 +78,18 @@ class Pod:
         return text
 
     def mount(self, objects: Objects) -> None:
-        shutil.rmtree(self.home / "settings", ignore_errors=True)
-        (self.home / "settings").mkdir()
-        for name, content in objects["ConfigMap"]["data"].items():
-            (self.home / "settings" / name).write_text(self.localise(content))
+        """Replaces each file in one step, since a starting pod may read it."""
+        files = objects["ConfigMap"]["data"]
+        settings = self.home / "settings"
+        settings.mkdir(exist_ok=True)
+        for path in settings.iterdir():
+            if path.name not in files:
+                path.unlink()
+
+        draft = self.home / "draft"
+        for name, content in files.items():
+            draft.write_text(self.localise(content))
+            draft.replace(settings / name)
 
     def variables(self) -> dict[str, str]:
         fields = {
