@@ -184,8 +184,15 @@ impl Network {
     /// name is advertised, as in Kafka.
     pub(crate) fn advertise_controller_wildcards(&mut self, own_voter: Option<&Voter>) {
         let known = own_voter.filter(|voter| !is_wildcard(&voter.endpoint.host));
+
+        // An empty host stands for this machine's name, which other nodes may not resolve
+        // (KAFKA-20380). That name still serves them better than a loopback address.
+        let replaces_empty = known.is_some_and(|voter| !is_loopback(&voter.endpoint.host));
+
         for listener in &mut self.controllers {
-            if !is_wildcard(&listener.endpoint.host) {
+            let host = &listener.endpoint.host;
+            let is_replaced = is_wildcard(host) || (host.is_empty() && replaces_empty);
+            if !is_replaced {
                 continue;
             }
 

@@ -125,6 +125,7 @@ fn a_controller_at_a_wildcard_address_advertises_its_voters_host_or_the_machines
         for node in [
             "process.roles=controller\nlisteners=CONTROLLER://0.0.0.0:9093",
             "listeners=PLAINTEXT://0.0.0.0:9092,CONTROLLER://[::]:9093",
+            "process.roles=controller\nlisteners=CONTROLLER://:9093",
         ] {
             let text = format!(
                 "node.id=1\n{node}\ncontroller.quorum.{quorum}\n\
