@@ -40,8 +40,14 @@ fn written_at(times: &[i64]) -> CrashDisk {
 
 #[test]
 fn an_old_time_index_does_not_make_retention_delete_young_records() {
-    for times in [[1000, 2000, 9000, 9000], [1000, 9000, 1000, 9000]] {
-        let disk = written_at(&times);
+    let cases: [&[i64]; 3] = [
+        &[1000, 2000, 9000, 9000],
+        &[1000, 9000, 1000, 9000],
+        // the segment is still active
+        &[1000, 9000, 1000],
+    ];
+    for times in cases {
+        let disk = written_at(times);
         let old = written_at(&times[..1]).contents(TIME_INDEX).unwrap();
         disk.plant(TIME_INDEX, &old);
 

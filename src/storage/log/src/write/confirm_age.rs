@@ -12,42 +12,44 @@ use crate::segment::{Segment, SegmentIndex};
 use crate::{Log, LogError, LogView, ReadError};
 
 impl Log {
-    /// Compares the ages of the rolled segments that overlap `offsets` with their batches. Returns
+    /// Compares the ages of the segments that overlap `offsets` with their batches. Returns
     /// true as soon as it has corrected one; then publish a new view, and call it again.
     pub async fn correct_ages(&mut self, offsets: Range<Offset>) -> Result<bool, LogError> {
         let first = self
             .rolled
             .partition_point(|segment| segment.end <= offsets.start);
         let end = self
-            .rolled
-            .partition_point(|segment| segment.base < offsets.end);
+            .segments()
+            .take_while(|segment| segment.base < offsets.end)
+            .count();
 
         for number in first..end {
-            let indexed = self.rolled[number].age();
-            self.confirm_age(number).await?;
-
             // An error in a later segment must not keep the caller from publishing this one.
-            if self.rolled[number].age() != indexed {
+            if self.confirm_age(number).await? {
                 return Ok(true);
             }
         }
         Ok(false)
     }
 
-    /// Compares the age of the rolled segment with this `number` with its batches, and corrects it.
-    pub(crate) async fn confirm_age(&mut self, number: usize) -> Result<(), LogError> {
-        let segment = self.rolled[number].clone();
-        let SegmentIndex::Files(files) = &segment.index else {
-            return Ok(());
+    /// Compares the age of the segment with this `number` with its batches. Returns whether it had
+    /// to be corrected.
+    pub(crate) async fn confirm_age(&mut self, number: usize) -> Result<bool, LogError> {
+        let segment = self
+            .rolled
+            .get(number)
+            .map_or(&self.active, |rolled| &**rolled);
+        let is_confirmed = match &segment.index {
+            SegmentIndex::Growing(index) => index.is_max_confirmed(),
+            SegmentIndex::Files(files) => files.is_max_confirmed(),
         };
-        let Some(indexed) = files.max().filter(|_| !files.is_max_confirmed()) else {
-            return Ok(());
+        let Some(indexed) = segment.max_timestamp().filter(|_| !is_confirmed) else {
+            return Ok(false);
         };
 
         // Damaged batches do not count, or they would keep the log from ever shrinking.
         let mut newest = indexed;
-        if let Err(ReadError::Io(error)) =
-            raise_to_newest(&self.view(), &segment, &mut newest).await
+        if let Err(ReadError::Io(error)) = raise_to_newest(&self.view(), segment, &mut newest).await
         {
             return Err(LogError::ReadFailed {
                 dir: self.dir.clone(),
@@ -63,13 +65,15 @@ impl Log {
             );
         }
 
-        let mut files = files.clone();
-        files.confirm_max(newest);
-        Arc::make_mut(&mut self.rolled)[number] = Arc::new(Segment {
-            index: SegmentIndex::Files(files),
-            ..(*segment).clone()
-        });
-        Ok(())
+        let segment = match Arc::make_mut(&mut self.rolled).get_mut(number) {
+            Some(rolled) => Arc::make_mut(rolled),
+            None => &mut self.active,
+        };
+        match &mut segment.index {
+            SegmentIndex::Growing(index) => index.confirm_max(newest),
+            SegmentIndex::Files(files) => files.confirm_max(newest),
+        }
+        Ok(newest != indexed)
     }
 }
 

@@ -51,7 +51,7 @@ impl Log {
         }
 
         let draft = self.plan_retention(bound, now);
-        for number in draft.delete - draft.by_time..draft.delete.min(self.rolled.len()) {
+        for number in draft.delete - draft.by_time..draft.delete {
             self.confirm_age(number).await?;
         }
 

@@ -43,6 +43,8 @@ pub struct IndexBuilder {
     times: Growing<TimeEntry>,
     first_timestamp: Option<Timestamp>,
     max: Option<(Timestamp, Offset)>,
+    /// Whether `max` comes from the batches alone, and not from an index file.
+    is_max_confirmed: bool,
 }
 
 impl IndexBuilder {
@@ -56,6 +58,7 @@ impl IndexBuilder {
             times: Growing::default(),
             first_timestamp: None,
             max: None,
+            is_max_confirmed: true,
         }
     }
 
@@ -76,6 +79,7 @@ impl IndexBuilder {
         index.max = times
             .last()
             .map(|last| (last.timestamp, base.plus(i64::from(last.relative_offset))));
+        index.is_max_confirmed = size == 0;
 
         // a time entry that was written with an offset entry has no later offset than it; any other
         // was added by `finish`
@@ -146,6 +150,17 @@ impl IndexBuilder {
                 relative_offset: relative(self.base, offset),
             });
         }
+    }
+
+    /// Whether [`IndexBuilder::max`] comes from the batches alone, and not from an index file.
+    pub(crate) fn is_max_confirmed(&self) -> bool {
+        self.is_max_confirmed
+    }
+
+    /// Replaces [`IndexBuilder::max`] by what the batches say.
+    pub(crate) fn confirm_max(&mut self, max: (Timestamp, Offset)) {
+        self.max = Some(max);
+        self.is_max_confirmed = true;
     }
 
     /// The segment's base offset.

@@ -178,7 +178,7 @@ impl IndexFiles {
             times: Entries::new(times, index.times().len() as u32),
             first_timestamp: index.first_timestamp(),
             max: index.max(),
-            is_max_confirmed: true,
+            is_max_confirmed: index.is_max_confirmed(),
         })
     }
 
