@@ -205,7 +205,8 @@ fn has_records(answer: &PartitionData) -> bool {
 #[test]
 fn both_tiers_are_read_searched_and_deleted() {
     let tiered = Tiered::new("tiering");
-    assert_eq!(tiered.offset(LATEST_TIERED), Some(-1));
+    let latest_tiered = wait_for("the catalogue is read", || tiered.offset(LATEST_TIERED));
+    assert_eq!(latest_tiered, -1);
     tiered.fill();
     assert_eq!(tiered.read(), lines(0..30));
 
