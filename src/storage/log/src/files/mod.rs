@@ -2,5 +2,6 @@
 
 pub mod checkpoint;
 pub mod copied;
+pub(crate) mod listing;
 pub mod meta_properties;
 pub mod partition_metadata;

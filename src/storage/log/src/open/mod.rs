@@ -31,11 +31,12 @@ use crate::directory::submission::Writer;
 use crate::epochs::LeaderEpochs;
 use crate::error::failed;
 use crate::files::checkpoint::{read_text, replace};
+use crate::files::listing::{list, of_kind};
 use crate::files::partition_metadata;
 use crate::journal::marker;
 use crate::log::{FileState, StartMarker};
 use crate::names::{
-    DELETED_SUFFIX, LEADER_EPOCH_CHECKPOINT, LOG_STARTS, SegmentFile, TRUNCATING, base_of, join,
+    DELETED_SUFFIX, LEADER_EPOCH_CHECKPOINT, LOG_STARTS, SegmentFile, TRUNCATING, join,
     segment_file, segment_of,
 };
 use crate::open::rebuild::Findings;
@@ -648,25 +649,6 @@ async fn remove_deleted(disk: &Arc<dyn Disk>, dir: &str, entries: &[Entry]) -> i
 async fn list_entries(disk: &Arc<dyn Disk>, dir: &str) -> Result<Vec<Entry>, LogError> {
     let listed = disk.list(dir).await;
     listed.map_err(failed(dir, "listing its directory failed"))
-}
-
-/// The offsets in the names of the files of `kind` in `dir`, ascending. Other files are ignored.
-pub(crate) async fn list(
-    disk: &Arc<dyn Disk>,
-    dir: &str,
-    kind: SegmentFile,
-) -> io::Result<Vec<Offset>> {
-    Ok(of_kind(&disk.list(dir).await?, kind))
-}
-
-/// Like `list`, for entries that were already listed.
-pub(crate) fn of_kind(entries: &[Entry], kind: SegmentFile) -> Vec<Offset> {
-    let files = entries.iter().filter(|entry| entry.kind == EntryKind::File);
-    let mut offsets: Vec<Offset> = files
-        .filter_map(|entry| base_of(&entry.name, kind))
-        .collect();
-    offsets.sort_unstable();
-    offsets
 }
 
 fn damaged(dir: &str, recovery_point: Offset, damage: Damage) -> LogError {

@@ -21,9 +21,9 @@ use milena_types::Offset;
 use crate::epochs::LeaderEpochs;
 use crate::error::failed;
 use crate::files::checkpoint::{read_bytes_up_to, replace};
+use crate::files::listing::of_kind;
 use crate::log::StartMarker;
 use crate::names::{LEADER_EPOCH_CHECKPOINT, REMOTE_PART, SegmentFile, join};
-use crate::open::of_kind;
 use crate::write::snapshots::SNAPSHOT_MAX;
 use crate::{Log, LogError};
 
