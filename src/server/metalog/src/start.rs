@@ -56,15 +56,15 @@ impl MetaLog {
 
         let found = inspect(disk, points, &config, peers.as_ref()).await?;
         let setup = match &peers {
-            Some(peers) => with_peers(found.setup, peers, rt),
+            Some(peers) => with_peers(found.setup, peers),
             None => {
                 found.setup.check_alone()?;
                 found.setup
             }
         };
-        let quorum = Quorum::new(setup);
 
         if let Some(peers) = &peers {
+            let quorum = Quorum::new(setup.clone());
             let has_records = quorum.log_end().end > Offset::ZERO;
             let own = OwnLog {
                 port: peers.port.clone(),
@@ -90,7 +90,7 @@ impl MetaLog {
             points: points.clone(),
             config,
             peers,
-            quorum,
+            setup,
             files: found.files,
         })
     }
@@ -102,7 +102,7 @@ pub struct CheckedLog {
     points: RecoveryPoints,
     config: MetaLogConfig,
     peers: Option<Peers>,
-    quorum: Quorum,
+    setup: Setup,
     files: Files,
 }
 
@@ -114,13 +114,16 @@ impl CheckedLog {
             ref points,
             config,
             peers,
-            quorum,
+            mut setup,
             files,
         } = self;
 
         if peers.is_some() {
+            // Drawing this earlier would change who wins the first election in saved scenarios.
+            setup.seed = rt.entropy.next_u64();
             make_directory(disk).await?;
         }
+        let quorum = Quorum::new(setup);
 
         let mut log = open(rt, disk, points, &config).await?;
         let failed = |what: &str, error: LogError| MetaLogError::log(disk.path(), what, &error);
@@ -421,13 +424,12 @@ async fn make_directory(disk: &Arc<dyn Disk>) -> Result<(), MetaLogError> {
     }
 }
 
-fn with_peers(setup: Setup, peers: &Peers, rt: &Runtime) -> Setup {
+fn with_peers(setup: Setup, peers: &Peers) -> Setup {
     Setup {
         endpoints: peers.endpoints.clone(),
         bootstrap: peers.bootstrap.clone(),
         timeouts: peers.timeouts,
         auto_join: peers.auto_join,
-        seed: rt.entropy.next_u64(),
         ..setup
     }
 }
