@@ -43,4 +43,5 @@ mod support;
 mod tiering;
 mod tiering_mistakes;
 mod tiering_trouble;
+mod version_flag;
 mod versions;

@@ -46,7 +46,8 @@ use crate::input::client_file::{CommandConfig, or_local};
 
 /// Kafka, durable by default, in one binary.
 #[derive(Parser)]
-#[command(name = "milena", version, about, long_about = None, after_help = "\
+#[command(version, long_version = env!("MILENA_LONG_VERSION"))]
+#[command(name = "milena", about, long_about = None, after_help = "\
 Examples:
   milena serve                                   a broker on 127.0.0.1:9092, data under ./data
   milena serve --all                             with Schema Registry, Connect and SQL
