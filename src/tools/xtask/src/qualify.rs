@@ -1,6 +1,7 @@
 //! `cargo xtask qualify [SECTION…]`: tests and benchmarks that take too long to run for every
 //! change. A section that has passed on this commit is not run again. The output is in
-//! `target/qualify`. Each section is a command that can also be run by hand.
+//! `target/qualify`. Each section is a command that can also be run by hand. `--from SEED` before
+//! the sections gives the simulator's campaigns other seeds.
 
 use std::fs;
 use std::path::Path;
@@ -21,6 +22,11 @@ const TIMED_RUNS: usize = 3;
 impl Section {
     fn is_benchmark(&self) -> bool {
         self.command.starts_with(&["cargo", "bench"])
+    }
+
+    fn is_campaign(&self) -> bool {
+        self.command.starts_with(&["cargo", "campaign"])
+            && self.command.iter().any(|word| word.starts_with("--seeds"))
     }
 }
 
@@ -792,15 +798,21 @@ const SECTIONS: &[Section] = &[
     },
 ];
 
-/// Runs the sections `wanted`, or all. With `--help`, lists them.
-pub fn run(root: &Path, wanted: &[String]) -> ExitCode {
-    if wanted.iter().any(|word| word == "--help") {
-        println!("usage: cargo xtask qualify [SECTION…]; results in target/qualify\n");
+/// Runs the sections that `arguments` name, or all. With `--help`, lists them.
+pub fn run(root: &Path, arguments: &[String]) -> ExitCode {
+    if arguments.iter().any(|word| word == "--help") {
+        println!("usage: cargo xtask qualify [--from SEED] [SECTION…]; results in target/qualify");
+        println!("--from sets the first seed of the sections whose names end in `seeds`\n");
         for section in SECTIONS {
             println!("  {:18} {}", section.name, section.shows);
         }
         return ExitCode::SUCCESS;
     }
+
+    let Some((first_seed, wanted)) = split_first_seed(arguments) else {
+        eprintln!("--from needs a number: the first seed");
+        return ExitCode::from(2);
+    };
 
     for name in wanted {
         if !SECTIONS.iter().any(|section| section.name == name) {
@@ -824,12 +836,19 @@ pub fn run(root: &Path, wanted: &[String]) -> ExitCode {
             continue;
         }
 
-        let done = root.join("target/qualify").join(&commit).join(section.name);
+        // A pass with some seeds says nothing about others, so each range has its own result.
+        let first_seed = first_seed.filter(|_| section.is_campaign());
+        let result_name = match first_seed {
+            Some(seed) => format!("{}-from-{seed}", section.name),
+            None => section.name.to_owned(),
+        };
+
+        let done = root.join("target/qualify").join(&commit).join(result_name);
         if !dirty && done.exists() {
             println!("== {}: has already passed on {commit}", section.name);
             continue;
         }
-        failed |= !qualify(root, section, dirty, &done);
+        failed |= !qualify(root, section, first_seed, dirty, &done);
     }
 
     if failed {
@@ -839,14 +858,30 @@ pub fn run(root: &Path, wanted: &[String]) -> ExitCode {
     }
 }
 
+/// Splits a leading `--from SEED` from the names of sections. `None` if the seed is not a number.
+fn split_first_seed(arguments: &[String]) -> Option<(Option<u64>, &[String])> {
+    if arguments.first().is_none_or(|word| word != "--from") {
+        return Some((None, arguments));
+    }
+
+    let seed = arguments.get(1)?.parse().ok()?;
+    Some((Some(seed), &arguments[2..]))
+}
+
 /// Runs a section. If it passes on a clean work tree, its output is kept in the file `done`.
-fn qualify(root: &Path, section: &Section, dirty: bool, done: &Path) -> bool {
+fn qualify(
+    root: &Path,
+    section: &Section,
+    first_seed: Option<u64>,
+    dirty: bool,
+    done: &Path,
+) -> bool {
     println!("== {}: {}", section.name, section.shows);
     let began = Instant::now();
     let (passed, printed) = if section.is_benchmark() {
         time(root, section)
     } else {
-        once(root, section)
+        once(root, section, first_seed)
     };
     let seconds = began.elapsed().as_secs();
     let verdict = if passed { "passed" } else { "FAILED" };
@@ -866,9 +901,10 @@ fn qualify(root: &Path, section: &Section, dirty: bool, done: &Path) -> bool {
 }
 
 /// Runs the command of a section once, and prints its output.
-fn once(root: &Path, section: &Section) -> (bool, String) {
+fn once(root: &Path, section: &Section, first_seed: Option<u64>) -> (bool, String) {
     let result = Command::new(section.command[0])
         .args(&section.command[1..])
+        .args(first_seed.map(|seed| format!("--from={seed}")))
         .current_dir(root)
         .stderr(Stdio::inherit())
         .output();
@@ -888,7 +924,7 @@ fn once(root: &Path, section: &Section) -> (bool, String) {
 fn time(root: &Path, section: &Section) -> (bool, String) {
     let mut runs = Vec::new();
     for _ in 0..TIMED_RUNS {
-        let (passed, printed) = once(root, section);
+        let (passed, printed) = once(root, section, None);
         if !passed {
             return (false, printed);
         }
@@ -926,5 +962,29 @@ fn output(root: &Path, command: &[&str]) -> String {
     match result {
         Ok(result) => String::from_utf8_lossy(&result.stdout).trim().to_owned(),
         Err(_) => String::new(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_sections_named_seeds_take_a_first_seed() {
+        for section in SECTIONS {
+            let name = section.name;
+            assert_eq!(section.is_campaign(), name.ends_with("seeds"), "{name}");
+        }
+    }
+
+    #[test]
+    fn the_first_seed_is_an_optional_number_before_the_sections() {
+        let words = ["--from", "7", "seeds"].map(String::from);
+        let sections = &words[2..];
+
+        assert_eq!(split_first_seed(&words), Some((Some(7), sections)));
+        assert_eq!(split_first_seed(sections), Some((None, sections)));
+        assert_eq!(split_first_seed(&words[..1]), None);
+        assert_eq!(split_first_seed(&["--from".into(), "seeds".into()]), None);
     }
 }
