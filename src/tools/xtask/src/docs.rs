@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 const SOURCES: [&str; 4] = ["src/", "sim/", "tests/", "scenarios/"];
 
 /// The pages that are outside `docs`.
-const TOP_PAGES: [&str; 2] = ["CONTRIBUTING.md", "README.md"];
+const TOP_PAGES: [&str; 3] = ["CONTRIBUTING.md", "README.md", "SECURITY.md"];
 
 /// The page that links to all others.
 const INDEX: &str = "docs/README.md";

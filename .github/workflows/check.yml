@@ -1,0 +1,51 @@
+# What every change must pass. A release runs it again.
+name: Check
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  workflow_call:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: check-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+jobs:
+  test:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    container:
+      # The oldest supported Rust. A newer clippy would fail on code that nobody changed.
+      image: rust:1.95-bookworm
+      options: --init
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          # The number of commits chooses the seeds.
+          fetch-depth: 0
+          persist-credentials: false
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: .ci/run
+
+  lint:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    defaults:
+      run:
+        # A login shell activates the environment with the tools.
+        shell: bash -el {0}
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          environment-name: lint
+          create-args: -c conda-forge actionlint=1.7.12 shellcheck=0.11.0 cargo-deny=0.19.0
+      - run: actionlint
+      - run: shellcheck .ci/run .ci/lint-python
+      - run: cargo deny --locked check licenses sources

@@ -1,0 +1,63 @@
+# Turns a tag into a draft release with the packages. See docs/internals/release.md.
+name: Release
+
+on:
+  push:
+    tags: ["v[0-9]*"]
+
+permissions:
+  contents: read
+
+jobs:
+  check:
+    uses: ./.github/workflows/check.yml
+
+  packages:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    # As in the Dockerfile. `milena-sim` needs a glibc at least as new as this image has.
+    container: rust:1.95-bookworm
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - name: Compare the tag with the version
+        run: |
+          if ! grep -qxF "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml; then
+            echo "::error::the tag $GITHUB_REF_NAME is not the version in Cargo.toml"
+            exit 1
+          fi
+      - name: Install the tools
+        run: |
+          apt-get update
+          apt-get install --yes --no-install-recommends musl-tools
+          rustup target add x86_64-unknown-linux-musl
+      - run: cargo xtask dist
+      - name: Check that the packed binary names this commit
+        run: |
+          tar --extract --strip-components=1 --directory /usr/local --file target/dist/milena-*-linux.tar.gz
+          milena --version
+          test "$(milena --version)" = "milena ${GITHUB_REF_NAME#v} ($(git rev-parse HEAD | cut -c1-12))"
+      - uses: actions/upload-artifact@v6
+        with:
+          name: packages
+          path: target/dist
+          if-no-files-found: error
+
+  # The only job that may write. It runs no code of the project or its dependencies.
+  draft:
+    needs: [check, packages]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/download-artifact@v7
+        with:
+          name: packages
+      - run: sha256sum --check SHA256SUMS
+      - run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag --generate-notes ./*
+        env:
+          GH_REPO: ${{ github.repository }}
+          GH_TOKEN: ${{ github.token }}
