@@ -70,6 +70,34 @@ fn an_old_time_index_does_not_make_retention_delete_young_records() {
 }
 
 #[test]
+fn an_append_does_not_hide_what_an_old_time_index_lacks() {
+    let disk = written_at(&[1000, 9000, 1000]);
+    let old = written_at(&[1000]).contents(TIME_INDEX).unwrap();
+    disk.plant(TIME_INDEX, &old);
+
+    let (mut log, _) = open(&disk, true).unwrap();
+    let retention = Retention {
+        delete: true,
+        ms: 5000,
+        bytes: -1,
+    };
+    log.set_config(LogConfig {
+        retention,
+        segment_bytes: 1 << 20,
+        ..SMALL
+    });
+    let later = batch(0, 4, 114, 2000);
+    block_on(log.append(vec![later], LeaderEpoch(3), Timestamp(0))).unwrap();
+
+    let mut start_at = |now| {
+        let retained = block_on(log.retain(Offset(16), Timestamp(now))).unwrap();
+        retained.log_start_offset.offset()
+    };
+    assert_eq!(start_at(10_000), Offset::ZERO);
+    assert_eq!(start_at(15_000), Offset(16));
+}
+
+#[test]
 fn leader_epochs_from_before_the_first_record_are_rebuilt() {
     let disk = written_at(&[1000; 5]);
     disk.plant("orders-0/leader-epoch-checkpoint", b"0\n0\n");

@@ -137,7 +137,19 @@ impl Opener<'_> {
         let times = files.times().all().await?;
         let first = files.first_timestamp();
         let interval = self.config.index_interval_bytes;
-        let index = IndexBuilder::resume(base, interval, (&offsets, &times), segment.size, first);
+        let mut index =
+            IndexBuilder::resume(base, interval, (&offsets, &times), segment.size, first);
+
+        // `end_of` has compared the timestamps from the last indexed batch on. Usually the newest
+        // is among those, and the first append need not read anything.
+        let compared_from = offsets
+            .last()
+            .map_or(base, |last| segment.at(last.relative_offset));
+        if let Some(max @ (_, offset)) = index.max()
+            && offset >= compared_from
+        {
+            index.confirm_max(max);
+        }
         segment.index = SegmentIndex::Growing(index);
 
         reachable!("log: a log was opened without reading its batches");

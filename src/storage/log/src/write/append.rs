@@ -18,7 +18,7 @@ use crate::producers::{EndedTxn, PendingProducers, ProducerBatch, Verdict};
 use crate::segment::index::{BatchShape, IndexFiles};
 use crate::segment::txn_index::{AbortedTxn, TxnIndex};
 use crate::segment::{Segment, SegmentIndex};
-use crate::{AppendError, Log};
+use crate::{AppendError, Log, LogError};
 
 /// The result of an append.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -306,6 +306,13 @@ impl Log {
         if should_roll && let Err(error) = Box::pin(self.roll(now)).await {
             // the last step of a roll activates the new segment; before that, no batch was changed
             return Err(self.append_failed("rolling a segment failed", &error));
+        }
+
+        if self.would_hide_age(incoming.max_timestamp)
+            && let Err(LogError::ReadFailed { what, error, .. }) =
+                Box::pin(self.confirm_age(self.rolled.len())).await
+        {
+            return Err(self.append_failed(what, &error));
         }
 
         let aborted: Vec<AbortedTxn> = pending

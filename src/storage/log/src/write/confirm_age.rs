@@ -32,8 +32,16 @@ impl Log {
         Ok(false)
     }
 
+    /// Whether the age of the active segment must be confirmed before a batch with `timestamp` is
+    /// appended. The batch would get an entry in the time index, which claims that no earlier batch
+    /// is newer. Nothing would look at those batches again.
+    pub(crate) fn would_hide_age(&self, timestamp: Timestamp) -> bool {
+        let index = self.active.growing();
+        !index.is_max_confirmed() && index.max().is_some_and(|(indexed, _)| timestamp > indexed)
+    }
+
     /// Compares the age of the segment with this `number` with its batches. Returns whether it had
-    /// to be corrected.
+    /// to be corrected. The only error is [`LogError::ReadFailed`].
     pub(crate) async fn confirm_age(&mut self, number: usize) -> Result<bool, LogError> {
         let segment = self
             .rolled
