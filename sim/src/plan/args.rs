@@ -133,6 +133,20 @@ impl Args {
         })
     }
 
+    /// Which of `words` the argument `key` is.
+    pub fn position(&self, key: &str, words: &[&str]) -> Result<usize, PlanError> {
+        self.watcher.note(|| Key {
+            is_required: true,
+            ..Key::new(key, Form::one_of(words))
+        });
+
+        let value: String = self.get(key)?;
+        words.iter().position(|word| *word == value).ok_or_else(|| {
+            let what = format!("`{key}={value}` is invalid");
+            PlanError::new(what).among(&value, words.iter().copied())
+        })
+    }
+
     /// Checks that the arguments are exactly those in `numbers` and `words`.
     pub(crate) fn check(
         &self,
@@ -145,16 +159,8 @@ impl Args {
         }
 
         for (key, allowed) in words {
-            self.watcher.note(|| Key {
-                is_required: true,
-                ..Key::new(key, Form::one_of(allowed))
-            });
-
-            let value: String = left.take(key)?;
-            if !allowed.contains(&value.as_str()) {
-                let what = format!("`{key}={value}` is invalid");
-                return Err(PlanError::new(what).among(&value, allowed.iter().copied()));
-            }
+            left.position(key, allowed)?;
+            left.values.remove(*key);
         }
 
         let mut known = numbers.to_vec();

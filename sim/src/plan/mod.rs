@@ -17,9 +17,9 @@ pub(crate) mod security;
 pub(crate) mod tiering;
 pub(crate) mod topics;
 pub(crate) mod transactions;
+#[doc(hidden)]
+pub mod typed;
 
-use std::fmt;
-use std::str::FromStr;
 use std::time::Duration;
 
 pub use act::Act;
@@ -33,6 +33,7 @@ pub use journal::small_journal;
 pub use machines::{Machine, Service};
 pub use topics::PlanPartition;
 use topics::{ALTERED, COMPACTED, GROUPS, GROUPS_TOPIC, cleaned_partitions};
+use typed::words;
 
 /// The name of the first node, which is the only one in most plans.
 pub const NODE: &str = "n1";
@@ -166,36 +167,6 @@ pub struct Reader {
     pub wait_ms: u64,
     /// The longest pause between two requests, in microseconds.
     pub pause_us: u64,
-}
-
-/// Defines an enum whose values are written as single words in a plan.
-macro_rules! words {
-    (
-        $(#[$doc:meta])*
-        $name:ident { $($(#[$variant_doc:meta])* $variant:ident = $word:literal,)+ }
-    ) => {
-        $(#[$doc])*
-        #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-        pub enum $name { $($(#[$variant_doc])* $variant,)+ }
-
-        impl $name {
-            /// All values.
-            pub const ALL: &[$name] = &[$($name::$variant,)+];
-        }
-
-        impl fmt::Display for $name {
-            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str(match self { $($name::$variant => $word,)+ })
-            }
-        }
-
-        impl FromStr for $name {
-            type Err = ();
-            fn from_str(word: &str) -> Result<$name, ()> {
-                match word { $($word => Ok($name::$variant),)+ _ => Err(()) }
-            }
-        }
-    };
 }
 
 words! {
