@@ -50,7 +50,7 @@ def compare(title, rows):
     print(f"\n{title}\n{'':16}{'seconds':>10}{'CPU s':>10}{'MiB':>10}")
     for name, row in rows.items():
         print(f"{name:16}" + "".join(f"{number:10.1f}" for number in row))
-    print(f"{'ratio':16}" + "".join(f"{theirs / ours:10.1f}" for ours, theirs in zip(*rows.values())), flush=True)
+    print(f"{'ratio':16}" + "".join(f"{ours / theirs:10.2f}" for ours, theirs in zip(*rows.values())), flush=True)
 
 
 def count(milena, programs, arguments):
