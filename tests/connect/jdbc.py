@@ -19,7 +19,10 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from mysql_server import MySql
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+
+from harness.lab import Lab
+from harness.mysql import MySql
 from support import (  # type: ignore[attr-defined]
     Broker,
     Postgres,
@@ -393,7 +396,7 @@ SETTINGS = {"exactly_once_source_support": "enabled", "session_timeout_ms": 6000
 
 with scratch() as stack:
     postgres = Postgres(stack)
-    mysql = Database(stack, "--skip-log-bin", "--mysql-native-password=ON", "--default-time-zone=+00:00")
+    mysql = Database(stack.enter_context(Lab()), "--skip-log-bin", "--mysql-native-password=ON", "--default-time-zone=+00:00")
     mysql.sql("""CREATE DATABASE test CHARACTER SET utf8mb4; CREATE USER app IDENTIFIED BY 'hunter'; GRANT ALL ON test.* TO app;
         CREATE USER checks; GRANT ALL ON *.* TO checks WITH GRANT OPTION""")
     mysql.user = "checks"

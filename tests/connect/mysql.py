@@ -17,9 +17,13 @@ import signal
 import sys
 import threading
 import time
+from pathlib import Path
 from typing import Any
 
-from mysql_server import PASSWORD, MySql
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+
+from harness.lab import Lab
+from harness.mysql import PASSWORD, MySql
 from support import Broker, Worker, expect, scratch, until
 
 GTIDS = ["--gtid-mode=ON", "--enforce-gtid-consistency=ON"]
@@ -38,7 +42,7 @@ class Setup:
     """A server with the table shop.t, a broker and a worker."""
 
     def __init__(self, stack: Any, *flags: str) -> None:
-        self.mysql = MySql(stack, *flags)
+        self.mysql = MySql(stack.enter_context(Lab()), *flags)
         self.mysql.sql(SHOP)
         self.broker = Broker(stack, "--set", "message.max.bytes=30000000")
         self.worker = Worker(stack, self.broker, **WORKER)
@@ -345,7 +349,7 @@ def kill_during_load(setup: Setup, total: int) -> None:
     broker = setup.broker
     worker = setup.worker
     topic = "bank.shop.t"
-    victims = [worker, setup.mysql, broker] * (total // 60_000)
+    victims: list[MySql | Broker | Worker] = [worker, setup.mysql, broker] * (total // 60_000)
     share = total // (len(victims) + 2)
 
     # The snapshot begins while rows are being written.
@@ -398,7 +402,7 @@ def snapshot(stack: Any) -> None:
 
 def public(stack: Any, paths: list[str]) -> None:
     """Runs each configuration with only its addresses replaced. The server gets its user and its tables."""
-    mysql = MySql(stack)
+    mysql = MySql(stack.enter_context(Lab()))
     broker = Broker(stack)
     worker = Worker(stack, broker)
     for path in paths:

@@ -13,11 +13,15 @@ import re
 import subprocess
 import sys
 import time
+from pathlib import Path
 from typing import Any
+
+sys.path.append(str(Path(__file__).resolve().parents[1]))
 
 import mysql_changes as changes
 from debezium import KEEP_NULLS, NO_SCHEMAS, PATIENT, differences
-from mysql_server import MySql
+from harness.lab import Lab
+from harness.mysql import MySql
 from support import HERE, PEER, Broker, Debezium, Worker, expect, scratch, until
 
 Records = list[dict[str, Any]]
@@ -50,7 +54,7 @@ def source(mysql: MySql, broker: Broker, name: str, server_id: int) -> dict[str,
 
 def run_changes(stack: Any, kinds: list[type[Worker]]) -> list[dict[str, Records]]:
     """Applies all changes while each kind of worker runs every variant. Returns their records by topic."""
-    mysql = MySql(stack, "--gtid-mode=ON", "--enforce-gtid-consistency=ON", "--binlog-rows-query-log-events=ON")
+    mysql = MySql(stack.enter_context(Lab()), "--gtid-mode=ON", "--enforce-gtid-consistency=ON", "--binlog-rows-query-log-events=ON")
     mysql.sql(changes.TABLES)
     brokers = [Broker(stack) for _ in kinds]
     workers = [kind(stack, broker) for kind, broker in zip(kinds, brokers, strict=True)]
@@ -202,7 +206,7 @@ def speed(stack: Any) -> None:
     seconds = []
     megabytes = []
     for kind, options in ((Debezium, {"java": java}), (Worker, {})):
-        mysql = MySql(stack)
+        mysql = MySql(stack.enter_context(Lab()))
         mysql.sql("CREATE DATABASE shop")
         broker = Broker(stack)
         worker = kind(stack, broker, **options, **settings)

@@ -19,9 +19,15 @@ import sys
 import time
 from collections import Counter
 from collections.abc import Callable, Iterable
+from pathlib import Path
 from typing import Any
 
-from minio_server import SECRET_KEY, Minio, Relay, send
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+
+from harness.lab import Lab
+from harness.minio import SECRET_KEY, Minio
+from harness.web import send
+from minio_relay import Relay
 from support import (  # type: ignore[attr-defined]
     HERE,
     Broker,
@@ -250,7 +256,7 @@ def kills() -> None:
     for name, further in connectors.items():
         start(name, "kills", {"tasks.max": "2"}, *further)
 
-    victims: list[Process] = [minio, worker, broker, second]
+    victims: list[Minio | Process] = [minio, worker, broker, second]
     for number in range(rounds):
         first = max(1, number * per_round)
         for partition in range(PARTITIONS):
@@ -337,7 +343,7 @@ CHECKS: dict[str, Callable[[], None]] = {check.__name__: check for check in (val
 
 if __name__ == "__main__":
     with scratch() as stack:
-        minio = Minio(stack)
+        minio = Minio(stack.enter_context(Lab()))
         broker = Broker(stack, f"--set=num.partitions={PARTITIONS}")
         worker = new_worker()
         until("the worker starts", lambda: worker.call("GET", "/connectors")[0] == 200)

@@ -1,6 +1,5 @@
 """Clicks through the console as a user would, against real nodes."""
 
-import contextlib
 import http.server
 import json
 import re
@@ -9,9 +8,12 @@ import unittest
 from pathlib import Path
 from typing import Any
 
-from browser import PHONE, Browser, expect
-from cluster import Cluster, until
-from confluent_kafka.admin import AdminClient, NewTopic  # type: ignore[import-not-found]
+from confluent_kafka.admin import AdminClient
+from confluent_kafka.cimpl import NewTopic
+from harness.browser import PHONE, Browser, expect
+from harness.cluster import ALL_SERVICES, Cluster
+from harness.lab import Lab, Process, free_port
+from harness.waiting import until
 from shop import CONNECTOR_PASSWORD, Shop
 
 # If a page took this for markup, it would have an element with the id `injected`.
@@ -49,10 +51,10 @@ class ConsoleTest(unittest.TestCase):
     browser: Browser
 
     @classmethod
-    def start(cls, **options: Any) -> None:
-        stack = cls.enterClassContext(contextlib.ExitStack())
-        cls.cluster = Cluster(stack, **options)
-        cls.browser = Browser(stack)
+    def start(cls, nodes: int, services: tuple[str, ...] = ALL_SERVICES) -> None:
+        lab = cls.enterClassContext(Lab())
+        cls.cluster = Cluster(lab, nodes, services)
+        cls.browser = Browser(lab)
 
     def setUp(self) -> None:
         self.browser.problems.clear()
@@ -66,6 +68,14 @@ class ConsoleTest(unittest.TestCase):
         self.page = self.browser.open(console, **options)
         self.addCleanup(self.page.close)
         self.page.goto("/")
+
+    def start_console(self, name: str, *options: str) -> tuple[Process, str]:
+        """Runs `milena console`, by default read-only and without companions. Also returns its URL."""
+        address = f"127.0.0.1:{free_port()}"
+        process = self.cluster.start(name, "console", "--listen", address, *options)
+        self.addCleanup(process.kill)
+        process.until_printed("milena: console at")
+        return process, f"http://{address}"
 
     def visit(self, *links: str) -> None:
         for name in links:
@@ -231,8 +241,8 @@ class InTheShop(ConsoleTest):
         self.cluster.milena("produce", "jobs", stdin="1\n2\n")
         self.cluster.milena("group", "alter", "workers", "--set", "share.auto.offset.reset=earliest")
         for worker in ("worker1", "worker2"):
-            self.cluster.start(worker, "consume", "jobs", "--group", "workers", "--share", "-b", self.cluster.bootstrap)
-            self.addCleanup(self.cluster.kill, worker)
+            process = self.cluster.start(worker, "consume", "jobs", "--group", "workers", "--share")
+            self.addCleanup(process.kill)
         self.visit("Groups", "workers")
         expect(self.page.locator("h1 + .status")).to_contain_text("Share group")
         expect(self.rows("jobs").locator("td")).to_have_text(["jobs", "0", re.compile("and 1 more"), "2", "2", "0"])
@@ -356,7 +366,8 @@ class InTheShop(ConsoleTest):
         expect(self.page.get_by_role("cell", name="123", exact=True).nth(1)).to_be_visible()
 
     def test_a_console_with_its_defaults_changes_nothing(self) -> None:
-        self.open(self.cluster.start_console("reader"))
+        reader, console = self.start_console("reader")
+        self.open(console)
         expect(self.page.locator("#session")).to_contain_text("Read-only")
         self.visit("Topics")
         self.press("Create topic")
@@ -366,13 +377,12 @@ class InTheShop(ConsoleTest):
         expect(self.page.locator("main")).to_contain_text("no Schema Registry")
 
         self.visit("Topics")
-        self.cluster.kill("reader")
+        reader.kill()
         expect(self.page.get_by_role("alert")).to_contain_text("out of date")
         expect(self.rows("orders")).to_have_count(1)
 
     def test_a_user_logs_in(self) -> None:
-        console = self.cluster.start_console("guarded", "--set", "milena.http.users=ottla:secret")
-        self.addCleanup(self.cluster.kill, "guarded")
+        _, console = self.start_console("guarded", "--set", "milena.http.users=ottla:secret")
         self.assertEqual(self.page.request.get(f"{console}/api/topics").status, 401)
 
         self.open(console, http_credentials={"username": "ottla", "password": "secret"})
@@ -497,7 +507,7 @@ class WithoutANode(ConsoleTest):
         expect(self.rows("orders")).to_contain_text("Healthy")
         expect(self.rows("Broker 3").locator("td").last).to_have_text(re.compile("B$"))
 
-        self.cluster.kill("node3")
+        self.cluster.nodes[3].kill()
         expect(self.rows("Broker 3")).to_contain_text("Fenced")
         expect(self.rows("orders")).to_contain_text("3 under-replicated")
 

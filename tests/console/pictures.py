@@ -1,13 +1,15 @@
 """Makes the pictures of the README and the manual. With a folder: every page in light, dark and narrow, to look at."""
 
-import contextlib
 import sys
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from browser import DESKTOP, PHONE, Browser, expect
-from cluster import Cluster, until
+from harness.browser import DESKTOP, PHONE, Browser, Scheme, expect
+from harness.cluster import ALL_SERVICES, Cluster
+from harness.lab import Lab
+from harness.waiting import until
+from playwright.sync_api import ViewportSize
 from shop import Shop
 
 MANUAL = Path(__file__).parents[2] / "docs" / "pictures"
@@ -75,7 +77,11 @@ WITHOUT_A_NODE: Views = {
     "why": ("topic?name=orders&tab=Partitions", None),
 }
 
-LOOKS = {"light": (DESKTOP, "light"), "dark": (DESKTOP, "dark"), "narrow": (PHONE, "light")}
+LOOKS: dict[str, tuple[ViewportSize, Scheme]] = {
+    "light": (DESKTOP, "light"),
+    "dark": (DESKTOP, "dark"),
+    "narrow": (PHONE, "light"),
+}
 IN_THE_MANUAL = {"topic": "light", "why": "dark", "sql": "light"}
 
 
@@ -101,17 +107,17 @@ def take(browser: Browser, console: str, views: Views, folder: Path | None) -> N
 
 def main() -> None:
     folder = Path(sys.argv[1]) if len(sys.argv) > 1 else None
-    with contextlib.ExitStack() as stack:
-        cluster = Cluster(stack, nodes=3)
+    with Lab() as lab:
+        cluster = Cluster(lab, nodes=3, services=ALL_SERVICES)
         Shop(cluster)
-        browser = Browser(stack)
+        browser = Browser(lab)
         console = cluster.url("console")
         api = browser.open(console).request
 
         until("the plots fill", lambda: len(api.get("api/topic?name=orders").json()["records_per_second"]) >= SAMPLES)
         take(browser, console, HEALTHY, folder)
 
-        cluster.kill("node3")
+        cluster.nodes[3].kill()
         until("node 3 is out of sync", lambda: api.get("api/topic?name=orders").json().get("under_replicated") == 6)
         take(browser, console, WITHOUT_A_NODE, folder)
         assert browser.problems == [], browser.problems

@@ -7,8 +7,8 @@ import threading
 import time
 from typing import Any
 
-from cluster import Cluster
-from confluent_kafka import Consumer, Producer, TopicPartition  # type: ignore[import-not-found]
+from confluent_kafka import Consumer, Producer, TopicPartition
+from harness.cluster import Cluster
 
 FIRST_ORDERS = 3000
 CONNECTOR_PASSWORD = "not-for-any-page"
@@ -48,8 +48,8 @@ class Shop:
     def in_background(self, work: Any, *arguments: Any) -> None:
         thread = threading.Thread(target=work, args=arguments)
         thread.start()
-        self.cluster.stack.callback(thread.join)
-        self.cluster.stack.callback(self.stopped.set)
+        self.cluster.lab.callback(thread.join)
+        self.cluster.lab.callback(self.stopped.set)
 
     def order(self) -> None:
         self.orders += 1
@@ -60,7 +60,7 @@ class Shop:
             "city": self.random.choice(CITIES),
             "status": self.random.choice(["paid", "paid", "open", "shipped"]),
         }
-        headers = {"source": "web", "trace": f"{self.random.getrandbits(48):012x}"}
+        headers: dict[str, str | bytes | None] = {"source": "web", "trace": f"{self.random.getrandbits(48):012x}"}
         self.producer.produce("orders", json.dumps(value, ensure_ascii=False), f"order-{self.orders:06}", headers=headers)
 
     def trade(self) -> None:
@@ -120,7 +120,7 @@ class Shop:
         config = {
             "connector.class": "FileStreamSinkConnector",
             "topics": topic,
-            "file": str(self.cluster.folder / f"{topic}.txt"),
+            "file": str(self.cluster.lab.folder / f"{topic}.txt"),
             "key.converter": "org.apache.kafka.connect.storage.StringConverter",
             "value.converter": converter,
             "archive.password": CONNECTOR_PASSWORD,

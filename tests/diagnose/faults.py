@@ -473,7 +473,7 @@ def main() -> None:
         with tempfile.TemporaryDirectory(dir=ROOT / "target/tmp") as folder, Lab(binary, Path(folder)) as lab:
             try:
                 scenes[name](lab)
-            except SystemExit:
+            except (AssertionError, SystemExit):
                 lab.print_logs()
                 raise
         print(f"passed: {name} ({time.monotonic() - began:.0f} s)", flush=True)

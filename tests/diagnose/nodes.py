@@ -6,24 +6,23 @@ import os
 import random
 import socket
 import subprocess
+import sys
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
+
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+
+from harness.waiting import until
+
+__all__ = ["CLUSTER_ID", "Lab", "Process", "Settings", "check", "until"]
 
 CLUSTER_ID = "ZGlhZ25vc2VkLWNsdXN0ZQ"
 PATIENCE_SECONDS = 90
 
 Process = subprocess.Popen[bytes]
 Settings = dict[str, object]
-
-
-def until(what: str, look: Callable[[], object], seconds: float = PATIENCE_SECONDS) -> None:
-    deadline = time.monotonic() + seconds
-    while not look():
-        if time.monotonic() > deadline:
-            raise SystemExit(f"FAILED: {what}")
-        time.sleep(0.3)
 
 
 def check(is_so: object, sentence: str) -> None:

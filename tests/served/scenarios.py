@@ -28,7 +28,7 @@ from typing import Any
 HERE = Path(__file__).resolve().parent
 sys.path.append(str(HERE.parent / "groups"))
 
-import clients  # type: ignore[import-not-found]
+import clients
 
 sys.path.insert(0, clients.librdkafka())
 

@@ -1,130 +1,46 @@
 """MinIO on 127.0.0.1, and nodes that use it. Leaving a `TieredLab` ends all of its processes."""
 
 import contextlib
-import hashlib
-import hmac
-import http.client
 import json
-import os
 import re
-import subprocess
 import sys
 import tempfile
-import time
 import urllib.parse
 import urllib.request
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
-from xml.etree import ElementTree
 
 sys.path.append(str(Path(__file__).parents[1] / "diagnose"))
+sys.path.append(str(Path(__file__).resolve().parents[1]))
 
-from nodes import Lab, Process, Settings, check, until
+import harness.lab
+import harness.minio
+from harness.minio import SECRET_KEY, sign
+from harness.waiting import until
+from nodes import Lab, Process, Settings, check
 
-__all__ = ["BUCKET", "KAFKA", "SECRET_KEY", "Minio", "Process", "Settings", "TieredLab", "check", "until"]
+__all__ = ["BUCKET", "KAFKA", "SECRET_KEY", "Minio", "Process", "Settings", "TieredLab", "check", "sign", "until"]
 
 BUCKET = "tier"
-ACCESS_KEY = "milena-test"
-SECRET_KEY = "only-for-this-test-7f3a"
-REGION = "us-east-1"
 KAFKA = str(Path(__file__).parents[1] / "peer-kafka/kafka")
 
 
-def minio_program() -> str:
-    """$MINIO, or else conda-forge's build, which is installed on first use."""
-    if installed := os.environ.get("MINIO"):
-        return installed
-
-    prefix = Path(os.environ.get("CARGO_TARGET_DIR", Path(__file__).parents[2] / "target")) / "minio"
-    if not (prefix / "bin/minio").exists():
-        command = ["micromamba", "create", "-y", "-q", "-p", str(prefix), "-c", "conda-forge", "minio-server"]
-        subprocess.run(command, check=True)
-    return str(prefix / "bin/minio")
-
-
-def sign(method: str, host: str, path: str, query: str) -> dict[str, str]:
-    """The headers of a request with AWS Signature Version 4. `path` and `query` are encoded and sorted."""
-    now = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
-    headers = {"host": host, "x-amz-content-sha256": "UNSIGNED-PAYLOAD", "x-amz-date": now}
-    names = ";".join(headers)
-    lines = "".join(f"{name}:{value}\n" for name, value in headers.items())
-    request = f"{method}\n{path}\n{query}\n{lines}\n{names}\nUNSIGNED-PAYLOAD"
-
-    scope = f"{now[:8]}/{REGION}/s3/aws4_request"
-    key = f"AWS4{SECRET_KEY}".encode()
-    for part in scope.split("/"):
-        key = hmac.digest(key, part.encode(), "sha256")
-    signed = f"AWS4-HMAC-SHA256\n{now}\n{scope}\n{hashlib.sha256(request.encode()).hexdigest()}"
-    signature = hmac.digest(key, signed.encode(), "sha256").hex()
-
-    credential = f"Credential={ACCESS_KEY}/{scope}, SignedHeaders={names}, Signature={signature}"
-    return headers | {"authorization": f"AWS4-HMAC-SHA256 {credential}"}
-
-
-class Minio:
+class Minio(harness.minio.Minio):
     """A running server with the empty bucket BUCKET."""
 
     def __init__(self, lab: Lab, data: Path | None = None) -> None:
-        self.lab = lab
-        self.data = data or lab.folder / "minio"
-        self.address = lab.address("minio")
-        self.start()
-        self.request("PUT", "")
+        super().__init__(lab.enter_context(harness.lab.Lab()), data)
+        self.create_bucket(BUCKET)
 
-    def start(self) -> None:
-        environment = [
-            f"MINIO_ROOT_USER={ACCESS_KEY}",
-            f"MINIO_ROOT_PASSWORD={SECRET_KEY}",
-            "MINIO_UPDATE=off",
-            "MINIO_CALLHOME_ENABLE=off",
-            "MINIO_BROWSER=off",
-        ]
-        folder = self.lab.folder
-        options = ["--address", self.address, "--certs-dir", str(folder / "minio-certificates")]
-        command = ["env", *environment, minio_program(), "server", *options, str(self.data)]
-        self.process = self.lab.spawn("minio", command)
-        until("MinIO starts", self.is_ready)
+    def settings(self) -> Settings:
+        return self.tier(BUCKET)
 
-    def kill(self) -> None:
-        self.process.kill()
-        self.process.wait()
-
-    def is_ready(self) -> bool:
-        with contextlib.suppress(OSError), urllib.request.urlopen(f"http://{self.address}/minio/health/cluster"):
-            return True
-        return False
-
-    def settings(self, prefix: str = "cluster") -> Settings:
-        """What a node needs to use this server. Without explicit keys it would ask the cloud's metadata address."""
-        return {
-            "milena.remote.storage.url": f"s3://{BUCKET}/{prefix}",
-            "milena.remote.storage.option.aws_endpoint": f"http://{self.address}",
-            "milena.remote.storage.option.aws_access_key_id": ACCESS_KEY,
-            "milena.remote.storage.option.aws_secret_access_key": SECRET_KEY,
-        }
-
-    def request(self, method: str, key: str, query: str = "", body: bytes = b"") -> bytes:
-        """Sends a request for an object, or with an empty key for the bucket, and returns the answer."""
-        path = urllib.parse.quote(f"/{BUCKET}/{key}")
-        with contextlib.closing(http.client.HTTPConnection(self.address, timeout=60)) as connection:
-            connection.request(method, f"{path}?{query}", body, sign(method, self.address, path, query))
-            response = connection.getresponse()
-            answer = response.read()
-        if response.status >= 300:
-            raise SystemExit(f"FAILED: {method} {path}: {response.status} {answer[:300]!r}")
-        return answer
+    def request(self, method: str, key: str, body: bytes = b"") -> bytes:
+        return self.call(method, f"/{BUCKET}/{key}", body=body)
 
     def objects(self) -> dict[str, int]:
-        """The keys and sizes of all objects."""
-        sizes: dict[str, int] = {}
-        while True:
-            after = urllib.parse.quote(max(sizes, default=""), safe="")
-            page = ElementTree.fromstring(self.request("GET", "", f"list-type=2&start-after={after}"))
-            for entry in page.findall("{*}Contents"):
-                sizes[entry.findtext("{*}Key", "")] = int(entry.findtext("{*}Size", "0"))
-            if page.findtext("{*}IsTruncated") != "true":
-                return sizes
+        return self.sizes(BUCKET)
 
 
 class TieredLab(Lab):

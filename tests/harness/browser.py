@@ -1,39 +1,46 @@
 """Headless Chromium, driven by Playwright."""
 
-import contextlib
 import os
-import shutil
-import sys
 from pathlib import Path
-from typing import Any
+from typing import Any, Literal
 
-from playwright.sync_api import expect, sync_playwright  # type: ignore[import-not-found]
+from playwright.sync_api import Page, ViewportSize, expect, sync_playwright
 
-__all__ = ["DESKTOP", "PHONE", "Browser", "expect"]
+from . import programs
+from .lab import Lab
+from .waiting import PATIENCE_SECONDS
 
-DESKTOP = {"width": 1280, "height": 800}
-PHONE = {"width": 390, "height": 800}
-PATIENCE_MS = 1000 * int(os.environ.get("PATIENCE", "60"))
+__all__ = ["DESKTOP", "PHONE", "Browser", "Scheme", "expect"]
+
+DESKTOP: ViewportSize = {"width": 1280, "height": 800}
+PHONE: ViewportSize = {"width": 390, "height": 800}
+PATIENCE_MS = 1000 * PATIENCE_SECONDS
+
+Scheme = Literal["light", "dark"]
 
 # Without these, Chromium calls its makers.
-FLAGS = ["--disable-gpu", "--disable-quic", "--disable-background-networking", "--disable-component-update", "--disable-sync"]
+FLAGS = [
+    "--disable-gpu",
+    "--disable-quic",
+    "--disable-background-networking",
+    "--disable-component-update",
+    "--disable-sync",
+    "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost",
+]
 
 
 class Browser:
-    def __init__(self, stack: contextlib.ExitStack) -> None:
-        program = os.environ.get("CHROMIUM") or shutil.which("chromium")
-        if program is None:
-            sys.exit("FAILED: there is no chromium in the path; install it, or set CHROMIUM")
-
-        playwright = stack.enter_context(sync_playwright())
-        self.chromium = playwright.chromium.launch(executable_path=program, args=FLAGS)
-        stack.callback(self.chromium.close)
+    def __init__(self, lab: Lab) -> None:
+        program = programs.chromium()
+        playwright = lab.enter_context(sync_playwright())
+        self.chromium = playwright.chromium.launch(executable_path=program, args=FLAGS, timeout=PATIENCE_MS)
+        lab.callback(self.chromium.close)
         expect.set_options(timeout=PATIENCE_MS)
 
         # Exceptions of scripts, violations of the content security policy, and requests to other servers.
         self.problems: list[str] = []
 
-    def open(self, console: str, size: dict[str, int] = DESKTOP, scheme: str = "light", **options: Any) -> Any:
+    def open(self, console: str, size: ViewportSize = DESKTOP, scheme: Scheme = "light", **options: Any) -> Page:
         """A new tab, in which `goto("#/topics")` opens a page of the console."""
         page = self.chromium.new_page(base_url=console, viewport=size, color_scheme=scheme, **options)
         page.set_default_timeout(PATIENCE_MS)

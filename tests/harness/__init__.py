@@ -1,0 +1,1 @@
+"""Real nodes, and the programs around them, for tests in Python. See tests/README.md."""

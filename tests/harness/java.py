@@ -1,0 +1,19 @@
+"""Programs in Java that use Apache Kafka's jars."""
+
+from pathlib import Path
+
+from . import programs
+from .lab import run
+
+# A short program ends before the optimising compiler pays off.
+QUICK_START = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]
+LOGGING = f"-Dlog4j2.configurationFile={programs.ROOT}/tests/peer-kafka/log4j2-tools.properties"
+
+
+class Java:
+    def __init__(self) -> None:
+        self.command = [programs.java(), *QUICK_START, LOGGING, "-cp", f"{programs.kafka_jars()}/*"]
+
+    def run(self, program: Path | str, *arguments: str) -> str:
+        """Runs a source file, or a class of Kafka's, and returns its output."""
+        return run([*self.command, program, *arguments])

@@ -1,0 +1,130 @@
+"""The files, ports and processes of a test."""
+
+import contextlib
+import os
+import random
+import shutil
+import signal
+import socket
+import subprocess
+import sys
+import tempfile
+from collections.abc import Callable, Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+from .waiting import PATIENCE_SECONDS, until
+
+Command = Sequence[str | Path]
+Settings = Mapping[str, object]
+
+# Above the ports of the Rust tests, which run at the same time, and below those of outgoing connections.
+DEFAULT_PORTS = "21000-32000"
+LOG_LINES_SHOWN = 40
+
+_chosen_ports: set[int] = set()
+
+
+class Lab(contextlib.ExitStack):
+    """A temporary folder. Leaving the lab ends its processes, and removes the folder."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.folder = Path(tempfile.mkdtemp(prefix="milena-test-"))
+        # Postgres may run as another user.
+        self.folder.chmod(0o711)
+        self.push(self._remove_folder)
+
+    def properties(self, name: str, settings: Settings) -> Path:
+        file = self.folder / f"{name}.properties"
+        file.write_text("".join(f"{key}={value}\n" for key, value in settings.items()))
+        return file
+
+    def logs(self) -> str:
+        """The last lines that each process has printed."""
+        lines = []
+        for log in sorted(self.folder.glob("*.log")):
+            lines.append(f"--- {log.name}")
+            lines += log.read_text(errors="replace").splitlines()[-LOG_LINES_SHOWN:]
+        return "\n".join(lines)
+
+    def _remove_folder(self, failure: object, *_: object) -> None:
+        if failure:
+            print(self.logs(), file=sys.stderr)
+        # The child of a killed process may still be writing.
+        shutil.rmtree(self.folder, ignore_errors=True)
+
+
+class Process:
+    """A running program that can be killed and started again. `options` are those of Popen."""
+
+    def __init__(self, lab: Lab, name: str, command: Command, **options: Any) -> None:
+        self.name = name
+        self.command = command
+        self.options = options
+        self.log = lab.folder / f"{name}.log"
+
+        self._spawn()
+        lab.callback(self.kill)
+        self.until("starts", self.is_ready)
+
+    def is_ready(self) -> bool:
+        """A server overrides this, so that each start waits until the server answers."""
+        return True
+
+    def start(self) -> None:
+        assert self.process.poll() is not None, f"{self.name} is still running"
+        self._spawn()
+        self.until("starts", self.is_ready)
+
+    def kill(self, how: signal.Signals = signal.SIGKILL) -> None:
+        """The signal also reaches the children, such as the companions of a node."""
+        if self.process.poll() is None:
+            os.killpg(self.process.pid, how)
+            self.process.wait(PATIENCE_SECONDS)
+
+    def output(self) -> str:
+        """What the program has printed since its last start."""
+        return self.log.read_bytes()[self._output_start :].decode(errors="replace")
+
+    def until(self, what: str, look: Callable[[], object]) -> None:
+        """Waits for something that this program does, and fails as soon as the program has ended."""
+
+        def checked_look() -> object:
+            assert self.process.poll() is None, f"{self.name} has ended:\n{self.output()}"
+            return look()
+
+        until(f"{self.name} {what}", checked_look)
+
+    def until_printed(self, text: str) -> None:
+        self.until(f"prints `{text}`", lambda: text in self.output())
+
+    def _spawn(self) -> None:
+        with self.log.open("ab") as log:
+            self._output_start = log.tell()
+            self.process = subprocess.Popen(
+                self.command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True, **self.options
+            )
+
+
+def run(command: Command, stdin: str = "", check: bool = True, **options: Any) -> str:
+    """Runs a program to its end, and returns its output. With `check`, the program must succeed."""
+    done = subprocess.run(
+        command, input=stdin, encoding="utf-8", capture_output=True, timeout=PATIENCE_SECONDS, check=False, **options
+    )
+    if check:
+        assert done.returncode == 0, f"{' '.join(map(str, command))}:\n{done.stdout}{done.stderr}"
+    return str(done.stdout)
+
+
+def free_port() -> int:
+    """No port is chosen twice, so a killed server can return to its own. TEST_PORTS=LOW-HIGH sets the range."""
+    low, high = map(int, os.environ.get("TEST_PORTS", DEFAULT_PORTS).split("-"))
+    candidates = [port for port in range(low, high) if port not in _chosen_ports]
+    random.shuffle(candidates)
+
+    for port in candidates:
+        with contextlib.suppress(OSError), socket.create_server(("127.0.0.1", port)):
+            _chosen_ports.add(port)
+            return port
+    raise AssertionError(f"no port from {low} to {high} is free")

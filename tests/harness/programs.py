@@ -1,0 +1,88 @@
+"""Finds the programs that tests need. Those that need no root are downloaded on first use.
+
+`python3 -m harness.programs` does all downloads ahead of the tests.
+"""
+
+import os
+import shutil
+import subprocess
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+
+
+class MissingProgram(Exception):
+    """Skips a test, or fails it under MILENA_REQUIRE_PROGRAMS=1."""
+
+    def __init__(self, program: str, remedy: str) -> None:
+        super().__init__(f"{program} is missing: {remedy}")
+
+
+def milena() -> str:
+    return os.environ["MILENA"]
+
+
+def chromium() -> str:
+    return os.environ.get("CHROMIUM") or _in_path("chromium", "apt-get install chromium, or set CHROMIUM")
+
+
+def java() -> str:
+    remedy = "apt-get install default-jdk-headless"
+    # `java` runs source files only if it is part of a JDK.
+    _in_path("javac", remedy)
+    return _in_path("java", remedy)
+
+
+def kafka_jars() -> Path:
+    """The folder of Apache Kafka's jars."""
+    _in_path("mvn", "apt-get install maven")
+    return _download("Apache Kafka", ROOT / "tests/peer-kafka/fetch")
+
+
+def postgres() -> Path:
+    """The folder of postgres, initdb and psql."""
+    if folder := os.environ.get("POSTGRES_BIN"):
+        return Path(folder)
+
+    # Debian keeps the server out of the path.
+    if versions := list(Path("/usr/lib/postgresql").glob("*/bin/initdb")):
+        return max(versions).parent
+    return Path(_in_path("initdb", "apt-get install postgresql, or set POSTGRES_BIN")).resolve().parent
+
+
+def mysql() -> Path:
+    """The folder of mysqld and mysql. Debian has only MariaDB, whose binary log differs."""
+    return _from_conda_forge("mysql", "MYSQL_BIN", "mysql-server=8.4.2", "mysql-client=8.4.2")
+
+
+def minio() -> Path:
+    """The folder of minio."""
+    return _from_conda_forge("minio", "MINIO_BIN", "minio-server=2025.01.20.14.49.07")
+
+
+def _in_path(program: str, remedy: str) -> str:
+    if found := shutil.which(program):
+        return found
+    raise MissingProgram(program, remedy)
+
+
+def _from_conda_forge(name: str, variable: str, *packages: str) -> Path:
+    if folder := os.environ.get(variable):
+        return Path(folder)
+
+    if not shutil.which("micromamba"):
+        raise MissingProgram(name, f"install micromamba, which then downloads it, or set {variable}")
+    return _download(name, ROOT / "tests/harness/conda-env", name, *packages)
+
+
+def _download(name: str, *command: str | Path) -> Path:
+    """Runs a script that fills a folder once, and prints the folder's path."""
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    if done.returncode != 0:
+        raise MissingProgram(name, f"its download failed: {done.stderr.strip()}")
+    return Path(done.stdout.strip())
+
+
+if __name__ == "__main__":
+    for find in (chromium, java, kafka_jars, postgres, mysql, minio):
+        print(f"{find.__name__}: {find()}")

@@ -1,0 +1,91 @@
+"""The harness as fixtures. Each test has servers of its own, which it may kill or reconfigure."""
+
+import os
+import signal
+from collections.abc import Generator, Iterator
+
+import pytest
+from harness.browser import Browser
+from harness.cluster import Cluster
+from harness.java import Java
+from harness.lab import Lab
+from harness.minio import Minio
+from harness.mysql import MySql
+from harness.postgres import Postgres
+from harness.programs import MissingProgram
+from harness.worker import Worker
+
+LAB = pytest.StashKey[Lab]()
+
+
+@pytest.fixture
+def lab(request: pytest.FixtureRequest) -> Iterator[Lab]:
+    with Lab() as lab:
+        request.node.stash[LAB] = lab
+        yield lab
+
+
+@pytest.fixture
+def cluster(lab: Lab) -> Cluster:
+    return Cluster(lab)
+
+
+@pytest.fixture
+def worker(cluster: Cluster) -> Worker:
+    return Worker(cluster)
+
+
+@pytest.fixture
+def postgres(lab: Lab) -> Postgres:
+    return Postgres(lab)
+
+
+@pytest.fixture
+def mysql(lab: Lab) -> MySql:
+    return MySql(lab)
+
+
+@pytest.fixture
+def minio(lab: Lab) -> Minio:
+    return Minio(lab)
+
+
+@pytest.fixture
+def java() -> Java:
+    return Java()
+
+
+@pytest.fixture
+def browser(lab: Lab) -> Iterator[Browser]:
+    browser = Browser(lab)
+    yield browser
+    assert browser.problems == []
+
+
+def pytest_configure() -> None:
+    # The servers have process groups of their own, so only the fixtures can end them.
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_makereport(
+    item: pytest.Item, call: pytest.CallInfo[None]
+) -> Generator[None, pytest.TestReport, pytest.TestReport]:
+    """Skips a test that lacks a program, and adds the servers' logs to a failure."""
+    report = yield
+
+    error = call.excinfo.value if call.excinfo else None
+    if isinstance(error, MissingProgram) and os.environ.get("MILENA_REQUIRE_PROGRAMS") != "1":
+        report.outcome = "skipped"
+        report.longrepr = (str(item.path), 0, str(error))
+
+    if report.failed and LAB in item.stash:
+        report.sections.append(("logs", item.stash[LAB].logs()))
+    return report
+
+
+def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
+    """pytest's own summary either leaves out the name of a skipped test, or cuts off the reason."""
+    for report in terminalreporter.stats.get("skipped", []):
+        _, _, reason = report.longrepr
+        terminalreporter.write_line(f"skipped: {report.nodeid}: {reason}")
