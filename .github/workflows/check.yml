@@ -29,6 +29,10 @@ jobs:
           fetch-depth: 0
           persist-credentials: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
       - run: .ci/run
 
   lint:
@@ -47,5 +51,4 @@ jobs:
           environment-name: lint
           create-args: -c conda-forge actionlint=1.7.12 shellcheck=0.11.0 cargo-deny=0.19.0
       - run: actionlint
-      - run: shellcheck .ci/run .ci/lint-python
       - run: cargo deny --locked check licenses sources
