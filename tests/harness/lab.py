@@ -1,5 +1,6 @@
 """The files, ports and processes of a test."""
 
+import atexit
 import contextlib
 import os
 import random
@@ -66,6 +67,8 @@ class Process:
 
         self._spawn()
         lab.callback(self.kill)
+        # Ctrl-C does not reach the new process group, and unittest then skips its cleanups.
+        atexit.register(self.kill)
         self.until("starts", self.is_ready)
 
     def is_ready(self) -> bool:
