@@ -1,5 +1,5 @@
-//! Text as users bring it: JSON, CSV, the encodings of files, and Java's numbers, dates and regular
-//! expressions; pure.
+//! Text as users bring it: JSON, CSV, URIs, the encodings of files, and Java's numbers, dates and
+//! regular expressions; pure.
 
 pub mod csv;
 pub mod date;
@@ -8,3 +8,4 @@ pub mod encoding;
 pub mod float;
 pub mod json;
 pub mod pattern;
+pub mod uri;

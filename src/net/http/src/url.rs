@@ -5,6 +5,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use milena_config::{Endpoint, HttpUser, Secret, TlsSettings};
+use milena_text::uri::Uri;
 use milena_tls::TlsConnector;
 
 use crate::Credentials;
@@ -150,20 +151,27 @@ impl FromStr for Url {
     type Err = InvalidUrl;
 
     fn from_str(text: &str) -> Result<Url, InvalidUrl> {
-        let text = text.trim();
-        let (scheme, rest) = text.split_once("://").unwrap_or(("http", text));
+        let default_scheme = if text.contains("://") { "" } else { "http://" };
+        let text = format!("{default_scheme}{}", text.trim());
+        let uri = Uri::split(&text);
+
+        let unsupported = InvalidUrl("only http:// and https:// are supported");
+        let (Some(scheme), Some(authority)) = (uri.scheme, uri.authority) else {
+            return Err(unsupported);
+        };
         let (tls, default_port) = match scheme.to_ascii_lowercase().as_str() {
             "http" => (None, 80),
             "https" => (Some(TlsConnector::new(TlsSettings::default())), 443),
-            _ => return Err(InvalidUrl("only http:// and https:// are supported")),
+            _ => return Err(unsupported),
         };
-        if rest.contains(['?', '#']) || !rest.bytes().all(|byte| byte.is_ascii_graphic()) {
+
+        let is_encoded = text.bytes().all(|byte| byte.is_ascii_graphic());
+        if uri.query.is_some() || uri.fragment.is_some() || !is_encoded {
             return Err(InvalidUrl(
                 "the URL has a query, a fragment or a character that must be encoded",
             ));
         }
 
-        let (authority, prefix) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
         let (user, address) = authority.rsplit_once('@').unwrap_or(("", authority));
         let parsed = Endpoint::parse(address)
             .or_else(|_| Endpoint::parse(&format!("{address}:{default_port}")));
@@ -174,7 +182,7 @@ impl FromStr for Url {
 
         let url = Url {
             endpoint,
-            prefix: prefix.trim_end_matches('/').to_owned(),
+            prefix: uri.path.trim_end_matches('/').to_owned(),
             credentials: None,
             tls,
         };

@@ -4,6 +4,7 @@
 use std::fmt;
 
 use milena_http::Url;
+use milena_text::uri::Uri;
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 
 /// What providers leave unencoded in a `Location`, but a request cannot have.
@@ -21,11 +22,16 @@ pub(crate) struct Address {
 
 impl Address {
     pub(crate) fn parse(url: &str) -> Result<Address, String> {
-        let (scheme, rest) = url
-            .split_once("://")
-            .ok_or("the URL must start with https://, http:// or file:")?;
-        let rest = without_fragment(rest);
-        let (authority, target) = rest.split_at(rest.find(['/', '?']).unwrap_or(rest.len()));
+        let uri = Uri::split(url);
+        let (Some(scheme), Some(authority)) = (uri.scheme, uri.authority) else {
+            return Err("the URL must start with https://, http:// or file:".to_owned());
+        };
+
+        let path = if uri.path.is_empty() { "/" } else { uri.path };
+        let target = match uri.query {
+            Some(query) => format!("{path}?{query}"),
+            None => path.to_owned(),
+        };
         if !target.bytes().all(|byte| byte.is_ascii_graphic()) {
             return Err("the URL has a character that must be encoded".to_owned());
         }
@@ -33,32 +39,25 @@ impl Address {
         let origin = format!("{scheme}://{authority}")
             .parse::<Url>()
             .map_err(|error| error.to_string())?;
-        let target = if target.starts_with('/') {
-            target.to_owned()
-        } else {
-            format!("/{target}")
-        };
         Ok(Address { origin, target })
     }
 
     /// Where the header `Location` leads from here.
     pub(crate) fn redirected(&self, location: &str) -> Result<Address, String> {
-        let location =
-            utf8_percent_encode(without_fragment(location.trim()), UNSENDABLE).to_string();
-        let start = location.split(['/', '?']).next().unwrap_or_default();
-        let has_scheme = start.contains(':');
+        let location = utf8_percent_encode(location.trim(), UNSENDABLE).to_string();
+        let reference = Uri::split(&location);
         let Address { origin, target } = self;
 
-        let absolute = if has_scheme {
+        let absolute = if reference.scheme.is_some() {
             location
-        } else if location.starts_with("//") {
+        } else if reference.authority.is_some() {
             let scheme = if origin.is_https() { "https" } else { "http" };
             format!("{scheme}:{location}")
-        } else if location.starts_with('/') {
+        } else if reference.path.starts_with('/') {
             format!("{origin}{location}")
-        } else if location.is_empty() {
+        } else if reference.path.is_empty() && reference.query.is_none() {
             format!("{origin}{target}")
-        } else if location.starts_with('?') {
+        } else if reference.path.is_empty() {
             format!("{origin}{}{location}", self.path())
         } else {
             let (folder, _) = self.path().rsplit_once('/').unwrap_or_default();
@@ -95,10 +94,6 @@ impl fmt::Display for Address {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}{:.SHOWN_MAX$}", self.origin, self.path())
     }
-}
-
-fn without_fragment(url: &str) -> &str {
-    url.split('#').next().unwrap_or_default()
 }
 
 fn without_dot_segments(path: &str) -> String {

@@ -5,6 +5,7 @@
 use std::mem::discriminant;
 use std::net::IpAddr;
 
+use milena_text::uri::Uri;
 use x509_parser::asn1_rs::FromDer;
 use x509_parser::extensions::GeneralName;
 use x509_parser::oid_registry::OID_X509_EXT_NAME_CONSTRAINTS;
@@ -268,14 +269,15 @@ fn is_host_name(text: &str) -> bool {
 
 /// The host in `scheme://user@host:port/path`, if it is a name. An IP address is none, and neither
 /// is text that parsers of URIs read in different ways.
-fn host_of_uri(uri: &str) -> Option<String> {
-    let (scheme, rest) = uri.split_once(':')?;
+fn host_of_uri(text: &str) -> Option<String> {
+    let uri = Uri::split(text);
+    let scheme = uri.scheme?;
     let is_of_scheme = |byte: u8| byte.is_ascii_alphanumeric() || b"+-.".contains(&byte);
-    if scheme.is_empty() || !scheme.bytes().all(is_of_scheme) || rest.contains(['\\', ' ']) {
+    if scheme.is_empty() || !scheme.bytes().all(is_of_scheme) || text.contains(['\\', ' ']) {
         return None;
     }
 
-    let authority = rest.strip_prefix("//")?.split(['/', '?', '#']).next()?;
+    let authority = uri.authority?;
     let address = authority
         .split_once('@')
         .map_or(authority, |(_user, address)| address);

@@ -1,5 +1,6 @@
 //! Functions on URLs, which are read as Java's `URI` reads them.
 
+use milena_text::uri::Uri;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 
 use crate::eval::{Args, Outcome};
@@ -20,7 +21,7 @@ catalogue! { "URL":
 
     URL_EXTRACT_HOST ["(STRING) -> STRING"]
         "The host."
-        Strict(|args| Ok(url(args)?.server().map(|(host, _)| host).into()));
+        Strict(|args| Ok(server(url(args)?).map(|(host, _)| host).into()));
 
     URL_EXTRACT_PARAMETER ["(STRING, STRING) -> STRING"]
         "The first value of a parameter of the query."
@@ -28,11 +29,11 @@ catalogue! { "URL":
 
     URL_EXTRACT_PATH ["(STRING) -> STRING"]
         "The path."
-        Strict(|args| Ok(url(args)?.path.map(decode).into()));
+        Strict(|args| Ok(path(url(args)?).map(decode).into()));
 
     URL_EXTRACT_PORT ["(STRING) -> INT"]
         "The port."
-        Strict(|args| Ok(url(args)?.server().and_then(|(_, port)| port).into()));
+        Strict(|args| Ok(server(url(args)?).and_then(|(_, port)| port).into()));
 
     URL_EXTRACT_PROTOCOL ["(STRING) -> STRING"]
         "The scheme."
@@ -49,15 +50,6 @@ const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC
     .remove(b'.')
     .remove(b'*')
     .remove(b' ');
-
-#[derive(Default)]
-struct Url<'a> {
-    scheme: Option<&'a str>,
-    authority: Option<&'a str>,
-    path: Option<&'a str>,
-    query: Option<&'a str>,
-    fragment: Option<&'a str>,
-}
 
 fn has_valid_escapes(text: &str) -> bool {
     text.split('%')
@@ -83,103 +75,88 @@ fn decode_parameter(args: &Args<'_>) -> Outcome {
     Ok(decode(&args.text(0).replace('+', " ")).into())
 }
 
-fn split_off(text: &str, mark: char) -> (&str, Option<&str>) {
-    text.split_once(mark)
-        .map_or((text, None), |(before, after)| (before, Some(after)))
-}
-
 /// The error does not show the URL, which may hold a password.
-fn url<'a>(args: &Args<'a>) -> Result<Url<'a>, EvalError> {
+fn url<'a>(args: &Args<'a>) -> Result<Uri<'a>, EvalError> {
     parse(args.text(0)).ok_or_else(|| EvalError::new("The text is not a valid URL."))
 }
 
-fn parse(text: &str) -> Option<Url<'_>> {
+fn parse(text: &str) -> Option<Uri<'_>> {
     let is_illegal = |character: char| {
         character.is_whitespace() || character.is_control() || "\"<>\\^`{|}".contains(character)
     };
-    let (mut rest, fragment) = split_off(text, '#');
+    let url = Uri::split(text);
     if text.contains(is_illegal)
         || !has_valid_escapes(text)
-        || fragment.is_some_and(|part| part.contains('#'))
+        || url.fragment.is_some_and(|part| part.contains('#'))
     {
         return None;
     }
 
-    let mut url = Url {
-        fragment,
-        ..Url::default()
-    };
-
-    if let Some((scheme, after)) = rest.split_once(':')
-        && !scheme.contains(['/', '?'])
-    {
+    if let Some(scheme) = url.scheme {
         let is_name = scheme.starts_with(|first: char| first.is_ascii_alphabetic())
             && scheme
                 .chars()
                 .all(|character| character.is_ascii_alphanumeric() || "+-.".contains(character));
-        if !is_name || matches!(after, "" | "//") {
+        let ends_after_scheme =
+            url.authority.is_none_or(str::is_empty) && url.path.is_empty() && url.query.is_none();
+        if !is_name || ends_after_scheme {
             return None;
         }
-        url.scheme = Some(scheme);
-        rest = after;
-
-        // As in mailto:name, there are no further parts.
-        if !rest.starts_with('/') {
-            return Some(url);
-        }
     }
 
-    (rest, url.query) = split_off(rest, '?');
-    if let Some(after) = rest.strip_prefix("//") {
-        let (authority, path) = after.split_at(after.find('/').unwrap_or(after.len()));
-        url.authority = Some(authority);
-        rest = path;
+    if is_opaque(&url) {
+        return Some(Uri { query: None, ..url });
     }
-
-    if rest.contains(['[', ']']) {
+    if url.path.contains(['[', ']']) {
         return None;
     }
-    url.path = Some(rest);
     Some(url)
 }
 
-impl<'a> Url<'a> {
-    /// The host and the port, if the authority has the form of a server's address.
-    fn server(&self) -> Option<(&'a str, Option<i32>)> {
-        // A user name may stand before an `@`, and an IPv6 address stands in brackets.
-        let address = self.authority?.splitn(2, '@').last()?;
-        let end = if address.starts_with('[') {
-            address.find(']')? + 1
-        } else {
-            address.find(':').unwrap_or(address.len())
-        };
-        let (host, port) = address.split_at(end);
+/// For Java, a URL such as `mailto:name` has neither a path nor a query.
+fn is_opaque(url: &Uri<'_>) -> bool {
+    url.scheme.is_some() && url.authority.is_none() && !url.path.starts_with('/')
+}
 
-        let is_label = |label: &str| {
-            label.trim_matches('-') == label
-                && !label.is_empty()
-                && label
-                    .bytes()
-                    .all(|byte| byte.is_ascii_alphanumeric() || byte == b'-')
-        };
-        let is_name = host
-            .strip_suffix('.')
-            .unwrap_or(host)
-            .split('.')
-            .all(is_label);
-        if !is_name && !host.starts_with('[') {
-            return None;
-        }
+fn path(url: Uri<'_>) -> Option<&str> {
+    (!is_opaque(&url)).then_some(url.path)
+}
 
-        if matches!(port, "" | ":") {
-            return Some((host, None));
-        }
-        let digits = port.strip_prefix(':')?;
-        if digits.starts_with(['+', '-']) {
-            return None;
-        }
-        Some((host, Some(digits.parse().ok()?)))
+/// The host and the port, if the authority has the form of a server's address.
+fn server(url: Uri<'_>) -> Option<(&str, Option<i32>)> {
+    // A user name may stand before an `@`, and an IPv6 address stands in brackets.
+    let address = url.authority?.splitn(2, '@').last()?;
+    let end = if address.starts_with('[') {
+        address.find(']')? + 1
+    } else {
+        address.find(':').unwrap_or(address.len())
+    };
+    let (host, port) = address.split_at(end);
+
+    let is_label = |label: &str| {
+        label.trim_matches('-') == label
+            && !label.is_empty()
+            && label
+                .bytes()
+                .all(|byte| byte.is_ascii_alphanumeric() || byte == b'-')
+    };
+    let is_name = host
+        .strip_suffix('.')
+        .unwrap_or(host)
+        .split('.')
+        .all(is_label);
+    if !is_name && !host.starts_with('[') {
+        return None;
     }
+
+    if matches!(port, "" | ":") {
+        return Some((host, None));
+    }
+    let digits = port.strip_prefix(':')?;
+    if digits.starts_with(['+', '-']) {
+        return None;
+    }
+    Some((host, Some(digits.parse().ok()?)))
 }
 
 fn parameter(args: &Args<'_>) -> Outcome {
@@ -189,7 +166,7 @@ fn parameter(args: &Args<'_>) -> Outcome {
 
     let found = query
         .split('&')
-        .map(|parameter| split_off(parameter, '='))
+        .map(|parameter| parameter.split_once('=').unwrap_or((parameter, "")))
         .find(|(name, _)| *name == args.text(1));
-    Ok(found.map(|(_, value)| value.unwrap_or_default()).into())
+    Ok(found.map(|(_, value)| value).into())
 }
