@@ -8,20 +8,14 @@
 
 mod allocator;
 mod command;
-mod input;
-mod logging;
-mod output;
-mod services;
 
 use std::process::ExitCode;
 
 use clap::{CommandFactory, Parser};
 use milena_host::{Host, HostOptions};
+use milena_terminal::{Problem, input, logging};
 
 use command::{Cli, Command};
-
-/// An error message for the user.
-type Problem = String;
 
 /// The stack of a thread that reads schemas. The deepest valid JSON Schema needs more than the
 /// usual 2 MiB in an unoptimised build.
@@ -76,17 +70,17 @@ fn run(cli: Cli) -> Result<(), Problem> {
         match cli.command {
             Command::Serve(serve) => command::serve::run(&host, serve).await,
             #[cfg(feature = "registry")]
-            Command::Registry(options) => services::registry::run(&host, options).await,
+            Command::Registry(options) => milena_services::registry::run(&host, options).await,
             #[cfg(feature = "connect")]
-            Command::Connect(options) => services::connect::run(&host, options).await,
+            Command::Connect(options) => milena_services::connect::run(&host, options).await,
             #[cfg(feature = "connect")]
             Command::Connector(connector) => command::connector::run(&runtime, connector).await,
             #[cfg(feature = "sql")]
             Command::Sql(options) => command::sql::run(&host, options).await,
             #[cfg(feature = "sql")]
-            Command::SqlServer(options) => services::sql_server::run(&host, options).await,
+            Command::SqlServer(options) => milena_services::sql_server::run(&host, options).await,
             #[cfg(feature = "console")]
-            Command::Console(options) => services::console::run(&host, options).await,
+            Command::Console(options) => milena_services::console::run(&host, options).await,
             Command::Dev(dev) => command::dev::run(&host, dev).await,
             Command::Probe(options) => command::probe::run(&runtime, options).await,
             Command::Format(options) => command::format::run(&runtime, options).await,
@@ -118,10 +112,4 @@ fn run(cli: Cli) -> Result<(), Problem> {
             Command::Schema(schema) => command::schema::run(&runtime, schema).await,
         }
     })
-}
-
-/// Why this build cannot do what needs the cargo feature `name`.
-#[cfg(not(all(feature = "connect", feature = "console", feature = "sql")))]
-fn missing_feature(name: &str) -> Problem {
-    format!("this binary was built without the feature `{name}`")
 }

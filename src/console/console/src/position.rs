@@ -2,8 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use milena_client::{Client, ClientError, OffsetAt, OffsetSpec, PerPartition};
-use milena_types::{Isolation, Offset, Timestamp, TopicPartition};
+use milena_client::Client;
+use milena_offsets::{LogOffsets, Target, look_up, new_offset};
+use milena_types::{Offset, Timestamp, TopicPartition};
 
 use crate::error::{Error, Result};
 
@@ -49,43 +50,26 @@ impl Position {
         client: &Client,
         partitions: &BTreeSet<TopicPartition>,
     ) -> Result<BTreeMap<TopicPartition, Result<Located>>> {
-        let list = |spec| client.partition_offsets(partitions, spec, Isolation::ReadUncommitted);
-        let starts = list(OffsetSpec::Earliest).await?;
-        let ends = list(OffsetSpec::Latest).await?;
-        let at_time = match self {
-            Position::Time(time) => list(OffsetSpec::At(time)).await?,
-            _ => PerPartition::new(),
+        let target = match self {
+            Position::Oldest => Target::Earliest,
+            Position::End => Target::Latest,
+            Position::Offset(offset) => Target::Offset(offset),
+            Position::Time(time) => Target::Time(time),
         };
 
-        let locate = |partition: &TopicPartition| {
-            let start = offset_in(&starts, partition)?;
-            let end = offset_in(&ends, partition)?.max(start);
-            let wanted = match self {
-                Position::Oldest => start,
-                Position::End => end,
-                Position::Offset(offset) => offset,
-                Position::Time(_) => match offset_in(&at_time, partition)? {
-                    Offset(-1) => end,
-                    offset => offset,
-                },
-            };
-
-            let offset = wanted.clamp(start, end);
-            Ok(Located { start, end, offset })
+        let locate = |log: LogOffsets| {
+            let new = new_offset(target, None, log).expect("a position is no shift");
+            Located {
+                start: log.start,
+                end: log.end,
+                offset: new.offset.clamp(log.start, log.end),
+            }
         };
 
         let mut located = BTreeMap::new();
-        for partition in partitions {
-            located.insert(partition.clone(), locate(partition));
+        for (partition, log) in look_up(client, partitions, target.time()).await? {
+            located.insert(partition, log.map(locate).map_err(Error::from));
         }
         Ok(located)
-    }
-}
-
-fn offset_in(offsets: &PerPartition<OffsetAt>, partition: &TopicPartition) -> Result<Offset> {
-    match offsets.get(partition) {
-        Some(Ok(found)) => Ok(found.offset),
-        Some(Err(error)) => Err(error.clone().into()),
-        None => Err(ClientError::Incomplete(format!("listing offsets of {partition}")).into()),
     }
 }

@@ -14,6 +14,7 @@ const ROWS: &[&[&str]] = &[
     &["src/net"],
     &["src/client"],
     &["src/server"],
+    &["src/operations"],
     &[
         "src/registry",
         "src/connect",

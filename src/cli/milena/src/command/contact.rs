@@ -6,9 +6,8 @@ use std::time::Duration;
 
 use milena_client::{Client, ClientError, RpcError};
 use milena_runtime::Runtime;
+use milena_terminal::{Problem, output};
 use milena_wire::messages::metadata_request::MetadataRequest;
-
-use crate::{Problem, output};
 
 /// How long a command tries again before it believes that something is not there. A broker that
 /// the previous line of a script has started, or a topic that it has created, needs a moment.

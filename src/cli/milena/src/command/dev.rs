@@ -9,11 +9,10 @@ use milena_log::names::META_PROPERTIES;
 use milena_node::{Format, Formatting, InitialController, Node};
 use milena_runtime::sync::{mpsc, oneshot};
 use milena_runtime::{Lane, Runtime, select};
+use milena_services::supervisor::Companions;
+use milena_services::{monitor, usual_ports};
+use milena_terminal::{Problem, logging, output};
 use milena_types::{NodeId, Uuid};
-
-use crate::services::supervisor::Companions;
-use crate::services::{monitor, usual_ports};
-use crate::{Problem, output};
 
 /// The distance between a node's client port and its controller port.
 const CONTROLLERS_FROM: u16 = 1_000;
@@ -120,7 +119,7 @@ pub async fn run(host: &Host, dev: Dev) -> Result<(), Problem> {
     };
 
     // nodes need each other to move their leaderships, so stop all at the same time
-    crate::logging::omit_warnings(&WARN_OF_OTHER_NODES);
+    logging::omit_warnings(&WARN_OF_OTHER_NODES);
     for stop in stops {
         // this fails if the node has already stopped
         let _ = stop.send(());
@@ -149,7 +148,7 @@ async fn run_node(
     events: &mpsc::Sender<NodeEvent>,
 ) -> Result<(), Problem> {
     let id = config.node_id;
-    crate::logging::audit_to(config.security.audit_log.as_deref())?;
+    logging::audit_to(config.security.audit_log.as_deref())?;
 
     // all nodes have the same `http.listeners`
     let mut companions = if id == NodeId(1) {
@@ -168,7 +167,7 @@ async fn run_node(
 
     let monitor = monitor::start(runtime, usage, &config, &companions).await?;
     let node = select! {
-        started = Node::start_monitored(runtime, config, monitor, crate::logging::loggers()) => {
+        started = Node::start_monitored(runtime, config, monitor, logging::loggers()) => {
             started.map_err(|error| format!("node {id}: {error}"))?
         }
         _ = &mut stopped => return Ok(()),

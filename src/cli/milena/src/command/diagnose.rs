@@ -5,12 +5,12 @@ use std::time::Duration;
 use clap::Args;
 use milena_diagnose::{Error, Event, Finding, OLDER_THAN, Severity};
 use milena_runtime::Runtime;
+use milena_terminal::input::time::{parse_duration, show_time};
+use milena_terminal::{Problem, output};
 use milena_types::Timestamp;
 use serde_json::{Value, json};
 
 use super::Bootstrap;
-use crate::input::time::{parse_duration, show_time};
-use crate::{Problem, output};
 
 /// Say why a topic, a group, a transaction or a broker is in its state.
 #[derive(Args)]

@@ -6,10 +6,9 @@ use milena_config::{FirstStart, ScramUser, ServerConfig};
 use milena_node::{Format, FormatOutcome, Formatted, Formatting, InitialController, Node};
 use milena_runtime::Runtime;
 use milena_security::sasl::{AddScram, Credentials, ScramCredential, ScramMechanism};
+use milena_terminal::input::configuration::{Configuration, Configured};
+use milena_terminal::{Problem, output};
 use milena_types::Uuid;
-
-use crate::input::configuration::{Configuration, Configured};
-use crate::{Problem, output};
 
 /// Formats a node's directories for a cluster. A single node does not need this, because
 /// `milena serve` does it.

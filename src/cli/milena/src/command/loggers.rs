@@ -4,6 +4,7 @@ use clap::Args;
 use milena_metadata::ConfigResource;
 use milena_rpc::RpcClient;
 use milena_runtime::Runtime;
+use milena_terminal::{Problem, output};
 use milena_types::{ErrorCode, NodeId};
 use milena_wire::Str;
 use milena_wire::messages::describe_configs_request::{
@@ -15,7 +16,6 @@ use milena_wire::messages::incremental_alter_configs_request::{
 use serde_json::Value;
 
 use super::{Bootstrap, settings};
-use crate::{Problem, output};
 
 // Kafka's numbers of the operations in IncrementalAlterConfigs.
 const SET: i8 = 0;

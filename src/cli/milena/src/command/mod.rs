@@ -40,9 +40,8 @@ use std::time::Duration;
 use clap::{Args, Parser, Subcommand};
 use milena_client::{Client, ClientConfig, HostPort};
 use milena_runtime::Runtime;
-
-use crate::Problem;
-use crate::input::client_file::{CommandConfig, or_local};
+use milena_terminal::Problem;
+use milena_terminal::input::client_file::{CommandConfig, or_local};
 
 /// Kafka, durable by default, in one binary.
 #[derive(Parser)]
@@ -70,16 +69,16 @@ pub enum Command {
     Dev(dev::Dev),
     /// Run a Schema Registry beside any Kafka cluster
     #[cfg(feature = "registry")]
-    Registry(crate::services::registry::RunRegistry),
+    Registry(milena_services::registry::RunRegistry),
     /// Run a Connect worker beside any Kafka cluster
     #[cfg(feature = "connect")]
-    Connect(crate::services::connect::RunConnect),
+    Connect(milena_services::connect::RunConnect),
     /// Run a SQL server with ksqlDB's REST API beside any Kafka cluster
     #[cfg(feature = "sql")]
-    SqlServer(crate::services::sql_server::RunSqlServer),
+    SqlServer(milena_services::sql_server::RunSqlServer),
     /// Run the web console beside any Kafka cluster
     #[cfg(feature = "console")]
-    Console(crate::services::console::RunConsole),
+    Console(milena_services::console::RunConsole),
     /// Prepare a node's directories for a cluster of several nodes
     Format(format::FormatNode),
     /// Ask the node on this machine whether it is alive, ready, or safe to stop

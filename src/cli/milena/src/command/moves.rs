@@ -8,11 +8,11 @@ use milena_client::{Client, ClientError, Cluster, Move, PartitionInfo, Reassignm
 use milena_host::Host;
 use milena_maintenance::{Placed, PlannedMove};
 use milena_runtime::{Runtime, select};
+use milena_terminal::{Problem, output};
 use milena_types::{NodeId, PartitionIndex, TopicName, TopicPartition};
 use serde_json::json;
 
 use super::throttle::{self, Throttle};
-use crate::{Problem, output};
 
 /// The interval for checking whether moves are complete.
 pub const POLL_INTERVAL: Duration = Duration::from_millis(500);

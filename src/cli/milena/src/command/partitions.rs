@@ -1,10 +1,9 @@
 //! Finds the partitions that a command names, and offsets in them.
 
 use milena_client::{Client, Cluster, Isolation, OffsetSpec};
+use milena_terminal::Problem;
+use milena_terminal::input::position::Position;
 use milena_types::{ErrorCode, Offset, PartitionIndex, TopicName, TopicPartition};
-
-use crate::Problem;
-use crate::input::position::Position;
 
 /// Checks the names of topics.
 pub fn topic_names(names: &[String]) -> Result<Vec<TopicName>, Problem> {

@@ -6,10 +6,9 @@ use std::time::Duration;
 use clap::Args;
 use milena_http::{HttpClient, Method};
 use milena_runtime::Runtime;
-
-use crate::input::configuration::Configuration;
-use crate::services::child::sibling_url;
-use crate::{Problem, output};
+use milena_services::child::sibling_url;
+use milena_terminal::input::configuration::Configuration;
+use milena_terminal::{Problem, output};
 
 /// Longer than the node takes to give up on an answer.
 const TIMEOUT: Duration = Duration::from_secs(10);

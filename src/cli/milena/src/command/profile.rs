@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use clap::{Args, Subcommand};
 use milena_client::{HostPort, SecuritySettings};
 use milena_http::Url;
+use milena_terminal::input::client_file::{CONNECT_URL, REGISTRY_URL, SQL_URL};
+use milena_terminal::input::profiles::Profiles;
+use milena_terminal::input::{password, sources};
+use milena_terminal::{Problem, output};
 use serde_json::json;
 
 use super::settings;
-use crate::input::client_file::{CONNECT_URL, REGISTRY_URL, SQL_URL};
-use crate::input::profiles::Profiles;
-use crate::input::{password, sources};
-use crate::{Problem, output};
 
 const BROKERS: &str = "bootstrap.servers";
 

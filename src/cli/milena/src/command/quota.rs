@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use clap::{Args, Subcommand};
 use milena_client::Client;
 use milena_runtime::Runtime;
+use milena_terminal::{Problem, output};
 use milena_wire::Str;
 use milena_wire::messages::alter_client_quotas_request::{
     AlterClientQuotasRequest, EntityData, EntryData, OpData,
@@ -14,7 +15,6 @@ use serde_json::{Value, json};
 
 use super::Bootstrap;
 use super::request::{ask_any, check};
-use crate::{Problem, output};
 
 const QUOTAS: [&str; 5] = [
     "producer_byte_rate",

@@ -8,13 +8,13 @@ use milena_config::{Origin, Setting};
 use milena_host::Host;
 use milena_node::{DirectoryError, Node, StartError};
 use milena_runtime::select;
+use milena_services::supervisor::Companions;
+use milena_services::{monitor, usual_ports};
+use milena_terminal::input::configuration::{Configuration, Configured};
+use milena_terminal::input::memory;
+use milena_terminal::{Problem, logging, output};
 
 use super::format::{IfEmpty, at_first_start};
-use crate::input::configuration::{Configuration, Configured};
-use crate::input::memory;
-use crate::services::supervisor::Companions;
-use crate::services::{monitor, usual_ports};
-use crate::{Problem, output};
 
 /// Runs a node: broker, controller, or both. Without options: both, data in ./data, clients on
 /// 127.0.0.1:9092.
@@ -71,7 +71,7 @@ pub async fn run(host: &Host, serve: Serve) -> Result<(), Problem> {
         }
         memory::fit_to_limit(memory::NODE, settings);
     })?;
-    crate::logging::audit_to(config.security.audit_log.as_deref())?;
+    logging::audit_to(config.security.audit_log.as_deref())?;
 
     // the examples would fail without a login
     let shows_examples = config.roles.broker && !milena_node::services::is_secured(&config);
@@ -94,7 +94,7 @@ pub async fn run(host: &Host, serve: Serve) -> Result<(), Problem> {
         .variable()
         .map(str::to_owned);
     let node = select! {
-        started = Node::start_monitored(&runtime, config, monitor, crate::logging::loggers()) => {
+        started = Node::start_monitored(&runtime, config, monitor, logging::loggers()) => {
             started.map_err(|error| explain(&error, id_from))?
         }
         _ = signals.next() => return Ok(()),

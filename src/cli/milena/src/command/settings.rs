@@ -1,9 +1,8 @@
 //! Changes and shows settings of topics, groups and running brokers.
 
 use milena_client::{Client, ConfigChange, ConfigSetting, Configured, SettingSource};
+use milena_terminal::{Problem, output};
 use serde_json::{Value, json};
-
-use crate::{Problem, output};
 
 /// Applies the settings `set` (KEY=VALUE) and removes those in `unset`. Either all changes are made
 /// or none.

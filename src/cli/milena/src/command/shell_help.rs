@@ -10,8 +10,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use clap_complete::Shell;
-
-use crate::{Problem, output};
+use milena_terminal::{Problem, output};
 
 /// Prints the script with which a shell completes commands and options.
 #[derive(Args)]

@@ -3,9 +3,9 @@
 use clap::{Args, Subcommand};
 use milena_runtime::Runtime;
 use milena_streams::Reset;
+use milena_terminal::{Problem, output};
 
 use super::Bootstrap;
-use crate::{Problem, output};
 
 /// Reset a stream processing application.
 #[derive(Args)]

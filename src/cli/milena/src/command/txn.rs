@@ -8,14 +8,14 @@ use milena_client::{
     TransactionState,
 };
 use milena_runtime::Runtime;
+use milena_terminal::input::time::{parse_duration, show_time};
+use milena_terminal::{Problem, output};
 use milena_types::{ErrorCode, Offset, TopicPartition};
 use serde_json::{Value, json};
 
 use super::Bootstrap;
 use super::group::partition_json;
 use super::group::scope::{self, Scope};
-use crate::input::time::{parse_duration, show_time};
-use crate::{Problem, output};
 
 /// List, describe and abort transactions; find hanging ones.
 #[derive(Args)]

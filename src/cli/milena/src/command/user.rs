@@ -3,11 +3,11 @@
 use clap::{Args, Subcommand};
 use milena_client::{Client, ScramMechanism};
 use milena_runtime::Runtime;
+use milena_terminal::input::password;
+use milena_terminal::{Problem, output};
 use serde_json::json;
 
 use super::Bootstrap;
-use crate::input::password;
-use crate::{Problem, output};
 
 /// Manage SCRAM users.
 #[derive(Args)]

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use milena_access::{Need, Operation};
-use milena_client::{CommittedOffset, CommittedOffsets, GroupLag, GroupType};
+use milena_client::{GroupLag, GroupType};
 use milena_http::StatusCode;
 use milena_types::{Offset, TopicName, TopicPartition};
 use serde::Deserialize;
@@ -109,15 +109,8 @@ async fn commit(
     group_type: GroupType,
     offsets: &BTreeMap<TopicPartition, Offset>,
 ) -> Result<()> {
-    let failures = if group_type == GroupType::Share {
-        call.client().alter_share_offsets(group, offsets).await?
-    } else {
-        let mut commits = CommittedOffsets::new();
-        for (partition, offset) in offsets {
-            commits.insert(partition.clone(), CommittedOffset::new(*offset));
-        }
-        call.client().alter_offsets(group, &commits).await?
-    };
+    let is_share_group = group_type == GroupType::Share;
+    let failures = milena_offsets::commit(call.client(), group, is_share_group, offsets).await?;
 
     let Some((partition, error)) = failures.first() else {
         return Ok(());

@@ -5,11 +5,11 @@ mod selection;
 use clap::{Args, Subcommand};
 use milena_client::{AclBinding, AclFilter, Client, Permission};
 use milena_runtime::Runtime;
+use milena_terminal::{Problem, output};
 use serde_json::json;
 
 use self::selection::Selection;
 use super::Bootstrap;
-use crate::{Problem, output};
 
 /// Manage ACLs.
 #[derive(Args)]

@@ -5,9 +5,8 @@ use std::net::IpAddr;
 use clap::Args;
 use milena_client::{AclBinding, AclFilter, Operation, PatternType, Permission, ResourceType};
 use milena_security::acl::{CLUSTER_NAME, Cidr, WILDCARD, host_text};
+use milena_terminal::Problem;
 use milena_types::{InvalidTopicName, TopicName};
-
-use crate::Problem;
 
 /// Which principals may do what with which resources.
 #[derive(Args)]

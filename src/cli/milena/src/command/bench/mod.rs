@@ -1,37 +1,21 @@
-//! `milena bench`: writes to any Kafka cluster, measures rate and latency, and checks what it reads
-//! back.
-//!
-//! The command often shares its cores with the brokers, so it does no work for a single record. It
-//! sends one prepared batch again and again, each time with another stamp ([`batches`]). A task for
-//! each connection writes ([`writer`]), and a task for each broker reads ([`reader`]). Both tell
-//! the [`ledger`] what they see, and it finds what was lost, repeated, reordered or damaged.
+//! `milena bench`: runs a [`Benchmark`], and prints its report.
 
-mod batches;
-mod conduct;
-mod histogram;
-mod ledger;
-mod load;
-mod measurements;
-mod options;
-mod plot;
-mod reader;
-mod report;
-mod schedule;
-mod topic;
-mod writer;
+#![allow(
+    clippy::disallowed_methods,
+    reason = "the command line may use threads and write files"
+)]
+
+mod flags;
 
 use clap::Args;
-use milena_client::Client;
+use milena_bench::{Benchmark, Controls, Report};
 use milena_host::{Host, HostOptions, ShutdownSignals};
-use milena_rpc::RpcConfig;
 use milena_runtime::select;
+use milena_runtime::sync::Notify;
+use milena_terminal::{Problem, output};
 
-use self::batches::Template;
-use self::load::Load;
-use self::options::Options;
-use self::topic::Topic;
+use self::flags::Flags;
 use super::Bootstrap;
-use crate::{Problem, output};
 
 /// Measure the rate and latency of any Kafka cluster.
 #[derive(Args)]
@@ -45,7 +29,7 @@ Examples:
 It fails if an acknowledged record is lost, repeated, out of order or damaged.")]
 pub struct Bench {
     #[command(flatten)]
-    options: Options,
+    flags: Flags,
     #[command(flatten)]
     bootstrap: Bootstrap,
 }
@@ -54,27 +38,21 @@ impl Bench {
     /// The threads that the command wants.
     pub fn host_options(&self) -> HostOptions {
         HostOptions {
-            data_threads: self.options.threads.map(usize::from),
+            data_threads: self.flags.threads.map(usize::from),
         }
     }
 }
 
 /// Creates the topic, measures, and deletes the topic whatever the result.
 pub async fn run(host: &Host, bench: Bench) -> Result<(), Problem> {
-    let Bench { options, bootstrap } = bench;
+    let Bench { flags, bootstrap } = bench;
     let runtime = host.runtime();
 
-    let run_id = runtime.entropy.next_u64() as u32;
-    let template = Template::new(run_id, options.record_size, options.batch_limit())?;
-    options.check(&template)?;
+    let benchmark = Benchmark::new(&runtime, flags.options()?)?;
+    flags.check_plot()?;
 
     let (client, config) = bootstrap.client_and_config(&runtime).await?;
-    let topic = Topic::choose(&client, &options, run_id).await?;
-    let rpc = RpcConfig {
-        request_timeout: config.request_timeout,
-        max_in_flight: usize::from(options.in_flight),
-        ..RpcConfig::new(&config.client_id)
-    };
+    let topic = benchmark.choose_topic(&client).await?;
 
     // Until here Ctrl-C ends the process, which leaves nothing behind.
     let mut signals = host
@@ -82,7 +60,22 @@ pub async fn run(host: &Host, bench: Bench) -> Result<(), Problem> {
         .map_err(|error| format!("cannot handle signals: {error}"))?;
     topic.create(&client).await?;
 
-    let measured = measure(&client, rpc, &topic, template, &options, &mut signals).await;
+    let interrupts = Notify::new();
+    let controls = Controls {
+        progress: |line| output::progress(line),
+        interrupts: &interrupts,
+        precise_sleep: Some(std::thread::sleep),
+    };
+    let report = select! {
+        report = benchmark.measure(&client, &config, &topic, controls) => report,
+        () = forward(&mut signals, &interrupts) => unreachable!("forwarding never ends"),
+    };
+    let measured = report.and_then(|report| publish(&report, &flags));
+
+    if topic.stays() {
+        output::progress(format_args!("the records stay in topic {}", topic.name));
+        return measured;
+    }
 
     let deleted = select! {
         deleted = topic.delete(&client) => deleted,
@@ -95,31 +88,39 @@ pub async fn run(host: &Host, bench: Bench) -> Result<(), Problem> {
     measured.and(deleted)
 }
 
-async fn measure(
-    client: &Client,
-    rpc: RpcConfig,
-    topic: &Topic,
-    template: Template,
-    options: &Options,
-    signals: &mut ShutdownSignals,
-) -> Result<(), Problem> {
-    let ready = select! {
-        ready = topic.until_ready(client) => ready?,
-        _ = signals.next() => return Err("interrupted".to_owned()),
-    };
+async fn forward(signals: &mut ShutdownSignals, interrupts: &Notify) {
+    loop {
+        signals.next().await;
+        interrupts.notify_one();
+    }
+}
 
-    let load = Load::new(client, rpc, topic, ready, template, options);
-    let report = conduct::run(load, options, signals).await?;
-
-    if options.json {
+/// Prints and plots the report. Fails if the run has not passed.
+fn publish(report: &Report, flags: &Flags) -> Result<(), Problem> {
+    if flags.json {
         output::line(report.to_json());
     } else {
-        report.print();
+        print(report);
     }
 
-    let plotted = match &options.plot {
-        Some(path) => plot::write(path, &report),
+    let plotted = match &flags.plot {
+        Some(path) => std::fs::write(path, milena_bench::plot(report))
+            .map_err(|error| format!("{}: {error}", path.display())),
         None => Ok(()),
     };
     report.verdict().and(plotted)
+}
+
+fn print(report: &Report) {
+    output::line(format_args!("\n{}\n", report.headline()));
+
+    let rows = report.latency_rows();
+    if !rows.is_empty() {
+        output::table(&["LATENCY", "P50", "P99", "P99.9", "MAX"], &rows);
+        output::line("");
+    }
+
+    for note in report.notes() {
+        output::line(output::printable(&note));
+    }
 }

@@ -1,10 +1,9 @@
 //! `milena cluster brokers`: lists the brokers with their addresses.
 
 use milena_client::{Client, ClientError, HostPort};
+use milena_terminal::{Problem, output};
 use milena_types::NodeId;
 use serde_json::json;
-
-use crate::{Problem, output};
 
 struct Broker {
     id: NodeId,

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use milena_client::{Client, ConfigChange, Configured};
 use milena_metadata::CORDONED_SINCE;
+use milena_terminal::{Problem, output};
 use milena_types::{ErrorCode, NodeId};
 use milena_wire::Str;
 use milena_wire::messages::create_topics_request::{CreatableTopic, CreateTopicsRequest};
@@ -14,7 +15,6 @@ use milena_wire::messages::create_topics_request::{CreatableTopic, CreateTopicsR
 use super::brokers::{ALL, Brokers, CORDONED};
 use crate::command::moves::POLL_INTERVAL;
 use crate::command::request::{ask_any, metadata_version};
-use crate::{Problem, output};
 
 /// How long the controller may take to learn of a cordon.
 const CORDON_MAX: Duration = Duration::from_secs(30);

@@ -5,11 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use milena_client::{Client, Cluster, Move, Reassignment};
 use milena_host::Host;
 use milena_maintenance::{Broker, plan_drain};
+use milena_terminal::{Problem, output};
 use milena_types::{NodeId, TopicPartition};
 
 use super::{brokers, cordon};
 use crate::command::moves::{POLL_INTERVAL, Pace, at_pace, placed, reassignments, settled};
-use crate::{Problem, output};
 
 /// How often the metadata may show replicas on the broker although nothing moves any more.
 const IDLE_ROUNDS_MAX: u32 = 60;

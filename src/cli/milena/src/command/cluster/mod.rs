@@ -15,6 +15,7 @@ use milena_config::Endpoint;
 use milena_host::Host;
 use milena_metadata::UNREGISTER_CONTROLLER_SINCE;
 use milena_runtime::Runtime;
+use milena_terminal::{Problem, output};
 use milena_types::{ErrorCode, NodeId};
 use milena_wire::Str;
 use milena_wire::messages::add_raft_voter_request::{AddRaftVoterRequest, Listener};
@@ -27,7 +28,6 @@ use serde_json::{Value, json};
 use super::moves::Pace;
 use super::request::{ask_any, check, metadata_version};
 use super::{Bootstrap, settings};
-use crate::{Problem, output};
 
 /// The controllers' listener name if no voter has one.
 const LISTENER: &str = "CONTROLLER";

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use milena_client::Client;
+use milena_terminal::{Problem, output};
 use milena_types::ErrorCode;
 use milena_wire::Str;
 use milena_wire::messages::describe_quorum_response::{
@@ -11,7 +12,6 @@ use milena_wire::messages::describe_quorum_response::{
 use milena_wire::messages::update_features_request::{FeatureUpdateKey, UpdateFeaturesRequest};
 
 use crate::command::request::{ask_any, check};
-use crate::{Problem, output};
 
 /// The timeout for the state of the quorum.
 const STATUS_MAX: Duration = Duration::from_secs(5);

@@ -6,10 +6,9 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use milena_config::{parse_set, read_properties};
+use milena_terminal::Problem;
+use milena_terminal::input::text;
 use serde_json::Value;
-
-use crate::Problem;
-use crate::input::text;
 
 const FILE_BYTES_MAX: u64 = 4 << 20;
 

@@ -9,12 +9,12 @@ use std::time::Duration;
 use clap::{Args, Subcommand};
 use milena_http::{HttpClient, HttpError, Method, encode};
 use milena_runtime::Runtime;
+use milena_terminal::input::client_file::{CONNECT_URL, CommandConfig};
+use milena_terminal::input::http_login::HttpLogin;
+use milena_terminal::{Problem, output};
 use serde_json::{Value, json};
 
 use self::file::{Definition, Described};
-use crate::input::client_file::{CONNECT_URL, CommandConfig};
-use crate::input::http_login::HttpLogin;
-use crate::{Problem, output};
 
 const DEFAULT_URL: &str = "http://127.0.0.1:8083";
 

@@ -1,10 +1,9 @@
 //! Prints the answers of Connect for people.
 
+use milena_terminal::input::time::show_time;
+use milena_terminal::output::{self, printable};
 use milena_types::Timestamp;
 use serde_json::Value;
-
-use crate::input::time::show_time;
-use crate::output::{self, printable};
 
 /// A string without its quotes, or other JSON.
 pub fn text(value: &Value) -> String {

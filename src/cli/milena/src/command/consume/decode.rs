@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 use milena_client::Record;
 use milena_client::registry::{RecordPart, Registry, RegistryError, SchemaId};
 use milena_runtime::Runtime;
+use milena_terminal::{Problem, output};
 use milena_types::{TopicName, TopicPartition};
 
 use super::Consume;
 use super::decoded::Decoded;
 use crate::command::schema;
-use crate::{Problem, output};
 
 /// How many unusable ids are remembered. Binary data can look like any id.
 const UNUSABLE_MAX: usize = 100_000;

@@ -10,13 +10,13 @@ use milena_client::{
 };
 use milena_host::Host;
 use milena_runtime::{Runtime, select};
+use milena_terminal::input::position::Position;
+use milena_terminal::{Problem, output};
 use milena_types::{Offset, Timestamp, TopicName, TopicPartition};
 
 use super::Consume;
 use super::print::Printer;
 use crate::command::partitions;
-use crate::input::position::Position;
-use crate::{Problem, output};
 
 /// The interval for checking whether the end of the topic is reached.
 const END_CHECK_INTERVAL: Duration = Duration::from_millis(100);

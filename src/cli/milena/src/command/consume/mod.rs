@@ -19,15 +19,15 @@ use milena_client::{
 use milena_host::Host;
 use milena_runtime::sync::mpsc;
 use milena_runtime::{Lane, Runtime};
+use milena_terminal::input::http_login::HttpLogin;
+use milena_terminal::input::position::{Position, parse_position};
+use milena_terminal::input::separator::Separator;
+use milena_terminal::{Problem, output};
 use milena_types::{ErrorCode, Offset, Timestamp, TopicName, TopicPartition};
 
 use self::print::Printer;
 use self::template::Template;
 use super::{Bootstrap, contact, partitions};
-use crate::input::http_login::HttpLogin;
-use crate::input::position::{Position, parse_position};
-use crate::input::separator::Separator;
-use crate::{Problem, output};
 
 /// The maximum number of fetched chunks that wait to be printed.
 const CHUNKS_MAX: usize = 8;

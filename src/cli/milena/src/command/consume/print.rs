@@ -5,6 +5,8 @@ use std::io::{self, IsTerminal};
 
 use milena_client::{Record, ShareRecord};
 use milena_runtime::Runtime;
+use milena_terminal::input::time::show_time;
+use milena_terminal::{Problem, output};
 use milena_types::TopicPartition;
 use serde_json::{Value, json};
 
@@ -13,8 +15,6 @@ use super::Consume;
 use super::decode::Decoder;
 use super::decoded::Decoded;
 use super::template::{Piece, Template};
-use crate::input::time::show_time;
-use crate::{Problem, output};
 
 /// Prints records as the options say.
 pub struct Printer {
@@ -35,7 +35,10 @@ impl Printer {
     pub fn new(runtime: &Runtime, consume: &Consume) -> Result<Printer, Problem> {
         #[cfg(not(feature = "registry"))]
         if consume.decodes() {
-            return Err(format!("--decode: {}", crate::missing_feature("registry")));
+            return Err(format!(
+                "--decode: {}",
+                milena_terminal::missing_feature("registry")
+            ));
         }
 
         let template = match &consume.format {

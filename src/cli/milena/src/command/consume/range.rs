@@ -4,12 +4,12 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use milena_client::{Client, FetchOptions, Isolation};
+use milena_terminal::Problem;
+use milena_terminal::input::position::Position;
 use milena_types::{Offset, TopicPartition};
 
 use super::Consume;
-use crate::Problem;
 use crate::command::partitions::offset_of;
-use crate::input::position::Position;
 
 /// What to read of a partition.
 pub struct Range {

@@ -4,12 +4,12 @@
 use milena_client::{ShareConsumer, ShareConsumerConfig, ShareRecord};
 use milena_host::Host;
 use milena_runtime::select;
+use milena_terminal::{Problem, output};
 use milena_types::TopicName;
 
 use super::Consume;
 use super::print::Printer;
 use crate::command::partitions;
-use crate::{Problem, output};
 
 /// Prints records until the command should stop, then leaves the group.
 pub async fn run(

@@ -3,7 +3,7 @@
 
 use std::str::FromStr;
 
-use crate::input::separator::Separator;
+use milena_terminal::input::separator::Separator;
 
 /// A parsed format string.
 #[derive(Clone, Debug, PartialEq)]

@@ -6,12 +6,12 @@ use std::time::Duration;
 use clap::Args;
 use milena_client::{Client, GroupLag, GroupMember, GroupType, Isolation, Lag};
 use milena_runtime::Runtime;
+use milena_terminal::{Problem, output};
 use milena_types::{Offset, TopicPartition};
 use serde_json::{Value, json};
 
 use super::{NONE, found, named_or_all, or_none, report};
 use crate::command::Bootstrap;
-use crate::{Problem, output};
 
 /// The arguments of `milena group lag`.
 #[derive(Args)]

@@ -3,7 +3,6 @@
 
 mod lag;
 mod offsets_file;
-mod plan;
 mod reset;
 pub(super) mod scope;
 mod streams;
@@ -16,11 +15,11 @@ use milena_client::{
     GroupType, PerGroup,
 };
 use milena_runtime::Runtime;
+use milena_terminal::{Problem, output};
 use milena_types::{ErrorCode, TopicPartition};
 use serde_json::{Value, json};
 
 use super::{Bootstrap, settings};
-use crate::{Problem, output};
 use scope::Scope;
 
 /// A cell without a value.

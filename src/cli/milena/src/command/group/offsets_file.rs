@@ -5,10 +5,9 @@
 
 use std::collections::BTreeMap;
 
+use milena_terminal::input::text::decode;
 use milena_text::csv::{self, Row, Spaces};
 use milena_types::{Offset, PartitionIndex, TopicName, TopicPartition};
-
-use crate::input::text::decode;
 
 /// Separators by preference.
 const SEPARATORS: [char; 4] = [',', ';', '\t', '|'];

@@ -6,21 +6,19 @@ use std::io::Read;
 use std::time::Duration;
 
 use clap::{ArgGroup, Args};
-use milena_client::{
-    Client, ClientError, CommittedOffset, GroupFilter, GroupState, GroupType, Isolation, OffsetAt,
-    OffsetSpec, PerPartition,
-};
+use milena_client::{Client, GroupFilter, GroupState, GroupType};
+use milena_offsets::{Adjustment, NewOffset, Target, new_offset};
 use milena_runtime::Runtime;
+use milena_terminal::input::position::{Moment, parse_target};
+use milena_terminal::input::time::{parse_duration, show_time};
+use milena_terminal::{Problem, output};
 use milena_types::{ErrorCode, Offset, Timestamp, TopicPartition};
 use serde_json::json;
 
 use super::offsets_file::{self, FileOffset};
-use super::plan::{Known, NewOffset, Target, new_offset};
 use super::scope::{self, Scope};
 use super::{NONE, explain, is_missing, report, unsupported};
 use crate::command::Bootstrap;
-use crate::input::time::parse_duration;
-use crate::{Problem, output};
 
 /// The maximum size of a file with offsets: a million partitions.
 const FILE_BYTES_MAX: u64 = 64 * 1024 * 1024;
@@ -42,7 +40,7 @@ pub struct Reset {
     all_topics: bool,
     /// The new position: earliest, latest, current, an offset, @milliseconds since 1970, or a time
     /// like 2026-11-05T14:30:00+01:00 (UTC without a zone)
-    #[arg(long, value_name = "POSITION", group = "target")]
+    #[arg(long, value_name = "POSITION", group = "target", value_parser = parse_target)]
     to: Option<Target>,
     /// Go back to the records since this long ago: 30m, 1d12h, PT1H30M
     #[arg(long, value_name = "DURATION", group = "target", value_parser = parse_duration)]
@@ -280,8 +278,7 @@ async fn of_scope(
     let target = if let Some(target) = reset.to {
         target
     } else if let Some(duration) = reset.by_duration {
-        let millis = i64::try_from(duration.as_millis()).unwrap_or(i64::MAX);
-        Target::Time(Timestamp(now.get().saturating_sub(millis).max(0)))
+        Target::Time(Moment::Ago(duration).as_of(now))
     } else if let Some(shift) = reset.shift_by {
         Target::Shift(shift)
     } else {
@@ -364,27 +361,12 @@ async fn plan(
         .values()
         .flat_map(|targets| targets.keys().cloned())
         .collect();
-    let find = async |spec| {
-        let found = client
-            .partition_offsets(&all, spec, Isolation::ReadUncommitted)
-            .await;
-        found.map_err(|error| error.to_string())
-    };
-    let starts = find(OffsetSpec::Earliest).await?;
-    let ends = find(OffsetSpec::Latest).await?;
-
     let time = targets
         .values()
         .flat_map(BTreeMap::values)
-        .find_map(|target| match target {
-            Target::Time(time) => Some(*time),
-            _ => None,
-        });
-
-    let times = match time {
-        Some(time) => Some(find(OffsetSpec::At(time)).await?),
-        None => None,
-    };
+        .find_map(|target| target.time());
+    let logs = milena_offsets::look_up(client, &all, time).await;
+    let logs = logs.map_err(|error| error.to_string())?;
 
     let mut plan = Plan::new();
     for (group, targets) in targets {
@@ -394,9 +376,9 @@ async fn plan(
                 .get(&group)
                 .and_then(|offsets| *offsets.get(&partition)?);
 
-            match known(&partition, before, &starts, &ends, times.as_ref()) {
-                Ok(known) => {
-                    let after = new_offset(target, known)
+            match &logs[&partition] {
+                Ok(log) => {
+                    let after = new_offset(target, before, *log)
                         .map_err(|error| format!("{group:?}, {partition}: {error}"))?;
                     changes.insert(partition, Change { before, after });
                 }
@@ -415,32 +397,15 @@ async fn plan(
     Ok(plan)
 }
 
-fn known(
-    partition: &TopicPartition,
-    committed: Option<Offset>,
-    starts: &PerPartition<OffsetAt>,
-    ends: &PerPartition<OffsetAt>,
-    times: Option<&PerPartition<OffsetAt>>,
-) -> Result<Known, ClientError> {
-    let find = |offsets: &PerPartition<OffsetAt>| match offsets.get(partition) {
-        Some(found) => found.clone().map(|found| found.offset),
-        None => Err(ClientError::Incomplete(format!(
-            "listing offsets of {partition}"
-        ))),
-    };
-
-    // The offset is -1 if there is no such record.
-    let at_time = match times {
-        Some(times) => Some(find(times)?).filter(|offset| offset.get() >= 0),
-        None => None,
-    };
-
-    Ok(Known {
-        committed,
-        start: find(starts)?,
-        end: find(ends)?,
-        at_time,
-    })
+fn note(adjustment: Adjustment) -> String {
+    match adjustment {
+        Adjustment::BeforeStart(offset) => format!("the log starts after offset {offset}"),
+        Adjustment::AfterEnd(offset) => format!("the log ends before offset {offset}"),
+        Adjustment::NotCommitted => "no committed offset: the end of the log".to_owned(),
+        Adjustment::NoRecordSince(time) => {
+            format!("no record since {}: the end of the log", show_time(time))
+        }
+    }
 }
 
 /// Returns false if standard output is closed.
@@ -471,7 +436,7 @@ fn print(reset: &Reset, plan: &Plan) -> bool {
                 "partition": partition.partition.get(),
                 "committed": change.before.map(Offset::get),
                 "new": change.after.offset.get(),
-                "note": Some(&change.after.note).filter(|note| !note.is_empty()),
+                "note": change.after.adjustment.map(note),
             })
         }));
     }
@@ -487,7 +452,7 @@ fn print(reset: &Reset, plan: &Plan) -> bool {
             partition.partition.to_string(),
             before,
             change.after.offset.to_string(),
-            change.after.note.clone(),
+            change.after.adjustment.map(note).unwrap_or_default(),
         ]);
     }
     output::table(
@@ -502,16 +467,11 @@ async fn commit(client: &Client, plan: &Plan, share_groups: &[String]) -> Result
     for (group, changes) in plan {
         let offsets = changes
             .iter()
-            .map(|(partition, change)| (partition.clone(), change.after.offset));
-        let altered = if share_groups.contains(group) {
-            client.alter_share_offsets(group, &offsets.collect()).await
-        } else {
-            let commits =
-                offsets.map(|(partition, offset)| (partition, CommittedOffset::new(offset)));
-            client.alter_offsets(group, &commits.collect()).await
-        };
+            .map(|(partition, change)| (partition.clone(), change.after.offset))
+            .collect();
+        let is_share_group = share_groups.contains(group);
 
-        match altered {
+        match milena_offsets::commit(client, group, is_share_group, &offsets).await {
             Err(error) => problems.push(explain(client, group, &error).await),
             Ok(refused) => {
                 count += changes.len() - refused.len();

@@ -4,9 +4,8 @@ use std::collections::BTreeSet;
 use std::str::FromStr;
 
 use milena_client::Client;
+use milena_terminal::Problem;
 use milena_types::{PartitionIndex, TopicName, TopicPartition};
-
-use crate::Problem;
 
 /// The maximum number of partitions of a topic, so that a typing error does not fill the memory.
 const PARTITIONS_MAX: i32 = 1_000_000;

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use milena_client::{StreamsGroupDescription, TaskId, Tasks};
+use milena_terminal::output;
 use serde_json::{Value, json};
 
 use super::or_none;
-use crate::output;
 
 fn names(tasks: &BTreeSet<TaskId>) -> Vec<String> {
     tasks.iter().map(TaskId::to_string).collect()

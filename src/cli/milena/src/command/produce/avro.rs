@@ -3,10 +3,9 @@
 
 use milena_schema::MAX_DEPTH;
 use milena_schema::avro::{Avro, Field, Kind, Type, TypeId, put_block, put_bytes, put_long};
+use milena_terminal::Problem;
 use milena_text::decimal::{Decimal, MAX_PRECISION, Rounding};
 use milena_text::json::Json;
-
-use crate::Problem;
 
 /// Defaults can refer to each other, and nested unions multiply the attempts.
 const STEPS_MAX: usize = 10_000_000;

@@ -3,13 +3,13 @@
 use bytes::Bytes;
 use milena_client::registry::{Format, Registry, RegistryError, Schema, SchemaId, Version};
 use milena_runtime::Runtime;
+use milena_terminal::Problem;
 use milena_text::json::Json;
 use prost_reflect::prost::Message;
 use prost_reflect::{DynamicMessage, MessageDescriptor};
 
 use super::avro;
 use super::options::Produce;
-use crate::Problem;
 use crate::command::schema;
 
 /// Writes keys or values with one schema.

@@ -10,8 +10,7 @@ use std::fs::File;
 use std::io::{self, Read};
 
 use milena_runtime::sync::mpsc;
-
-use crate::Problem;
+use milena_terminal::Problem;
 
 /// What some editors put at the start of a UTF-8 file. It would become part of the first key.
 const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();

@@ -3,12 +3,11 @@
 
 use bytes::Bytes;
 use milena_client::Header;
+use milena_terminal::Problem;
+use milena_terminal::input::separator::hex_byte;
+use milena_terminal::input::time::parse_time;
 use milena_text::json::{Json, Syntax};
 use milena_types::{PartitionIndex, Timestamp};
-
-use crate::Problem;
-use crate::input::separator::hex_byte;
-use crate::input::time::parse_time;
 
 const DEPTH_MAX: usize = 200;
 

@@ -16,13 +16,13 @@ use std::io::{self, IsTerminal};
 
 use milena_client::{Delivery, ProduceError, Producer, ProducerRecord};
 use milena_runtime::{Runtime, select};
+use milena_terminal::{Problem, output};
 use milena_types::TopicName;
 
 pub use self::options::Produce;
 use self::record::Records;
 use self::target::Target;
 use super::contact;
-use crate::{Problem, output};
 
 /// The maximum number of unacknowledged records. Above it, reading waits for the oldest one.
 const UNACKNOWLEDGED_MAX: usize = 10_000;

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use clap::{Args, ValueEnum, value_parser};
 use milena_client::{Acks, Compression, Header, ProducerConfig};
+use milena_terminal::input::http_login::HttpLogin;
+use milena_terminal::input::separator::Separator;
 
 use crate::command::Bootstrap;
-use crate::input::http_login::HttpLogin;
-use crate::input::separator::Separator;
 
 /// Sends each line of standard input as a record.
 #[derive(Args)]

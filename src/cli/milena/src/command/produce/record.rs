@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use milena_client::ProducerRecord;
 use milena_runtime::Runtime;
+use milena_terminal::Problem;
 use milena_text::json::Json;
 use milena_types::{PartitionIndex, TopicName};
 
@@ -10,7 +11,6 @@ use milena_types::{PartitionIndex, TopicName};
 use super::encode::{Encoder, encoders};
 use super::json;
 use super::options::Produce;
-use crate::Problem;
 
 /// Makes the records of one command.
 pub struct Records<'a> {
@@ -131,7 +131,10 @@ impl Encoder {
 #[cfg(not(feature = "registry"))]
 async fn encoders(_runtime: &Runtime, produce: &Produce) -> Result<[Option<Encoder>; 2], Problem> {
     if produce.key_schema.is_some() || produce.value_schema().is_some() {
-        return Err(format!("--encode: {}", crate::missing_feature("registry")));
+        return Err(format!(
+            "--encode: {}",
+            milena_terminal::missing_feature("registry")
+        ));
     }
     Ok([None, None])
 }

@@ -2,9 +2,9 @@
 //! itself would wait for them to appear.
 
 use milena_client::{Client, Configured};
+use milena_terminal::Problem;
 use milena_types::{ErrorCode, PartitionIndex, TopicName};
 
-use crate::Problem;
 use crate::command::contact::{GRACE, PAUSE};
 
 /// The topic that gets the records.

@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use clap::Args;
 use milena_client::registry::{Level, Policy, Reference, Registry, Schema, SchemaSource, Version};
+use milena_terminal::output;
 use serde_json::json;
 use similar::TextDiff;
 
 use super::file::FileOptions;
 use super::{Outcome, parse_version, print};
-use crate::output;
 
 /// After this time the search for the shortest diff ends with a longer one.
 const SEARCH_MAX: Duration = Duration::from_secs(2);

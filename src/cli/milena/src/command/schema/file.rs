@@ -9,10 +9,10 @@ use std::path::Path;
 use clap::Args;
 use milena_client::registry::{Format, Registry, SchemaSource, Version};
 use milena_schema::MAX_TEXT_BYTES;
+use milena_terminal::input::text;
 use serde_json::Value;
 
 use super::{Outcome, parse_version};
-use crate::input::text;
 
 /// UTF-16 takes twice the space, and a byte order mark.
 const FILE_BYTES_MAX: usize = 2 * MAX_TEXT_BYTES + 2;

@@ -10,13 +10,13 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand};
 use milena_client::registry::{Registry, RegistryError, SchemaId, SchemaSource, Url, Version};
 use milena_runtime::Runtime;
+use milena_terminal::input::client_file::{ClientFile, CommandConfig, REGISTRY_URL};
+use milena_terminal::input::http_login::{HttpLogin, HttpSettings};
+use milena_terminal::{Problem, output};
 use serde_json::json;
 
 use self::file::FileOptions;
 use super::Bootstrap;
-use crate::input::client_file::{ClientFile, CommandConfig, REGISTRY_URL};
-use crate::input::http_login::{HttpLogin, HttpSettings};
-use crate::{Problem, output};
 
 type Outcome<T = ()> = Result<T, Box<dyn Error + Send + Sync>>;
 

@@ -17,13 +17,13 @@ use milena_host::{Host, ShutdownSignals};
 use milena_runtime::sync::mpsc;
 use milena_runtime::{Runtime, select};
 use milena_sql::{Event, SCRIPT_DEPTH_MAX, Session, Settings, Shell, statements};
+use milena_terminal::input::client_file::{ClientFile, CommandConfig, SQL_URL, or_local};
+use milena_terminal::input::http_login::HttpLogin;
+use milena_terminal::input::script::{SCRIPT_BYTES_MAX, read, text_of};
+use milena_terminal::{Problem, output};
 use print::{Format, Printer};
 
 use super::schema;
-use crate::input::client_file::{ClientFile, CommandConfig, SQL_URL, or_local};
-use crate::input::http_login::HttpLogin;
-use crate::input::script::{SCRIPT_BYTES_MAX, read, text_of};
-use crate::{Problem, output};
 
 const DEFAULT_SERVER: &str = "http://127.0.0.1:8088";
 

@@ -7,11 +7,10 @@ use std::time::Duration;
 use clap::ValueEnum;
 use milena_runtime::Runtime;
 use milena_sql::Event;
+use milena_terminal::output::{self, printable};
 use milena_text::csv;
 use milena_types::Instant;
 use unicode_width::UnicodeWidthStr;
-
-use crate::output::{self, printable};
 
 /// How long the first rows of a table wait for more, which could be wider.
 pub const HOLD_TIME: Duration = Duration::from_millis(200);

@@ -4,9 +4,8 @@ use std::path::{Path, PathBuf};
 
 use milena_runtime::Runtime;
 use milena_sql::{Sandbox, Session, statements};
-
-use crate::input::script::read;
-use crate::{Problem, output};
+use milena_terminal::input::script::read;
+use milena_terminal::{Problem, output};
 
 struct Test<'a> {
     name: &'a str,

@@ -12,9 +12,9 @@ use std::collections::BTreeMap;
 
 use milena_client::{Client, ConfigChange, Configured};
 use milena_maintenance::PlannedMove;
+use milena_terminal::Problem;
 use milena_types::{ErrorCode, TopicName};
 
-use crate::Problem;
 pub use owner::while_in_use;
 use rates::{ClusterRate, Rates};
 

@@ -9,9 +9,8 @@ use std::time::Duration;
 
 use milena_client::{Client, ClientError, ConfigChange, Configured};
 use milena_runtime::select;
+use milena_terminal::Problem;
 use milena_types::ErrorCode;
-
-use crate::Problem;
 
 const QUESTION: &str = "milena.throttle.question";
 /// How often the owner looks for the question.

@@ -7,8 +7,7 @@
 use std::collections::BTreeSet;
 
 use milena_client::{Client, ConfigChange, ConfigSetting, Configured};
-
-use crate::Problem;
+use milena_terminal::Problem;
 
 /// The settings for the sending and for the receiving side.
 const RATES: [&str; 2] = [

@@ -2,6 +2,7 @@
 
 use clap::{Args, value_parser};
 use milena_runtime::Runtime;
+use milena_terminal::{Problem, output};
 use milena_types::TopicName;
 use milena_wire::Str;
 use milena_wire::messages::create_partitions_request::{
@@ -11,7 +12,6 @@ use milena_wire::messages::create_partitions_request::{
 use super::CHANGE_MS;
 use crate::command::request::{ask_any, check};
 use crate::command::{Bootstrap, partitions};
-use crate::{Problem, output};
 
 /// The options of `milena topic add-partitions`.
 #[derive(Args)]

@@ -9,6 +9,7 @@ mod trim;
 use clap::{Args, Subcommand};
 use milena_client::{Client, Cluster, Configured, NewTopic, TopicInfo};
 use milena_host::Host;
+use milena_terminal::{Problem, output};
 use milena_types::{NodeId, TopicName, TopicPartition};
 use serde_json::{Value, json};
 
@@ -16,7 +17,6 @@ use self::tiered::tiers::Tiers;
 use super::moves::{self, Pace};
 use super::partitions::{self, topic_names};
 use super::{Bootstrap, settings};
-use crate::{Problem, output};
 
 /// How long a broker may take for a change.
 const CHANGE_MS: i32 = 10_000;

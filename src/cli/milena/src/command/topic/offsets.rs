@@ -5,12 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use clap::Args;
 use milena_client::{Client, Cluster, Isolation, OffsetSpec};
 use milena_runtime::Runtime;
+use milena_terminal::input::position::{Moment, parse_moment};
+use milena_terminal::{Problem, output};
 use milena_types::{NodeId, TopicPartition};
 use serde_json::json;
 
 use crate::command::{Bootstrap, partitions};
-use crate::input::position::{Moment, parse_moment};
-use crate::{Problem, output};
 
 /// The options of `milena topic offsets`.
 #[derive(Args)]

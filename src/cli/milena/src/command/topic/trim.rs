@@ -3,6 +3,8 @@
 use clap::Args;
 use milena_client::{Client, Isolation};
 use milena_runtime::Runtime;
+use milena_terminal::input::position::{Position, parse_position};
+use milena_terminal::{Problem, output};
 use milena_types::{ErrorCode, NodeId, Offset, TopicName, TopicPartition};
 use milena_wire::Str;
 use milena_wire::messages::delete_records_request::{
@@ -12,8 +14,6 @@ use milena_wire::messages::delete_records_request::{
 use super::CHANGE_MS;
 use crate::command::request::check;
 use crate::command::{Bootstrap, contact, partitions};
-use crate::input::position::{Position, parse_position};
-use crate::{Problem, output};
 
 /// The options of `milena topic delete-records`.
 #[derive(Args)]

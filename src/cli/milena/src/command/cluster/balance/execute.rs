@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use milena_client::{Client, Cluster, Move};
 use milena_maintenance::PlannedMove;
+use milena_terminal::Problem;
 use milena_types::{ErrorCode, NodeId, TopicPartition};
 
 use super::report::{Progress, Report};
-use crate::Problem;
 use crate::command::cluster::brokers;
 use crate::command::moves::{self, POLL_INTERVAL, partition_in, reassignments};
 use crate::command::throttle::Throttle;

@@ -11,11 +11,11 @@ use milena_client::{Client, Cluster, Move, Reassignment};
 use milena_host::Host;
 use milena_maintenance::{PlannedMove, plan_balance};
 use milena_runtime::select;
+use milena_terminal::Problem;
 use milena_types::{ErrorCode, NodeId, TopicName, TopicPartition};
 
 use self::report::Report;
 use super::brokers::{self, Brokers};
-use crate::Problem;
 use crate::command::moves::{self, led_by_others, placed, reassignments, settled};
 use crate::command::{Bootstrap, throttle};
 
@@ -81,7 +81,9 @@ pub async fn run(host: &Host, options: Balance) -> Result<(), Problem> {
     if options.cancel {
         let cancelled = cancel(client, &brokers, &under_way).await?;
         if is_throttle_in_use {
-            crate::output::problem("another command still runs, and removes its throttle itself");
+            milena_terminal::output::problem(
+                "another command still runs, and removes its throttle itself",
+            );
         } else {
             throttle::remove_leftovers(client, &topics).await?;
         }
@@ -140,7 +142,9 @@ async fn take_over_throttle(
         None => Ok(Some(requested.unwrap_or(DEFAULT_RATE))),
         Some(known) if requested.is_some() => Err(known.conflict()),
         Some(known) => {
-            crate::output::problem(format_args!("{known}, so the moves use that throttle"));
+            milena_terminal::output::problem(format_args!(
+                "{known}, so the moves use that throttle"
+            ));
             Ok(None)
         }
     }

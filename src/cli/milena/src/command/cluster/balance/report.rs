@@ -1,11 +1,11 @@
 //! What `milena cluster balance` prints, as text or as JSON.
 
 use milena_maintenance::{BalancePlan, Broker, Load, PlannedMove};
+use milena_terminal::output;
 use milena_types::NodeId;
 use serde_json::{Value, json};
 
 use crate::command::cluster::brokers::Brokers;
-use crate::output;
 
 /// The most moves that the text lists. JSON has all.
 const MOVES_SHOWN: usize = 50;

@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use milena_client::{Client, Cluster};
 use milena_maintenance::{PartitionState, StopVerdict, Voter, check_stop};
+use milena_terminal::Problem;
 use milena_types::{NodeId, TopicName};
 
 use super::node::Node;
-use crate::Problem;
 use crate::command::cluster::quorum;
 use crate::command::moves::{self, all_partitions};
 

@@ -14,6 +14,8 @@ use milena_client::Client;
 use milena_host::Host;
 use milena_maintenance::{StopVerdict, summarize};
 use milena_runtime::select;
+use milena_terminal::input::time::parse_duration;
+use milena_terminal::{Problem, output};
 use milena_types::NodeId;
 use serde_json::json;
 
@@ -21,8 +23,6 @@ use self::node::Node;
 use self::restart_command::RestartCommand;
 use self::watch::Watch;
 use crate::command::Bootstrap;
-use crate::input::time::parse_duration;
-use crate::{Problem, output};
 
 /// The time between two looks at the cluster.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);

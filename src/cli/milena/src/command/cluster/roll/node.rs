@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use milena_client::{Client, HostPort};
 use milena_maintenance::Voter;
+use milena_terminal::Problem;
 use milena_types::NodeId;
 
-use crate::Problem;
 use crate::command::cluster::quorum;
 
 /// A broker, a voter of the controllers' quorum, or both.

@@ -9,8 +9,9 @@
 use std::io;
 use std::process::{Child, Command};
 
+use milena_terminal::Problem;
+
 use super::node::Node;
-use crate::Problem;
 
 /// A restart command that was started. It is never killed, because that could leave the node down.
 pub struct RestartCommand(Child);

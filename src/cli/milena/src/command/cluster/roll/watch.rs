@@ -7,12 +7,12 @@ use std::time::Duration;
 
 use milena_client::{Client, RpcClient, RpcConfig};
 use milena_maintenance::Voter;
+use milena_terminal::Problem;
 use milena_types::{LeaderEpoch, TopicPartition};
 use milena_wire::Str;
 use milena_wire::messages::api_versions_request::ApiVersionsRequest;
 
 use super::node::Node;
-use crate::Problem;
 use crate::command::cluster::quorum;
 use crate::command::moves::{all_partitions, partition_in};
 

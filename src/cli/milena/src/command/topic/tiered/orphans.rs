@@ -1,25 +1,17 @@
 //! `milena topic orphans`: finds the objects that nothing refers to, and removes them on command.
-//!
-//! An object may be the only copy of its records, so one is removed only on evidence. Clusters can
-//! share a store, and a restored topic reads the objects of a topic that its cluster never had.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use clap::Args;
-use milena_client::Client;
-use milena_config::{RESTORE_FROM, RestoreSource};
+use milena_backup::orphans::{Kept, Policy, Survey};
 use milena_runtime::{ObjectInfo, Runtime};
-use milena_tier::{ObjectKind, SegmentKey};
-use milena_tiering::{Catalogue, Record};
-use milena_types::{Timestamp, TopicId, TopicIdPartition, TopicName, Uuid};
+use milena_terminal::input::time::{parse_duration, show_time};
+use milena_terminal::{Problem, output};
+use milena_types::Timestamp;
 use serde_json::json;
 
-use super::catalogues;
 use super::store_access::StoreAccess;
 use crate::command::Bootstrap;
-use crate::input::time::{parse_duration, show_time};
-use crate::{Problem, output};
 
 /// The options of `milena topic orphans`.
 #[derive(Args)]
@@ -50,59 +42,22 @@ pub struct Orphans {
     bootstrap: Bootstrap,
 }
 
-/// What an object is to this cluster.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-enum Verdict {
-    /// The metadata lists its segment.
-    InUse,
-    /// The metadata says that its segment was deleted.
-    Orphan,
-    /// It belongs to a topic of this cluster, but the metadata has never listed its segment.
-    Unrecorded,
-    /// A topic was restored from its topic.
-    Source,
-    /// Another cluster or another program wrote it.
-    Foreign,
-}
-
-/// What the cluster knows about objects.
-#[derive(Default)]
-struct References {
-    /// The topics that exist, and those that have ever had a segment.
-    topics: BTreeSet<TopicId>,
-    /// The topics that others were restored from.
-    sources: BTreeSet<TopicId>,
-    catalogues: BTreeMap<TopicIdPartition, Catalogue>,
-    /// The ids of all segments that there have been.
-    recorded: BTreeSet<Uuid>,
-}
-
 /// Lists the orphans, and deletes them if asked to.
 pub async fn run(runtime: &Runtime, options: Orphans) -> Result<(), Problem> {
     let client = options.bootstrap.client(runtime).await?;
     let url = options.store.url(&client).await?;
     let store = options.store.open(runtime, &url)?;
 
-    // The order matters. A broker records a segment before it uploads it, so the metadata that is
-    // read afterwards knows every object of the listing.
-    let mut objects = store.list("").await.map_err(|error| error.to_string())?;
-    let unfinished = store.list_unfinished("").await;
-    objects.extend(unfinished.map_err(|error| error.to_string())?);
-    objects.retain(|object| !milena_tier::is_own_file(&object.key));
-    let references = References::read(&client).await?;
+    let policy = Policy {
+        min_age: options.min_age,
+        includes_unrecorded: options.unrecorded,
+    };
+    let survey = Survey::take(&client, &*store, policy).await?;
+    let orphans = survey.orphans();
 
-    let now = runtime.clock.wall();
-    let mut orphans = Vec::new();
-    let mut kept = BTreeMap::<&str, usize>::new();
-    for object in objects {
-        match options.reason_to_keep(references.verdict(&object.key), &object, now) {
-            Some(reason) => *kept.entry(reason).or_default() += 1,
-            None => orphans.push(object),
-        }
-    }
-
-    print(&orphans, options.json);
-    for (reason, count) in kept {
+    print(orphans, options.json);
+    for (reason, count) in &survey.kept {
+        let reason = describe(*reason);
         output::progress(format_args!("kept {count} objects {reason}"));
     }
 
@@ -115,100 +70,21 @@ pub async fn run(runtime: &Runtime, options: Orphans) -> Result<(), Problem> {
         return Ok(());
     }
 
-    // Manifests go first: a restore takes every segment that has one for complete.
-    orphans.sort_by_key(|object| {
-        let kind = SegmentKey::parse(&object.key).map(|(_, kind)| kind);
-        kind != Some(ObjectKind::Manifest)
-    });
-    for object in &orphans {
-        let deleted = store.delete(&object.key).await;
-        deleted.map_err(|error| format!("deleting {}: {error}", object.key))?;
-    }
-
+    survey.delete_orphans(&*store).await?;
     output::progress(format_args!(
         "removed {count} objects with {bytes} bytes from {url}"
     ));
     Ok(())
 }
 
-impl Orphans {
-    /// The end of a sentence that begins with "kept 3 objects".
-    fn reason_to_keep(
-        &self,
-        verdict: Verdict,
-        object: &ObjectInfo,
-        now: Timestamp,
-    ) -> Option<&'static str> {
-        let age_ms = u128::try_from(now.get().saturating_sub(object.modified_ms));
-        let is_old = age_ms.is_ok_and(|age_ms| age_ms >= self.min_age.as_millis());
-
-        match verdict {
-            Verdict::InUse => Some("that are in use"),
-            Verdict::Source => Some("that a topic was restored from"),
-            Verdict::Foreign => Some("that this cluster did not write"),
-            Verdict::Unrecorded if !self.unrecorded => {
-                Some("of which this cluster has no record; see --unrecorded")
-            }
-            Verdict::Orphan | Verdict::Unrecorded if is_old => None,
-            Verdict::Orphan | Verdict::Unrecorded => Some("that are younger than --min-age"),
-        }
-    }
-}
-
-impl References {
-    async fn read(client: &Client) -> Result<References, Problem> {
-        let mut references = References::default();
-        let cluster = client.list_topics().await;
-        let topics = cluster.map_err(|error| error.to_string())?.topics;
-        references.topics = topics.values().map(|topic| topic.id).collect();
-
-        // A topic that is being restored has no records yet that name its source.
-        let names: Vec<TopicName> = topics.into_keys().collect();
-        let settings = client.topic_settings(&names, &[RESTORE_FROM]).await;
-        let settings = settings.map_err(|error| error.to_string())?;
-        for setting in settings.into_values().flatten() {
-            if let Some(Ok(source)) = setting.value.as_deref().map(str::parse::<RestoreSource>) {
-                references.sources.insert(source.id);
-            }
-        }
-
-        catalogues::replay(client, None, |record| references.apply(record)).await?;
-        Ok(references)
-    }
-
-    fn apply(&mut self, record: Record) {
-        if let Record::Segment(segment) = &record {
-            self.topics.insert(segment.id.topic_id);
-            self.recorded.insert(segment.id.id);
-            if let Some(source) = &segment.source {
-                self.sources.insert(source.topic_id);
-            }
-        }
-
-        let partition = record.id().topic_partition();
-        self.catalogues.entry(partition).or_default().apply(record);
-    }
-
-    fn verdict(&self, key: &str) -> Verdict {
-        let Some((segment, _)) = SegmentKey::parse(key) else {
-            return Verdict::Foreign;
-        };
-
-        let catalogue = self.catalogues.get(&TopicIdPartition {
-            topic_id: segment.topic_id,
-            partition: segment.partition,
-        });
-        if self.sources.contains(&segment.topic_id) {
-            Verdict::Source
-        } else if !self.topics.contains(&segment.topic_id) {
-            Verdict::Foreign
-        } else if catalogue.is_some_and(|known| known.get(segment.id).is_some()) {
-            Verdict::InUse
-        } else if self.recorded.contains(&segment.id) {
-            Verdict::Orphan
-        } else {
-            Verdict::Unrecorded
-        }
+/// The end of a sentence that begins with "kept 3 objects".
+fn describe(reason: Kept) -> &'static str {
+    match reason {
+        Kept::Unrecorded => "of which this cluster has no record; see --unrecorded",
+        Kept::Source => "that a topic was restored from",
+        Kept::InUse => "that are in use",
+        Kept::Young => "that are younger than --min-age",
+        Kept::Foreign => "that this cluster did not write",
     }
 }
 

@@ -1,26 +1,17 @@
 //! `milena topic restore`: creates a topic that begins with the segments of another one.
-//!
-//! The command reads the manifests to see what there is, and creates the topic with the name of
-//! their directory. Its leaders then adopt the segments from their own store. Nothing is copied.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use clap::Args;
-use milena_client::{Client, Isolation, NewTopic, OffsetSpec};
-use milena_config::{RESTORE_FROM, RestoreSource};
+use milena_backup::restore::{Plan, TopicOptions, stored_topics};
+use milena_client::Client;
+use milena_config::RestoreSource;
 use milena_runtime::{ObjectStore, Runtime};
-use milena_tier::{Restorable, SegmentKey, TierError, restorable};
-use milena_tiering::Source;
-use milena_types::{Offset, PartitionIndex, TopicName, TopicPartition};
+use milena_terminal::input::time::parse_duration;
+use milena_terminal::{Problem, output};
 
 use super::store_access::{StoreAccess, brokers_url};
 use crate::command::{Bootstrap, contact, settings};
-use crate::input::time::parse_duration;
-use crate::{Problem, output};
-
-/// The time between two looks at the leaders.
-const PAUSE: Duration = Duration::from_millis(200);
 
 /// The options of `milena topic restore`.
 #[derive(Args)]
@@ -58,16 +49,6 @@ pub struct Restore {
     bootstrap: Bootstrap,
 }
 
-/// What the store has of a topic.
-#[derive(Default)]
-struct Survey {
-    restorable: Partitions,
-    /// For each partition with any object, the base offset of the last one.
-    last_bases: BTreeMap<PartitionIndex, Offset>,
-}
-
-type Partitions = BTreeMap<PartitionIndex, Restorable>;
-
 /// Restores the topic, and waits until it can be read.
 pub async fn run(runtime: &Runtime, options: Restore) -> Result<(), Problem> {
     let (url, source) = split_url(&options.from);
@@ -77,24 +58,26 @@ pub async fn run(runtime: &Runtime, options: Restore) -> Result<(), Problem> {
         None => find_source(&*store, options.name.as_deref()).await?,
     };
 
-    let found = survey(&*store, &source).await?;
-    let topic = options.new_topic(&source, &found)?;
-    print(&found.restorable);
+    let topic = TopicOptions {
+        name: options.name,
+        partitions: options.partitions,
+        replication_factor: options.replication_factor,
+        settings: settings::pairs(&options.settings)?,
+    };
+    let plan = Plan::make(&*store, &source, topic).await?;
+    print(&plan);
     if options.dry_run {
-        warn(&found);
+        warn(&plan);
         return Ok(());
     }
 
-    let name = TopicName::new(&topic.name).map_err(|error| error.to_string())?;
+    let name = plan.name()?;
     let client = options.bootstrap.client(runtime).await?;
-    check_cluster(&client, url, &source).await?;
-    let created = client.create_topics(&[topic]).await;
-    for created in created.map_err(|error| error.to_string())? {
-        created.result.map_err(|error| format!("{name}: {error}"))?;
-    }
-    warn(&found);
+    check_store(&client, url, &source).await?;
+    let restoring = plan.create_topic(&client).await?;
+    warn(&plan);
 
-    let adoption = until_adopted(&client, &name, &found.restorable);
+    let adoption = restoring.until_adopted();
     let adoption = contact::wait_for(runtime, "the leaders to adopt the segments", adoption);
     if runtime.timeout(options.timeout, adoption).await.is_err() {
         return Err(format!(
@@ -103,7 +86,12 @@ pub async fn run(runtime: &Runtime, options: Restore) -> Result<(), Problem> {
         ));
     }
 
-    check_starts(&client, &name, &found.restorable).await;
+    for partition in restoring.unconfirmed_starts().await {
+        output::problem(format_args!(
+            "warning: the leader of {partition} does not confirm the start offset above; retention \
+             may have moved it, and milena topic describe shows where it is"
+        ));
+    }
     output::line(format_args!("restored {name} from {url}/{source}"));
     Ok(())
 }
@@ -125,12 +113,7 @@ async fn find_source(
     store: &dyn ObjectStore,
     name: Option<&str>,
 ) -> Result<RestoreSource, Problem> {
-    let directories = store.directories("").await;
-    let all: Vec<RestoreSource> = directories
-        .map_err(|error| error.to_string())?
-        .iter()
-        .filter_map(|directory| directory.parse().ok())
-        .collect();
+    let all = stored_topics(store).await?;
     if all.is_empty() {
         return Err("the store has no topics; check the URL of --from".to_owned());
     }
@@ -154,69 +137,9 @@ async fn find_source(
     ))
 }
 
-async fn survey(store: &dyn ObjectStore, source: &RestoreSource) -> Result<Survey, Problem> {
-    let mut survey = Survey::default();
-    let objects = store.list(&source.to_string()).await;
-    for object in objects.map_err(|error| error.to_string())? {
-        if let Some((key, _)) = SegmentKey::parse(&object.key) {
-            let last_base = survey.last_bases.entry(key.partition).or_default();
-            *last_base = key.start.max(*last_base);
-        }
-    }
-
-    let source = Source {
-        topic: source.topic.clone(),
-        topic_id: source.id,
-    };
-    for &partition in survey.last_bases.keys() {
-        let found = restorable(store, &source, partition, None).await;
-        if let Some(found) = found.map_err(|error| explain(&error))? {
-            survey.restorable.insert(partition, found);
-        }
-    }
-    Ok(survey)
-}
-
-fn explain(error: &TierError) -> Problem {
-    if matches!(error, TierError::Damaged { .. }) || error.is_not_found() {
-        return format!("{error}; to restore without this segment, move its .rsm-manifest away");
-    }
-    error.to_string()
-}
-
-impl Restore {
-    fn new_topic(&self, source: &RestoreSource, found: &Survey) -> Result<NewTopic, Problem> {
-        let last = found.last_bases.keys().next_back();
-        let Some(last) = last.filter(|_| !found.restorable.is_empty()) else {
-            return Err(format!("the store has no complete segment of {source}"));
-        };
-
-        let needed = last.get().saturating_add(1);
-        let partitions = self.partitions.unwrap_or(needed);
-        if partitions < needed {
-            return Err(format!("{source} has at least {needed} partitions"));
-        }
-
-        // The store does not know the topic's retention, and the brokers' might drop old records.
-        let mut configs = BTreeMap::from([
-            ("cleanup.policy".to_owned(), "delete".to_owned()),
-            ("retention.bytes".to_owned(), "-1".to_owned()),
-            ("retention.ms".to_owned(), "-1".to_owned()),
-        ]);
-        configs.extend(settings::pairs(&self.settings)?);
-        configs.insert("remote.storage.enable".to_owned(), "true".to_owned());
-        configs.insert(RESTORE_FROM.to_owned(), source.to_string());
-
-        let name = self.name.as_deref().unwrap_or(source.topic.as_str());
-        let mut topic = NewTopic::new(name, partitions, self.replication_factor);
-        topic.configs = configs.into_iter().collect();
-        Ok(topic)
-    }
-}
-
-fn print(partitions: &Partitions) {
+fn print(plan: &Plan) {
     let mut rows = Vec::new();
-    for (partition, found) in partitions {
+    for (partition, found) in plan.partitions() {
         let sizes = found.segments.iter().map(|segment| u64::from(segment.size));
         rows.push(vec![
             partition.to_string(),
@@ -230,29 +153,9 @@ fn print(partitions: &Partitions) {
 }
 
 /// Says what does not come back.
-fn warn(survey: &Survey) {
-    for (partition, last_base) in &survey.last_bases {
-        let Some(found) = survey.restorable.get(partition) else {
-            output::problem(format_args!(
-                "warning: partition {partition} has no complete segment, and starts empty"
-            ));
-            continue;
-        };
-
-        if let Some(oldest) = found.left_out_from {
-            output::problem(format_args!(
-                "warning: partition {partition} has a gap before offset {}, so the older segments \
-                 from offset {oldest} on are left out",
-                found.offsets.start
-            ));
-        }
-        if *last_base >= found.offsets.end {
-            output::problem(format_args!(
-                "warning: partition {partition} ends at offset {}; its later objects have no \
-                 manifest, or an unclean election has replaced their records",
-                found.offsets.end
-            ));
-        }
+fn warn(plan: &Plan) {
+    for warning in plan.warnings() {
+        output::problem(format_args!("warning: {warning}"));
     }
 
     output::problem(format_args!(
@@ -261,7 +164,7 @@ fn warn(survey: &Survey) {
     ));
 }
 
-async fn check_cluster(client: &Client, url: &str, source: &RestoreSource) -> Result<(), Problem> {
+async fn check_store(client: &Client, url: &str, source: &RestoreSource) -> Result<(), Problem> {
     // This only gives a better message, so it must not need more rights than the restore does.
     let theirs = brokers_url(client).await.unwrap_or_else(|problem| {
         output::progress(format_args!(
@@ -277,65 +180,5 @@ async fn check_cluster(client: &Client, url: &str, source: &RestoreSource) -> Re
              {source} there, or start them with milena.remote.storage.url={url}"
         ));
     }
-
-    let cluster = client.list_topics().await;
-    let topics = cluster.map_err(|error| error.to_string())?.topics;
-    if topics.values().any(|topic| topic.id == source.id) {
-        return Err(format!(
-            "{} still exists in this cluster, and its retention would delete the objects",
-            source.topic
-        ));
-    }
     Ok(())
-}
-
-/// Returns when each partition has reached the end of its segments.
-async fn until_adopted(client: &Client, topic: &TopicName, found: &Partitions) {
-    let mut waiting = partitions_of(topic, found);
-    loop {
-        // Errors are expected while the leaders open the partitions.
-        let ends =
-            client.partition_offsets(&waiting, OffsetSpec::Latest, Isolation::ReadUncommitted);
-        for (partition, end) in ends.await.unwrap_or_default() {
-            let expected = found[&partition.partition].offsets.end;
-            if end.is_ok_and(|end| end.offset >= expected) {
-                waiting.remove(&partition);
-            }
-        }
-
-        if waiting.is_empty() {
-            return;
-        }
-        client.runtime().sleep(PAUSE).await;
-    }
-}
-
-/// Warns of partitions that do not start where the table has said.
-async fn check_starts(client: &Client, topic: &TopicName, found: &Partitions) {
-    let mut unconfirmed = partitions_of(topic, found);
-    let starts = client.partition_offsets(
-        &unconfirmed,
-        OffsetSpec::Earliest,
-        Isolation::ReadUncommitted,
-    );
-    for (partition, start) in starts.await.unwrap_or_default() {
-        let expected = found[&partition.partition].offsets.start;
-        if start.is_ok_and(|start| start.offset <= expected) {
-            unconfirmed.remove(&partition);
-        }
-    }
-
-    for partition in unconfirmed {
-        output::problem(format_args!(
-            "warning: the leader of {partition} does not confirm the start offset above; retention \
-             may have moved it, and milena topic describe shows where it is"
-        ));
-    }
-}
-
-fn partitions_of(topic: &TopicName, found: &Partitions) -> BTreeSet<TopicPartition> {
-    BTreeSet::from_iter(found.keys().map(|partition| TopicPartition {
-        topic: topic.clone(),
-        partition: *partition,
-    }))
 }

@@ -7,9 +7,8 @@ use clap::Args;
 use milena_client::{Client, Configured};
 use milena_config::{Origin, ServerConfig, Setting, TieringConfig, resolve_providers};
 use milena_runtime::{ObjectStore, Runtime, StoreLocation};
-
-use crate::Problem;
-use crate::input::sources::{self, LocalSources};
+use milena_terminal::Problem;
+use milena_terminal::input::sources::{self, LocalSources};
 
 const URL: &str = "milena.remote.storage.url";
 /// The keys of a broker that say where its store is, and how to log in.

@@ -2,13 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use milena_backup::catalogues;
 use milena_client::{Client, Cluster, Isolation, OffsetSpec};
-use milena_tiering::Catalogue;
+use milena_terminal::output;
+use milena_tiering::{Catalogue, Record};
 use milena_types::{Timestamp, TopicIdPartition, TopicName, TopicPartition};
 use serde_json::{Value, json};
-
-use super::catalogues;
-use crate::output;
 
 /// The timestamps of ListOffsets for the first local offset and for the last tiered one.
 const EARLIEST_LOCAL: OffsetSpec = OffsetSpec::At(Timestamp(-4));
@@ -120,12 +119,12 @@ impl Tiers {
     ) {
         let ids: Vec<TopicIdPartition> = partitions.values().copied().collect();
         let mut known = BTreeMap::from_iter(ids.iter().map(|id| (*id, Catalogue::default())));
-        let replay = catalogues::replay(client, Some(&ids), |record| {
+        let mut apply = |record: Record| {
             if let Some(catalogue) = known.get_mut(&record.id().topic_partition()) {
                 catalogue.apply(record);
             }
-        });
-        if let Err(problem) = replay.await {
+        };
+        if let Err(problem) = catalogues::replay(client, Some(&ids), &mut apply).await {
             output::problem(format_args!("warning: remote sizes are missing: {problem}"));
             return;
         }

@@ -1,0 +1,218 @@
+//! Restores a topic and removes orphans in the simulated world. A benchmark writes the records. Each
+//! test runs twice, and both runs must be the same.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use milena_backup::orphans::{Kept, Policy, Survey};
+use milena_backup::restore::{Plan, TopicOptions, stored_topics};
+use milena_bench::{BatchLimit, Benchmark, Controls, Options, ReadBack, Topic};
+use milena_client::{Acks, Client, ClientConfig, FetchOptions};
+use milena_config::{ServerConfig, parse_properties};
+use milena_runtime::sync::Notify;
+use milena_runtime::{ObjectStore, Runtime, StoreLocation};
+use milena_types::{Offset, PartitionIndex};
+use milena_world::{Node, World, double_run, start};
+
+const LIMIT: Duration = Duration::from_secs(600);
+/// Long enough for a start, or for a node to upload or delete its segments.
+const PAUSE: Duration = Duration::from_secs(10);
+const BUCKET: &str = "tier";
+
+#[test]
+fn another_cluster_restores_a_topic_and_keeps_its_objects() {
+    simulate(|world| async move {
+        let operator = boot(&world, &["old", "new"]).await;
+        let finished = operator.run(|runtime| async move {
+            let old = client(&runtime, "old");
+            let new = client(&runtime, "new");
+            let store = store(&runtime);
+            let topic = fill(&old).await;
+            assert_eq!(reasons(&new, Duration::ZERO).await, [Kept::Foreign]);
+
+            let sources = stored_topics(&*store).await.unwrap();
+            let options = TopicOptions {
+                name: None,
+                partitions: None,
+                replication_factor: 1,
+                settings: Vec::new(),
+            };
+            let plan = Plan::make(&*store, &sources[0], options).await.unwrap();
+            let refusal = plan.create_topic(&old).await.err().unwrap();
+            assert!(refusal.contains("still exists"), "{refusal}");
+
+            let restoring = plan.create_topic(&new).await.unwrap();
+            restoring.until_adopted().await;
+            assert!(restoring.unconfirmed_starts().await.is_empty());
+            assert_eq!(
+                first_value(&new, &topic).await,
+                first_value(&old, &topic).await
+            );
+            assert_eq!(reasons(&new, Duration::ZERO).await, [Kept::Source]);
+        });
+        finished.await.unwrap();
+    });
+}
+
+#[test]
+fn an_upload_that_arrives_after_the_deletion_is_removed_once_it_is_old() {
+    simulate(|world| async move {
+        let operator = boot(&world, &["n1"]).await;
+        let filled = operator.run(|runtime| async move {
+            let client = client(&runtime, "n1");
+            let topic = fill(&client).await;
+            assert_eq!(reasons(&client, Duration::ZERO).await, [Kept::InUse]);
+            topic
+        });
+        let topic = filled.await.unwrap();
+
+        let bucket = world.bucket(BUCKET);
+        let keys = bucket.keys();
+        let late = keys.iter().find(|key| key.ends_with(".log")).unwrap();
+        let deleted =
+            operator.run(|runtime| async move { topic.delete(&client(&runtime, "n1")).await });
+        deleted.await.unwrap().unwrap();
+        world.sleep(PAUSE).await;
+        bucket.write(late, "a late upload");
+        bucket.write("notes.txt", "the file of another program");
+
+        let cleaned = operator.run(|runtime| async move {
+            let client = client(&runtime, "n1");
+            assert_eq!(reasons(&client, PAUSE).await, [Kept::Young, Kept::Foreign]);
+
+            runtime.sleep(2 * PAUSE).await;
+            let found = survey(&client, PAUSE).await;
+            assert_eq!(found.orphans().len(), 1);
+            found.delete_orphans(&*store(&runtime)).await.unwrap();
+        });
+        cleaned.await.unwrap();
+
+        assert!(bucket.contents(late).is_none());
+        assert!(bucket.contents("notes.txt").is_some());
+    });
+}
+
+fn simulate<Test: Future<Output = ()> + 'static>(test: fn(World) -> Test) {
+    let result = double_run(0, LIMIT, test);
+    result
+        .unwrap_or_else(|diverged| panic!("{diverged}"))
+        .expect();
+}
+
+/// Starts a cluster of one node on each host, all with one store. Returns a machine for clients.
+async fn boot(world: &World, hosts: &[&'static str]) -> Node {
+    for &host in hosts {
+        let properties = format!(
+            "process.roles=broker,controller\nnode.id=1\nlog.dirs=data\n\
+             listeners=PLAINTEXT://{host}:9092,CONTROLLER://{host}:9093\n\
+             advertised.listeners=PLAINTEXT://{host}:9092\n\
+             milena.remote.storage.url=s3://{BUCKET}\n\
+             remote.log.manager.task.interval.ms=500\n\
+             rlmm.config.remote.log.metadata.topic.num.partitions=1\n\
+             rlmm.config.remote.log.metadata.topic.replication.factor=1\n"
+        );
+        let settings = parse_properties(&properties, "the test").unwrap();
+        let (config, _) = ServerConfig::new(settings).unwrap();
+
+        let node = world.node(host);
+        node.disk("data");
+        node.boot(start(move |runtime: Runtime| {
+            let config = config.clone();
+            async move {
+                let node = milena_node::Node::start(&runtime, config).await.unwrap();
+                panic!("the node failed: {}", node.failed().await);
+            }
+        }));
+    }
+    world.sleep(PAUSE).await;
+
+    let operator = world.node("operator");
+    operator.boot_idle();
+    operator
+}
+
+fn client(runtime: &Runtime, host: &str) -> Client {
+    let address = format!("{host}:9092").parse().unwrap();
+    Client::new(runtime, vec![address], ClientConfig::default())
+}
+
+fn store(runtime: &Runtime) -> Arc<dyn ObjectStore> {
+    let location = StoreLocation {
+        url: format!("s3://{BUCKET}"),
+        options: BTreeMap::new(),
+    };
+    runtime.objects.open(&location).unwrap()
+}
+
+/// Writes a few segments to a new tiered topic, and waits for their upload.
+async fn fill(client: &Client) -> Topic {
+    let settings = [
+        ("remote.storage.enable", "true"),
+        ("internal.segment.bytes", "1000"),
+    ];
+    let options = Options {
+        duration: Duration::from_secs(2),
+        warm_up: Duration::ZERO,
+        rate: Some(10),
+        record_size: 100,
+        batch_limit: BatchLimit::Records(1),
+        request_batches: 1,
+        connections: 1,
+        in_flight: 1,
+        acks: Acks::All,
+        topic: None,
+        partitions: 1,
+        replication_factor: None,
+        settings: settings
+            .map(|(key, value)| (key.into(), value.into()))
+            .into(),
+        keep: false,
+        existing: false,
+        read_back: ReadBack::Live,
+        check_last: None,
+    };
+    let benchmark = Benchmark::new(client.runtime(), options).unwrap();
+    let topic = benchmark.choose_topic(client).await.unwrap();
+    topic.create(client).await.unwrap();
+
+    let interrupts = Notify::new();
+    let controls = Controls {
+        progress: |_| {},
+        interrupts: &interrupts,
+        precise_sleep: None,
+    };
+    let config = ClientConfig::default();
+    let report = benchmark
+        .measure(client, &config, &topic, controls)
+        .await
+        .unwrap();
+    assert_eq!(report.verdict(), Ok(()));
+    assert_eq!(report.to_json()["records"], 20);
+
+    client.runtime().sleep(PAUSE).await;
+    topic
+}
+
+async fn first_value(client: &Client, topic: &Topic) -> Vec<u8> {
+    let options = FetchOptions::default();
+    let fetched = client.fetch(&topic.name, PartitionIndex(0), Offset::ZERO, &options);
+    let records = fetched.await.unwrap().records;
+    records[0].value.as_ref().unwrap().to_vec()
+}
+
+async fn survey(client: &Client, min_age: Duration) -> Survey {
+    let policy = Policy {
+        min_age,
+        includes_unrecorded: true,
+    };
+    let store = store(client.runtime());
+    Survey::take(client, &*store, policy).await.unwrap()
+}
+
+/// Why the objects stay. Fails if there is an orphan.
+async fn reasons(client: &Client, min_age: Duration) -> Vec<Kept> {
+    let found = survey(client, min_age).await;
+    assert!(found.orphans().is_empty());
+    found.kept.into_keys().collect()
+}

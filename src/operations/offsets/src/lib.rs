@@ -1,0 +1,11 @@
+//! Resets the offsets of a group, for the command line and the console.
+//!
+//! A reset has three steps: [`look_up`] asks the leaders about the logs, [`new_offset`] decides on
+//! each partition, and [`commit`] stores the result. The caller chooses the partitions, and shows
+//! the plan before the last step.
+
+mod requests;
+mod target;
+
+pub use requests::{commit, look_up};
+pub use target::{Adjustment, LogOffsets, NewOffset, NothingToShift, Target, new_offset};
