@@ -2,7 +2,6 @@
 //! Nothing here may change a run while it goes on.
 
 mod failure;
-mod fingerprint;
 pub mod floors;
 mod pool;
 mod report;
@@ -13,9 +12,10 @@ mod verdict;
 mod worker;
 
 pub use failure::{failure_file, save_failure};
-pub use fingerprint::{fingerprint, normal};
+pub use milena_sim_cluster::fingerprint::{fingerprint, normal};
+pub use milena_sim_cluster::run::DOUBLE_RUN;
 pub use pool::Pool;
-pub use report::{Broken, DOUBLE_RUN, Report, Request};
+pub use report::{Broken, Report, Request};
 pub use settings::Settings;
 pub use tally::Tally;
 pub use verdict::verdict;

@@ -3,19 +3,17 @@
 
 use std::collections::BTreeMap;
 
-use milena_world::Failure;
+use milena_sim_cluster::fingerprint::fingerprint;
+use milena_sim_cluster::run::{DOUBLE_RUN, detail};
 use serde::{Deserialize, Serialize};
 
-use super::fingerprint::fingerprint;
 use super::sums::sums;
 use crate::draw::{Focus, draw_focused, draw_with};
 use crate::plan::Plan;
 use crate::plan_file::{Broke, SavedPlan};
 use crate::run::Outcome;
 
-/// The rule that is broken if the second run of a plan differs from the first.
-pub const DOUBLE_RUN: &str = "double-run";
-/// The message of that failure.
+/// The message if the second run of a plan differs from the first.
 const RAN_DIFFERENTLY: &str = "ran differently the second time";
 
 /// Asks for the run of a plan or a seed.
@@ -216,16 +214,5 @@ impl Report {
         self.broken
             .as_ref()
             .is_some_and(|own| own.rule == broken.rule && own.fingerprint == broken.fingerprint)
-    }
-}
-
-/// The message without the time and the rule.
-fn detail(failure: &Failure) -> String {
-    match failure {
-        Failure::Oracle { message, .. } => message.clone(),
-        Failure::Panic { task, message, .. } => format!("{task}: {message}"),
-        Failure::Deadlock { .. } | Failure::TimeLimit { .. } | Failure::PollLimit { .. } => {
-            String::new()
-        }
     }
 }

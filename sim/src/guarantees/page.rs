@@ -24,7 +24,7 @@ This page lists what Milena promises, and which checks watch each promise.
 The checks watch every run that follows a plan, such as those of `cargo sim run` and `cargo sim hunt`.
 `always!` assertions in the production code hold in every run.
 
-Each check is a file of `sim/src/oracle/` with unit tests that break its promise. The
+Each check is a file of `sim/checks/src/oracle/` with unit tests that break its promise. The
 [museum](museum.md) names, for each planted bug, the check that finds it.
 
 ";

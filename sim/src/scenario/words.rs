@@ -6,6 +6,8 @@ use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
 
+pub use milena_sim_cluster::span::span;
+
 /// An error in the text of a scenario.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub struct SyntaxError {
@@ -159,18 +161,6 @@ fn split(text: &str) -> Result<Vec<(String, usize)>, String> {
     Ok(parts)
 }
 
-/// `5s`, `20ms`, `3m`, `1h`.
-pub fn span(text: &str) -> Option<Duration> {
-    // Milliseconds come before seconds, because they also end in `s`.
-    for (unit, unit_ms) in [("ms", 1), ("s", 1_000), ("m", 60_000), ("h", 3_600_000)] {
-        if let Some(number) = text.strip_suffix(unit) {
-            let number: u64 = number.parse().ok()?;
-            return number.checked_mul(unit_ms).map(Duration::from_millis);
-        }
-    }
-    None
-}
-
 /// The one of `known` that is similar to `word`.
 pub fn nearest<'a>(word: &str, known: impl Iterator<Item = &'a str>) -> Option<&'a str> {
     let scored = known.map(|candidate| (strsim::levenshtein(word, candidate), candidate));
@@ -200,12 +190,5 @@ mod tests {
         assert_eq!(nearest("prodce", verbs.into_iter()), Some("produce"));
         assert_eq!(nearest("exepct", verbs.into_iter()), Some("expect"));
         assert_eq!(nearest("zebra", verbs.into_iter()), None);
-    }
-
-    #[test]
-    fn spans_have_units() {
-        assert_eq!(span("20ms"), Some(Duration::from_millis(20)));
-        assert_eq!(span("2h"), Some(Duration::from_secs(7_200)));
-        assert_eq!((span("20"), span("ms"), span("-1s")), (None, None, None));
     }
 }

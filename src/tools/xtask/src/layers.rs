@@ -23,6 +23,10 @@ const ROWS: &[&[&str]] = &[
         "src/console",
     ],
     &["src/cli"],
+    &["sim/cluster"],
+    // Users' programs run on these, so they come before our own checks.
+    &["sim/app", "sim/serve"],
+    &["sim/checks"],
     &["sim"],
     &["src/tools"],
 ];
@@ -41,7 +45,8 @@ pub struct Crate {
 
 /// All members of the workspace, in the order of their folders.
 pub fn crates(root: &Path) -> Vec<Crate> {
-    let mut folders = vec!["sim".to_owned(), "sim/world".to_owned()];
+    let mut folders = vec!["sim".to_owned()];
+    folders.extend(entries(root, "sim"));
     for layer in entries(root, "src") {
         folders.extend(entries(root, &layer));
         // A crate in the wrong place must be reported, not overlooked.
@@ -81,7 +86,7 @@ pub fn problems(crates: &[Crate]) -> Vec<String> {
                 ));
             }
 
-            if name == WORLD && member.folder != "sim" {
+            if name == WORLD && !Path::new(&member.folder).starts_with("sim") {
                 report("only the simulator and tests may use the simulated world");
             }
 

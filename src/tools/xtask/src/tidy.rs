@@ -122,10 +122,11 @@ fn includes_another_crate(name: &str, code: &str) -> bool {
         return false;
     };
 
-    // `src/LAYER/CRATE`, `sim/world`, or one folder at the top.
+    // `src/LAYER/CRATE`, `sim/CRATE`, or one folder at the top.
+    let is_of_milena_sim = name.starts_with("sim/src/") || name.starts_with("sim/tests/");
     let crate_depth = if name.starts_with("src/") {
         3
-    } else if name.starts_with("sim/world/") {
+    } else if name.starts_with("sim/") && !is_of_milena_sim {
         2
     } else {
         1

@@ -1,0 +1,21 @@
+//! Milena's own checks: clients that use a simulated cluster and its companions, and the oracles
+//! that judge what they see.
+//!
+//! [`draw`] makes a plan from a seed, and [`run`] runs it: [`workload`] uses the cluster, and
+//! [`oracle`] checks the observations.
+
+pub mod draw;
+pub mod oracle;
+pub mod run;
+pub mod workload;
+
+use milena_sim_cluster::catalog::Catalog;
+use milena_sim_cluster::{cluster, fault, logs, observation, plan, probes};
+
+inventory::submit! {
+    Catalog {
+        read_act: workload::read_act,
+        check_service: workload::companion::check_service,
+        promise_of: oracle::promise_of,
+    }
+}

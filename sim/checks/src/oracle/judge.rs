@@ -1,0 +1,238 @@
+//! The judge passes every observation to the oracles, fails the run at the first broken rule, and
+//! counts what was checked.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use milena_types::Offset;
+use milena_world::{Node, World};
+
+use super::{ORACLES, Oracle, Rule};
+use crate::observation::{Observation, Observer, OfCompanion, OfMetadata, Rot, Stall};
+use crate::plan::{Damage, Plan};
+
+/// Counts of observations.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct Counts {
+    /// Records sent.
+    pub sent: u64,
+    /// Records acknowledged.
+    pub acknowledged: u64,
+    /// Records that failed.
+    pub failed: u64,
+    /// Records read.
+    pub read: u64,
+    /// Fetches answered.
+    pub fetches: u64,
+    /// Replies with latest offsets.
+    pub latest: u64,
+    /// How often a file was corrupted below the recovery point.
+    pub vouched_rot: u64,
+    /// Recovery points compared with the batches on disk.
+    pub witnesses: u64,
+    /// Replies with leader epochs, and epochs compared with the files.
+    pub epochs: u64,
+    /// How often a client got the list of topics.
+    pub topics_shown: u64,
+    /// Terms of active controllers.
+    pub terms: u64,
+    /// Batches of the metadata log that were compared with what another process had read.
+    pub batches_compared: u64,
+    /// Snapshots of the metadata that were compared with the whole log.
+    pub snapshots_compared: u64,
+    /// The offset of the newest batch of the metadata log that any process has read.
+    pub newest_batch: Option<Offset>,
+    /// The longest wait of a client whose machine is not broken forever, after the topics were
+    /// created.
+    pub longest_stall: Option<Stall>,
+    /// The wait with the longest part that no fault explains.
+    pub least_explained: Option<Stall>,
+    /// Operations of clients.
+    pub did: BTreeMap<&'static str, u64>,
+    /// How many observations each oracle checked.
+    pub looks: BTreeMap<&'static str, u64>,
+    /// Rules that were broken while another one was tested.
+    pub passed_over: BTreeMap<&'static str, u64>,
+}
+
+/// Receives all observations. Clones share their state.
+#[derive(Clone)]
+pub struct Judge {
+    world: World,
+    state: Arc<Mutex<State>>,
+    counts: Arc<Mutex<Counts>>,
+}
+
+/// Rules that do not hold for the files and replies of a corrupted replica. The other replicas
+/// repair it, and all other rules hold.
+const OF_ONE_REPLICA: [&str; 6] = [
+    "clean-stop",
+    "cut-in-silence",
+    "log-shape",
+    "replicas-differ",
+    "witness-overclaims",
+    // the acknowledged record may be corrupted before the acknowledgement arrives
+    "fsync-before-ack",
+];
+
+struct State {
+    oracles: Vec<(Rule, Box<dyn Oracle>)>,
+    /// The topics that may lose acknowledged records.
+    lossy_topics: BTreeSet<u16>,
+    only: Option<String>,
+    tick: u64,
+}
+
+impl Judge {
+    /// A judge for a run of `plan`; with `only`, for this rule alone. It adds to `counts`.
+    pub fn new(
+        world: &World,
+        plan: &Plan,
+        only: Option<&str>,
+        counts: &Arc<Mutex<Counts>>,
+    ) -> Judge {
+        let damage = plan.damage();
+        let repairs_corruption = plan.repairs_corruption();
+        let mut oracles = Vec::new();
+        for oracle in ORACLES {
+            let is_suspended = repairs_corruption && OF_ONE_REPLICA.contains(&oracle.rule.id);
+            if oracle.rule.holds_in(damage) && !is_suspended {
+                oracles.push((oracle.rule, (oracle.watch)(plan)));
+            }
+        }
+
+        let topics = 0..plan.topics.len() as u16;
+        let lossy_topics = topics.filter(|topic| plan.may_lose_unsynced(*topic));
+        let state = State {
+            oracles,
+            lossy_topics: lossy_topics.collect(),
+            only: only.map(str::to_owned),
+            tick: 0,
+        };
+        Judge {
+            world: world.clone(),
+            state: Arc::new(Mutex::new(state)),
+            counts: counts.clone(),
+        }
+    }
+
+    fn with<T>(&self, act: impl FnOnce(&mut State) -> T) -> T {
+        act(&mut self.state.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    /// The number of observations so far, which is the time for oracles.
+    pub fn tick(&self) -> u64 {
+        self.with(|state| state.tick)
+    }
+
+    /// Takes an observation made on `node`.
+    pub fn observe(&self, node: &Node, seen: &Observation) {
+        if seen.is_traced() {
+            node.note("op", seen.digest(), || seen.to_string());
+        }
+        let mut counts = self.counts.lock().unwrap_or_else(PoisonError::into_inner);
+        counts.count(seen);
+        let broken = self.with(|state| state.observe(seen, &mut counts));
+        drop(counts);
+        if let Some((rule, message)) = broken {
+            self.world.fail(rule.id, message);
+        }
+    }
+}
+
+impl Observer for Judge {
+    fn observe(&self, node: &Node, seen: &Observation) {
+        Judge::observe(self, node, seen);
+    }
+}
+
+impl State {
+    fn observe(&mut self, seen: &Observation, counts: &mut Counts) -> Option<(Rule, String)> {
+        self.tick += 1;
+        let mut first = None;
+        let may_lose = seen
+            .tp()
+            .is_some_and(|tp| self.lossy_topics.contains(&tp.topic));
+        let kind = seen.kind();
+
+        for (rule, oracle) in &mut self.oracles {
+            if !rule.observes.contains(&kind) || (may_lose && !rule.holds_in(Damage::UnsyncedLost))
+            {
+                continue;
+            }
+
+            *counts.looks.entry(rule.id).or_default() += 1;
+            let Err(message) = oracle.observe(seen, self.tick) else {
+                continue;
+            };
+
+            if self.only.as_ref().is_some_and(|only| only != rule.id) {
+                *counts.passed_over.entry(rule.id).or_default() += 1;
+            } else if first.is_none() {
+                first = Some((*rule, message));
+            }
+        }
+
+        first
+    }
+}
+
+impl Counts {
+    fn count(&mut self, seen: &Observation) {
+        match seen {
+            Observation::Sent { .. } => self.sent += 1,
+            Observation::Acked { .. } => self.acknowledged += 1,
+            Observation::Failed { .. } => self.failed += 1,
+            Observation::Fetched { records, .. } => {
+                self.fetches += 1;
+                self.read += records.len() as u64;
+            }
+            Observation::Latest { .. } => self.latest += 1,
+            Observation::Rotted {
+                rot: Rot::Vouched, ..
+            } => self.vouched_rot += 1,
+            Observation::Witness { .. } => self.witnesses += 1,
+            Observation::Epochs { .. } | Observation::EpochTold { .. } => self.epochs += 1,
+            Observation::Topics { .. } => self.topics_shown += 1,
+            Observation::Metadata { what, .. } => match what {
+                OfMetadata::Leads { .. } => self.terms += 1,
+                OfMetadata::Snapshot { .. } => self.snapshots_compared += 1,
+                OfMetadata::Batch { base, .. } if Some(*base) > self.newest_batch => {
+                    self.newest_batch = Some(*base);
+                }
+                OfMetadata::Batch { .. } => self.batches_compared += 1,
+                _ => {}
+            },
+            Observation::Waited(stall) => {
+                if self
+                    .longest_stall
+                    .is_none_or(|longest| stall.span >= longest.span)
+                {
+                    self.longest_stall = Some(*stall);
+                }
+                if self
+                    .least_explained
+                    .is_none_or(|worst| stall.unexplained >= worst.unexplained)
+                {
+                    self.least_explained = Some(*stall);
+                }
+            }
+            Observation::Companion(OfCompanion::Did(what, times)) => {
+                *self.did.entry(what).or_default() += times;
+            }
+            Observation::Did { what } => *self.did.entry(what).or_default() += 1,
+            _ => {}
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rules_that_are_listed_by_name_exist() {
+        let is_there = |id: &&str| ORACLES.iter().any(|oracle| oracle.rule.id == *id);
+        assert!(OF_ONE_REPLICA.iter().all(is_there));
+    }
+}

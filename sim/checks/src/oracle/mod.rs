@@ -1,0 +1,167 @@
+//! Oracles: the checks of every run. Clients and audits report observations ([`Observation`]), and
+//! each oracle checks one promise with them. An oracle is one file with its rule, its state and a
+//! test history that breaks the rule. Oracles use nothing but observations.
+
+pub mod anomaly;
+mod cause;
+mod cleanup;
+mod companion;
+mod group;
+#[cfg(test)]
+mod history;
+mod judge;
+mod leaders;
+mod metadata;
+mod produce;
+pub(crate) mod progress;
+mod queue;
+mod read;
+mod replication;
+mod rule;
+mod security;
+mod storage;
+mod tier;
+mod topic;
+mod transaction;
+mod trimmed;
+
+pub use judge::{Counts, Judge};
+pub use rule::{ALWAYS, Rule, UNLESS_CORRUPTED, UNLESS_DISKS_LOST, WITHIN_PROMISES};
+pub(crate) use security::is_denial;
+pub(crate) use tier::is_cleaned_up;
+
+use crate::observation::Observation;
+use crate::plan::Plan;
+
+/// Checks one promise.
+pub trait Oracle: Send {
+    /// Takes an observation at time `tick`, of the kinds that its rule lists. Returns how the rule
+    /// is broken, if it is.
+    fn observe(&mut self, seen: &Observation, tick: u64) -> Result<(), String>;
+}
+
+/// An oracle in the list below.
+pub struct Registered {
+    /// Its description.
+    pub rule: Rule,
+    /// Its source file, with tests that break the rule.
+    pub file: &'static str,
+    /// Creates it for a run of a plan.
+    pub watch: fn(&Plan) -> Box<dyn Oracle>,
+}
+
+/// Registers oracle modules. Each has a `RULE`, a function `watch`, and a test that breaks the
+/// rule.
+macro_rules! oracles {
+    ($($folder:ident::$module:ident,)+) => {
+        /// Every oracle. To add one, write its file and add it here and to its folder's `mod.rs`.
+        pub const ORACLES: &[Registered] = &[$(Registered {
+            rule: $folder::$module::RULE,
+            file: concat!("sim/checks/src/oracle/", stringify!($folder), "/", stringify!($module), ".rs"),
+            watch: $folder::$module::watch,
+        },)+];
+    };
+}
+
+oracles! {
+    storage::fsync_before_ack,
+    storage::acknowledged_lost,
+    storage::cut_in_silence,
+    storage::witness_overclaims,
+    storage::clean_stop,
+    storage::stale_journal,
+    storage::leader_epochs,
+    read::repeatable_read,
+    read::invented,
+    read::offsets,
+    read::above_high_watermark,
+    read::latest_back,
+    produce::idempotent_duplicate,
+    produce::idempotent_order,
+    produce::order,
+    storage::log_shape,
+    produce::producer_id,
+    produce::reply_order,
+    produce::refusals,
+    topic::topic_lost,
+    topic::topics_agree,
+    metadata::quorum_back,
+    anomaly::anomalies,
+    storage::effects_dropped,
+    cleanup::latest_value,
+    cleanup::compacted_read,
+    progress::liveness,
+    progress::delay,
+    progress::counters,
+    cleanup::log_start,
+    cleanup::retained,
+    topic::reborn,
+    topic::altered,
+    read::by_time,
+    replication::replicas_differ,
+    storage::rest_served,
+    replication::in_sync,
+    security::access,
+    security::leak,
+    security::effect,
+    security::login,
+    security::quota,
+    security::mute,
+    metadata::one_controller,
+    metadata::vote_kept,
+    metadata::quorum_majority,
+    metadata::metadata_agrees,
+    metadata::metadata_sound,
+    transaction::aborted_read,
+    transaction::all_or_nothing,
+    transaction::exactly_once,
+    transaction::stable_offset,
+    cause::transaction,
+    cause::group,
+    cause::share,
+    cause::sequence,
+    cause::out_of_range,
+    cause::admin,
+    cause::denial,
+    cause::unknown,
+    companion::registry_id,
+    companion::registry_lost,
+    companion::connect_source,
+    companion::connect_sink,
+    companion::streams_output,
+    companion::sql_result,
+    companion::gave_up,
+    group::one_owner,
+    group::reconciliation,
+    group::member_polls,
+    group::missed_by_group,
+    group::committed_offset,
+    group::offset_expiry,
+    group::coordinator_state,
+    group::zombies,
+    queue::one_holder,
+    queue::final_states,
+    queue::delivery_counts,
+    queue::backoff,
+    queue::key_order,
+    queue::dead_letters,
+    queue::stuck_record,
+    queue::job_content,
+    tier::retained,
+    tier::covered,
+    tier::garbage,
+    tier::local_limit,
+    tier::memory,
+    tier::recalled,
+}
+
+/// The rules of all oracles.
+pub fn rules() -> Vec<Rule> {
+    ORACLES.iter().map(|oracle| oracle.rule).collect()
+}
+
+/// The promise of the oracle `id`.
+pub(crate) fn promise_of(id: &str) -> Option<&'static str> {
+    let oracle = ORACLES.iter().find(|oracle| oracle.rule.id == id)?;
+    Some(oracle.rule.promise)
+}

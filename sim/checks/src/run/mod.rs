@@ -1,0 +1,80 @@
+//! Runs one plan: builds its cluster in a simulated world, and takes it through the phases of a
+//! run.
+
+mod companions;
+mod groups;
+mod health;
+mod lag_limit;
+mod lasting;
+mod metadata;
+mod outages;
+mod phases;
+mod queues;
+mod security;
+mod tiering;
+mod transactions;
+mod wait;
+
+use std::sync::{Arc, Mutex, PoisonError};
+
+use milena_sim_cluster::run::{options_of, rule_of};
+use milena_world::{RunResult, run_with};
+
+use crate::logs::keep_logs;
+use crate::oracle::{Counts, Judge};
+use crate::plan::Plan;
+
+/// Options for running a plan.
+#[derive(Clone, Debug, Default)]
+pub struct How {
+    /// Check this rule only.
+    pub only: Option<String>,
+    /// Keep every event.
+    pub record: bool,
+    /// Keep log messages of this level and above among the events.
+    pub log: Option<tracing::Level>,
+}
+
+/// The result of a plan.
+pub struct Outcome {
+    /// The plan.
+    pub plan: Plan,
+    /// The result of the simulated world.
+    pub result: RunResult,
+    /// What the judge counted.
+    pub counts: Counts,
+}
+
+impl Outcome {
+    /// The rule that was broken, if any: an oracle's id, or `panic`, `deadlock`, `time-limit` or
+    /// `spin`.
+    pub fn rule(&self) -> Option<&'static str> {
+        self.result.failure.as_ref().map(rule_of)
+    }
+}
+
+/// Runs `plan` on its own thread.
+pub fn execute(plan: Plan, how: &How) -> Outcome {
+    let options = options_of(&plan, how.record);
+    let counts = Arc::new(Mutex::new(Counts::default()));
+    let result = {
+        let plan = plan.clone();
+        let how = how.clone();
+        let counts = counts.clone();
+        run_with(options, move |world| async move {
+            let _kept = how.log.map(|level| keep_logs(&world, level));
+            let judge = Judge::new(&world, &plan, how.only.as_deref(), &counts);
+            phases::run_phases(world, plan, judge).await;
+        })
+    };
+
+    let counts = counts
+        .lock()
+        .unwrap_or_else(PoisonError::into_inner)
+        .clone();
+    Outcome {
+        plan,
+        result,
+        counts,
+    }
+}

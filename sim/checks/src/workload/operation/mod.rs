@@ -1,0 +1,192 @@
+//! Operations of clients beside producing and consuming. Each happens once, at a given time on one
+//! client machine. An operation is one file: it draws operations for a seed, performs them, and
+//! reports to the judge. Oracles decide what is right.
+
+pub(crate) mod companion;
+mod connection;
+mod group;
+mod placement;
+mod queue;
+mod security;
+mod tier;
+mod topic;
+mod transaction;
+
+use milena_runtime::{BoxFuture, Runtime};
+use milena_world::Stream;
+
+pub(crate) use group::commit_offsets::{Register, register_groups};
+pub(crate) use queue::worker::start_last_worker;
+pub(crate) use tier::restore::read_restored;
+pub(crate) use topic::admin_requests::AdminConnection;
+pub(crate) use topic::alter_configs::show_configs;
+pub(crate) use topic::compact::read_back;
+pub(crate) use topic::recreate_topic::read_lives;
+
+use super::RunContext;
+use crate::plan::act::{CLASSIC_MEMBER, MONITOR};
+use crate::plan::{Act, Args, PlanError};
+
+/// A kind of operation.
+pub struct Operation {
+    /// Its name in plans. Its random stream is derived from the name, so renaming changes the
+    /// operations.
+    pub name: &'static str,
+    /// What it does, for tables.
+    pub what: &'static str,
+    /// The guarantees that it tests, by their ids in `docs/simulate/guarantees.md`.
+    pub guarantees: &'static [&'static str],
+    /// The arguments that are numbers.
+    pub numbers: &'static [&'static str],
+    /// The arguments that are words, with their allowed values.
+    pub words: &'static [(&'static str, &'static [&'static str])],
+    /// Draws the operations of a seed that has it.
+    pub draw: fn(&mut Work<'_>),
+    /// Performs it. It may still be unfinished when the run ends.
+    pub(crate) act: fn(RunContext, Runtime, Args) -> BoxFuture<'static, ()>,
+}
+
+/// Every operation. To add one, write its file and add it here and to its folder's `mod.rs`.
+pub const OPERATIONS: &[&Operation] = &[
+    &topic::admin_requests::OPERATION,
+    &placement::alter_brokers::OPERATION,
+    &topic::alter_configs::OPERATION,
+    &tier::archive::OPERATION,
+    &group::classic_member::OPERATION,
+    &group::commit_offsets::OPERATION,
+    &topic::compact::OPERATION,
+    &group::compact_groups::OPERATION,
+    #[cfg(feature = "connect")]
+    &companion::connect::OPERATION,
+    &topic::create_topic::OPERATION,
+    &connection::crowd::OPERATION,
+    &topic::delete_cleaned::OPERATION,
+    &topic::delete_records::OPERATION,
+    &group::disturb_member::OPERATION,
+    &connection::drip::OPERATION,
+    &group::group_member::OPERATION,
+    &group::heartbeats::OPERATION,
+    &transaction::late_requests::OPERATION,
+    &connection::malformed::OPERATION,
+    &connection::monitor::OPERATION,
+    &placement::move_directory::OPERATION,
+    &connection::noise::OPERATION,
+    &connection::pipeline::OPERATION,
+    &queue::jobs::OPERATION,
+    &queue::admin::OPERATION,
+    &queue::worker::OPERATION,
+    &transaction::read_cleaned::OPERATION,
+    &placement::reassign::OPERATION,
+    &topic::recreate_topic::OPERATION,
+    &transaction::resend::OPERATION,
+    #[cfg(feature = "registry")]
+    &companion::registry::OPERATION,
+    &tier::restore::OPERATION,
+    &topic::search_by_time::OPERATION,
+    &security::changes::ACL,
+    &security::changes::NO_ACLS,
+    &security::changes::PASSWORD,
+    &security::changes::NO_PASSWORD,
+    &security::changes::QUOTA,
+    &security::users::WORK,
+    &security::users::REQUESTS,
+    &security::users::MIXES,
+    &security::users::FLOODS,
+    &transaction::slow_markers::OPERATION,
+    #[cfg(feature = "sql")]
+    &companion::sql::INPUT,
+    #[cfg(feature = "sql")]
+    &companion::sql::QUERY,
+    #[cfg(feature = "streams")]
+    &companion::streams::OPERATION,
+    &tier::switch::OPERATION,
+    &transaction::transaction_requests::OPERATION,
+    &transaction::transaction_version::OPERATION,
+    &transaction::transactional_producer::OPERATION,
+    &transaction::transactions::OPERATION,
+    &placement::voters::OPERATION,
+];
+
+fn operation(name: &str) -> Option<&'static Operation> {
+    OPERATIONS
+        .iter()
+        .find(|operation| operation.name == name)
+        .copied()
+}
+
+/// Performs `act` on the machine of `runtime`.
+pub(crate) fn perform(
+    act: &Act,
+    context: &RunContext,
+    runtime: &Runtime,
+) -> BoxFuture<'static, ()> {
+    let operation = operation(&act.kind).expect("plans have known operations only");
+    (operation.act)(context.clone(), runtime.clone(), act.args.clone())
+}
+
+/// Reads the arguments of a line `act`.
+pub(crate) fn read_act(mut args: Args) -> Result<Act, PlanError> {
+    let at_us: u64 = args.take("at_us")?;
+    let client: u16 = args.take("client")?;
+    let name: String = args.take("kind")?;
+    let operation = operation(&name).ok_or_else(|| {
+        let names = OPERATIONS.iter().map(|operation| operation.name);
+        PlanError::new(format!("unknown operation `{name}`")).among(&name, names)
+    })?;
+
+    // Older plans have monitors that only read.
+    if name == MONITOR && args.iter().all(|(key, _)| key != "pushes") {
+        args = args.with("pushes", 0);
+    }
+
+    // Their classic members are all in groups with other consumers.
+    if name == CLASSIC_MEMBER && args.iter().all(|(key, _)| key != "quiet") {
+        args = args.with("quiet", 0);
+    }
+
+    args.check(operation.numbers, operation.words)?;
+    Ok(Act {
+        at_us,
+        client,
+        kind: name,
+        args,
+    })
+}
+
+/// The state with which an operation is drawn.
+pub struct Work<'a> {
+    /// The random stream.
+    pub random: &'a mut Stream,
+    /// How long clients work, in microseconds.
+    pub duration_us: u64,
+    /// The number of client machines.
+    pub clients: u16,
+    /// About how often an operation happens.
+    pub intensity: u64,
+    /// The operations drawn so far.
+    pub acts: &'a mut Vec<Act>,
+}
+
+impl Work<'_> {
+    /// Adds an operation at a random time on a random client machine.
+    pub fn add(&mut self, kind: &str, args: Args) {
+        let at_us = self.random.below(self.duration_us);
+        let client = self.random.below(u64::from(self.clients));
+        self.acts.push(Act {
+            at_us,
+            client: client as u16,
+            kind: kind.to_owned(),
+            args,
+        });
+    }
+
+    /// How often it happens, at least once.
+    pub fn times(&mut self) -> u64 {
+        self.random.between(1, self.intensity)
+    }
+
+    /// One of `items`.
+    pub fn pick<T: Copy>(&mut self, items: &[T]) -> T {
+        items[self.random.below(items.len() as u64) as usize]
+    }
+}

@@ -1,0 +1,13 @@
+//! Faults that end, suspend or restrict a node: signals, power losses and a low limit of open files.
+
+pub(super) mod few_descriptors;
+pub(super) mod hang_power;
+pub(super) mod kill;
+pub(super) mod long_outage;
+pub mod maintenance;
+pub(super) mod pause;
+pub(super) mod power;
+pub mod quorum_timing;
+pub(super) mod stop;
+pub(super) mod stop_power;
+pub(super) mod successive_failures;

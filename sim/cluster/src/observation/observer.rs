@@ -1,0 +1,11 @@
+//! The receiver of observations. A cluster reports to it without knowing any oracle.
+
+use milena_world::Node;
+
+use super::Observation;
+
+/// Receives the observations of a run.
+pub trait Observer: Send + Sync {
+    /// Takes an observation made on `node`.
+    fn observe(&self, node: &Node, seen: &Observation);
+}

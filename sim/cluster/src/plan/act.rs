@@ -1,0 +1,103 @@
+//! An operation of a client as a value, and what a plan's operations mean for the rest of a run.
+//! `workload/operation` performs them.
+
+use std::collections::BTreeSet;
+
+use super::topics::{GROUPS, PlanPartition, RECREATED_TOPICS};
+use super::{Args, Plan};
+
+/// The operation that sends requests for the controller through any broker.
+pub const ADMIN_REQUESTS: &str = "admin-requests";
+/// The operation that is a stalling member of a classic group.
+pub const CLASSIC_MEMBER: &str = "classic-member";
+/// The operation that commits offsets without being a member.
+pub const COMMIT_OFFSETS: &str = "commit-offsets";
+/// The operation that uses a topic while it is compacted.
+pub const COMPACT: &str = "compact";
+/// The operation that has the state of group coordinators compacted.
+pub const COMPACT_GROUPS: &str = "compact-groups";
+/// The operation that pauses a member of a group, or cuts it off.
+pub const DISTURB_MEMBER: &str = "disturb-member";
+/// The operation that consumes as a member of a group.
+pub const GROUP_MEMBER: &str = "group-member";
+/// The operation that is an unreliable member of a KIP-848 group.
+pub const HEARTBEATS: &str = "heartbeats";
+/// The operation that reads the metrics and the health of nodes.
+pub const MONITOR: &str = "monitor";
+/// The operation that moves replicas to other log directories.
+pub const MOVE_DIRECTORY: &str = "move-directory";
+/// The operation that moves partitions to other brokers.
+pub const REASSIGN: &str = "reassign";
+/// The operation that deletes a topic and creates it again.
+pub const RECREATE_TOPIC: &str = "recreate-topic";
+/// The operation that removes a voter and adds it again.
+pub const VOTERS: &str = "voters";
+
+/// One operation in a plan.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Act {
+    /// The time in microseconds of virtual time.
+    pub at_us: u64,
+    /// The client machine.
+    pub client: u16,
+    /// The kind of operation.
+    pub kind: String,
+    /// The arguments.
+    pub args: Args,
+}
+
+impl Plan {
+    /// Whether the nodes serve metrics and health, because a client asks for them.
+    pub fn is_monitored(&self) -> bool {
+        self.acts.iter().any(|act| act.kind == MONITOR)
+    }
+
+    /// The directories of partitions that may leave a node or disk.
+    pub fn moved(&self) -> BTreeSet<String> {
+        let mut moved = BTreeSet::new();
+        for act in &self.acts {
+            let leaves_node = act.kind == REASSIGN && self.nodes > 1;
+            let leaves_disk = act.kind == MOVE_DIRECTORY && self.disks > 1;
+            if (leaves_node || leaves_disk)
+                && let Some(partition) = self.moved_partition(&act.args)
+            {
+                moved.insert(partition.to_string());
+            }
+        }
+
+        if self.moves_coordinators() {
+            let all = self.group_partitions().chain(self.transaction_partitions());
+            let internal = all.filter(|tp| tp.topic >= GROUPS);
+            moved.extend(internal.map(|tp| tp.to_string()));
+            moved.extend(self.queue_partitions().iter().map(ToString::to_string));
+        }
+        moved
+    }
+
+    /// The partition that an operation with these arguments moves.
+    pub fn moved_partition(&self, args: &Args) -> Option<PlanPartition> {
+        let partitions: Vec<PlanPartition> = self.partitions().collect();
+        let which = args.get::<u64>("which").unwrap_or(0) as usize;
+        partitions.get(which % partitions.len().max(1)).copied()
+    }
+}
+
+/// The partition that `act` creates repeatedly, if it does, and whether it is compacted.
+pub fn reborn(act: &Act) -> Option<(PlanPartition, bool)> {
+    if act.kind != RECREATE_TOPIC {
+        return None;
+    }
+
+    let partition = PlanPartition {
+        topic: RECREATED_TOPICS + act.args.get::<u16>("number").unwrap_or(1),
+        partition: 0,
+    };
+    let is_compacted = act.args.get("compacted") == Ok(1);
+    Some((partition, is_compacted))
+}
+
+/// `delete.retention.ms` of the plan's compacted topic, if there is one.
+pub fn retention_ms(plan: &Plan) -> Option<u64> {
+    let act = plan.acts.iter().find(|act| act.kind == COMPACT)?;
+    Some(act.args.get("retention_ms").unwrap_or(0))
+}

@@ -1,0 +1,105 @@
+//! What a served cluster does about the requests of applications.
+//!
+//! Each request passes `exchange.rs`, where a rule may hit it (`rules.rs`, `failure.rs`). What the
+//! client gets is entered in a ledger (`traffic.rs`, `ledger.rs`) and on a timeline
+//! (`timeline.rs`). The report compares the ledger with the logs (`report.rs`, `findings.rs`).
+//! Scenarios combine rules and faults (`scenarios.rs`, `stage.rs`).
+
+mod exchange;
+mod failure;
+mod findings;
+mod ledger;
+mod report;
+mod rule_routes;
+mod rules;
+mod scenarios;
+mod stage;
+mod timeline;
+mod traffic;
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use milena_http::{Response, StatusCode};
+
+pub(super) use exchange::exchange;
+
+use crate::{BadRequest, Fields, Note, Served, json};
+
+/// The routes of this module.
+pub(super) const ROUTES: &[&str] = &[
+    "GET /rules",
+    "POST /rules",
+    "DELETE /rules",
+    "DELETE /rules/ID",
+    "GET /scenarios",
+    "POST /scenarios/NAME",
+    "GET /report",
+    "GET /timeline",
+];
+
+/// The rules, and what has been seen of clients.
+#[derive(Default)]
+pub(super) struct State(Mutex<Inner>);
+
+#[derive(Default)]
+struct Inner {
+    rules: rules::Rules,
+    ledger: ledger::Ledger,
+    timeline: timeline::Timeline,
+    /// The name of the scenario that runs.
+    scenario: Option<&'static str>,
+    /// How often the cluster was healed. A scenario ends when this changes.
+    heals: u64,
+}
+
+impl State {
+    fn lock(&self) -> MutexGuard<'_, Inner> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Answers a request to one of the [`ROUTES`]; `None` for any other.
+pub(super) async fn route(
+    served: &Served,
+    method: &str,
+    path: &[&str],
+    fields: Fields,
+) -> Option<Result<Response, BadRequest>> {
+    let answer = match (method, path) {
+        ("GET", ["rules"]) => fields.end(&[]).map(|()| rule_routes::list(served)),
+        ("POST", ["rules"]) => rule_routes::post(served, fields),
+        ("DELETE", ["rules"]) => fields.end(&[]).map(|()| rule_routes::clear(served)),
+        ("DELETE", ["rules", id]) => fields
+            .end(&[])
+            .and_then(|()| rule_routes::remove(served, id)),
+        ("GET", ["scenarios"]) => fields.end(&[]).map(|()| scenarios::list()),
+        ("POST", ["scenarios", name]) => scenarios::play(served, name, fields).await,
+        ("GET", ["report"]) => report::report(served, fields).await,
+        ("GET", ["timeline"]) => return Some(fields.end(&[]).map(|()| page(served))),
+        _ => return None,
+    };
+    Some(answer.map(|value| json(&value)))
+}
+
+/// Removes all rules, and ends the scenario that runs.
+pub(super) fn heal(served: &Served) {
+    let mut state = served.aim.lock();
+    state.rules.clear();
+    state.heals += 1;
+}
+
+fn page(served: &Served) -> Response {
+    let mut history = Vec::new();
+    for member in served.cluster.members() {
+        history.push(Note {
+            at: served.started_at(),
+            node: Some(member.node_id()),
+            text: format!("{} serves", member.node.name()),
+        });
+    }
+    history.extend(served.history());
+
+    let span = served.started_at()..served.cluster.world.now();
+    let html = served.aim.lock().timeline.page(&history, span);
+    milena_http::response(StatusCode::OK, "text/html; charset=utf-8", html)
+}

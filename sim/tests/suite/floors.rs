@@ -1,0 +1,63 @@
+//! Each operation and each family of faults has a floor, so that a campaign notices if it stops
+//! happening.
+
+use milena_sim::campaign::Settings;
+use milena_sim::fault::{Chance, FAMILIES};
+use milena_sim::plan::companions::service_of;
+use milena_sim::workload::OPERATIONS;
+
+#[test]
+fn every_operation_has_a_unique_name_and_a_floor() {
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/floors.toml");
+    let floors = Settings::read(&std::fs::read_to_string(path).unwrap()).unwrap();
+
+    let mut names: Vec<&str> = OPERATIONS.iter().map(|operation| operation.name).collect();
+    for name in &names {
+        // Some operations are drawn only with their focus, whose section then has the floor.
+        let section = match service_of(name) {
+            Some(kind) => format!("{kind}.runs-per-1000"),
+            None => "runs-per-1000".to_owned(),
+        };
+        let sections = [
+            &section,
+            "queues.runs-per-1000",
+            "security.runs-per-1000",
+            "storage.runs-per-1000",
+            "tiering.runs-per-1000",
+            "streams.cluster-runs-per-1000",
+        ];
+        let has_floor = sections.iter().any(|section| {
+            let floor = floors.number(section, &format!("did: {name}"));
+            floor.is_some_and(|floor| floor > 0)
+        });
+        assert!(has_floor, "no floor for `did: {name}`");
+    }
+
+    let count = names.len();
+    names.sort_unstable();
+    names.dedup();
+    assert_eq!(names.len(), count);
+}
+
+#[test]
+fn every_family_has_a_floor() {
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/floors.toml");
+    let floors = Settings::read(&std::fs::read_to_string(path).unwrap()).unwrap();
+
+    for family in FAMILIES {
+        let section = match family.chance {
+            Chance::Between => "cluster-runs-per-1000",
+            Chance::Aimed if family.name.starts_with("share-") => "queues.runs-per-1000",
+            Chance::Aimed if family.name.starts_with("tier-") => "tiering.runs-per-1000",
+            Chance::Aimed => "transactions.runs-per-1000",
+            _ => "runs-per-1000",
+        };
+        let floor = floors.number(section, family.counter);
+        assert!(
+            floor.is_some_and(|floor| floor > 0),
+            "{}: no floor for `{}`",
+            family.name,
+            family.counter
+        );
+    }
+}
