@@ -17,7 +17,7 @@ use crate::observation::{Observation, OfMetadata, OfVoter};
 
 /// Everything that was read. Clones share it.
 #[derive(Clone, Default)]
-pub(crate) struct MetadataReader(Arc<Mutex<History>>);
+pub struct MetadataReader(Arc<Mutex<History>>);
 
 #[derive(Default)]
 struct History {
