@@ -8,7 +8,9 @@ mod every_message;
 mod frames;
 mod golden;
 mod primitives;
+mod records;
 mod rules;
+mod text;
 mod values;
 
 /// Counts the memory of each thread apart, so the tests of `budget` can run beside the others.

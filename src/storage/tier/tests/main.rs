@@ -2,6 +2,7 @@
 
 mod cache;
 mod damage;
+mod keys;
 mod layout;
 mod reads;
 mod support;

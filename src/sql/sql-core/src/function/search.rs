@@ -27,37 +27,3 @@ pub(super) fn nth_occurrence(text: &[u8], wanted: &[u8], skipped: usize) -> Opti
     }
     Some(start)
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// All words of `a` and `b` with these lengths.
-    fn words(lengths: std::ops::RangeInclusive<usize>) -> Vec<Vec<u8>> {
-        let word = |length, bits: usize| {
-            (0..length)
-                .map(|place| b"ab"[(bits >> place) & 1])
-                .collect()
-        };
-        lengths
-            .flat_map(|length| (0..1 << length).map(move |bits| word(length, bits)))
-            .collect()
-    }
-
-    #[test]
-    fn every_occurrence_is_found() {
-        for text in words(9..=9) {
-            for wanted in words(1..=4) {
-                let mut starts =
-                    (0..text.len()).filter(|start| text[*start..].starts_with(&wanted));
-                for skipped in 0..=text.len() {
-                    assert_eq!(
-                        nth_occurrence(&text, &wanted, skipped),
-                        starts.next(),
-                        "{wanted:?} in {text:?}"
-                    );
-                }
-            }
-        }
-    }
-}

@@ -8,6 +8,7 @@ mod properties;
 mod reference;
 mod scopes;
 mod scripts;
+mod search;
 
 use milena_sql_core::{Context, ast::Expr, parse_expression};
 

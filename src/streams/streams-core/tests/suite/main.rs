@@ -5,6 +5,7 @@ mod descriptions;
 mod errors;
 mod golden;
 mod large;
+mod limits;
 mod manual;
 mod mistakes;
 mod support;
