@@ -339,7 +339,8 @@ fn kcat_can_read_all_unusual_batches_that_the_broker_accepts() {
 
     // kcat would wait forever for data that it cannot read
     let mut command = foreign("timeout", "coreutils");
-    command.args(["60", "kcat", "-b", &server.address, "-E", "-C"]);
+    command.arg("60").arg(foreign("kcat", "kcat").get_program());
+    command.args(["-b", &server.address, "-E", "-C"]);
     command.args(["-t", "shapes", "-p", "0", "-o", "beginning"]);
     let output = command
         .args(["-e", "-q", "-f", "%o\n"])

@@ -305,7 +305,8 @@ pub fn book() -> String {
     fs::read_to_string(path).expect("the book is shipped in tests/data")
 }
 
-/// A foreign program. If it is missing, the test fails with the package to install.
+/// A foreign program. If it is missing, the test fails with the package to install, and
+/// `cargo xtask test` counts it as skipped.
 pub fn foreign(program: &str, package: &str) -> Command {
     let found = Command::new("sh")
         .args(["-c", &format!("command -v {program}")])
@@ -313,7 +314,7 @@ pub fn foreign(program: &str, package: &str) -> Command {
         .expect("sh runs");
     assert!(
         found.status.success(),
-        "this test needs {program}: install it (Debian: apt-get install {package})"
+        "missing program: {program} (Debian: apt-get install {package})"
     );
     Command::new(program)
 }

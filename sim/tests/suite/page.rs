@@ -60,7 +60,7 @@ fn a_page_loads_nothing_else() {
 #[test]
 fn a_browser_searches_and_shows_causes() {
     let Some(browser) = browser() else {
-        println!("skipped: no Chromium in the path");
+        println!("missing program: chromium (Debian: apt-get install chromium)");
         return;
     };
 
@@ -114,7 +114,7 @@ fn a_browser_searches_and_shows_causes() {
 #[test]
 fn a_page_opens_at_the_failure() {
     let Some(browser) = browser() else {
-        println!("skipped: no Chromium in the path");
+        println!("missing program: chromium (Debian: apt-get install chromium)");
         return;
     };
 

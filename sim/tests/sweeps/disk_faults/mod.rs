@@ -52,6 +52,19 @@ fn rows() -> Vec<Row> {
     .collect()
 }
 
+/// `SWEEP_PART=3/16` chooses every 16th row, after the first 3. `cargo xtask check` sets it.
+fn chosen_part(rows: Vec<Row>) -> Vec<Row> {
+    let Ok(choice) = std::env::var("SWEEP_PART") else {
+        return rows;
+    };
+
+    let (part, parts) = choice.split_once('/').expect("SWEEP_PART is like 3/16");
+    let part: usize = part.parse().expect("a number");
+    let parts: usize = parts.parse().expect("a number");
+    assert!(part < parts.min(rows.len()), "there is no part {choice}");
+    rows.into_iter().skip(part).step_by(parts).collect()
+}
+
 fn plan(row: &Row) -> Plan {
     let is_about_cleaning = row.fault.contains("file=clean");
     let backoff = if is_about_cleaning {
@@ -242,7 +255,7 @@ fn each_fault_has_the_effect_in_the_table() {
     let rows = rows();
     assert!(rows.len() > 20, "the table has its rows");
 
-    for row in rows {
+    for row in chosen_part(rows) {
         let result = run(&row);
         let found = followed(&result.trace);
         let struck = struck(&row.fault, &result.disk);

@@ -397,6 +397,7 @@ mod tests {
     use super::*;
 
     #[test]
+    #[allow(clippy::disallowed_macros, reason = "a skipped test says so")]
     fn a_range_dropped_from_the_page_cache_is_cold_until_it_is_loaded() {
         let path = std::env::temp_dir().join(format!("milena-host-warm-{}", std::process::id()));
         let file = fs::File::options()
@@ -412,18 +413,22 @@ mod tests {
         let content = [Bytes::from(vec![1; len])];
         file.0.write_all(0, &content, Instant::now()).unwrap();
         file.sync().unwrap();
-        if file.0.disk.reads_may_wait.load(Ordering::Relaxed) || !file.is_warm(0, len) {
-            // the file system does not support non-blocking reads, so everything counts as cold
+
+        let was_warm = file.is_warm(0, len);
+        if file.0.disk.reads_may_wait.load(Ordering::Relaxed) {
+            assert!(!was_warm, "without non-blocking reads, everything is cold");
+            println!("skipped: the temporary directory has no non-blocking reads");
             return;
         }
 
+        assert!(was_warm, "written bytes stay in the page cache");
         assert!(
             file.is_warm(len as u64, 10),
             "reads after the end do not wait"
         );
         rustix::fs::fadvise(&file.0.file, 0, None, rustix::fs::Advice::DontNeed).unwrap();
         if file.is_warm(0, len) {
-            // the file system is in memory
+            println!("skipped: the temporary directory keeps its files in memory");
             return;
         }
 

@@ -1,91 +1,56 @@
 //! `cargo xtask check`: the checks that every change must pass.
 
-use std::ffi::OsStr;
 use std::path::Path;
-use std::process::{Command, ExitCode};
+use std::process::Command;
 use std::time::Instant;
 
-use crate::{codegen, test, tidy};
+use crate::test::{self, Job, Programs, Queue};
+use crate::{cargo, codegen, sweeps, tidy};
 
 /// The sizes of the simulated clusters of a check, each with its number of seeds. The first seed
 /// depends on the number of commits and is printed.
 const SEEDS: [(u16, u64); 2] = [(1, 12), (3, 3)];
 
-type Step = fn(&Path) -> Result<(), String>;
+/// How much of the check runs.
+#[derive(Clone, Copy, PartialEq)]
+pub enum Extent {
+    /// The steps up to the build.
+    BuildOnly,
+    /// All but the tests and the sweeps.
+    NoTests,
+    Everything,
+}
 
-/// Runs the steps up to the build, then the tests beside the other steps. Each sequence stops at
-/// its first failure. Without `tests`, the tests are skipped.
-pub fn run(root: &Path, tests: bool) -> ExitCode {
+/// Runs the steps up to the build, and stops at their first failure. Then runs the rest side by
+/// side.
+pub fn run(root: &Path, extent: Extent) -> Result<(), String> {
     let started = Instant::now();
-    let first: [(&str, Step); 4] = [
-        ("format", |root| {
-            finish(
-                Command::new(env!("CARGO"))
-                    .args(["fmt", "--all", "--check"])
-                    .current_dir(root),
-            )
-        }),
-        ("tidy", tidy_step),
-        ("codegen", |root| codegen::run(root, true)),
-        ("build and clippy", build_step),
-    ];
-    // the seeds come first, so that the tests get past cargo's lock before the next step takes it
-    let beside_tests: [(&str, Step); 2] = [("seeds", seeds_step), ("fuzz", fuzz_step)];
+    step("format", || format_step(root))?;
+    step("tidy", || tidy_step(root))?;
+    step("codegen", || codegen::run(root, true))?;
 
-    // the tests of real processes mostly wait, which leaves a core to the other steps
-    let passed = passes(root, &first)
-        && std::thread::scope(|scope| {
-            let others = scope.spawn(|| passes(root, &beside_tests));
-            let tested = !tests
-                || passes(
-                    root,
-                    &[("tests", |root| test::run(cargo_with_clippy(root)))],
-                );
-            others.join().is_ok_and(|passed| passed && tested)
-        });
-    if !passed {
-        return ExitCode::FAILURE;
+    let programs = step("build and clippy", || test::build(root, cargo::with_clippy))?;
+    let long_programs = step("build and clippy of long tests and benchmarks", || {
+        let arguments = ["build", "--workspace", "--test=*", "--bench=*"];
+        Programs::build(cargo::with_clippy(root).args(arguments))
+    })?;
+    if extent == Extent::BuildOnly {
+        return Ok(());
     }
-    println!("== all passed in {:.0} s", started.elapsed().as_secs_f64());
-    ExitCode::SUCCESS
-}
 
-fn passes(root: &Path, steps: &[(&str, Step)]) -> bool {
-    steps.iter().all(|(name, step)| {
-        let began = Instant::now();
-        println!("== {name}");
+    let commits = commit_count(root)?;
+    let mut jobs = Vec::new();
+    if extent == Extent::Everything {
+        jobs.push(sweeps::part(root, &long_programs, commits)?);
+        jobs.extend(test::jobs(root, cargo::with_clippy, &programs)?);
+    }
+    // This job holds cargo's lock, so it comes long after the doc tests, which need the lock too.
+    jobs.push(fuzz_job(root));
+    jobs.extend(simulator_jobs(root, programs.binary("sim")?, commits));
+    step("tests and seeds", || test::run_jobs(jobs))?;
 
-        let result = step(root);
-        match &result {
-            Ok(()) => println!(
-                "== {name}: passed in {:.1} s",
-                began.elapsed().as_secs_f64()
-            ),
-            Err(problem) => eprintln!("== {name}: FAILED: {problem}"),
-        }
-
-        result.is_ok()
-    })
-}
-
-/// Builds and lints all targets.
-fn build_step(root: &Path) -> Result<(), String> {
-    test::install()?;
-    finish(cargo_with_clippy(root).args(["test", "--workspace", "--no-run"]))?;
-    // also the tests and benchmarks that only `qualify` runs
-    finish(cargo_with_clippy(root).args(["build", "--workspace", "--test=*", "--bench=*"]))
-}
-
-/// Cargo with clippy's driver as the compiler of the workspace. The driver is rustc with more
-/// lints, so one pass builds and lints. A separate `cargo clippy` would check all code and all
-/// dependencies a second time.
-fn cargo_with_clippy(root: &Path) -> Command {
-    let mut cargo = Command::new(env!("CARGO"));
-    cargo
-        .current_dir(root)
-        .env("RUSTC_WORKSPACE_WRAPPER", "clippy-driver")
-        .env("CLIPPY_ARGS", "-Dwarnings");
-    cargo
+    println!("== all passed in {} s", started.elapsed().as_secs());
+    Ok(())
 }
 
 /// Runs only the tidy checks.
@@ -102,75 +67,69 @@ pub fn tidy_step(root: &Path) -> Result<(), String> {
     }
 }
 
-/// Checks that the comparison with `kafka-protocol` compiles. It is in a separate workspace, which
-/// the other steps do not build.
-fn fuzz_step(root: &Path) -> Result<(), String> {
-    beside_tests(
-        root,
-        env!("CARGO"),
-        &[
-            "check",
-            "--quiet",
-            "--locked",
-            "--manifest-path",
-            "fuzz/Cargo.toml",
-            "--target-dir",
-            "target",
-            "-p",
-            "milena-differential",
-            "--all-targets",
-        ],
-    )
+fn step<T>(name: &str, work: impl FnOnce() -> Result<T, String>) -> Result<T, String> {
+    let started = Instant::now();
+    println!("== {name}");
+
+    let value = work().map_err(|problem| format!("== {name}: FAILED\n{problem}"))?;
+    println!(
+        "== {name}: passed in {:.1} s",
+        started.elapsed().as_secs_f64()
+    );
+    Ok(value)
 }
 
-/// Runs the simulator on new seeds for every commit, and checks that the patches of the planted
-/// bugs still apply. It does not build them, since that takes long; `cargo sim museum` does.
-fn seeds_step(root: &Path) -> Result<(), String> {
-    let commits = Command::new("git")
+fn format_step(root: &Path) -> Result<(), String> {
+    match cargo::plain(root)
+        .args(["fmt", "--all", "--check"])
+        .status()
+    {
+        Ok(status) if status.success() => Ok(()),
+        Ok(status) => Err(format!("cargo fmt ended with {status}")),
+        Err(error) => Err(format!("cargo: {error}")),
+    }
+}
+
+/// The number of commits, or 0 outside a repository.
+fn commit_count(root: &Path) -> Result<u64, String> {
+    let output = Command::new("git")
         .args(["rev-list", "--count", "HEAD"])
         .current_dir(root)
         .output()
         .map_err(|error| format!("git: {error}"))?;
-    let commits: u64 = String::from_utf8_lossy(&commits.stdout)
-        .trim()
-        .parse()
-        .unwrap_or(0);
+    let count = String::from_utf8_lossy(&output.stdout);
+    Ok(count.trim().parse().unwrap_or(0))
+}
 
-    // built with the tests. `cargo run` would build it again, with other features of its
-    // dependencies
-    let program = std::env::current_exe()
-        .map_err(|error| error.to_string())?
-        .with_file_name("sim");
-    let sim = |arguments: &[&str]| beside_tests(root, &program, arguments);
+/// Checks that the comparison with `kafka-protocol` compiles. It is in a separate workspace, which
+/// the other steps do not build.
+fn fuzz_job(root: &Path) -> Job {
+    let mut command = cargo::plain(root);
+    command
+        .args(["check", "--quiet", "--locked", "--all-targets"])
+        .args(["--manifest-path", "fuzz/Cargo.toml"])
+        .args(["--target-dir", "target"])
+        .args(["--package", "milena-differential"]);
+    Job::new("fuzz/differential compiles", Queue::Computing, command)
+}
 
+/// Runs the simulator on new seeds for every commit, and checks that the patches of the planted
+/// bugs still apply. It does not build them, since that takes long; `cargo sim museum` does.
+fn simulator_jobs(root: &Path, sim: &Path, commits: u64) -> Vec<Job> {
+    let job = |arguments: &str| {
+        let mut command = cargo::command(root, sim);
+        command.args(arguments.split(' '));
+        Job::new(&format!("sim {arguments}"), Queue::Computing, command)
+    };
+
+    let mut jobs = Vec::new();
     for (nodes, seeds) in SEEDS {
         let from = commits * seeds;
-        let run = format!("run --nodes {nodes} --from {from} --seeds {seeds}");
-        println!("sim {run}");
-        sim(&run.split(' ').collect::<Vec<_>>())?;
+        jobs.push(job(&format!(
+            "run --nodes {nodes} --from {from} --seeds {seeds}"
+        )));
     }
-
-    sim(&["oracles", "--check"])?;
-    sim(&["museum", "--check", "--at-most", "0"])
-}
-
-/// Runs a program at a low priority, so that no test misses a timeout because of it.
-fn beside_tests(root: &Path, program: impl AsRef<OsStr>, arguments: &[&str]) -> Result<(), String> {
-    finish(
-        Command::new("nice")
-            .arg(program)
-            .args(arguments)
-            .current_dir(root),
-    )
-}
-
-fn finish(command: &mut Command) -> Result<(), String> {
-    let status = command
-        .status()
-        .map_err(|error| format!("{command:?}: {error}"))?;
-    if status.success() {
-        Ok(())
-    } else {
-        Err(format!("{command:?} ended with {status}"))
-    }
+    jobs.push(job("oracles --check"));
+    jobs.push(job("museum --check --at-most 0"));
+    jobs
 }

@@ -1,5 +1,6 @@
 //! The project's own tools: `cargo xtask TOOL`. No released binary depends on this crate.
 
+mod cargo;
 mod check;
 mod codegen;
 mod criterion;
@@ -8,25 +9,34 @@ mod docs;
 mod layers;
 mod module_loops;
 mod qualify;
+mod sweeps;
 mod test;
+mod test_targets;
 mod tidy;
 
 use std::path::Path;
-use std::process::{Command, ExitCode};
+use std::process::ExitCode;
+
+use check::Extent;
 
 const USAGE: &str = "\
 usage: cargo xtask <tool>
 
-  test                 installs the programs that the tests need, and runs all tests
-  check [--no-tests]   the checks that every change must pass: format, tidy, codegen, clippy, tests, seeds
+  test                 runs the tests side by side, and names those that it skips
+  check                the checks that every change must pass: format, tidy, codegen, clippy, tests, seeds
+    --no-tests         leaves out the tests
+    --build-only       stops after the build
   tidy                 checks the layers of crates, loops between modules, and paths in docs
   codegen [--check]    generates src/protocol/wire/src/generated and docs/reference/protocol.md from src/protocol/wire/schema, or compares them
   dist                 builds the static binary, the Debian package, the container image and the Helm chart into target/dist
   qualify [SECTION…]   longer tests and benchmarks; --help lists them, results are in target/qualify";
 
 fn main() -> ExitCode {
-    let manifest = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let root = manifest
+    // Checkouts that share a target directory can share this program, so the folder that
+    // `cargo run` names comes first.
+    let folder =
+        std::env::var_os("CARGO_MANIFEST_DIR").unwrap_or_else(|| env!("CARGO_MANIFEST_DIR").into());
+    let root = Path::new(&folder)
         .ancestors()
         .nth(3)
         .expect("this crate is three directories below the root");
@@ -34,13 +44,10 @@ fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let words: Vec<&str> = arguments.iter().map(String::as_str).collect();
     match words.as_slice() {
-        ["test"] => {
-            let mut cargo = Command::new(env!("CARGO"));
-            cargo.current_dir(root);
-            done(test::run(cargo))
-        }
-        ["check"] => check::run(root, true),
-        ["check", "--no-tests"] => check::run(root, false),
+        ["test"] => done(test::run(root)),
+        ["check"] => done(check::run(root, Extent::Everything)),
+        ["check", "--no-tests"] => done(check::run(root, Extent::NoTests)),
+        ["check", "--build-only"] => done(check::run(root, Extent::BuildOnly)),
         ["tidy"] => done(check::tidy_step(root)),
         ["codegen"] => done(codegen::run(root, false)),
         ["codegen", "--check"] => done(codegen::run(root, true)),

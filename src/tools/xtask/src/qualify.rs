@@ -902,10 +902,9 @@ fn qualify(
 
 /// Runs the command of a section once, and prints its output.
 fn once(root: &Path, section: &Section, first_seed: Option<u64>) -> (bool, String) {
-    let result = Command::new(section.command[0])
+    let result = crate::cargo::command(root, section.command[0])
         .args(&section.command[1..])
         .args(first_seed.map(|seed| format!("--from={seed}")))
-        .current_dir(root)
         .stderr(Stdio::inherit())
         .output();
 

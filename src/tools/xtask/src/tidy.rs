@@ -1,10 +1,10 @@
 //! Checks that the compiler does not make: dependencies between crates, module documentation,
-//! locks, and unfinished code. Source files are read as text.
+//! locks, tests that never run, and unfinished code. Source files are read as text.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::{docs, layers, module_loops};
+use crate::{docs, layers, module_loops, test_targets};
 
 /// The files that may use plain locks, atomics or thread-locals, because they implement the
 /// replacement for them, or because the order of their accesses changes no answer.
@@ -48,13 +48,14 @@ const ENVIRONMENTS: &[&str] = &[
 /// A message for every problem, in the order of the files.
 pub fn problems(root: &Path) -> Vec<String> {
     let mut found = Vec::new();
-    for path in rust_files(root) {
+    let files = rust_files(root);
+    for path in &files {
         let name = path
             .strip_prefix(root)
             .expect("the path is under the root")
             .display()
             .to_string();
-        let text = fs::read_to_string(&path).unwrap_or_else(|error| panic!("{name}: {error}"));
+        let text = fs::read_to_string(path).unwrap_or_else(|error| panic!("{name}: {error}"));
         check_file(&name, &text, &mut found);
     }
 
@@ -62,6 +63,7 @@ pub fn problems(root: &Path) -> Vec<String> {
     found.extend(layers::problems(&crates));
     for member in &crates {
         found.extend(module_loops::problems(root, &member.folder));
+        found.extend(test_targets::problems(root, &member.folder, &files));
     }
 
     found.extend(docs::dead_paths(root));

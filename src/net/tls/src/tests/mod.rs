@@ -33,6 +33,12 @@ struct World {
 }
 
 fn in_world(test: impl AsyncFnOnce(&World)) {
+    // This comes first: once there is a host, a panic aborts all tests.
+    assert!(
+        Command::new("openssl").arg("version").output().is_ok(),
+        "missing program: openssl (Debian: apt-get install openssl)"
+    );
+
     let host = Host::new(HostOptions::default()).unwrap();
     let runtime = host.runtime();
     let directory = format!(

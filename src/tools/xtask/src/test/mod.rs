@@ -1,0 +1,88 @@
+//! `cargo xtask test`: builds all test programs, and runs them side by side.
+
+mod job;
+mod outcome;
+mod programs;
+mod runner;
+
+use std::fs;
+use std::path::Path;
+
+pub use job::{Job, Queue};
+pub use programs::{Programs, TestProgram};
+pub use runner::run_jobs;
+
+use crate::cargo::{self, Cargo};
+
+/// The programs that start first, longest first, so that none of them runs alone at the end.
+const LONGEST: [&str; 8] = [
+    "milena --test binary",
+    "milena-log --test log",
+    "milena-sim --test suite",
+    "milena-group --lib",
+    "milena-wire --test wire",
+    "milena-sql-core --test language",
+    "milena-metalog --test metalog",
+    "milena-quorum --lib",
+];
+
+/// Builds and runs all tests. The error names the programs that failed.
+pub fn run(root: &Path) -> Result<(), String> {
+    let programs = build(root, cargo::plain)?;
+    run_jobs(jobs(root, cargo::plain, &programs)?)
+}
+
+/// Builds what `cargo test --workspace` would run.
+pub fn build(root: &Path, cargo: Cargo) -> Result<Programs, String> {
+    Programs::build(cargo(root).args(["test", "--workspace", "--no-run"]))
+}
+
+/// The doc tests, the tests in Python, and each test program.
+pub fn jobs(root: &Path, cargo: Cargo, programs: &Programs) -> Result<Vec<Job>, String> {
+    let mut jobs = vec![doc_tests(root, cargo), python_tests(root, programs)?];
+
+    let mut tests: Vec<&TestProgram> = programs.tests.iter().collect();
+    tests.sort_by_key(|test| {
+        let rank = LONGEST.iter().position(|name| *name == test.name);
+        (rank.unwrap_or(LONGEST.len()), test.name.clone())
+    });
+    for test in tests {
+        jobs.push(test_program(root, test)?);
+    }
+
+    Ok(jobs)
+}
+
+fn doc_tests(root: &Path, cargo: Cargo) -> Job {
+    // Only the name of a doc test matches this filter: "src/lib.rs - (line 6)". `--doc` would
+    // ignore `doctest = false`, and a list of packages would be built again with other features.
+    let mut command = cargo(root);
+    command.args(["test", "--workspace", "--no-fail-fast", "--", "(line"]);
+    Job::new("doc tests", Queue::Computing, command).filtered()
+}
+
+fn python_tests(root: &Path, programs: &Programs) -> Result<Job, String> {
+    let mut command = cargo::command(root, root.join("tests/run-pytest"));
+    command
+        .env("MILENA", programs.binary("milena")?)
+        .env("MILENA_SIM", programs.binary("sim")?);
+    Ok(Job::new("tests/run-pytest", Queue::Python, command))
+}
+
+fn test_program(root: &Path, test: &TestProgram) -> Result<Job, String> {
+    let mut command = test.command(root);
+
+    // A crate reaches the real clock only through `milena-host`.
+    let path = test.folder.join("Cargo.toml");
+    let manifest =
+        fs::read_to_string(&path).map_err(|error| format!("{}: {error}", path.display()))?;
+    if !manifest.contains("milena-host") {
+        return Ok(Job::new(&test.name, Queue::Computing, command));
+    }
+
+    // These tests often wait, so more of them run at a time than there are cores.
+    if std::env::var_os("RUST_TEST_THREADS").is_none() {
+        command.env("RUST_TEST_THREADS", (job::cores() + 2).to_string());
+    }
+    Ok(Job::new(&test.name, Queue::RealTime, command))
+}
