@@ -129,11 +129,12 @@ impl Member {
         let journal = self.config.journal;
         let directory =
             LogDirectory::open(&runtime, self.directory, role, disk, points, journal).await;
-        let directories = LogDirectories::new(
-            &runtime,
-            vec![directory.expect("its directory")],
-            Vec::new(),
-        );
+        // The replay of the journal writes to the logs, so a fault there fails the start.
+        let directory = match directory {
+            Ok(directory) => directory,
+            Err(error) => return self.ended(&error.to_string()).await,
+        };
+        let directories = LogDirectories::new(&runtime, vec![directory], Vec::new());
 
         let feeding = metalog.clone();
         let feeder = self.clone();
