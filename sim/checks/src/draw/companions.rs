@@ -10,6 +10,7 @@ use crate::plan::companions::{
 use crate::plan::transactions::SLOW_MARKERS;
 use crate::plan::{Act, Args, Fault, Machine, Plan, Security, Service, ServiceKind};
 use crate::workload::companion::is_built;
+use crate::workload::operation::transaction::slow_markers::SlowMarkersArgs;
 
 const REGISTRY: Subject = subject(draw_registry);
 const CONNECT: Subject = subject(draw_connect);
@@ -166,13 +167,8 @@ impl Draw<'_> {
     }
 
     /// Adds an operation on the first client machine, which is never broken forever.
-    fn act(&mut self, at_us: u64, kind: &str, args: Args) {
-        self.plan.acts.push(Act {
-            at_us,
-            client: 0,
-            kind: kind.to_owned(),
-            args,
-        });
+    fn act(&mut self, at_us: u64, kind: &str, args: impl Into<Args>) {
+        self.plan.acts.push(Act::new(at_us, 0, kind, args));
     }
 
     /// The memory is so small that state goes to the disk, and that a backlog takes many commits.
@@ -226,7 +222,7 @@ impl Draw<'_> {
 
         let latest_us = self.plan.safety_ms * 1_000 - span_us;
         let at_us = self.random.between(WARM_UP_US, latest_us);
-        self.act(at_us, SLOW_MARKERS, Args::new().with("us", span_us));
+        self.act(at_us, SLOW_MARKERS, SlowMarkersArgs { us: span_us });
 
         let crash_us = at_us + self.random.between(1_000_000, 2_500_000);
         let kind = self.pick(&["kill", "power"]);

@@ -4,7 +4,8 @@
 use milena_world::{Salt, Stream};
 
 use crate::plan::act::{CLASSIC_MEMBER, GROUP_MEMBER, HEARTBEATS};
-use crate::plan::{Act, Args, Plan};
+use crate::plan::{Act, Plan};
+use crate::workload::operation::group::heartbeats::HeartbeatsArgs;
 
 /// Changes a plan with classic groups.
 pub(super) fn use_consumer_protocol(plan: &mut Plan) {
@@ -37,29 +38,21 @@ pub(super) fn use_consumer_protocol(plan: &mut Plan) {
 
     let members = plan.acts.iter_mut();
     for act in members.filter(|act| act.kind == GROUP_MEMBER || act.kind == CLASSIC_MEMBER) {
-        let mut args = std::mem::take(&mut act.args)
-            .without("session_ms")
-            .with("session_ms", session_ms);
+        let mut args = std::mem::take(&mut act.args).with("session_ms", session_ms);
         if act.kind == GROUP_MEMBER && (!is_mixed || random.below(2) == 0) {
-            args = args
-                .without("assignor")
-                .with("assignor", format!("server-{}", assignor(&mut random)));
+            args = args.with("assignor", format!("server-{}", assignor(&mut random)));
         }
         act.args = args;
     }
 
     for member in 0..random.between(2, 3) {
-        let args = Args::new()
-            .with("member", member)
-            .with("assignor", assignor(&mut random))
-            .with("pause_us", random.between(100_000, 400_000));
+        let args = HeartbeatsArgs {
+            member,
+            assignor: assignor(&mut random),
+            pause_us: random.between(100_000, 400_000),
+        };
         let at_us = random.below(plan.safety_ms * 250);
         let client = random.below(u64::from(plan.clients)) as u16;
-        plan.acts.push(Act {
-            at_us,
-            client,
-            kind: HEARTBEATS.to_owned(),
-            args,
-        });
+        plan.acts.push(Act::new(at_us, client, HEARTBEATS, args));
     }
 }

@@ -10,8 +10,13 @@ use super::subject::{Records, Subject};
 use crate::plan::act::{
     CLASSIC_MEMBER, COMMIT_OFFSETS, COMPACT_GROUPS, DISTURB_MEMBER, GROUP_MEMBER,
 };
-use crate::plan::groups::{EXPIRY_JUMP_MS, PARTITIONS, REPLICAS, RETENTION};
+use crate::plan::groups::{EXPIRY_JUMP_MS, MemberAssignor, PARTITIONS, REPLICAS, RETENTION};
 use crate::plan::{Act, Args, DataLoss, Fault, Plan, Topic};
+use crate::workload::operation::group::classic_member::{ClassicMemberArgs, Stall};
+use crate::workload::operation::group::commit_offsets::CommitOffsetsArgs;
+use crate::workload::operation::group::compact_groups::CompactGroupsArgs;
+use crate::workload::operation::group::disturb_member::{DisturbMemberArgs, Disturbance};
+use crate::workload::operation::group::group_member::{End, MemberArgs};
 
 /// How many seeds have classic groups.
 const GROUPS: Ratio = Ratio::new(1, 4);
@@ -150,7 +155,7 @@ fn add_groups(plan: &mut Plan, random: Stream, is_classic: bool, size: Size) {
         acts: Vec::new(),
     };
     for group in 0..draw.random.between(1, size.groups) {
-        draw.group(group);
+        draw.group(group as u16);
     }
 
     for number in 0..draw.random.below(3) {
@@ -181,85 +186,97 @@ impl Draw {
         items[self.random.below(items.len() as u64) as usize]
     }
 
-    fn add(&mut self, at_us: u64, kind: &str, args: Args) {
+    fn add(&mut self, at_us: u64, kind: &str, args: impl Into<Args>) {
         let client = self.random.below(u64::from(self.clients)) as u16;
-        self.acts.push(Act {
-            at_us,
-            client,
-            kind: kind.to_owned(),
-            args,
-        });
+        self.acts.push(Act::new(at_us, client, kind, args));
     }
 
     /// The members of a group, and what happens to them.
-    fn group(&mut self, group: u64) {
-        let shared = Args::new()
-            .with("group", group)
-            .with("topic", self.random.below(3))
-            .with("topics", self.random.between(1, 2))
-            .with("session_ms", self.pick(&[400, 1_000, 3_000]))
-            .with(
-                "assignor",
-                self.pick(&[
-                    "range",
-                    "roundrobin",
-                    "cooperative-sticky",
-                    "cooperative-sticky",
-                    "any",
-                ]),
-            );
+    fn group(&mut self, group: u16) {
+        let shared = MemberArgs {
+            group,
+            topic: self.random.below(3) as u16,
+            topics: self.random.between(1, 2) as u16,
+            session_ms: self.pick(&[400, 1_000, 3_000]),
+            assignor: self.pick(&[
+                MemberAssignor::Range,
+                MemberAssignor::Roundrobin,
+                MemberAssignor::CooperativeSticky,
+                MemberAssignor::CooperativeSticky,
+                MemberAssignor::Any,
+            ]),
+            // The rest is drawn for each member or process.
+            member: 0,
+            instance: 0,
+            commit_ms: 0,
+            work_us: 0,
+            us: 0,
+            end: End::Close,
+        };
 
         let is_static = self.random.below(self.size.static_in) == 0;
         let (fewest, most) = self.size.members;
         let members = self.random.between(fewest, most);
-        for member in 0..members {
-            let own = shared
-                .clone()
-                .with("member", member)
-                .with("instance", if is_static { member + 1 } else { 0 })
-                .with("commit_ms", self.pick(&[0, 0, 50, 500]))
-                .with("work_us", self.pick(&[0, 1_000, 20_000, 200_000]));
-            self.lives(&own);
+        for member in 0..members as u16 {
+            let own = MemberArgs {
+                member,
+                instance: if is_static { member + 1 } else { 0 },
+                commit_ms: self.pick(&[0, 0, 50, 500]),
+                work_us: self.pick(&[0, 1_000, 20_000, 200_000]),
+                ..shared
+            };
+            self.lives(own);
         }
 
         for _ in 0..self.random.below(3) {
-            let args = Args::new()
-                .with("group", group)
-                .with("member", self.random.below(members))
-                .with("us", self.random.between(100_000, 6_000_000))
-                .with("how", self.pick(&["frozen", "busy", "cut", "mute", "deaf"]));
+            let args = DisturbMemberArgs {
+                group,
+                member: self.random.below(members) as u16,
+                us: self.random.between(100_000, 6_000_000),
+                how: self.pick(Disturbance::ALL),
+            };
             let at_us = self.random.below(self.duration_us);
             self.add(at_us, DISTURB_MEMBER, args);
         }
 
         for member in 0..self.random.between(0, self.size.stalling) {
-            self.stalling_member(&shared, member);
+            self.stalling_member(shared, member as u16);
         }
     }
 
     /// A member of the group with the arguments `shared` that stalls before one of its steps.
-    fn stalling_member(&mut self, shared: &Args, member: u64) {
-        let assignor: String = shared.get("assignor").unwrap_or_default();
-        let session_us = shared.get::<u64>("session_ms").unwrap_or(0) * 1_000;
+    fn stalling_member(&mut self, shared: MemberArgs, member: u16) {
+        let assignor = match shared.assignor {
+            MemberAssignor::Any => MemberAssignor::Range,
+            named => named,
+        };
+        let session_us = shared.session_ms * 1_000;
 
         // The long stall outlasts what the other members may wait, so it shows a missing timeout.
         let short = self.random.between(session_us / 2, 3 * session_us);
         let long = 5 * session_us + 6_000_000;
 
         // Two members with the same instance id fence each other.
-        let args = shared
-            .clone()
-            .without("assignor")
-            .with("assignor", assignor.replace("any", "range"))
-            .with("member", member)
-            .with("instance", self.pick(&[0, 0, 1]))
-            .with(
-                "stall",
-                self.pick(&["join", "sync", "sync", "rejoin", "commit", "leave"]),
-            )
-            .with("quiet", 0)
-            .with("beats", self.pick(&[0, 1, 1]))
-            .with("us", self.pick(&[short, long, long]));
+        let args = ClassicMemberArgs {
+            group: shared.group,
+            topic: shared.topic,
+            topics: shared.topics,
+            session_ms: shared.session_ms,
+            assignor: assignor.word(),
+            member,
+            instance: self.pick(&[0, 0, 1]),
+            stall: self.pick(&[
+                Stall::Join,
+                Stall::Sync,
+                Stall::Sync,
+                Stall::Rejoin,
+                Stall::Commit,
+                Stall::Leave,
+            ]),
+            quiet: false,
+            beats: self.pick(&[false, true, true]),
+            us: self.pick(&[short, long, long]),
+        };
 
         // The member that comes first leads the group.
         let later = self.random.below(self.duration_us);
@@ -269,7 +286,7 @@ impl Draw {
     }
 
     /// The processes of one member. The last one may stay to the end of the run.
-    fn lives(&mut self, member: &Args) {
+    fn lives(&mut self, member: MemberArgs) {
         let mut at_us = self.random.below(self.duration_us / 2);
         for _ in 0..LIVES_MAX {
             let stays = self.random.below(3) == 0;
@@ -278,12 +295,8 @@ impl Draw {
             } else {
                 self.random.between(200_000, self.duration_us / 2)
             };
-            let end = self.pick(&["close", "drop", "kill", "kill", "power"]);
-            self.add(
-                at_us,
-                GROUP_MEMBER,
-                member.clone().with("us", us).with("end", end),
-            );
+            let end = self.pick(&[End::Close, End::Drop, End::Kill, End::Kill, End::Power]);
+            self.add(at_us, GROUP_MEMBER, MemberArgs { us, end, ..member });
             at_us += us + self.random.between(0, 2_000_000);
             if stays || at_us >= self.duration_us {
                 return;
@@ -293,11 +306,12 @@ impl Draw {
 
     fn committer(&mut self, number: u64) {
         let commits = self.random.between(10, 80);
-        let args = Args::new()
-            .with("number", number)
-            .with("group", self.random.below(2))
-            .with("commits", commits)
-            .with("pause_us", self.duration_us * 2 / commits);
+        let args = CommitOffsetsArgs {
+            number,
+            group: self.random.below(2) as u16,
+            commits,
+            pause_us: self.duration_us * 2 / commits,
+        };
         let at_us = self.random.below(self.duration_us / 4);
         self.add(at_us, COMMIT_OFFSETS, args);
     }
@@ -305,7 +319,9 @@ impl Draw {
     fn compaction(&mut self) {
         if self.random.below(4) > 0 {
             let sizes = self.size.segment_bytes;
-            let args = Args::new().with("segment_bytes", self.pick(&sizes));
+            let args = CompactGroupsArgs {
+                segment_bytes: self.pick(&sizes),
+            };
             let at_us = self.random.below(self.duration_us / 4);
             self.add(at_us, COMPACT_GROUPS, args);
         }

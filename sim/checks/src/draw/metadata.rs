@@ -9,7 +9,10 @@ use super::subject::{Records, Subject};
 use crate::fault::draw::draw_family;
 use crate::fault::process::quorum_timing;
 use crate::plan::act::{ADMIN_REQUESTS, RECREATE_TOPIC, VOTERS};
-use crate::plan::{Act, Args, Plan};
+use crate::plan::{Act, Plan};
+use crate::workload::operation::placement::voters::VotersArgs;
+use crate::workload::operation::topic::admin_requests::AdminRequestsArgs;
+use crate::workload::operation::topic::recreate_topic::RecreateTopicArgs;
 
 /// The number of clients that create and delete topics.
 const ADMINS: u16 = 2;
@@ -52,16 +55,13 @@ fn draw(plan: &mut Plan) {
 
 fn add_admins(plan: &mut Plan) {
     for number in 0..ADMINS {
-        let args = Args::new()
-            .with("number", number)
-            .with("requests", 100)
-            .with("pause_us", 600_000);
-        plan.acts.push(Act {
-            at_us: 0,
-            client: number % plan.clients,
-            kind: ADMIN_REQUESTS.to_owned(),
-            args,
-        });
+        let args = AdminRequestsArgs {
+            number: number.into(),
+            requests: 100,
+            pause_us: 600_000,
+        };
+        plan.acts
+            .push(Act::new(0, number % plan.clients, ADMIN_REQUESTS, args));
     }
 }
 
@@ -70,18 +70,14 @@ fn add_admins(plan: &mut Plan) {
 fn add_reused_name(plan: &mut Plan) {
     let random = &mut Stream::new(plan.seed, Salt::Workload, "reused name");
     let lives = pick(random, &[4, 8, 16]);
-    let args = Args::new()
-        .with("number", 0)
-        .with("lives", lives)
-        .with("batches", 1)
-        .with("pause_us", plan.safety_ms * 1_000 / (lives + 1))
-        .with("compacted", random.below(2));
-    plan.acts.push(Act {
-        at_us: 0,
-        client: 0,
-        kind: RECREATE_TOPIC.to_owned(),
-        args,
-    });
+    let args = RecreateTopicArgs {
+        number: 0,
+        lives,
+        batches: 1,
+        pause_us: plan.safety_ms * 1_000 / (lives + 1),
+        compacted: random.below(2) == 1,
+    };
+    plan.acts.push(Act::new(0, 0, RECREATE_TOPIC, args));
 }
 
 /// The timeouts of the quorum and of requests to it, equal on all nodes.
@@ -119,15 +115,11 @@ fn add_voter_changes(plan: &mut Plan, random: &mut Stream) {
     let mut at_us = random.below(2_000_000);
     while at_us < plan.safety_ms * 1_000 {
         let away_us = random.between(1_000, 3_000_000);
-        let args = Args::new()
-            .with("which", random.below(1_000))
-            .with("away_us", away_us);
-        plan.acts.push(Act {
-            at_us,
-            client: 0,
-            kind: VOTERS.to_owned(),
-            args,
-        });
+        let args = VotersArgs {
+            which: random.below(1_000),
+            away_us,
+        };
+        plan.acts.push(Act::new(at_us, 0, VOTERS, args));
         at_us += away_us + random.between(500_000, 3_000_000);
     }
 }

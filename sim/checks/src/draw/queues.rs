@@ -5,9 +5,14 @@
 use milena_world::{Ratio, Salt, Stream};
 
 use super::subject::{Records, Subject};
-use crate::plan::queues::{ADMIN, QUEUE, STATE_MIN_ISR, STATE_PARTITIONS, STATE_REPLICAS, WORKER};
+use crate::plan::queues::{
+    ADMIN, Cleanup, Isolation, JobSource, Letters, Order, QUEUE, QueueArgs, STATE_MIN_ISR,
+    STATE_PARTITIONS, STATE_REPLICAS, WORKER,
+};
 use crate::plan::{Act, Args, DataLoss, Fault, Plan};
 use crate::workload::Work;
+use crate::workload::operation::queue::admin::QueueAdminArgs;
+use crate::workload::operation::queue::worker::{End, Mode, WorkerArgs};
 
 /// How many of the seeds without consumer groups and transactions have a queue. With both, a run
 /// would take too long.
@@ -108,12 +113,9 @@ fn add_queues(plan: &mut Plan, random: &mut Stream, size: &Size) {
 
     if work.random.below(2) == 0 {
         let pause_us = work.duration_us / work.pick(&[8, 20]);
-        work.acts.push(Act {
-            at_us: work.random.below(work.duration_us / 4),
-            client: 0,
-            kind: ADMIN.to_owned(),
-            args: Args::new().with("pause_us", pause_us),
-        });
+        let at_us = work.random.below(work.duration_us / 4);
+        let args = QueueAdminArgs { pause_us };
+        work.acts.push(Act::new(at_us, 0, ADMIN, args));
     }
 
     let settings = settings(work);
@@ -130,61 +132,73 @@ fn add_queues(plan: &mut Plan, random: &mut Stream, size: &Size) {
 fn queue(work: &mut Work<'_>, number: u64, size: &Size) {
     let jobs = work.pick(size.jobs);
     let burst = work.pick(&[1, 5, 5, 30, jobs / 2]);
-    let source = work.pick(&["plain", "transactions"]);
+    let source = work.pick(JobSource::ALL);
     let isolation = match source {
-        "plain" => "uncommitted",
-        _ => work.pick(&["committed", "committed", "uncommitted"]),
+        JobSource::Plain => Isolation::Uncommitted,
+        JobSource::Transactions => work.pick(&[
+            Isolation::Committed,
+            Isolation::Committed,
+            Isolation::Uncommitted,
+        ]),
     };
 
-    let args = Args::new()
-        .with("queue", number)
-        .with("partitions", work.pick(&[1, 1, 2, 3]))
-        .with("jobs", jobs)
-        .with("keys", work.pick(&[1, 3, 10, 50]))
-        .with("burst", burst)
-        .with("pause_us", work.duration_us * burst / jobs)
-        .with("lock_ms", work.pick(&[1_000, 1_000, 2_000]))
-        .with("limit", work.pick(&[2, 3, 5, 10]))
-        .with("backoff_ms", work.pick(&[0, 0, 20, 300]))
-        .with("order", work.pick(&["none", "key"]))
-        .with("letters", work.pick(&["none", "plain", "copied"]))
-        .with("source", source)
-        .with("isolation", isolation)
-        .with("cleanup", work.pick(&["none", "none", "compact", "delete"]));
+    let args = QueueArgs {
+        queue: number,
+        partitions: work.pick(&[1, 1, 2, 3]),
+        jobs,
+        keys: work.pick(&[1, 3, 10, 50]),
+        burst,
+        pause_us: work.duration_us * burst / jobs,
+        lock_ms: work.pick(&[1_000, 1_000, 2_000]),
+        limit: work.pick(&[2, 3, 5, 10]),
+        backoff_ms: work.pick(&[0, 0, 20, 300]),
+        order: work.pick(Order::ALL),
+        letters: work.pick(Letters::ALL),
+        source,
+        isolation,
+        cleanup: work.pick(&[
+            Cleanup::None,
+            Cleanup::None,
+            Cleanup::Compact,
+            Cleanup::Delete,
+        ]),
+    };
 
     // The first client is never broken for ever.
-    work.acts.push(Act {
-        at_us: 0,
-        client: 0,
-        kind: QUEUE.to_owned(),
-        args,
-    });
+    work.acts.push(Act::new(0, 0, QUEUE, args));
 }
 
 /// The processes of one worker. The last one may stay to the end of the run.
 fn lives(work: &mut Work<'_>, queue: u64) {
-    let worker = Args::new()
-        .with("queue", queue)
-        .with("records", work.pick(&[1, 3, 20, 500]))
-        .with("mode", work.pick(&["limit", "batch"]))
-        .with("work_us", work.pick(&[0, 1_000, 30_000]))
-        .with("trouble_percent", work.pick(&[0, 10, 30, 60]));
+    let worker = WorkerArgs {
+        queue,
+        records: work.pick(&[1, 3, 20, 500]),
+        mode: work.pick(Mode::ALL),
+        work_us: work.pick(&[0, 1_000, 30_000]),
+        trouble_percent: work.pick(&[0, 10, 30, 60]),
+        us: 0,
+        end: End::None,
+    };
 
     let mut at_us = work.random.below(work.duration_us / 3);
     for _ in 0..LIVES_MAX {
         let us = work.random.between(200_000, work.duration_us / 2);
         let end = work.pick(&[
-            "none", "none", "close", "drop", "kill", "power", "frozen", "cut",
+            End::None,
+            End::None,
+            End::Close,
+            End::Drop,
+            End::Kill,
+            End::Power,
+            End::Frozen,
+            End::Cut,
         ]);
-        work.acts.push(Act {
-            at_us,
-            client: work.random.below(u64::from(work.clients)) as u16,
-            kind: WORKER.to_owned(),
-            args: worker.clone().with("us", us).with("end", end),
-        });
+        let client = work.random.below(u64::from(work.clients)) as u16;
+        let args = WorkerArgs { us, end, ..worker };
+        work.acts.push(Act::new(at_us, client, WORKER, args));
 
         at_us += us + work.random.between(0, 2_000_000);
-        if end == "none" || at_us >= work.duration_us {
+        if end == End::None || at_us >= work.duration_us {
             return;
         }
     }

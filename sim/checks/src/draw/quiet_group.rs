@@ -8,7 +8,8 @@
 use milena_world::{Salt, Stream};
 
 use crate::plan::act::CLASSIC_MEMBER;
-use crate::plan::{Act, Args, Plan};
+use crate::plan::{Act, Plan};
+use crate::workload::operation::group::classic_member::{ClassicMemberArgs, Stall};
 
 /// The most waves.
 const WAVES_MAX: u64 = 6;
@@ -19,8 +20,14 @@ const STAY_SESSIONS: u64 = 3;
 /// The longest time for which the group is empty between two waves.
 const GAP_MAX_US: u64 = 1_000_000;
 /// The steps before which the first member of a wave stalls.
-const STALLS: [&str; 7] = [
-    "never", "never", "join", "sync", "rejoin", "commit", "leave",
+const STALLS: [Stall; 7] = [
+    Stall::Never,
+    Stall::Never,
+    Stall::Join,
+    Stall::Sync,
+    Stall::Rejoin,
+    Stall::Commit,
+    Stall::Leave,
 ];
 
 /// Adds the members of the group with the number `group`.
@@ -31,14 +38,6 @@ pub(super) fn add_quiet_group(plan: &mut Plan, group: u64) {
     let session_ms = random.between(100, 300);
     let session_us = session_ms * 1_000;
     let stall_us = STALL_SESSIONS * session_us;
-    let shared = Args::new()
-        .with("group", group)
-        .with("quiet", 1)
-        .with("topic", 0)
-        .with("topics", 1)
-        .with("assignor", "range")
-        .with("session_ms", session_ms)
-        .with("us", stall_us);
 
     let end_us = plan.safety_ms * 1_000;
     let mut at_us = 0;
@@ -52,25 +51,28 @@ pub(super) fn add_quiet_group(plan: &mut Plan, group: u64) {
         // The member that stalls is alone, the leader or a follower.
         let stall = STALLS[random.below(STALLS.len() as u64) as usize];
         let size = random.between(1, 2) as usize;
-        for step in [stall, "never"].into_iter().take(size) {
+        for step in [stall, Stall::Never].into_iter().take(size) {
             member += 1;
             let is_static = random.below(4) == 0;
-            let args = shared
-                .clone()
-                .with("member", member)
-                .with("instance", if is_static { member } else { 0 })
-                .with("stall", step)
-                .with("beats", u64::from(random.below(3) > 0));
-            plan.acts.push(Act {
-                at_us: end_us.min(at_us + random.below(session_us / 2)),
-                client: 0,
-                kind: CLASSIC_MEMBER.to_owned(),
-                args,
-            });
+            let args = ClassicMemberArgs {
+                group: group as u16,
+                member,
+                topic: 0,
+                topics: 1,
+                session_ms,
+                instance: if is_static { member } else { 0 },
+                beats: random.below(3) > 0,
+                quiet: true,
+                us: stall_us,
+                assignor: "range",
+                stall: step,
+            };
+            let at_us = end_us.min(at_us + random.below(session_us / 2));
+            plan.acts.push(Act::new(at_us, 0, CLASSIC_MEMBER, args));
         }
 
         at_us += STAY_SESSIONS * session_us;
-        if stall != "never" {
+        if stall != Stall::Never {
             at_us += stall_us;
         }
     }

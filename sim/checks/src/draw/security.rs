@@ -8,12 +8,17 @@ use super::groups::with_groups;
 use super::subject::{Records, Subject};
 use super::transactions::with_transactions;
 use crate::plan::security::{
-    CLIENT_IDS, CONNECTION_RATE, CREATE_ACL, DELETE_ACLS, DELETE_USER, FETCH_RATE, GUEST,
-    PLAIN_USER, PRINCIPALS, PRODUCE_RATE, RESOURCES, SCRAM_USERS, SET_PASSWORD, SET_QUOTA,
-    SHARED_RESOURCES, STRANGER, USER_FLOODS, USER_MIXES, USER_REQUESTS, USER_WORK,
+    AclArgs, AclHost, AclPermission, CLIENT_IDS, CONNECTION_RATE, CREATE_ACL, DELETE_ACLS,
+    DELETE_USER, FETCH_RATE, GUEST, PLAIN_USER, PRINCIPALS, PRODUCE_RATE, RESOURCES, SCRAM_USERS,
+    SET_PASSWORD, SET_QUOTA, SHARED_RESOURCES, STRANGER, USER_FLOODS, USER_MIXES, USER_REQUESTS,
+    USER_WORK,
 };
 use crate::plan::{Act, Args, Plan, Security};
 use crate::workload::Work;
+use crate::workload::operation::security::changes::{
+    DeleteUserArgs, FilterArgs, PasswordArgs, QuotaArgs,
+};
+use crate::workload::operation::security::users::{FloodArgs, Listener, RequestsArgs, WorkArgs};
 
 /// The mean time between two changes of the operator.
 const CHANGE_INTERVAL_US: u64 = 300_000;
@@ -60,77 +65,70 @@ fn draw_subject(plan: &mut Plan) {
     flood(work);
 }
 
-fn add_at(work: &mut Work<'_>, at_us: u64, kind: &str, args: Args) {
+fn add_at(work: &mut Work<'_>, at_us: u64, kind: &str, args: impl Into<Args>) {
     let client = work.random.below(u64::from(work.clients)) as u16;
-    work.acts.push(Act {
-        at_us,
-        client,
-        kind: kind.to_owned(),
-        args,
-    });
+    work.acts.push(Act::new(at_us, client, kind, args));
 }
 
 /// Most users begin with most permissions.
 fn first_permissions(work: &mut Work<'_>) {
     for user in SCRAM_USERS {
-        let args = Args::new().with("user", user).with("number", 0);
+        let args = PasswordArgs { user, number: 0 };
         add_at(work, 0, SET_PASSWORD, args);
     }
 
     for user in &PRINCIPALS[..3] {
         for resource in SHARED_RESOURCES {
             if work.random.below(3) > 0 {
-                add_at(work, 0, CREATE_ACL, acl(user, "allow", "all", resource));
+                let acl = AclArgs {
+                    user,
+                    permission: AclPermission::Allow,
+                    operation: "all",
+                    resource,
+                    host: AclHost::Any,
+                };
+                add_at(work, 0, CREATE_ACL, acl);
             }
         }
     }
 }
 
-fn acl(user: &str, permission: &str, operation: &str, resource: &str) -> Args {
-    Args::new()
-        .with("user", user)
-        .with("permission", permission)
-        .with("operation", operation)
-        .with("resource", resource)
-        .with("host", "any")
-}
-
 /// One change of the operator. Only a generous one allows everybody something on a resource that the
 /// plan's other clients use.
 fn change(work: &mut Work<'_>, number: u64, is_generous: bool) {
-    let scram_user = Args::new().with("user", work.pick(SCRAM_USERS));
+    let user = work.pick(SCRAM_USERS);
+    let password = PasswordArgs { user, number };
     let (kind, args) = match work.random.below(20) {
-        0..=9 => (CREATE_ACL, some_acl(work, is_generous)),
-        10..=13 => (DELETE_ACLS, some_filter(work)),
-        14 | 15 => (SET_PASSWORD, scram_user.with("number", number)),
+        0..=9 => (CREATE_ACL, some_acl(work, is_generous).into()),
+        10..=13 => (DELETE_ACLS, some_filter(work).into()),
+        14 | 15 => (SET_PASSWORD, password.into()),
         16 => {
             // The user comes back, so that it is not missing for the rest of the run.
             let at_us = work.random.below(work.duration_us);
             let back_us = (at_us + work.random.below(2_000_000)).min(work.duration_us);
-            add_at(work, at_us, DELETE_USER, scram_user.clone());
-            return add_at(
-                work,
-                back_us,
-                SET_PASSWORD,
-                scram_user.with("number", number),
-            );
+            add_at(work, at_us, DELETE_USER, DeleteUserArgs { user });
+            return add_at(work, back_us, SET_PASSWORD, password);
         }
-        _ => (SET_QUOTA, some_quota(work)),
+        _ => (SET_QUOTA, some_quota(work).into()),
     };
     work.add(kind, args);
 }
 
-fn some_acl(work: &mut Work<'_>, is_generous: bool) -> Args {
+fn some_acl(work: &mut Work<'_>, is_generous: bool) -> AclArgs {
     let resource = if work.random.below(3) == 0 {
         work.pick(SHARED_RESOURCES)
     } else {
         work.pick(RESOURCES)
     };
-    let permission = work.pick(&["allow", "allow", "deny"]);
+    let permission = work.pick(&[
+        AclPermission::Allow,
+        AclPermission::Allow,
+        AclPermission::Deny,
+    ]);
     let operation = work.pick(operations_of(resource));
 
     let may_be_everybody =
-        is_generous || permission == "deny" || !SHARED_RESOURCES.contains(&resource);
+        is_generous || permission == AclPermission::Deny || !SHARED_RESOURCES.contains(&resource);
     let user = work.pick(if may_be_everybody {
         PRINCIPALS
     } else {
@@ -138,11 +136,17 @@ fn some_acl(work: &mut Work<'_>, is_generous: bool) -> Args {
     });
 
     let host = if work.random.below(8) == 0 {
-        "other"
+        AclHost::Other
     } else {
-        "any"
+        AclHost::Any
     };
-    acl(user, permission, operation, resource).with("host", host)
+    AclArgs {
+        user,
+        permission,
+        operation,
+        resource,
+        host,
+    }
 }
 
 /// The operations that some request needs on this kind of resource.
@@ -177,7 +181,7 @@ fn operations_of(resource: &str) -> &'static [&'static str] {
     }
 }
 
-fn some_filter(work: &mut Work<'_>) -> Args {
+fn some_filter(work: &mut Work<'_>) -> FilterArgs {
     let (user, permission) = if work.random.below(3) == 0 {
         ("any", "deny")
     } else {
@@ -185,13 +189,14 @@ fn some_filter(work: &mut Work<'_>) -> Args {
     };
     let resource_type = work.pick(&["topic", "group", "transactional-id", "cluster", "any"]);
 
-    Args::new()
-        .with("user", user)
-        .with("permission", permission)
-        .with("type", resource_type)
+    FilterArgs {
+        user,
+        permission,
+        r#type: resource_type,
+    }
 }
 
-fn some_quota(work: &mut Work<'_>) -> Args {
+fn some_quota(work: &mut Work<'_>) -> QuotaArgs {
     let user = work.pick(&[
         SCRAM_USERS[0],
         SCRAM_USERS[1],
@@ -212,39 +217,42 @@ fn some_quota(work: &mut Work<'_>) -> Args {
         CONNECTION_RATE,
     ]);
 
-    Args::new()
-        .with("user", user)
-        .with("client_id", client_id)
-        .with("key", key)
-        .with("rate", work.pick(&RATES))
+    QuotaArgs {
+        user,
+        client_id,
+        key,
+        rate: work.pick(&RATES),
+    }
 }
 
 /// Each user works, and goes through the APIs of the brokers. Some try those of controllers.
 fn users(work: &mut Work<'_>) {
     for user in &PRINCIPALS[..3] {
-        let args = Args::new()
-            .with("user", user)
-            .with("count", WORK_REQUESTS)
-            .with("pause_us", work.duration_us * 2 / WORK_REQUESTS)
-            .with("seed", work.random.below(1 << 30));
+        let args = WorkArgs {
+            user,
+            count: WORK_REQUESTS,
+            pause_us: work.duration_us * 2 / WORK_REQUESTS,
+            seed: work.random.below(1 << 30),
+        };
         add_at(work, 0, USER_WORK, args);
     }
 
     for user in [SCRAM_USERS[0], SCRAM_USERS[1], PLAIN_USER, GUEST, STRANGER] {
-        for listener in ["broker", "controller"] {
-            let is_rare = user == STRANGER || listener == "controller";
+        for listener in [Listener::Broker, Listener::Controller] {
+            let is_rare = user == STRANGER || listener == Listener::Controller;
             if is_rare && work.random.below(2) == 0 {
                 continue;
             }
 
             let count = if is_rare { ALL_APIS / 2 } else { ALL_APIS };
-            let args = Args::new()
-                .with("user", user)
-                .with("listener", listener)
-                .with("api", work.random.below(ApiKey::ALL.len() as u64))
-                .with("count", count)
-                .with("pause_us", work.duration_us / count)
-                .with("seed", work.random.below(1 << 30));
+            let args = RequestsArgs {
+                user,
+                listener,
+                api: work.random.below(ApiKey::ALL.len() as u64) as i16,
+                count,
+                pause_us: work.duration_us / count,
+                seed: work.random.below(1 << 30),
+            };
             let at_us = work.random.below(work.duration_us / 2);
             add_at(work, at_us, USER_REQUESTS, args);
         }
@@ -254,11 +262,12 @@ fn users(work: &mut Work<'_>) {
 /// Each user who logs in sends requests with several parts.
 fn mixes(work: &mut Work<'_>) {
     for user in [SCRAM_USERS[0], SCRAM_USERS[1], PLAIN_USER, GUEST] {
-        let args = Args::new()
-            .with("user", user)
-            .with("count", MIXED_REQUESTS)
-            .with("pause_us", work.duration_us * 2 / MIXED_REQUESTS)
-            .with("seed", work.random.below(1 << 30));
+        let args = WorkArgs {
+            user,
+            count: MIXED_REQUESTS,
+            pause_us: work.duration_us * 2 / MIXED_REQUESTS,
+            seed: work.random.below(1 << 30),
+        };
         add_at(work, 0, USER_MIXES, args);
     }
 }
@@ -268,17 +277,19 @@ fn flood(work: &mut Work<'_>) {
     let user = work.pick(&PRINCIPALS[..3]);
     let at_us = work.random.below(work.duration_us / 2);
     for key in [PRODUCE_RATE, FETCH_RATE] {
-        let quota = Args::new()
-            .with("user", user)
-            .with("client_id", "none")
-            .with("key", key)
-            .with("rate", work.pick(&[1_000, 2_000, 3_000]));
+        let quota = QuotaArgs {
+            user,
+            client_id: "none",
+            key,
+            rate: work.pick(&[1_000, 2_000, 3_000]),
+        };
         add_at(work, at_us, SET_QUOTA, quota);
     }
 
-    let args = Args::new()
-        .with("user", user)
-        .with("count", FLOOD_REQUESTS)
-        .with("seed", work.random.below(1 << 30));
+    let args = FloodArgs {
+        user,
+        count: FLOOD_REQUESTS,
+        seed: work.random.below(1 << 30),
+    };
     add_at(work, at_us + work.duration_us / 8, USER_FLOODS, args);
 }

@@ -9,6 +9,7 @@ use crate::fault::disk::rot_vouched;
 use crate::fault::process::maintenance::BALANCE;
 use crate::plan::act::{REASSIGN, VOTERS};
 use crate::plan::{Act, Args, DataLoss, Fault, Made, Plan};
+use crate::workload::operation::placement::reassign::ReassignArgs;
 
 /// Faults that sometimes affect all nodes at once.
 const TOGETHER: [&str; 3] = ["kill", "power", "stop"];
@@ -90,16 +91,13 @@ fn unbalance(plan: &mut Plan) {
 
     let at_us = balance.at_us / 2;
     for which in 0..plan.partitions().count().min(UNBALANCED_PARTITIONS) {
-        plan.acts.push(Act {
-            at_us,
-            client: 0,
-            kind: REASSIGN.to_owned(),
-            args: Args::new()
-                .with("which", which)
-                .with("order", 0)
-                .with("back_us", 0)
-                .with("rate", 0),
-        });
+        let args = ReassignArgs {
+            which: which as u64,
+            order: 0,
+            back_us: 0,
+            rate: 0,
+        };
+        plan.acts.push(Act::new(at_us, 0, REASSIGN, args));
     }
     plan.acts.sort_by_key(|act| act.at_us);
 }

@@ -7,11 +7,14 @@ use super::subject::{Records, Subject, calm_knobs};
 use super::transactions::add_tiered_transactions;
 use crate::plan::fault::{STORE, TIER_STEP};
 use crate::plan::tiering::{
-    ARCHIVE, BUCKET, CACHE_BYTES, DAMAGES, ENABLE, LOCAL_BYTES, LOCAL_MS, METADATA_TOPIC, RESTORE,
-    SWITCH, URL,
+    ARCHIVE, BUCKET, CACHE_BYTES, ENABLE, LOCAL_BYTES, LOCAL_MS, METADATA_TOPIC, RESTORE, SWITCH,
+    URL,
 };
 use crate::plan::{Args, DataLoss, Fault, Made, Mode, Plan, Reader, ReaderKind};
 use crate::workload::Work;
+use crate::workload::operation::tier::archive::{ArchiveArgs, End};
+use crate::workload::operation::tier::restore::{ObjectDamage, RestoreArgs};
+use crate::workload::operation::tier::switch::{SwitchArgs, Tiering};
 
 /// How many records all producers send together. Each segment costs several requests.
 const RECORDS: u64 = 160;
@@ -85,15 +88,16 @@ fn draw(plan: &mut Plan) {
 
 /// Restores a topic. Its leader may crash right afterwards, before a follower has learned of it.
 fn add_restore(plan: &mut Plan, work: &mut Work<'_>) {
-    let args = Args::new()
-        .with("number", 1)
-        .with("damage", work.pick(DAMAGES))
-        .with("object", work.random.below(1_000))
-        .with("bit", work.random.below(100_000));
+    let args = RestoreArgs {
+        number: 1,
+        damage: work.pick(ObjectDamage::ALL),
+        object: work.random.below(1_000) as usize,
+        bit: work.random.below(100_000) as usize,
+    };
 
     // It takes several seconds, and must end while there are faults.
     let place = work.acts.len();
-    work.add(RESTORE, args);
+    work.add(RESTORE, args.into());
     work.acts[place].at_us /= 8;
 
     if work.random.below(2) == 0 {
@@ -224,34 +228,36 @@ fn operations(plan: &Plan, work: &mut Work<'_>) {
     if work.random.below(3) == 0 {
         let topic = work.random.below(plan.topics.len() as u64) as usize;
         let to = if plan.topics[topic].has_retention() {
-            work.pick(&["off", "off", "read-only"])
+            work.pick(&[Tiering::Off, Tiering::Off, Tiering::ReadOnly])
         } else {
-            "read-only"
+            Tiering::ReadOnly
         };
-        let args = Args::new()
-            .with("topic", topic)
-            .with("to", to)
-            .with("back_us", work.pick(&[0, 50_000, 3_000_000]));
-        work.add(SWITCH, args);
+        let args = SwitchArgs {
+            topic: topic as u16,
+            to,
+            back_us: work.pick(&[0, 50_000, 3_000_000]),
+        };
+        work.add(SWITCH, args.into());
     }
 
     if work.random.below(2) == 0 {
         // A partition with one replica does not survive the loss of a disk.
         let may_lose_disk = |fault: &Fault| fault.data_loss() >= DataLoss::Corruption;
         let end = if plan.nodes < 3 || plan.faults.iter().any(may_lose_disk) {
-            work.pick(&["keep", "delete"])
+            work.pick(&[End::Keep, End::Delete])
         } else {
-            work.pick(&["keep", "delete", "leaderless"])
+            work.pick(&[End::Keep, End::Delete, End::Leaderless])
         };
-        let args = Args::new()
-            .with("number", 0)
-            .with("readers", work.pick(&[0, 0, 24]))
-            .with("ahead_ms", work.pick(&[0, 1_800_000]))
-            .with("us", work.random.below(work.duration_us / 4))
-            .with("end", end);
+        let args = ArchiveArgs {
+            number: 0,
+            readers: work.pick(&[0, 0, 24]),
+            ahead_ms: work.pick(&[0, 1_800_000]),
+            us: work.random.below(work.duration_us / 4),
+            end,
+        };
 
         let place = work.acts.len();
-        work.add(ARCHIVE, args);
+        work.add(ARCHIVE, args.into());
         work.acts[place].at_us /= 2;
     }
 }

@@ -6,11 +6,16 @@ use milena_world::{Ratio, Salt, Stream};
 
 use super::groups::add_beside_transactions;
 use super::subject::{Records, Subject};
-use crate::plan::transactions::{
-    LATE, LATE_KINDS, PRODUCER, READ_CLEANED, REQUESTS, RESEND, SETUP, VERSION,
-};
+use crate::plan::transactions::{LATE, PRODUCER, READ_CLEANED, REQUESTS, RESEND, SETUP, VERSION};
 use crate::plan::{Act, Args, Plan};
 use crate::workload::Work;
+use crate::workload::operation::transaction::late_requests::{Late, LateArgs};
+use crate::workload::operation::transaction::read_cleaned::ReadCleanedArgs;
+use crate::workload::operation::transaction::resend::ResendArgs;
+use crate::workload::operation::transaction::transaction_requests::RequestsArgs;
+use crate::workload::operation::transaction::transaction_version::{Level, VersionArgs};
+use crate::workload::operation::transaction::transactional_producer::{End, ProducerArgs, Role};
+use crate::workload::operation::transaction::transactions::SetupArgs;
 
 /// How many of the seeds without consumer groups have transactions. With both, a run would take too
 /// long.
@@ -24,7 +29,7 @@ struct Clients {
     writers: u64,
     /// The most ids that process them, and the roles that these may have.
     processors: u64,
-    roles: &'static [&'static str],
+    roles: &'static [Role],
     /// The operations that send their own requests. Each is in two of three seeds.
     raw: &'static [&'static str],
     /// The sizes of segments. The largest batch of a coordinator must fit into one.
@@ -35,7 +40,7 @@ struct Clients {
 const FEW: Clients = Clients {
     writers: 1,
     processors: 2,
-    roles: &["process"],
+    roles: &[Role::Process],
     raw: &[REQUESTS, REQUESTS, RESEND],
     segment_bytes: &[600, 1_500, 5_000],
 };
@@ -96,7 +101,7 @@ fn draw_subject(plan: &mut Plan) {
             // that group brings the settings of the consumer protocol
             add_beside_transactions(plan, false);
             Clients {
-                roles: &["process", "process-server", "process-server"],
+                roles: &[Role::Process, Role::ProcessServer, Role::ProcessServer],
                 ..beside_groups
             }
         }
@@ -128,19 +133,15 @@ fn add_transactions(plan: &mut Plan, random: &mut Stream, clients: &Clients) {
         acts: &mut plan.acts,
     };
 
-    let args = Args::new()
-        .with("segment_bytes", work.pick(clients.segment_bytes))
-        .with("retention_ms", work.pick(&[0, 500, 86_400_000]))
-        .with("stuck", work.pick(&[0, 0, 1]));
-    work.acts.push(Act {
-        at_us: 0,
-        client: 0,
-        kind: SETUP.to_owned(),
-        args,
-    });
+    let args = SetupArgs {
+        segment_bytes: work.pick(clients.segment_bytes),
+        retention_ms: work.pick(&[0, 500, 86_400_000]),
+        stuck: work.pick(&[false, false, true]),
+    };
+    work.acts.push(Act::new(0, 0, SETUP, args));
 
     for id in 0..clients.writers {
-        lives(work, id, "write");
+        lives(work, id, Role::Write);
     }
     for number in 0..work.random.between(0, clients.processors) {
         let role = work.pick(clients.roles);
@@ -150,17 +151,14 @@ fn add_transactions(plan: &mut Plan, random: &mut Stream, clients: &Clients) {
     for &kind in clients.raw {
         if work.random.below(3) > 0 {
             let args = if kind == RESEND {
-                Args::new().with("pause_us", duration_us / 15)
+                let pause_us = duration_us / 15;
+                Args::from(ResendArgs { pause_us })
             } else {
-                producer(work)
+                Args::from(producer(work))
             };
             let client = work.random.below(u64::from(work.clients)) as u16;
-            work.acts.push(Act {
-                at_us: work.random.below(duration_us / 4),
-                client,
-                kind: kind.to_owned(),
-                args,
-            });
+            let at_us = work.random.below(duration_us / 4);
+            work.acts.push(Act::new(at_us, client, kind, args));
         }
     }
 
@@ -187,20 +185,17 @@ pub(super) fn add_bulk_transactions(plan: &mut Plan) {
         acts: &mut plan.acts,
     };
 
-    let setup = Args::new()
-        .with("segment_bytes", work.pick(&[5_000, 20_000, 40_000]))
-        .with("retention_ms", work.pick(&[0, 500, 86_400_000]))
-        .with("stuck", 0);
-    let reader = Args::new().with("dirty", work.pick(&[0, 30, 60]));
-    for (kind, args) in [(SETUP, setup), (READ_CLEANED, reader)] {
-        work.acts.push(Act {
-            at_us: 0,
-            client: 0,
-            kind: kind.to_owned(),
-            args,
-        });
-    }
-    lives(work, 0, "write-bulk");
+    let setup = SetupArgs {
+        segment_bytes: work.pick(&[5_000, 20_000, 40_000]),
+        retention_ms: work.pick(&[0, 500, 86_400_000]),
+        stuck: false,
+    };
+    let reader = ReadCleanedArgs {
+        dirty: work.pick(&[0, 30, 60]),
+    };
+    work.acts.push(Act::new(0, 0, SETUP, setup));
+    work.acts.push(Act::new(0, 0, READ_CLEANED, reader));
+    lives(work, 0, Role::WriteBulk);
 
     for knobs in &mut plan.knobs {
         *knobs = std::mem::take(knobs).without("max.connections");
@@ -211,11 +206,11 @@ pub(super) fn add_bulk_transactions(plan: &mut Plan) {
 /// `transaction.version` 1.
 fn add_disorder(plan: &mut Plan, late: Ratio) {
     // a single node sends no markers or verifications over the network
-    let of_clients = LATE_KINDS.len() - 2;
+    let of_clients = Late::ALL.len() - 2;
     let kinds = if plan.nodes == 1 {
-        &LATE_KINDS[..of_clients]
+        &Late::ALL[..of_clients]
     } else {
-        LATE_KINDS
+        Late::ALL
     };
 
     let duration_us = plan.safety_ms * 1_000;
@@ -229,49 +224,55 @@ fn add_disorder(plan: &mut Plan, late: Ratio) {
 
     if work.random.chance(late) {
         for number in 0..work.times() {
-            let kind = if number == 0 { "any" } else { work.pick(kinds) };
-            let args = Args::new()
-                .with("of", kind)
-                .with("us", duration_us / work.pick(&[1, 2, 4]))
-                .with("one_in", if kind == "any" { 6 } else { 2 })
-                .with("late_us", work.pick(&[5_000, 100_000, 500_000, 3_000_000]));
-            work.add(LATE, args);
+            let kind = if number == 0 {
+                Late::Any
+            } else {
+                work.pick(kinds)
+            };
+            let args = LateArgs {
+                of: kind,
+                us: duration_us / work.pick(&[1, 2, 4]),
+                one_in: if kind == Late::Any { 6 } else { 2 },
+                late_us: work.pick(&[5_000, 100_000, 500_000, 3_000_000]),
+            };
+            work.add(LATE, args.into());
         }
     }
 
     if work.random.chance(Ratio::new(1, 4)) {
-        for level in [1, 2] {
-            work.add(VERSION, Args::new().with("level", level));
+        for level in [Level::One, Level::Two] {
+            work.add(VERSION, VersionArgs { level }.into());
         }
     }
 
     plan.acts.sort_by_key(|act| act.at_us);
 }
 
-fn producer(work: &mut Work<'_>) -> Args {
-    Args::new()
-        .with("version", work.pick(&[1, 2, 2]))
-        .with("timeout_ms", work.pick(&[400, 1_500, 4_000]))
-        .with("pause_us", work.duration_us / work.pick(&[30, 60, 120]))
+fn producer(work: &mut Work<'_>) -> RequestsArgs {
+    RequestsArgs {
+        version: work.pick(&[1, 2, 2]),
+        timeout_ms: work.pick(&[400, 1_500, 4_000]),
+        pause_us: work.duration_us / work.pick(&[30, 60, 120]),
+    }
 }
 
 /// The processes with one transactional id. One that is frozen or cut off meets its successor.
-fn lives(work: &mut Work<'_>, id: u64, role: &str) {
+fn lives(work: &mut Work<'_>, id: u64, role: Role) {
     let mut at_us = work.random.below(work.duration_us / 8);
     for _ in 0..LIVES_MAX {
         let us = work.random.between(200_000, work.duration_us * 2 / 3);
-        let end = work.pick(&["kill", "power", "frozen", "cut", "none"]);
-        let args = producer(work)
-            .with("id", id)
-            .with("role", role)
-            .with("us", us)
-            .with("end", end);
-        work.acts.push(Act {
-            at_us,
-            client: 0,
-            kind: PRODUCER.to_owned(),
-            args,
-        });
+        let end = work.pick(&[End::Kill, End::Power, End::Frozen, End::Cut, End::None]);
+        let drawn = producer(work);
+        let args = ProducerArgs {
+            id,
+            version: drawn.version,
+            timeout_ms: drawn.timeout_ms as u64,
+            pause_us: drawn.pause_us,
+            us,
+            role,
+            end,
+        };
+        work.acts.push(Act::new(at_us, 0, PRODUCER, args));
         at_us += us + work.random.between(0, 3_000_000);
         if at_us >= work.duration_us {
             return;

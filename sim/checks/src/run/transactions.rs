@@ -14,8 +14,10 @@ use super::wait::{TIMEOUT, in_time, last_client, until};
 use crate::observation::{CommittedRead, OfTransaction};
 use crate::plan::act::VOTERS;
 use crate::plan::transactions::{INPUT, LAST_TIMEOUT, OUTPUT, PARTITIONS, SETUP};
+use crate::plan::typed::Arguments;
 use crate::plan::{Plan, PlanPartition};
 use crate::workload::RunContext;
+use crate::workload::operation::transaction::transactions::SetupArgs;
 use crate::workload::transaction::application::{Application, GROUP, config, machines};
 use crate::workload::transaction::{AGAIN, Actor, named};
 
@@ -80,7 +82,7 @@ pub(super) async fn check_transactions(context: &RunContext, plan: &Plan) -> Res
     let can_spare_a_node = plan.nodes == 3
         && plan.acts.iter().all(|act| act.kind != VOTERS)
         && !plan.repairs_corruption();
-    if can_spare_a_node && setup.args.get("stuck").unwrap_or(0) > 0 {
+    if can_spare_a_node && SetupArgs::of(&setup.args).stuck {
         stuck_partition(actor).await?;
         transactions_end(context, plan).await?;
     }

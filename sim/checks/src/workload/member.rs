@@ -14,8 +14,9 @@ use super::{MemberKey, RunContext, client};
 use crate::observation::{Awaited, MemberId, Observation, OfMember, Payload};
 use crate::oracle::progress::disruptions::Scope;
 use crate::plan::act::GROUP_MEMBER;
-use crate::plan::groups::SERVER_ASSIGNOR;
-use crate::plan::{Act, Args, Plan, PlanPartition};
+use crate::plan::typed::Arguments;
+use crate::plan::{Act, Plan, PlanPartition};
+use crate::workload::operation::group::group_member::{End, MemberArgs};
 
 /// How often a member looks whether it must end.
 const LOOK_INTERVAL: Duration = Duration::from_millis(100);
@@ -54,19 +55,16 @@ pub(crate) struct MemberPlan {
     work_us: u64,
     /// How long the process lives. `None`: to the end of the run.
     life: Option<Duration>,
-    /// How it ends.
-    end: String,
+    end: End,
 }
 
 impl MemberPlan {
-    pub(crate) fn new(args: &Args) -> MemberPlan {
-        let number = |key: &str| args.get::<u64>(key).unwrap_or(0);
-        let word = |key: &str| args.get::<String>(key).unwrap_or_default();
-        let assignors = match Assignor::from_name(&word("assignor")) {
+    pub(crate) fn new(args: MemberArgs) -> MemberPlan {
+        let assignors = match Assignor::from_name(args.assignor.word()) {
             Some(assignor) => vec![assignor],
             None => ConsumerConfig::default().assignors,
         };
-        let protocol = match word("assignor").strip_prefix(SERVER_ASSIGNOR) {
+        let protocol = match args.assignor.on_server() {
             Some(name) => GroupProtocol::Consumer {
                 assignor: Some(name.to_owned()),
             },
@@ -76,24 +74,24 @@ impl MemberPlan {
 
         MemberPlan {
             key: MemberKey {
-                group: number("group") as u16,
-                member: number("member") as u16,
+                group: args.group,
+                member: args.member,
             },
-            topics: (number("topic") as u16, number("topics") as u16),
-            session: Duration::from_millis(number("session_ms").max(1)),
+            topics: (args.topic, args.topics),
+            session: Duration::from_millis(args.session_ms.max(1)),
             assignors,
             protocol,
-            instance: number("instance") as u16,
-            auto_commit: unless_zero(Duration::from_millis(number("commit_ms"))),
-            work_us: number("work_us"),
-            life: unless_zero(Duration::from_micros(number("us"))),
-            end: word("end"),
+            instance: args.instance,
+            auto_commit: unless_zero(Duration::from_millis(args.commit_ms)),
+            work_us: args.work_us,
+            life: unless_zero(Duration::from_micros(args.us)),
+            end: args.end,
         }
     }
 
     /// The member that `act` starts, if it does.
     pub(crate) fn of(act: &Act) -> Option<MemberPlan> {
-        (act.kind == GROUP_MEMBER).then(|| MemberPlan::new(&act.args))
+        (act.kind == GROUP_MEMBER).then(|| MemberPlan::new(MemberArgs::of(&act.args)))
     }
 
     pub(crate) fn is_classic(&self) -> bool {
@@ -119,8 +117,7 @@ impl MemberPlan {
     /// The topics that the group reads.
     pub(crate) fn topics(&self, plan: &Plan) -> impl Iterator<Item = u16> + use<> {
         let (first, count) = self.topics;
-        let all = plan.topics.len().max(1) as u16;
-        (0..count.clamp(1, all)).map(move |next| (first % all + next) % all)
+        subscribed_topics(plan, first, count)
     }
 
     /// The name of the member's machine.
@@ -146,6 +143,16 @@ impl MemberPlan {
             ..ConsumerConfig::new(&Plan::group_id(self.key.group))
         }
     }
+}
+
+/// `count` topics of the plan, from `first` on and around the end.
+pub(super) fn subscribed_topics(
+    plan: &Plan,
+    first: u16,
+    count: u16,
+) -> impl Iterator<Item = u16> + use<> {
+    let all = plan.topics.len().max(1) as u16;
+    (0..count.clamp(1, all)).map(move |next| (first % all + next) % all)
 }
 
 /// Starts the process of a member, and ends it if the plan says so. After the repair members
@@ -190,10 +197,10 @@ pub(crate) async fn live(context: RunContext, plan: MemberPlan) {
 
     // the group waits for a member that is gone until its session ends
     context.disrupt(Scope::Groups, plan.session);
-    match plan.end.as_str() {
-        "kill" => machine.kill(),
-        "power" => machine.power_loss(),
-        _ => return,
+    match plan.end {
+        End::Kill => machine.kill(),
+        End::Power => machine.power_loss(),
+        End::Close | End::Drop => return,
     }
 
     context.observe(&Observation::Did {
@@ -247,7 +254,7 @@ impl Member {
             instance: plan.instance,
         };
 
-        let leaves = ["close", "drop"].contains(&plan.end.as_str());
+        let leaves = matches!(plan.end, End::Close | End::Drop);
         let rebalances_since = Some(context.cluster.world.now());
         Member {
             context,
@@ -312,7 +319,7 @@ impl Member {
         }
 
         self.rebalanced();
-        if self.plan.end == "drop" && !self.context.members.must_end() {
+        if self.plan.end == End::Drop && !self.context.members.must_end() {
             drop(consumer);
             self.runtime.sleep(AFTER_DROP).await;
         } else {

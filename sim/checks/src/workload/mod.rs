@@ -6,7 +6,7 @@ mod context;
 mod group_state;
 mod member;
 pub(crate) mod monitoring;
-mod operation;
+pub(crate) mod operation;
 mod partitions;
 mod produce;
 mod read;

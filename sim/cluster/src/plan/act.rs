@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use super::topics::{GROUPS, PlanPartition, RECREATED_TOPICS};
+use super::typed::Argument;
 use super::{Args, Plan};
 
 /// The operation that sends requests for the controller through any broker.
@@ -46,6 +47,23 @@ pub struct Act {
     pub args: Args,
 }
 
+impl Act {
+    /// The operation `kind` on the machine `client`.
+    pub fn new(at_us: u64, client: u16, kind: &str, args: impl Into<Args>) -> Act {
+        Act {
+            at_us,
+            client,
+            kind: kind.to_owned(),
+            args: args.into(),
+        }
+    }
+
+    /// One argument. The struct of all arguments is with the operation, in a higher layer.
+    pub(super) fn argument<T: Argument>(&self, key: &str) -> T {
+        T::read(&self.args, key).unwrap_or_else(|error| panic!("the plan is invalid: {error}"))
+    }
+}
+
 impl Plan {
     /// Whether the nodes serve metrics and health, because a client asks for them.
     pub fn is_monitored(&self) -> bool {
@@ -59,7 +77,7 @@ impl Plan {
             let leaves_node = act.kind == REASSIGN && self.nodes > 1;
             let leaves_disk = act.kind == MOVE_DIRECTORY && self.disks > 1;
             if (leaves_node || leaves_disk)
-                && let Some(partition) = self.moved_partition(&act.args)
+                && let Some(partition) = self.chosen_partition(act.argument("which"))
             {
                 moved.insert(partition.to_string());
             }
@@ -74,11 +92,12 @@ impl Plan {
         moved
     }
 
-    /// The partition that an operation with these arguments moves.
-    pub fn moved_partition(&self, args: &Args) -> Option<PlanPartition> {
+    /// The partition that the argument `which` of an operation chooses.
+    pub fn chosen_partition(&self, which: u64) -> Option<PlanPartition> {
         let partitions: Vec<PlanPartition> = self.partitions().collect();
-        let which = args.get::<u64>("which").unwrap_or(0) as usize;
-        partitions.get(which % partitions.len().max(1)).copied()
+        partitions
+            .get(which as usize % partitions.len().max(1))
+            .copied()
     }
 }
 
@@ -89,15 +108,14 @@ pub fn reborn(act: &Act) -> Option<(PlanPartition, bool)> {
     }
 
     let partition = PlanPartition {
-        topic: RECREATED_TOPICS + act.args.get::<u16>("number").unwrap_or(1),
+        topic: RECREATED_TOPICS + act.argument::<u16>("number"),
         partition: 0,
     };
-    let is_compacted = act.args.get("compacted") == Ok(1);
-    Some((partition, is_compacted))
+    Some((partition, act.argument("compacted")))
 }
 
 /// `delete.retention.ms` of the plan's compacted topic, if there is one.
 pub fn retention_ms(plan: &Plan) -> Option<u64> {
     let act = plan.acts.iter().find(|act| act.kind == COMPACT)?;
-    Some(act.args.get("retention_ms").unwrap_or(0))
+    Some(act.argument("retention_ms"))
 }

@@ -2,11 +2,9 @@
 
 use super::act::{CLASSIC_MEMBER, COMMIT_OFFSETS, GROUP_MEMBER, HEARTBEATS};
 use super::topics::{GROUPS, PlanPartition};
+use super::typed::words;
 use super::{Args, Plan};
 
-/// A member whose `assignor` starts with this uses the consumer protocol (KIP-848). The rest names
-/// the assignor.
-pub const SERVER_ASSIGNOR: &str = "server-";
 /// How far wall clocks jump in a seed whose offsets expire. It is more than
 /// `offsets.retention.minutes=1`.
 pub const EXPIRY_JUMP_MS: i64 = 90_000;
@@ -24,6 +22,31 @@ const PARTITIONS_DEFAULT: u16 = 2;
 pub const RETENTION: &str = "offsets.retention.minutes";
 /// The replication factor of the topic of group coordinators.
 pub const REPLICAS: &str = "offsets.topic.replication.factor";
+
+words! {
+    /// The assignor of a member, which also decides its protocol.
+    MemberAssignor {
+        /// Ranges of each topic.
+        Range = "range",
+        /// One partition after the other.
+        Roundrobin = "roundrobin",
+        /// Partitions stay where they are if possible.
+        CooperativeSticky = "cooperative-sticky",
+        /// The default assignors of a consumer.
+        Any = "any",
+        /// The coordinator's `uniform`.
+        ServerUniform = "server-uniform",
+        /// The coordinator's `range`.
+        ServerRange = "server-range",
+    }
+}
+
+impl MemberAssignor {
+    /// Its name at the coordinator, if the member uses the consumer protocol (KIP-848).
+    pub fn on_server(self) -> Option<&'static str> {
+        self.word().strip_prefix("server-")
+    }
+}
 
 impl Plan {
     /// Whether clients use group coordinators.
@@ -89,8 +112,8 @@ impl Plan {
         let mut has_classic = self.acts.iter().any(|act| act.kind == CLASSIC_MEMBER);
         let mut has_consumer = false;
         for member in self.acts.iter().filter(|act| act.kind == GROUP_MEMBER) {
-            let assignor = member.args.get::<String>("assignor");
-            if assignor.is_ok_and(|name| name.starts_with(SERVER_ASSIGNOR)) {
+            let assignor: MemberAssignor = member.argument("assignor");
+            if assignor.on_server().is_some() {
                 has_consumer = true;
             } else {
                 has_classic = true;

@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use milena_types::internal_topics;
 
+use super::Plan;
 use super::topics::{GROUPS, PlanPartition};
-use super::{Args, Plan};
+use super::typed::{Arguments, arguments, words};
 
 /// The operation that sets up a share group and writes its jobs.
 pub const QUEUE: &str = "queue";
@@ -34,10 +35,98 @@ pub const ADMIN_TOPIC: u16 = 5_200;
 pub const SESSIONS_MAX: u16 = 48;
 
 /// The most queues, and the most partitions of one.
-const QUEUES_MAX: u16 = 100;
+const QUEUES_MAX: u64 = 100;
 const PARTITIONS_MAX: u64 = 64;
 /// The number of partitions of each coordinator's topic. Kafka's 50 take long to simulate.
 const COORDINATORS: u16 = 2;
+
+arguments! {
+    /// The arguments of `queue`.
+    pub struct QueueArgs {
+        /// Its number.
+        queue: u64,
+        /// The partitions of its topic.
+        partitions: u64,
+        /// How many jobs are written.
+        jobs: u64,
+        /// How many different keys they have.
+        keys: u64,
+        /// How many jobs are written without a pause.
+        burst: u64,
+        /// The mean pause between bursts.
+        pause_us: u64,
+        /// How long a member may keep a record.
+        lock_ms: u64,
+        /// The most deliveries of a record.
+        limit: u64,
+        /// How long a record waits after its first release.
+        backoff_ms: u64,
+        /// The order of deliveries.
+        order: Order,
+        /// Its dead letters.
+        letters: Letters,
+        /// Who writes the jobs.
+        source: JobSource,
+        /// Which jobs the group sees.
+        isolation: Isolation,
+        /// How jobs leave the log.
+        cleanup: Cleanup,
+    }
+}
+
+words! {
+    /// The order of deliveries.
+    Order {
+        /// Any order.
+        None = "none",
+        /// One job of a key after the other.
+        Key = "key",
+    }
+}
+
+words! {
+    /// The dead letters of a queue.
+    Letters {
+        /// It has none.
+        None = "none",
+        /// A letter only names its record.
+        Plain = "plain",
+        /// A letter has the key and the value of its record.
+        Copied = "copied",
+    }
+}
+
+words! {
+    /// Who writes jobs.
+    JobSource {
+        /// A producer without transactions.
+        Plain = "plain",
+        /// A transactional producer.
+        Transactions = "transactions",
+    }
+}
+
+words! {
+    /// Which jobs a group sees.
+    Isolation {
+        /// All jobs.
+        Uncommitted = "uncommitted",
+        /// No jobs of open or aborted transactions.
+        Committed = "committed",
+    }
+}
+
+words! {
+    /// How jobs leave the log.
+    Cleanup {
+        /// They stay.
+        None = "none",
+        /// By compaction.
+        Compact = "compact",
+        /// By DeleteRecords.
+        Delete = "delete",
+    }
+}
 
 /// A share group with its topic of jobs.
 #[derive(Clone, Debug)]
@@ -65,27 +154,19 @@ pub struct Queue {
 
 impl Queue {
     /// The queue of an operation [`QUEUE`]. Numbers are raised or lowered to what brokers allow.
-    pub fn new(args: &Args) -> Queue {
-        let number = |key: &str| args.get::<u64>(key).unwrap_or(0);
-        let word = |key: &str| args.get::<String>(key).unwrap_or_default();
-
+    pub(crate) fn new(args: QueueArgs) -> Queue {
         Queue {
-            number: Queue::number_in(args),
-            partition_count: number("partitions").clamp(1, PARTITIONS_MAX) as u16,
-            lock: Duration::from_millis(number("lock_ms").clamp(1_000, 60_000)),
-            delivery_limit: number("limit").clamp(2, 10) as i16,
-            backoff: Duration::from_millis(number("backoff_ms").min(1_000)),
-            orders_by_key: word("order") == "key",
-            reads_committed: word("isolation") == "committed",
-            has_letters: word("letters") != "none",
-            copies_records: word("letters") == "copied",
-            is_compacted: word("cleanup") == "compact",
+            number: (args.queue % QUEUES_MAX) as u16,
+            partition_count: args.partitions.clamp(1, PARTITIONS_MAX) as u16,
+            lock: Duration::from_millis(args.lock_ms.clamp(1_000, 60_000)),
+            delivery_limit: args.limit.clamp(2, 10) as i16,
+            backoff: Duration::from_millis(args.backoff_ms.min(1_000)),
+            orders_by_key: args.order == Order::Key,
+            reads_committed: args.isolation == Isolation::Committed,
+            has_letters: args.letters != Letters::None,
+            copies_records: args.letters == Letters::Copied,
+            is_compacted: args.cleanup == Cleanup::Compact,
         }
-    }
-
-    /// The queue that an operation with these arguments names.
-    pub fn number_in(args: &Args) -> u16 {
-        (args.get::<u64>("queue").unwrap_or(0) % u64::from(QUEUES_MAX)) as u16
     }
 
     /// The id of its group. Every other one has colons, which also separate the parts of a key of
@@ -127,12 +208,18 @@ impl Plan {
     pub fn queues(&self) -> Vec<Queue> {
         let mut queues: Vec<Queue> = Vec::new();
         for act in self.acts.iter().filter(|act| act.kind == QUEUE) {
-            let queue = Queue::new(&act.args);
+            let queue = Queue::new(QueueArgs::of(&act.args));
             if queues.iter().all(|known| known.number != queue.number) {
                 queues.push(queue);
             }
         }
         queues
+    }
+
+    /// The queue that the argument `queue` of an operation names.
+    pub fn queue(&self, number: u64) -> Option<Queue> {
+        let mut queues = self.queues().into_iter();
+        queues.find(|queue| u64::from(queue.number) == number % QUEUES_MAX)
     }
 
     /// Whether clients use share groups.

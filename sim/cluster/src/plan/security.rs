@@ -1,6 +1,7 @@
 //! What a plan says about security: its users, and the properties that give every listener SASL and
 //! the authorizer. There is no TLS, because its randomness follows no seed.
 
+use super::typed::{Arguments, arguments, words};
 use super::{Act, Plan, Security};
 
 /// The operation that creates an ACL.
@@ -106,6 +107,42 @@ pub const QUOTA_SAMPLES: u32 = 3;
 const PLAIN_MODULE: &str = "org.apache.kafka.common.security.plain.PlainLoginModule";
 const SCRAM_MODULE: &str = "org.apache.kafka.common.security.scram.ScramLoginModule";
 
+arguments! {
+    /// The arguments of `create-acl`.
+    pub struct AclArgs {
+        /// Whom the ACL names.
+        user: &'static str as PRINCIPALS,
+        /// Whether it allows or denies.
+        permission: AclPermission,
+        /// What it allows or denies.
+        operation: &'static str as ACL_OPERATIONS,
+        /// What it is about.
+        resource: &'static str as RESOURCES,
+        /// The addresses to which it applies.
+        host: AclHost,
+    }
+}
+
+words! {
+    /// The permission of an ACL.
+    AclPermission {
+        /// It allows.
+        Allow = "allow",
+        /// It denies.
+        Deny = "deny",
+    }
+}
+
+words! {
+    /// The addresses to which an ACL applies.
+    AclHost {
+        /// All addresses.
+        Any = "any",
+        /// An address that no simulated machine has.
+        Other = "other",
+    }
+}
+
 /// The password of a user of PLAIN, which is in the properties of the nodes.
 pub fn plain_password(user: &str) -> String {
     format!("{user}secret")
@@ -150,13 +187,13 @@ impl Plan {
     /// of the plan's other clients.
     pub fn shuts_out_guest(&self) -> bool {
         let lets_guest_in = |act: &Act| {
-            let word = |key| act.args.get::<String>(key).unwrap_or_default();
-            act.kind == CREATE_ACL
-                && word("user") == "*"
-                && word("permission") == "allow"
-                && SHARED_RESOURCES.contains(&word("resource").as_str())
+            let acl = AclArgs::of(&act.args);
+            acl.user == "*"
+                && acl.permission == AclPermission::Allow
+                && SHARED_RESOURCES.contains(&acl.resource)
         };
-        self.security == Security::Closed && !self.acts.iter().any(lets_guest_in)
+        let mut acls = self.acts.iter().filter(|act| act.kind == CREATE_ACL);
+        self.security == Security::Closed && !acls.any(lets_guest_in)
     }
 
     /// The properties with which a service logs in at the brokers; none without security.

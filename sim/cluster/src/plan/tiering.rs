@@ -11,9 +11,6 @@ pub const RESTORE: &str = "restore";
 /// The operation that switches the tiering of a topic off and on.
 pub const SWITCH: &str = "switch-tiering";
 
-/// What [`RESTORE`] does to an object.
-pub const DAMAGES: &[&str] = &["none", "flip", "shorten", "remove"];
-
 /// The bucket of the simulated store.
 pub const BUCKET: &str = "tier";
 /// The property that gives brokers a store.

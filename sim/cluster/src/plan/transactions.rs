@@ -25,11 +25,6 @@ pub const SLOW_MARKERS: &str = "slow-markers";
 /// The operation that changes the feature `transaction.version`.
 pub const VERSION: &str = "transaction-version";
 
-/// The kinds of requests that [`LATE`] can delay. Only brokers send the last two.
-pub const LATE_KINDS: &[&str] = &[
-    "any", "init", "add", "offsets", "produce", "end", "markers", "verify",
-];
-
 /// The topic of transaction coordinators, and its number in a [`PlanPartition`].
 pub const STATE_TOPIC: &str = internal_topics::TRANSACTION_STATE;
 pub(crate) const STATE: u16 = 10_001;

@@ -35,6 +35,15 @@ pub trait Arguments: Sized {
     }
 }
 
+impl Arguments for () {
+    const NUMBERS: &[&str] = &[];
+    const WORDS: &[(&str, &[&str])] = &[];
+
+    fn read(_: &Args) -> Result<(), PlanError> {
+        Ok(())
+    }
+}
+
 macro_rules! numbers {
     ($($type:ty),+) => {$(
         impl Argument for $type {
@@ -69,6 +78,14 @@ impl Argument for bool {
     }
 }
 
+/// The key of a field: `type` for `r#type`.
+pub const fn key(field: &str) -> &str {
+    match field.as_bytes() {
+        [b'r', b'#', ..] => field.split_at(2).1,
+        _ => field,
+    }
+}
+
 /// How many of `keys` are numbers.
 ///
 /// # Panics
@@ -87,40 +104,60 @@ pub const fn count_numbers(keys: &[(&str, &[&str])]) -> usize {
 }
 
 /// Declares a struct whose fields are the arguments of the same names, numbers first. It implements
-/// [`Arguments`], and converts into [`Args`].
+/// [`Arguments`], and converts into [`Args`]. A name from a table, which code only passes on, is
+/// declared as `user: &'static str as USERS`.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! arguments {
     (
         $(#[$doc:meta])*
-        $visibility:vis struct $name:ident { $($(#[$field_doc:meta])* $field:ident: $type:ty,)+ }
+        $visibility:vis struct $name:ident {
+            $($(#[$field_doc:meta])* $field:ident: $type:ty $(as $table:path)?,)+
+        }
     ) => {
         $(#[$doc])*
         #[derive(Clone, Copy, Debug)]
         $visibility struct $name { $($(#[$field_doc])* $visibility $field: $type,)+ }
 
         const _: () = {
-            use $crate::plan::typed::{Argument, Arguments, count_numbers};
+            use $crate::plan::typed::{Arguments, count_numbers, key};
             use $crate::plan::{Args, PlanError};
 
-            const KEYS: &[(&str, &[&str])] = &[$((stringify!($field), <$type>::WORDS),)+];
+            const KEYS: &[(&str, &[&str])] =
+                &[$((key(stringify!($field)), $crate::arguments!(@words $type $(, $table)?)),)+];
+            const COUNT: usize = count_numbers(KEYS);
 
             impl Arguments for $name {
-                const NUMBERS: &[&str] = [$(stringify!($field),)+].split_at(count_numbers(KEYS)).0;
-                const WORDS: &[(&str, &[&str])] = KEYS.split_at(count_numbers(KEYS)).1;
+                const NUMBERS: &[&str] = [$(key(stringify!($field)),)+].split_at(COUNT).0;
+                const WORDS: &[(&str, &[&str])] = KEYS.split_at(COUNT).1;
 
                 fn read(args: &Args) -> Result<$name, PlanError> {
-                    Ok($name { $($field: Argument::read(args, stringify!($field))?,)+ })
+                    Ok($name {$(
+                        $field: $crate::arguments!(@read args, key(stringify!($field)) $(, $table)?),
+                    )+})
                 }
             }
 
             impl From<$name> for Args {
                 fn from(typed: $name) -> Args {
-                    Args::new()$(.with(stringify!($field), Argument::text(&typed.$field)))+
+                    Args::new()$(.with(
+                        key(stringify!($field)),
+                        $crate::arguments!(@text typed.$field $(, $table)?),
+                    ))+
                 }
             }
         };
     };
+
+    // A field with a type of its own.
+    (@words $type:ty) => { <$type as $crate::plan::typed::Argument>::WORDS };
+    (@read $args:expr, $key:expr) => { $crate::plan::typed::Argument::read($args, $key)? };
+    (@text $value:expr) => { $crate::plan::typed::Argument::text(&$value) };
+
+    // A name from a table.
+    (@words $type:ty, $table:path) => { &$table };
+    (@read $args:expr, $key:expr, $table:path) => { $table[$args.position($key, &$table)?] };
+    (@text $value:expr, $table:path) => { $value };
 }
 
 /// Declares an enum whose values are words in a plan.

@@ -4,13 +4,13 @@
 
 pub(crate) mod companion;
 mod connection;
-mod group;
-mod placement;
-mod queue;
-mod security;
-mod tier;
-mod topic;
-mod transaction;
+pub(crate) mod group;
+pub(crate) mod placement;
+pub(crate) mod queue;
+pub(crate) mod security;
+pub(crate) mod tier;
+pub(crate) mod topic;
+pub(crate) mod transaction;
 
 use milena_runtime::{BoxFuture, Runtime};
 use milena_world::Stream;
@@ -25,6 +25,7 @@ pub(crate) use topic::recreate_topic::read_lives;
 
 use super::RunContext;
 use crate::plan::act::{CLASSIC_MEMBER, MONITOR};
+use crate::plan::typed::Arguments;
 use crate::plan::{Act, Args, PlanError};
 
 /// A kind of operation.
@@ -42,8 +43,43 @@ pub struct Operation {
     pub words: &'static [(&'static str, &'static [&'static str])],
     /// Draws the operations of a seed that has it.
     pub draw: fn(&mut Work<'_>),
+    /// Checks that each argument fits its type.
+    check: fn(&Args) -> Result<(), PlanError>,
     /// Performs it. It may still be unfinished when the run ends.
-    pub(crate) act: fn(RunContext, Runtime, Args) -> BoxFuture<'static, ()>,
+    pub(crate) act: Perform,
+}
+
+type Perform = fn(RunContext, Runtime, Args) -> BoxFuture<'static, ()>;
+
+/// The fields of an [`Operation`] that follow from the function that performs it, whose last
+/// parameter is a struct of `arguments!`. Without a `draw` of its own, `draw/` draws the operation.
+macro_rules! performed_by {
+    ($function:path) => {
+        Operation::taking($function, |context, runtime, args| {
+            let args = $crate::plan::typed::Arguments::of(&args);
+            Box::pin($function(context, runtime, args))
+        })
+    };
+}
+use performed_by;
+
+impl Operation {
+    /// For `performed_by!`. The first parameter only tells the type of the arguments.
+    const fn taking<A: Arguments, F>(
+        _: fn(RunContext, Runtime, A) -> F,
+        act: Perform,
+    ) -> Operation {
+        Operation {
+            name: "",
+            what: "",
+            guarantees: &[],
+            numbers: A::NUMBERS,
+            words: A::WORDS,
+            draw: |_| {},
+            check: |args| A::read(args).map(drop),
+            act,
+        }
+    }
 }
 
 /// Every operation. To add one, write its file and add it here and to its folder's `mod.rs`.
@@ -121,7 +157,8 @@ pub(crate) fn perform(
     runtime: &Runtime,
 ) -> BoxFuture<'static, ()> {
     let operation = operation(&act.kind).expect("plans have known operations only");
-    (operation.act)(context.clone(), runtime.clone(), act.args.clone())
+    let args = with_defaults(&act.kind, act.args.clone());
+    (operation.act)(context.clone(), runtime.clone(), args)
 }
 
 /// Reads the arguments of a line `act`.
@@ -134,23 +171,20 @@ pub(crate) fn read_act(mut args: Args) -> Result<Act, PlanError> {
         PlanError::new(format!("unknown operation `{name}`")).among(&name, names)
     })?;
 
-    // Older plans have monitors that only read.
-    if name == MONITOR && args.iter().all(|(key, _)| key != "pushes") {
-        args = args.with("pushes", 0);
-    }
-
-    // Their classic members are all in groups with other consumers.
-    if name == CLASSIC_MEMBER && args.iter().all(|(key, _)| key != "quiet") {
-        args = args.with("quiet", 0);
-    }
-
+    let args = with_defaults(&name, args);
     args.check(operation.numbers, operation.words)?;
-    Ok(Act {
-        at_us,
-        client,
-        kind: name,
-        args,
-    })
+    (operation.check)(&args)?;
+    Ok(Act::new(at_us, client, &name, args))
+}
+
+/// Adds the arguments that a plan may leave out, because older plans lack them. All others are
+/// required.
+fn with_defaults(kind: &str, args: Args) -> Args {
+    match kind {
+        MONITOR if !args.has("pushes") => args.with("pushes", 0),
+        CLASSIC_MEMBER if !args.has("quiet") => args.with("quiet", 0),
+        _ => args,
+    }
 }
 
 /// The state with which an operation is drawn.
@@ -172,12 +206,7 @@ impl Work<'_> {
     pub fn add(&mut self, kind: &str, args: Args) {
         let at_us = self.random.below(self.duration_us);
         let client = self.random.below(u64::from(self.clients));
-        self.acts.push(Act {
-            at_us,
-            client: client as u16,
-            kind: kind.to_owned(),
-            args,
-        });
+        self.acts.push(Act::new(at_us, client as u16, kind, args));
     }
 
     /// How often it happens, at least once.
@@ -188,5 +217,20 @@ impl Work<'_> {
     /// One of `items`.
     pub fn pick<T: Copy>(&mut self, items: &[T]) -> T {
         items[self.random.below(items.len() as u64) as usize]
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_number_that_its_type_cannot_hold_is_refused() {
+        let line = "at_us=0 client=0 kind=disturb-member group=65536 member=0 us=1 how=cut";
+        let error = read_act(line.split(' ').collect()).unwrap_err();
+        assert_eq!(
+            error.to_string(),
+            "`group=65536` is out of range; expected at most 65535"
+        );
     }
 }

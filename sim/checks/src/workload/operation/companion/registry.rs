@@ -5,7 +5,7 @@ use std::time::Duration;
 use milena_config::ServerConfig;
 use milena_http::Method;
 use milena_registry::Registry;
-use milena_runtime::select;
+use milena_runtime::{Runtime, select};
 use serde_json::{Value, json};
 
 use super::Companion;
@@ -14,7 +14,8 @@ use super::user::{User, json_of, text_of};
 use crate::observation::{OfCompanion, SchemaVersion};
 use crate::plan::ServiceKind;
 use crate::plan::companions::SCHEMAS;
-use crate::workload::operation::Operation;
+use crate::workload::RunContext;
+use crate::workload::operation::{Operation, performed_by};
 
 /// Users begin their steps at multiples of this time, so that their requests meet.
 const BEAT_MS: u64 = 250;
@@ -36,14 +37,13 @@ pub(crate) const OPERATION: Operation = Operation {
     name: SCHEMAS,
     what: "registers, reads and deletes schemas at any instance of the Schema Registry",
     guarantees: &["K1", "K2", "K7"],
-    numbers: &[],
-    words: &[],
-    draw: |_| {},
-    act: |context, runtime, _| {
-        let user = User::new(&context, &runtime, ServiceKind::Registry);
-        Box::pin(work(user))
-    },
+    ..performed_by!(use_schemas)
 };
+
+async fn use_schemas(context: RunContext, runtime: Runtime, _: ()) {
+    let user = User::new(&context, &runtime, ServiceKind::Registry);
+    work(user).await;
+}
 
 async fn run(process: Process) -> Result<(), String> {
     let config = ServerConfig::default().registry;

@@ -7,6 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use milena_batch::{BatchBuilder, Compression, HEADER_LEN, PREFIX, compress, crc32c};
 use milena_rpc::RpcConfig;
+use milena_runtime::Runtime;
 use milena_types::{ErrorCode, Offset, Timestamp};
 use milena_wire::messages::produce_request::{
     PartitionProduceData, ProduceRequest, TopicProduceData,
@@ -14,8 +15,10 @@ use milena_wire::messages::produce_request::{
 use milena_wire::{Records, Str};
 
 use crate::observation::Observation;
-use crate::plan::{Args, NODE, PORT, Plan};
-use crate::workload::operation::Operation;
+use crate::plan::typed::{arguments, words};
+use crate::plan::{NODE, PORT, Plan};
+use crate::workload::RunContext;
+use crate::workload::operation::{Operation, performed_by};
 
 /// How long it waits for its connection and the reply.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -31,31 +34,15 @@ const COUNT_AT: usize = 57;
 const SIZE_AT: usize = HEADER_LEN;
 const KEY_LENGTH_AT: usize = HEADER_LEN + 4;
 
-const KINDS: &[&str] = &[
-    "crc",
-    "twice",
-    "zeroes-behind",
-    "magic-behind",
-    "magic",
-    "base-and-crc",
-    "count",
-    "control",
-    "trailing",
-    "negative-length",
-    "wide-length",
-    "gzip-twice",
-    "lz4-and-more",
-];
-
 /// The kinds with correct length and checksum.
-const SEALED: &[&str] = &[
-    "count",
-    "control",
-    "trailing",
-    "negative-length",
-    "wide-length",
-    "gzip-twice",
-    "lz4-and-more",
+const SEALED: &[Flaw] = &[
+    Flaw::Count,
+    Flaw::Control,
+    Flaw::Trailing,
+    Flaw::NegativeLength,
+    Flaw::WideLength,
+    Flaw::GzipTwice,
+    Flaw::Lz4AndMore,
 ];
 
 /// The operation.
@@ -63,53 +50,70 @@ pub(crate) const OPERATION: Operation = Operation {
     name: "malformed",
     what: "produces invalid batches with one or two errors",
     guarantees: &["D5"],
-    numbers: &["partition"],
-    words: &[("what", KINDS)],
     draw: |work| {
         for _ in 0..work.times() {
-            let what = work.pick(KINDS);
-            let partition = work.random.below(2);
-            let args = Args::new().with("what", what).with("partition", partition);
-            work.add("malformed", args);
+            let what = work.pick(Flaw::ALL);
+            let partition = work.random.below(2) as i32;
+            let args = MalformedArgs { what, partition };
+            work.add("malformed", args.into());
         }
     },
-    act: |context, runtime, args| {
-        Box::pin(async move {
-            let what: String = args
-                .get("what")
-                .expect("an operation has all its arguments");
-            let fault = KINDS
-                .iter()
-                .find(|kind| **kind == what)
-                .expect("plans have known words only");
-            let (records, due) = batch(fault);
-            let request = request(args.get("partition").unwrap_or(0), records);
-
-            let call = async {
-                let config = RpcConfig::new("malformed");
-                let client = context
-                    .cluster
-                    .connect(&runtime, NODE, PORT, config)
-                    .await?;
-                client.call_at(VERSION, &request).await
-            };
-            let Ok(Ok(reply)) = runtime.timeout(TIMEOUT, call).await else {
-                return;
-            };
-
-            let answers = reply
-                .responses
-                .iter()
-                .flat_map(|topic| &topic.partition_responses);
-            for answer in answers {
-                let got = ErrorCode::from_wire(answer.error_code)
-                    .unwrap_or(ErrorCode::UnknownServerError);
-                context.observe(&Observation::Refused { fault, due, got });
-                context.observe(&Observation::Did { what: "malformed" });
-            }
-        })
-    },
+    ..performed_by!(run)
 };
+
+arguments! {
+    struct MalformedArgs {
+        partition: i32,
+        what: Flaw,
+    }
+}
+
+words! {
+    /// What is wrong with the batch.
+    Flaw {
+        Crc = "crc",
+        Twice = "twice",
+        ZeroesBehind = "zeroes-behind",
+        MagicBehind = "magic-behind",
+        Magic = "magic",
+        BaseAndCrc = "base-and-crc",
+        Count = "count",
+        Control = "control",
+        Trailing = "trailing",
+        NegativeLength = "negative-length",
+        WideLength = "wide-length",
+        GzipTwice = "gzip-twice",
+        Lz4AndMore = "lz4-and-more",
+    }
+}
+
+async fn run(context: RunContext, runtime: Runtime, args: MalformedArgs) {
+    let fault = args.what.word();
+    let (records, due) = batch(args.what);
+    let request = request(args.partition, records);
+
+    let call = async {
+        let config = RpcConfig::new("malformed");
+        let client = context
+            .cluster
+            .connect(&runtime, NODE, PORT, config)
+            .await?;
+        client.call_at(VERSION, &request).await
+    };
+    let Ok(Ok(reply)) = runtime.timeout(TIMEOUT, call).await else {
+        return;
+    };
+
+    let answers = reply
+        .responses
+        .iter()
+        .flat_map(|topic| &topic.partition_responses);
+    for answer in answers {
+        let got = ErrorCode::from_wire(answer.error_code).unwrap_or(ErrorCode::UnknownServerError);
+        context.observe(&Observation::Refused { fault, due, got });
+        context.observe(&Observation::Did { what: "malformed" });
+    }
+}
 
 fn request(partition: i32, records: Vec<u8>) -> ProduceRequest {
     let records = Some(Records::from(Bytes::from(records)));
@@ -134,11 +138,11 @@ fn request(partition: i32, records: Vec<u8>) -> ProduceRequest {
 
 /// A batch with this error, and Kafka's reply. Kafka accepts the last four, which librdkafka cannot
 /// read; for these it is the reply in docs/reference/deviations.toml.
-fn batch(fault: &str) -> (Vec<u8>, ErrorCode) {
+fn batch(fault: Flaw) -> (Vec<u8>, ErrorCode) {
     let (codec, key) = match fault {
-        "gzip-twice" => (Compression::Gzip, Some(&b"malformed"[..])),
-        "lz4-and-more" => (Compression::Lz4, Some(&b"malformed"[..])),
-        "negative-length" | "wide-length" => (Compression::None, None),
+        Flaw::GzipTwice => (Compression::Gzip, Some(&b"malformed"[..])),
+        Flaw::Lz4AndMore => (Compression::Lz4, Some(&b"malformed"[..])),
+        Flaw::NegativeLength | Flaw::WideLength => (Compression::None, None),
         _ => (Compression::None, Some(&b"malformed"[..])),
     };
     let mut builder = BatchBuilder::new(codec);
@@ -147,23 +151,23 @@ fn batch(fault: &str) -> (Vec<u8>, ErrorCode) {
     let complete = builder.build(Offset::ZERO).to_vec();
     let mut bytes = complete.clone();
     match fault {
-        "crc" => bytes[CRC_AT] ^= 1,
-        "twice" => bytes.extend_from_slice(&complete),
-        "zeroes-behind" => bytes.extend_from_slice(&[0; 12]),
-        "magic-behind" => {
+        Flaw::Crc => bytes[CRC_AT] ^= 1,
+        Flaw::Twice => bytes.extend_from_slice(&complete),
+        Flaw::ZeroesBehind => bytes.extend_from_slice(&[0; 12]),
+        Flaw::MagicBehind => {
             bytes.extend_from_slice(&complete[..=MAGIC_AT]);
             *bytes.last_mut().expect("not empty") = 7;
         }
-        "magic" => bytes[MAGIC_AT] = 7,
-        "base-and-crc" => {
+        Flaw::Magic => bytes[MAGIC_AT] = 7,
+        Flaw::BaseAndCrc => {
             bytes[0] = 0x80;
             bytes[CRC_AT] ^= 1;
         }
-        "count" => bytes[COUNT_AT] = 0x80,
-        "control" => bytes[ATTRIBUTES_AT + 1] |= 0x20,
+        Flaw::Count => bytes[COUNT_AT] = 0x80,
+        Flaw::Control => bytes[ATTRIBUTES_AT + 1] |= 0x20,
         // -2, and -1 in 35 bits
-        "negative-length" => bytes[KEY_LENGTH_AT] = 3,
-        "wide-length" => {
+        Flaw::NegativeLength => bytes[KEY_LENGTH_AT] = 3,
+        Flaw::WideLength => {
             bytes.splice(
                 KEY_LENGTH_AT..=KEY_LENGTH_AT,
                 [0x81, 0x80, 0x80, 0x80, 0x70],
@@ -171,8 +175,8 @@ fn batch(fault: &str) -> (Vec<u8>, ErrorCode) {
             bytes[SIZE_AT] += 2 * 4;
         }
         // an empty second member
-        "gzip-twice" => compress(codec, b"", &mut bytes),
-        _ => bytes.push(0),
+        Flaw::GzipTwice => compress(codec, b"", &mut bytes),
+        Flaw::Trailing | Flaw::Lz4AndMore => bytes.push(0),
     }
 
     if SEALED.contains(&fault) {
@@ -183,7 +187,9 @@ fn batch(fault: &str) -> (Vec<u8>, ErrorCode) {
     }
 
     let due = match fault {
-        "crc" | "zeroes-behind" | "magic-behind" | "magic" => ErrorCode::CorruptMessage,
+        Flaw::Crc | Flaw::ZeroesBehind | Flaw::MagicBehind | Flaw::Magic => {
+            ErrorCode::CorruptMessage
+        }
         _ => ErrorCode::InvalidRecord,
     };
     (bytes, due)
@@ -199,14 +205,14 @@ mod tests {
 
     #[test]
     fn every_batch_is_rejected_with_the_expected_code() {
-        for (index, kind) in KINDS.iter().enumerate() {
-            let (bytes, due) = batch(kind);
+        for (index, kind) in Flaw::ALL.iter().enumerate() {
+            let (bytes, due) = batch(*kind);
             let bytes = Bytes::from(bytes);
             let error = validate_produce(bytes.clone(), &ProduceRules::defaults(Timestamp(0)));
             let error = error.expect_err("it is malformed");
             assert_eq!(error.code(), due, "{kind}");
 
-            if index >= KINDS.len() - 4 {
+            if index >= Flaw::ALL.len() - 4 {
                 let is_odd = matches!(
                     error,
                     BatchError::Record { .. } | BatchError::OddPayload { .. }

@@ -8,9 +8,9 @@ use milena_runtime::Runtime;
 use milena_world::Node;
 
 use crate::observation::{Observation, Scrape};
-use crate::plan::Args;
 use crate::plan::act::MONITOR;
-use crate::workload::operation::Operation;
+use crate::plan::typed::arguments;
+use crate::workload::operation::{Operation, performed_by};
 use crate::workload::{RunContext, monitoring, telemetry};
 
 /// The operation.
@@ -18,35 +18,41 @@ pub(crate) const OPERATION: Operation = Operation {
     name: MONITOR,
     what: "pushes a metric to all nodes, reads their metrics, and asks whether they are ready and may stop",
     guarantees: &["M1", "M2"],
-    numbers: &["rounds", "pause_us", "pushes"],
-    words: &[],
     draw: |work| {
         let rounds = work.random.between(2, 4);
         let pause_us = work.random.between(1_000, work.duration_us / 4);
-        let args = Args::new()
-            .with("rounds", rounds)
-            .with("pause_us", pause_us)
-            .with("pushes", 1);
-        work.add(MONITOR, args);
+        let args = MonitorArgs {
+            rounds,
+            pause_us,
+            pushes: true,
+        };
+        work.add(MONITOR, args.into());
     },
-    act: |context, runtime, args| {
-        Box::pin(async move {
-            let pause = Duration::from_micros(args.get("pause_us").unwrap_or(1));
-            let pushes = args.get::<u64>("pushes").unwrap_or(0) > 0;
-
-            for _ in 0..args.get("rounds").unwrap_or(1) {
-                for member in context.cluster.members() {
-                    if pushes {
-                        telemetry::push(&context.cluster, &runtime, &member.node.name()).await;
-                    }
-                    scrape(&context, &runtime, &member.node).await;
-                    ask_for_health(&context, &runtime, &member.node).await;
-                }
-                runtime.sleep(pause).await;
-            }
-        })
-    },
+    ..performed_by!(run)
 };
+
+arguments! {
+    struct MonitorArgs {
+        rounds: u64,
+        pause_us: u64,
+        pushes: bool,
+    }
+}
+
+async fn run(context: RunContext, runtime: Runtime, args: MonitorArgs) {
+    let pause = Duration::from_micros(args.pause_us);
+
+    for _ in 0..args.rounds {
+        for member in context.cluster.members() {
+            if args.pushes {
+                telemetry::push(&context.cluster, &runtime, &member.node.name()).await;
+            }
+            scrape(&context, &runtime, &member.node).await;
+            ask_for_health(&context, &runtime, &member.node).await;
+        }
+        runtime.sleep(pause).await;
+    }
+}
 
 async fn scrape(context: &RunContext, runtime: &Runtime, node: &Node) {
     let incarnation = node.incarnation();

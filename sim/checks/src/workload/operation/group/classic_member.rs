@@ -32,11 +32,12 @@ use milena_world::start;
 use super::commit_offsets::{LAST_WITH_NAMES, coordinator};
 use crate::observation::Observation;
 use crate::oracle::progress::disruptions::Scope;
+use crate::plan::Plan;
 use crate::plan::act::CLASSIC_MEMBER;
 use crate::plan::topics::GROUPS_TOPIC;
-use crate::plan::{Args, Plan};
-use crate::workload::member::{HEARTBEATS, MemberPlan, SESSIONS_BUSY};
-use crate::workload::operation::Operation;
+use crate::plan::typed::{arguments, words};
+use crate::workload::member::{HEARTBEATS, SESSIONS_BUSY, subscribed_topics};
+use crate::workload::operation::{Operation, performed_by};
 use crate::workload::{RunContext, client};
 
 /// How much longer than the rebalance timeout it waits for an answer.
@@ -46,45 +47,55 @@ const GENERATIONS_MAX: u32 = 4;
 /// How many heartbeats it sends in a generation before it commits and leaves.
 const HEARTBEATS_MAX: u32 = 2 * HEARTBEATS;
 
+const ASSIGNORS: &[&str] = &["range", "roundrobin", "cooperative-sticky"];
+
 /// The operation.
 pub(crate) const OPERATION: Operation = Operation {
     name: CLASSIC_MEMBER,
     what: "is a member of a classic group that stalls before one of its steps, with or without \
            heartbeats",
     guarantees: &["G10", "G12", "D8"],
-    numbers: &[
-        "group",
-        "member",
-        "topic",
-        "topics",
-        "session_ms",
-        "instance",
-        "beats",
-        "quiet",
-        "us",
-    ],
-    words: &[
-        ("assignor", &["range", "roundrobin", "cooperative-sticky"]),
-        (
-            "stall",
-            &["join", "sync", "rejoin", "commit", "leave", "never"],
-        ),
-    ],
-    draw: |_| {},
-    act: |context, _, args| Box::pin(async move { boot(context, args) }),
+    ..performed_by!(boot)
 };
 
+arguments! {
+    pub(crate) struct ClassicMemberArgs {
+        group: u16,
+        member: u16,
+        topic: u16,
+        topics: u16,
+        session_ms: u64,
+        instance: u16,
+        beats: bool,
+        quiet: bool,
+        us: u64,
+        assignor: &'static str as ASSIGNORS,
+        stall: Stall,
+    }
+}
+
+words! {
+    /// The step before which the member stalls.
+    Stall {
+        Join = "join",
+        Sync = "sync",
+        Rejoin = "rejoin",
+        Commit = "commit",
+        Leave = "leave",
+        Never = "never",
+    }
+}
+
 /// Starts the member on a machine of its own, so that no fault of a client makes it stall longer.
-fn boot(context: RunContext, args: Args) {
-    let key = MemberPlan::new(&args).key;
-    let name = format!("g{}-c{}", key.group, key.member);
+async fn boot(context: RunContext, _: Runtime, args: ClassicMemberArgs) {
+    let name = format!("g{}-c{}", args.group, args.member);
     let machine = context.cluster.world.node(&name);
     if machine.is_up() || context.cluster.is_healed() {
         return;
     }
 
     machine.boot(start(move |runtime| {
-        let member = Member::new(context.clone(), runtime, &name, &args);
+        let member = Member::new(context.clone(), runtime, &name, args);
         member.run()
     }));
 }
@@ -99,8 +110,7 @@ struct Member {
     /// The generation that it has joined.
     generation: Option<i32>,
     session: Duration,
-    /// The step before which it stalls.
-    stall: String,
+    stall: Stall,
     stall_time: Duration,
     /// Whether it sends heartbeats while it stalls.
     beats: bool,
@@ -118,28 +128,24 @@ enum Interrupted {
 }
 
 impl Member {
-    fn new(context: RunContext, runtime: Runtime, name: &str, args: &Args) -> Member {
-        let number = |key: &str| args.get::<u64>(key).unwrap_or(0);
-        let word = |key: &str| args.get::<String>(key).unwrap_or_default();
-        let plan = MemberPlan::new(args);
-        let session = Duration::from_millis(number("session_ms").max(1));
+    fn new(context: RunContext, runtime: Runtime, name: &str, args: ClassicMemberArgs) -> Member {
+        let session = Duration::from_millis(args.session_ms.max(1));
         let rebalance_timeout = session * SESSIONS_BUSY;
 
-        let topics = plan.topics(context.cluster.plan());
+        let topics = subscribed_topics(context.cluster.plan(), args.topic, args.topics);
         let subscription = ConsumerProtocolSubscription {
             topics: topics.map(|topic| Plan::topic_name(topic).into()).collect(),
             ..Default::default()
         };
-        let is_quiet = number("quiet") > 0;
-        let quiet_topic = subscription.topics.first().filter(|_| is_quiet).cloned();
+        let quiet_topic = subscription.topics.first().filter(|_| args.quiet).cloned();
         let protocol = JoinGroupRequestProtocol {
-            name: word("assignor").into(),
+            name: args.assignor.into(),
             metadata: embedded(&subscription),
             ..Default::default()
         };
-        let instance = number("instance");
+        let instance = args.instance;
         let join = JoinGroupRequest {
-            group_id: Plan::group_id(plan.key.group).into(),
+            group_id: Plan::group_id(args.group).into(),
             session_timeout_ms: session.as_millis() as i32,
             rebalance_timeout_ms: rebalance_timeout.as_millis() as i32,
             group_instance_id: (instance > 0).then(|| format!("c{instance}").into()),
@@ -156,9 +162,9 @@ impl Member {
             join,
             generation: None,
             session,
-            stall: word("stall"),
-            stall_time: Duration::from_micros(number("us")),
-            beats: number("beats") > 0,
+            stall: args.stall,
+            stall_time: Duration::from_micros(args.us),
+            beats: args.beats,
             quiet_topic,
         }
     }
@@ -169,7 +175,7 @@ impl Member {
             if !must_join_again || self.context.cluster.is_healed() {
                 break;
             }
-            if self.stall_before("rejoin").await == Err(Interrupted::Removed) {
+            if self.stall_before(Stall::Rejoin).await == Err(Interrupted::Removed) {
                 // It has not noticed, and joins with the id that it had.
                 let _ = self.join().await;
                 break;
@@ -178,9 +184,9 @@ impl Member {
 
         // These requests may come from a member that was removed long ago. The commit is for a
         // topic that no member reads, so that their offsets stay true.
-        let _ = self.stall_before("commit").await;
+        let _ = self.stall_before(Stall::Commit).await;
         self.commit(GROUPS_TOPIC.into()).await;
-        let _ = self.stall_before("leave").await;
+        let _ = self.stall_before(Stall::Leave).await;
         self.leave().await;
 
         // If its request was lost, the group waits for the end of its session.
@@ -192,7 +198,7 @@ impl Member {
     async fn take_part(&mut self) -> Result<(), Interrupted> {
         let followers = self.join().await?;
 
-        match self.stall_before("sync").await {
+        match self.stall_before(Stall::Sync).await {
             // Each generation has the same hung application.
             Err(Interrupted::Rebalance) => return Err(Interrupted::Rebalance),
             Err(Interrupted::Removed) if !followers.is_empty() => {
@@ -213,17 +219,18 @@ impl Member {
 
     /// Does nothing but heartbeats, if `step` is the one before which it stalls. The repair of all
     /// faults does not end the stall, since the group must cope with it alone.
-    async fn stall_before(&mut self, step: &str) -> Result<(), Interrupted> {
+    async fn stall_before(&mut self, step: Stall) -> Result<(), Interrupted> {
         if self.stall != step {
             return Ok(());
         }
 
         self.did(match step {
-            "join" => "classic-member: stalled before it joined with its id",
-            "sync" => "classic-member: stalled before SyncGroup",
-            "rejoin" => "classic-member: stalled before it joined again",
-            "commit" => "classic-member: stalled before its commit",
-            _ => "classic-member: stalled before it left",
+            Stall::Join => "classic-member: stalled before it joined with its id",
+            Stall::Sync => "classic-member: stalled before SyncGroup",
+            Stall::Rejoin => "classic-member: stalled before it joined again",
+            Stall::Commit => "classic-member: stalled before its commit",
+            Stall::Leave => "classic-member: stalled before it left",
+            Stall::Never => unreachable!("it is not a step"),
         });
 
         let world = self.context.cluster.world.clone();
@@ -238,7 +245,7 @@ impl Member {
         while world.now() < until {
             match self.heartbeat().await {
                 Ok(()) => is_rebalancing = false,
-                Err(Interrupted::Rebalance) if step != "sync" => {
+                Err(Interrupted::Rebalance) if step != Stall::Sync => {
                     // The rebalance timeout runs only from the start of a rebalance.
                     if !std::mem::replace(&mut is_rebalancing, true) {
                         self.allow_timeouts();
@@ -270,7 +277,7 @@ impl Member {
 
         if response.error_code == ErrorCode::MemberIdRequired.code() {
             self.join.member_id = response.member_id;
-            self.stall_before("join").await?;
+            self.stall_before(Stall::Join).await?;
             let request = self.join.clone();
             response = self.call(&request).await.ok_or(Interrupted::Rebalance)?;
         }

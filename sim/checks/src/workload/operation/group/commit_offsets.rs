@@ -25,8 +25,9 @@ use milena_world::{Salt, Stream};
 use crate::observation::{Awaited, Observation, OfRegister};
 use crate::plan::act::COMMIT_OFFSETS;
 use crate::plan::topics::GROUPS_TOPIC;
+use crate::plan::typed::{Arguments, arguments};
 use crate::plan::{Plan, PlanPartition};
-use crate::workload::operation::Operation;
+use crate::workload::operation::{Operation, performed_by};
 use crate::workload::{RunContext, call_any_broker, client};
 
 /// The time limit of a request.
@@ -46,47 +47,52 @@ pub(crate) const OPERATION: Operation = Operation {
     name: COMMIT_OFFSETS,
     what: "commits offsets of a group without being a member, and fetches them",
     guarantees: &["G6", "G11"],
-    numbers: &["number", "group", "commits", "pause_us"],
-    words: &[],
-    draw: |_| {},
-    act: |context, runtime, args| {
-        Box::pin(async move {
-            let number = |key: &str| args.get::<u64>(key).unwrap_or(0);
-            let seed = context.cluster.plan().seed;
-            let mut random = Stream::new(
-                seed,
-                Salt::Workload,
-                &format!("commit-offsets {}", number("number")),
-            );
-            let group = number("group") as u16;
-            let mut register = Register::new(&context, &runtime, group);
-            let first = number("number") * COMMITS_MAX;
-
-            for commit in 1..=number("commits").min(COMMITS_MAX - 1) {
-                if context.progress.is_over() {
-                    return;
-                }
-
-                if random.below(3) > 0 {
-                    register.commit(Offset((first + commit) as i64)).await;
-                } else if register.fetch().await {
-                    context.observe(&Observation::Did {
-                        what: COMMIT_OFFSETS,
-                    });
-                }
-
-                runtime
-                    .sleep(Duration::from_micros(random.between(0, number("pause_us"))))
-                    .await;
-            }
-        })
-    },
+    ..performed_by!(run)
 };
+
+arguments! {
+    pub(crate) struct CommitOffsetsArgs {
+        number: u64,
+        group: u16,
+        commits: u64,
+        pause_us: u64,
+    }
+}
+
+async fn run(context: RunContext, runtime: Runtime, args: CommitOffsetsArgs) {
+    let seed = context.cluster.plan().seed;
+    let mut random = Stream::new(
+        seed,
+        Salt::Workload,
+        &format!("commit-offsets {}", args.number),
+    );
+    let mut register = Register::new(&context, &runtime, args.group);
+    let first = args.number * COMMITS_MAX;
+
+    for commit in 1..=args.commits.min(COMMITS_MAX - 1) {
+        if context.progress.is_over() {
+            return;
+        }
+
+        if random.below(3) > 0 {
+            register.commit(Offset((first + commit) as i64)).await;
+        } else if register.fetch().await {
+            context.observe(&Observation::Did {
+                what: COMMIT_OFFSETS,
+            });
+        }
+
+        runtime
+            .sleep(Duration::from_micros(random.between(0, args.pause_us)))
+            .await;
+    }
+}
 
 /// The numbers of the groups without members.
 pub(crate) fn register_groups(plan: &Plan) -> BTreeSet<u16> {
     let all = plan.acts.iter().filter(|act| act.kind == COMMIT_OFFSETS);
-    all.map(|act| act.args.get("group").unwrap_or(0)).collect()
+    all.map(|act| CommitOffsetsArgs::of(&act.args).group)
+        .collect()
 }
 
 /// The offset that a group without members has committed for one partition.

@@ -3,14 +3,15 @@
 
 use std::time::Duration;
 
+use milena_runtime::Runtime;
 use milena_world::Node;
 
 use crate::fault::impact::RETRANSMISSION;
 use crate::observation::Observation;
 use crate::oracle::progress::disruptions::Scope;
-use crate::plan::Args;
 use crate::plan::act::DISTURB_MEMBER;
-use crate::workload::operation::Operation;
+use crate::plan::typed::{arguments, words};
+use crate::workload::operation::{Operation, performed_by};
 use crate::workload::{MemberKey, RunContext};
 
 /// How often it looks whether all faults were repaired.
@@ -22,25 +23,41 @@ pub(crate) const OPERATION: Operation = Operation {
     what: "pauses a member of a consumer group, keeps its application busy, or cuts it off from \
            the brokers",
     guarantees: &["G1", "G7", "G10"],
-    numbers: &["group", "member", "us"],
-    words: &[("how", &["frozen", "busy", "cut", "mute", "deaf"])],
-    draw: |_| {},
-    act: |context, _, args| {
-        Box::pin(async move {
-            let cluster = context.cluster.clone();
-            cluster.spawn(
-                "disturb-member",
-                async move { disturb(&context, &args).await },
-            );
-        })
-    },
+    ..performed_by!(run)
 };
 
-async fn disturb(context: &RunContext, args: &Args) {
-    let number = |key: &str| args.get::<u64>(key).unwrap_or(0);
+arguments! {
+    pub(crate) struct DisturbMemberArgs {
+        group: u16,
+        member: u16,
+        us: u64,
+        how: Disturbance,
+    }
+}
+
+words! {
+    /// What happens to the member.
+    Disturbance {
+        Frozen = "frozen",
+        Busy = "busy",
+        Cut = "cut",
+        Mute = "mute",
+        Deaf = "deaf",
+    }
+}
+
+async fn run(context: RunContext, _: Runtime, args: DisturbMemberArgs) {
+    let cluster = context.cluster.clone();
+    cluster.spawn(
+        "disturb-member",
+        async move { disturb(&context, args).await },
+    );
+}
+
+async fn disturb(context: &RunContext, args: DisturbMemberArgs) {
     let member = MemberKey {
-        group: number("group") as u16,
-        member: number("member") as u16,
+        group: args.group,
+        member: args.member,
     };
     let running = context
         .members
@@ -50,17 +67,18 @@ async fn disturb(context: &RunContext, args: &Args) {
     let Some((_, machine)) = running else { return };
 
     let world = &context.cluster.world;
-    let until = world.now() + Duration::from_micros(number("us"));
-    let how: String = args.get("how").unwrap_or_default();
+    let until = world.now() + Duration::from_micros(args.us);
     context.observe(&Observation::Did {
         what: DISTURB_MEMBER,
     });
     context.disrupt(Scope::Groups, until - world.now() + RETRANSMISSION);
 
-    match how.as_str() {
-        "busy" => return context.members.keep_busy(member, until),
-        "frozen" => machine.pause(),
-        how => cut(context, &machine, how, true),
+    match args.how {
+        Disturbance::Busy => return context.members.keep_busy(member, until),
+        Disturbance::Frozen => machine.pause(),
+        Disturbance::Cut | Disturbance::Mute | Disturbance::Deaf => {
+            cut(context, &machine, args.how, true)
+        }
     }
 
     while world.now() < until && !context.cluster.is_healed() {
@@ -68,23 +86,23 @@ async fn disturb(context: &RunContext, args: &Args) {
     }
 
     machine.resume();
-    if how != "frozen" {
-        cut(context, &machine, &how, false);
+    if args.how != Disturbance::Frozen {
+        cut(context, &machine, args.how, false);
     }
 }
 
 /// Blocks or unblocks the links between a member and all nodes: what it sends, what it receives, or
 /// both.
-fn cut(context: &RunContext, machine: &Node, how: &str, blocked: bool) {
+fn cut(context: &RunContext, machine: &Node, how: Disturbance, blocked: bool) {
     let cluster = &context.cluster;
     for node in cluster.members().map(|member| member.node) {
-        if how != "deaf" {
+        if how != Disturbance::Deaf {
             cluster
                 .world
                 .link(machine, &node, |link| link.blocked = blocked);
         }
 
-        if how != "mute" {
+        if how != Disturbance::Mute {
             cluster
                 .world
                 .link(&node, machine, |link| link.blocked = blocked);

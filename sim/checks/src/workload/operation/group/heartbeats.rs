@@ -21,9 +21,10 @@ use milena_world::{Salt, Stream};
 
 use super::commit_offsets::coordinator;
 use crate::observation::{DescribedMember, Observation, OfGroup, OfHeartbeats};
+use crate::plan::Plan;
 use crate::plan::act::HEARTBEATS;
-use crate::plan::{Args, Plan};
-use crate::workload::operation::Operation;
+use crate::plan::typed::arguments;
+use crate::workload::operation::{Operation, performed_by};
 use crate::workload::{RunContext, client};
 
 /// The group of all these members. It subscribes to the first topic.
@@ -31,28 +32,34 @@ const GROUP: &str = "h0";
 /// The time limit of a request.
 const REQUEST: Duration = Duration::from_secs(2);
 
+const ASSIGNORS: &[&str] = &["uniform", "range"];
+
 /// The operation.
 pub(crate) const OPERATION: Operation = Operation {
     name: HEARTBEATS,
     what: "is a member of a KIP-848 group that loses responses, repeats heartbeats, revokes late \
            and commits with old epochs",
     guarantees: &["G1", "G2", "G3", "G4", "G5"],
-    numbers: &["member", "pause_us"],
-    words: &[("assignor", &["uniform", "range"])],
-    draw: |_| {},
-    act: |context, runtime, args| Box::pin(run(context, runtime, args)),
+    ..performed_by!(run)
 };
 
-async fn run(context: RunContext, runtime: Runtime, args: Args) {
-    let number = |key: &str| args.get::<u64>(key).unwrap_or(0);
-    let name = format!("{HEARTBEATS} {}", number("member"));
+arguments! {
+    pub(crate) struct HeartbeatsArgs {
+        member: u64,
+        pause_us: u64,
+        assignor: &'static str as ASSIGNORS,
+    }
+}
+
+async fn run(context: RunContext, runtime: Runtime, args: HeartbeatsArgs) {
+    let name = format!("{HEARTBEATS} {}", args.member);
     let client = client(&context, &runtime, HEARTBEATS, REQUEST);
 
     let mut member = Member {
         random: Stream::new(context.cluster.plan().seed, Salt::Workload, &name),
         context,
-        assignor: args.get::<String>("assignor").ok().map(Str::from),
-        by_pattern: number("member") % 2 == 1,
+        assignor: args.assignor.into(),
+        by_pattern: args.member % 2 == 1,
         life: Life::default(),
     };
     member.begin_again();
@@ -66,7 +73,7 @@ async fn run(context: RunContext, runtime: Runtime, args: Args) {
                 .map(|(_, connection)| connection),
         };
 
-        let pause_us = 1_000 + member.random.between(0, number("pause_us"));
+        let pause_us = 1_000 + member.random.between(0, args.pause_us);
         runtime.sleep(Duration::from_micros(pause_us)).await;
     }
 }
@@ -74,7 +81,7 @@ async fn run(context: RunContext, runtime: Runtime, args: Args) {
 struct Member {
     context: RunContext,
     random: Stream,
-    assignor: Option<Str>,
+    assignor: Str,
     by_pattern: bool,
     life: Life,
 }
@@ -196,7 +203,7 @@ impl Member {
             rebalance_timeout_ms: 3_000,
             subscribed_topic_regex: self.by_pattern.then(|| topic.clone()),
             subscribed_topic_names: (!self.by_pattern).then(|| vec![topic]),
-            server_assignor: self.assignor.clone(),
+            server_assignor: Some(self.assignor.clone()),
             topic_partitions: Some(if life.owned.is_empty() {
                 Vec::new()
             } else {

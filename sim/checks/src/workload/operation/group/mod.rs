@@ -1,8 +1,8 @@
 //! Operations of consumer groups.
 
-pub(super) mod classic_member;
-pub(super) mod commit_offsets;
-pub(super) mod compact_groups;
-pub(super) mod disturb_member;
-pub(super) mod group_member;
-pub(super) mod heartbeats;
+pub(crate) mod classic_member;
+pub(crate) mod commit_offsets;
+pub(crate) mod compact_groups;
+pub(crate) mod disturb_member;
+pub(crate) mod group_member;
+pub(crate) mod heartbeats;

@@ -4,13 +4,14 @@
 use std::time::Duration;
 
 use milena_client::{ConfigChange, Configured};
+use milena_runtime::Runtime;
 use milena_types::NodeId;
 use milena_world::{Salt, Stream};
 
 use crate::observation::Observation;
-use crate::plan::Args;
-use crate::workload::client;
-use crate::workload::operation::Operation;
+use crate::plan::typed::arguments;
+use crate::workload::operation::{Operation, performed_by};
+use crate::workload::{RunContext, client};
 
 /// The time limit of a request.
 const REQUEST: Duration = Duration::from_secs(3);
@@ -37,49 +38,53 @@ pub(crate) const OPERATION: Operation = Operation {
     name: "alter-brokers",
     what: "changes the fetchers, the cleaner and other settings of running brokers",
     guarantees: &["L2", "C8"],
-    numbers: &["number", "steps", "pause_us"],
-    words: &[],
     draw: |work| {
         for number in 0..work.times() {
-            let args = Args::new()
-                .with("number", number)
-                .with("steps", work.random.between(1, 8))
-                .with("pause_us", work.pick(&[1_000, 100_000, 500_000]));
-            work.add("alter-brokers", args);
+            let args = AlterBrokersArgs {
+                number,
+                steps: work.random.between(1, 8),
+                pause_us: work.pick(&[1_000, 100_000, 500_000]),
+            };
+            work.add("alter-brokers", args.into());
         }
     },
-    act: |context, runtime, args| {
-        Box::pin(async move {
-            let number = |key| args.get::<u64>(key).unwrap_or(0);
-            let client = client(&context, &runtime, "alter-brokers", REQUEST);
-            let name = format!("alter-brokers{}", number("number"));
-            let mut random = Stream::new(context.cluster.plan().seed, Salt::Workload, &name);
-
-            for _ in 0..number("steps") {
-                let Ok(cluster) = client.describe_cluster().await else {
-                    return;
-                };
-                if context.progress.is_over() {
-                    return;
-                }
-
-                // The last choice stands for all brokers.
-                let brokers: Vec<NodeId> = cluster.brokers.keys().copied().collect();
-                let chosen = brokers.get(random.below(brokers.len() as u64 + 1) as usize);
-                let target = chosen.map_or(Configured::Brokers, |id| Configured::Broker(*id));
-
-                if client.alter(target, &[change(&mut random)]).await.is_ok() {
-                    context.observe(&Observation::Did {
-                        what: "alter-brokers",
-                    });
-                }
-                runtime
-                    .sleep(Duration::from_micros(number("pause_us")))
-                    .await;
-            }
-        })
-    },
+    ..performed_by!(run)
 };
+
+arguments! {
+    struct AlterBrokersArgs {
+        number: u64,
+        steps: u64,
+        pause_us: u64,
+    }
+}
+
+async fn run(context: RunContext, runtime: Runtime, args: AlterBrokersArgs) {
+    let client = client(&context, &runtime, "alter-brokers", REQUEST);
+    let name = format!("alter-brokers{}", args.number);
+    let mut random = Stream::new(context.cluster.plan().seed, Salt::Workload, &name);
+
+    for _ in 0..args.steps {
+        let Ok(cluster) = client.describe_cluster().await else {
+            return;
+        };
+        if context.progress.is_over() {
+            return;
+        }
+
+        // The last choice stands for all brokers.
+        let brokers: Vec<NodeId> = cluster.brokers.keys().copied().collect();
+        let chosen = brokers.get(random.below(brokers.len() as u64 + 1) as usize);
+        let target = chosen.map_or(Configured::Brokers, |id| Configured::Broker(*id));
+
+        if client.alter(target, &[change(&mut random)]).await.is_ok() {
+            context.observe(&Observation::Did {
+                what: "alter-brokers",
+            });
+        }
+        runtime.sleep(Duration::from_micros(args.pause_us)).await;
+    }
+}
 
 fn change(random: &mut Stream) -> ConfigChange {
     let (key, values) = CHOICES[random.below(CHOICES.len() as u64) as usize];

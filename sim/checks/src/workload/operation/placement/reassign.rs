@@ -15,8 +15,9 @@ use milena_world::{Ratio, Salt, Stream};
 
 use crate::observation::Observation;
 use crate::plan::act::REASSIGN;
-use crate::plan::{Args, Fault, Plan, PlanPartition};
-use crate::workload::operation::Operation;
+use crate::plan::typed::arguments;
+use crate::plan::{Fault, Plan, PlanPartition};
+use crate::workload::operation::{Operation, performed_by};
 use crate::workload::{RunContext, call_any_broker, client};
 
 /// The time limit of a request.
@@ -39,8 +40,6 @@ pub(crate) const OPERATION: Operation = Operation {
     name: REASSIGN,
     what: "moves partitions in use to other brokers, and sometimes cancels that",
     guarantees: &["L2", "L8", "L12"],
-    numbers: &["which", "order", "back_us", "rate"],
-    words: &[],
     draw: |work| {
         for _ in 0..work.times() {
             let is_taken_back = work.random.chance(Ratio::new(1, 4));
@@ -49,47 +48,53 @@ pub(crate) const OPERATION: Operation = Operation {
             } else {
                 0
             };
-            let args = Args::new()
-                .with("which", work.random.below(1_000))
-                .with("order", work.random.below(1_000))
-                .with("back_us", back_us)
+            let args = ReassignArgs {
+                which: work.random.below(1_000),
+                order: work.random.below(1_000),
+                back_us,
                 // even the lowest rate lets replication finish within the time limit at the end of
                 // a run
-                .with("rate", work.pick(&[0, 50_000, 1_000_000]));
-            work.add(REASSIGN, args);
+                rate: work.pick(&[0, 50_000, 1_000_000]),
+            };
+            work.add(REASSIGN, args.into());
         }
     },
-    act: |context, runtime, args| {
-        Box::pin(async move {
-            let plan = context.cluster.plan();
-            let number = |key: &str| args.get::<u64>(key).unwrap_or(0);
-            let Some(tp) = plan.moved_partition(&args) else {
-                return;
-            };
-
-            let is_throttled = number("rate") > 0;
-            if is_throttled {
-                let rates = RATES
-                    .map(|name| ConfigChange::Set(name.to_owned(), number("rate").to_string()));
-                alter(&context, &runtime, &rates).await;
-            }
-
-            send(&context, &runtime, tp, Some(brokers(plan, number("order")))).await;
-            if number("back_us") > 0 {
-                runtime
-                    .sleep(Duration::from_micros(number("back_us")))
-                    .await;
-                send(&context, &runtime, tp, None).await;
-            }
-
-            if is_throttled {
-                runtime.sleep(HELD).await;
-                let rates = RATES.map(|name| ConfigChange::Unset(name.to_owned()));
-                alter(&context, &runtime, &rates).await;
-            }
-        })
-    },
+    ..performed_by!(run)
 };
+
+arguments! {
+    pub(crate) struct ReassignArgs {
+        which: u64,
+        order: u64,
+        back_us: u64,
+        rate: u64,
+    }
+}
+
+async fn run(context: RunContext, runtime: Runtime, args: ReassignArgs) {
+    let plan = context.cluster.plan();
+    let Some(tp) = plan.chosen_partition(args.which) else {
+        return;
+    };
+
+    let is_throttled = args.rate > 0;
+    if is_throttled {
+        let rates = RATES.map(|name| ConfigChange::Set(name.to_owned(), args.rate.to_string()));
+        alter(&context, &runtime, &rates).await;
+    }
+
+    send(&context, &runtime, tp, Some(brokers(plan, args.order))).await;
+    if args.back_us > 0 {
+        runtime.sleep(Duration::from_micros(args.back_us)).await;
+        send(&context, &runtime, tp, None).await;
+    }
+
+    if is_throttled {
+        runtime.sleep(HELD).await;
+        let rates = RATES.map(|name| ConfigChange::Unset(name.to_owned()));
+        alter(&context, &runtime, &rates).await;
+    }
+}
 
 /// Alters the configuration of all brokers. An operator who reaches no broker goes on.
 async fn alter(context: &RunContext, runtime: &Runtime, changes: &[ConfigChange]) {

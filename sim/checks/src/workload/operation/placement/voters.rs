@@ -19,9 +19,10 @@ use milena_wire::{Request, Str};
 
 use crate::observation::Observation;
 use crate::plan::act::VOTERS;
-use crate::plan::{Args, CONTROLLER_PORT, Plan};
-use crate::workload::operation::Operation;
-use crate::workload::{call_any_broker, client};
+use crate::plan::typed::arguments;
+use crate::plan::{CONTROLLER_PORT, Plan};
+use crate::workload::operation::{Operation, performed_by};
+use crate::workload::{RunContext, call_any_broker, client};
 
 /// The time limit of a request.
 const REQUEST: Duration = Duration::from_secs(3);
@@ -35,56 +36,65 @@ pub(crate) const OPERATION: Operation = Operation {
     name: VOTERS,
     what: "removes a voter from the controller quorum and adds it again",
     guarantees: &["C1", "C4", "C6"],
-    numbers: &["which", "away_us"],
-    words: &[],
     draw: |work| {
         for _ in 0..work.times().min(3) {
-            let args = Args::new()
-                .with("which", work.random.below(1_000))
-                .with("away_us", work.random.between(1_000, 4_000_000));
-            work.add(VOTERS, args);
+            let args = VotersArgs {
+                which: work.random.below(1_000),
+                away_us: work.random.between(1_000, 4_000_000),
+            };
+            work.add(VOTERS, args.into());
         }
     },
-    act: |context, runtime, args| {
-        Box::pin(async move {
-            let voters = context.cluster.plan().voters();
-            let which = args.get::<usize>("which").unwrap_or(0) % voters.len();
-            let id = i32::from(voters.start) + which as i32 + 1;
-            let operator = Operator {
-                client: client(&context, &runtime, VOTERS, REQUEST),
-                runtime: runtime.clone(),
-            };
-            if !operator.raise().await {
-                return;
-            }
-
-            context.observe(&Observation::Did { what: "voters" });
-
-            // after a single try, a removal that is truncated is not repeated
-            let away_us: u64 = args.get("away_us").unwrap_or(0);
-            let tries = if away_us.is_multiple_of(3) { 1 } else { TRIES };
-
-            context.progress.removal_begins();
-            let may_be_removed = operator.remove(id, tries).await;
-            context.progress.removal_ends(context.cluster.world.now());
-            if !may_be_removed {
-                return;
-            }
-
-            let machine = context.client as u16;
-            context.progress.addition_begins(machine);
-            runtime.sleep(Duration::from_micros(away_us)).await;
-            let is_added = operator.add(id).await;
-            context.progress.addition_ends(machine);
-
-            if is_added {
-                context.observe(&Observation::Did {
-                    what: "voters: one more",
-                });
-            }
-        })
-    },
+    ..performed_by!(run)
 };
+
+arguments! {
+    pub(crate) struct VotersArgs {
+        which: u64,
+        away_us: u64,
+    }
+}
+
+async fn run(context: RunContext, runtime: Runtime, args: VotersArgs) {
+    let voters = context.cluster.plan().voters();
+    let which = args.which as usize % voters.len();
+    let id = i32::from(voters.start) + which as i32 + 1;
+    let operator = Operator {
+        client: client(&context, &runtime, VOTERS, REQUEST),
+        runtime: runtime.clone(),
+    };
+    if !operator.raise().await {
+        return;
+    }
+
+    context.observe(&Observation::Did { what: "voters" });
+
+    // after a single try, a removal that is truncated is not repeated
+    let tries = if args.away_us.is_multiple_of(3) {
+        1
+    } else {
+        TRIES
+    };
+
+    context.progress.removal_begins();
+    let may_be_removed = operator.remove(id, tries).await;
+    context.progress.removal_ends(context.cluster.world.now());
+    if !may_be_removed {
+        return;
+    }
+
+    let machine = context.client as u16;
+    context.progress.addition_begins(machine);
+    runtime.sleep(Duration::from_micros(args.away_us)).await;
+    let is_added = operator.add(id).await;
+    context.progress.addition_ends(machine);
+
+    if is_added {
+        context.observe(&Observation::Did {
+            what: "voters: one more",
+        });
+    }
+}
 
 /// Sends the requests of an operator.
 struct Operator {

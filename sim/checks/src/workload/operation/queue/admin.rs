@@ -8,7 +8,7 @@ use milena_client::{
     Client, ConfigChange, Producer, ProducerConfig, ProducerRecord, ShareConsumer,
     ShareConsumerConfig,
 };
-use milena_runtime::Lane;
+use milena_runtime::{Lane, Runtime};
 use milena_types::Offset;
 use milena_wire::messages::share_fetch_request::ShareFetchRequest;
 use milena_wire::messages::share_group_heartbeat_request::ShareGroupHeartbeatRequest;
@@ -16,9 +16,10 @@ use milena_wire::messages::share_group_heartbeat_request::ShareGroupHeartbeatReq
 use super::REQUEST;
 use crate::plan::PlanPartition;
 use crate::plan::queues::{ADMIN, ADMIN_TOPIC, SESSIONS_MAX};
-use crate::workload::client;
-use crate::workload::operation::Operation;
+use crate::plan::typed::arguments;
+use crate::workload::operation::{Operation, performed_by};
 use crate::workload::transaction::{AGAIN, Actor, named};
+use crate::workload::{RunContext, client};
 
 const GROUP: &str = "administered";
 /// The only partition of its topic.
@@ -37,32 +38,35 @@ pub(crate) const OPERATION: Operation = Operation {
     what: "moves and deletes the offsets of a share group, deletes the group and its topic, and \
            opens too many share sessions",
     guarantees: &["D9", "G11"],
-    numbers: &["pause_us"],
-    words: &[],
-    draw: |_| {},
-    act: |context, runtime, args| {
-        Box::pin(async move {
-            let actor = Actor::new(&context, &runtime);
-            let earliest = ConfigChange::Set("share.auto.offset.reset".into(), "earliest".into());
-            drop(actor.client.alter_group(GROUP, &[earliest]).await);
-            fill_topic(&actor).await;
-
-            while !context.progress.is_over() {
-                // Some members join while the next step is under way.
-                if actor.one_in(3) {
-                    drop(runtime.spawn(Lane::Data, "brief-member", visit(actor.clone())));
-                } else {
-                    visit(actor.clone()).await;
-                }
-
-                let _ = runtime.timeout(PATIENCE * 3, administer(&actor)).await;
-                actor.did(ADMIN);
-                runtime.sleep(AGAIN).await;
-                actor.pause(args.get("pause_us").unwrap_or(0)).await;
-            }
-        })
-    },
+    ..performed_by!(run)
 };
+
+arguments! {
+    pub(crate) struct QueueAdminArgs {
+        pause_us: u64,
+    }
+}
+
+async fn run(context: RunContext, runtime: Runtime, args: QueueAdminArgs) {
+    let actor = Actor::new(&context, &runtime);
+    let earliest = ConfigChange::Set("share.auto.offset.reset".into(), "earliest".into());
+    drop(actor.client.alter_group(GROUP, &[earliest]).await);
+    fill_topic(&actor).await;
+
+    while !context.progress.is_over() {
+        // Some members join while the next step is under way.
+        if actor.one_in(3) {
+            drop(runtime.spawn(Lane::Data, "brief-member", visit(actor.clone())));
+        } else {
+            visit(actor.clone()).await;
+        }
+
+        let _ = runtime.timeout(PATIENCE * 3, administer(&actor)).await;
+        actor.did(ADMIN);
+        runtime.sleep(AGAIN).await;
+        actor.pause(args.pause_us).await;
+    }
+}
 
 async fn fill_topic(actor: &Actor) {
     actor.create(TP, &[]).await;

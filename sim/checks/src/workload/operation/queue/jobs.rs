@@ -7,11 +7,13 @@ use milena_client::{
     ConfigChange, Isolation, OffsetSpec, Producer, ProducerRecord, TransactionError,
     TransactionalProducer,
 };
+use milena_runtime::Runtime;
 use milena_types::Offset;
 
-use crate::plan::queues::{QUEUE, Queue};
-use crate::plan::{Args, PlanPartition};
-use crate::workload::operation::Operation;
+use crate::plan::PlanPartition;
+use crate::plan::queues::{Cleanup, JobSource, QUEUE, Queue, QueueArgs};
+use crate::workload::RunContext;
+use crate::workload::operation::{Operation, performed_by};
 use crate::workload::transaction::application::config;
 use crate::workload::transaction::{AGAIN, Actor, named};
 
@@ -27,49 +29,28 @@ pub(crate) const OPERATION: Operation = Operation {
     name: QUEUE,
     what: "sets up a share group with its topics, and writes jobs in bursts",
     guarantees: &["Q4", "Q5", "Q6", "Q8"],
-    numbers: &[
-        "queue",
-        "partitions",
-        "jobs",
-        "keys",
-        "burst",
-        "pause_us",
-        "lock_ms",
-        "limit",
-        "backoff_ms",
-    ],
-    words: &[
-        ("order", &["none", "key"]),
-        ("letters", &["none", "plain", "copied"]),
-        ("source", &["plain", "transactions"]),
-        ("isolation", &["uncommitted", "committed"]),
-        ("cleanup", &["none", "compact", "delete"]),
-    ],
-    draw: |_| {},
-    act: |context, runtime, args| {
-        Box::pin(async move {
-            let number = Queue::number_in(&args);
-            let mut queues = context.cluster.plan().queues().into_iter();
-            let queue = queues.find(|queue| queue.number == number);
-
-            let source = Source {
-                actor: Actor::new(&context, &runtime),
-                queue: queue.expect("the plan has this operation"),
-                args,
-            };
-            source.set_up().await;
-            source.write_jobs().await;
-
-            source.actor.did(QUEUE);
-            context.progress.producer_ends(source.queue.topic());
-        })
-    },
+    ..performed_by!(run)
 };
+
+async fn run(context: RunContext, runtime: Runtime, args: QueueArgs) {
+    let queue = context.cluster.plan().queue(args.queue);
+
+    let source = Source {
+        actor: Actor::new(&context, &runtime),
+        queue: queue.expect("the plan has this operation"),
+        args,
+    };
+    source.set_up().await;
+    source.write_jobs().await;
+
+    source.actor.did(QUEUE);
+    context.progress.producer_ends(source.queue.topic());
+}
 
 struct Source {
     actor: Actor,
     queue: Queue,
-    args: Args,
+    args: QueueArgs,
 }
 
 impl Source {
@@ -84,7 +65,7 @@ impl Source {
         }
 
         let mut configs = vec![("retention.ms", "-1".to_owned())];
-        if !self.has("cleanup", "none") {
+        if self.args.cleanup != Cleanup::None {
             configs.push(("internal.segment.bytes", SEGMENT_BYTES.to_string()));
         }
         if queue.is_compacted {
@@ -146,12 +127,12 @@ impl Source {
         let mut transactional = None;
 
         let mut next = 0;
-        while next < self.number("jobs") && !actor.context.progress.is_over() {
-            let end = self.number("jobs").min(next + self.number("burst").max(1));
+        while next < self.args.jobs && !actor.context.progress.is_over() {
+            let end = self.args.jobs.min(next + self.args.burst.max(1));
             let jobs: Vec<ProducerRecord> = (next..end).map(|number| self.job(number)).collect();
             next = end;
 
-            if self.has("source", "plain") {
+            if self.args.source == JobSource::Plain {
                 for job in jobs {
                     drop(plain.send(job).await);
                 }
@@ -168,10 +149,10 @@ impl Source {
                 }
             }
 
-            if self.has("cleanup", "delete") && actor.one_in(4) {
+            if self.args.cleanup == Cleanup::Delete && actor.one_in(4) {
                 self.delete_records().await;
             }
-            actor.pause(self.number("pause_us") * 2).await;
+            actor.pause(self.args.pause_us * 2).await;
         }
 
         plain.close().await;
@@ -229,20 +210,12 @@ impl Source {
             return job;
         }
 
-        let key = self.actor.runtime.random_below(self.number("keys").max(1));
+        let key = self.actor.runtime.random_below(self.args.keys.max(1));
         job.key(key.to_string())
     }
 
     fn any_partition(&self) -> PlanPartition {
         let partitions: Vec<PlanPartition> = self.queue.partitions().collect();
         partitions[self.actor.runtime.random_below(partitions.len() as u64) as usize]
-    }
-
-    fn number(&self, key: &str) -> u64 {
-        self.args.get(key).unwrap_or(0)
-    }
-
-    fn has(&self, key: &str, word: &str) -> bool {
-        self.args.get::<String>(key).is_ok_and(|own| own == word)
     }
 }

@@ -1,8 +1,8 @@
 //! Operations of share groups. `draw/queues.rs` draws them.
 
-pub(super) mod admin;
-pub(super) mod jobs;
-pub(super) mod worker;
+pub(crate) mod admin;
+pub(crate) mod jobs;
+pub(crate) mod worker;
 
 use std::time::Duration;
 

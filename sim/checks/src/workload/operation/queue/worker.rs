@@ -10,8 +10,9 @@ use milena_world::{Node, start};
 use super::REQUEST;
 use crate::observation::{Job, Observation, OfQueue};
 use crate::plan::queues::{Queue, WORKER};
-use crate::plan::{Args, Plan, PlanPartition};
-use crate::workload::operation::Operation;
+use crate::plan::typed::{arguments, words};
+use crate::plan::{Plan, PlanPartition};
+use crate::workload::operation::{Operation, performed_by};
 use crate::workload::transaction::AGAIN;
 use crate::workload::{RunContext, client};
 
@@ -28,40 +29,70 @@ pub(crate) const OPERATION: Operation = Operation {
     what: "accepts, releases, rejects or renews the jobs of a queue, or stalls past their locks; \
            then it leaves, crashes, is frozen or cut off, or stays",
     guarantees: &["Q1", "Q2", "Q3", "Q7"],
-    numbers: &["queue", "records", "work_us", "trouble_percent", "us"],
-    words: &[
-        ("mode", &["limit", "batch"]),
-        (
-            "end",
-            &["none", "close", "drop", "kill", "power", "frozen", "cut"],
-        ),
-    ],
-    draw: |_| {},
-    act: |context, runtime, args| {
-        Box::pin(async move {
-            let number = Queue::number_in(&args);
-            let mut queues = context.cluster.plan().queues().into_iter();
-            let Some(queue) = queues.find(|queue| queue.number == number) else {
-                return;
-            };
-            let plan = WorkerPlan::new(queue, &args);
-
-            // One that stays runs on its client machine, whose links have faults of their own.
-            if plan.end == "none" {
-                let machine = context.client_of(&runtime);
-                plan.on(context, runtime, machine).run().await;
-            } else {
-                let cluster = context.cluster.clone();
-                cluster.spawn("queue-worker", live(context, plan));
-            }
-        })
-    },
+    ..performed_by!(run)
 };
+
+arguments! {
+    pub(crate) struct WorkerArgs {
+        queue: u64,
+        records: u64,
+        work_us: u64,
+        trouble_percent: u64,
+        us: u64,
+        mode: Mode,
+        end: End,
+    }
+}
+
+words! {
+    /// Whether `records` limits a fetch, or whole batches are acquired.
+    Mode {
+        Limit = "limit",
+        Batch = "batch",
+    }
+}
+
+words! {
+    /// What happens to the process after `us`.
+    End {
+        None = "none",
+        Close = "close",
+        Drop = "drop",
+        Kill = "kill",
+        Power = "power",
+        Frozen = "frozen",
+        Cut = "cut",
+    }
+}
+
+async fn run(context: RunContext, runtime: Runtime, args: WorkerArgs) {
+    let Some(queue) = context.cluster.plan().queue(args.queue) else {
+        return;
+    };
+    let plan = WorkerPlan::new(queue, args);
+
+    // One that stays runs on its client machine, whose links have faults of their own.
+    if plan.end == End::None {
+        let machine = context.client_of(&runtime);
+        plan.on(context, runtime, machine).run().await;
+    } else {
+        let cluster = context.cluster.clone();
+        cluster.spawn("queue-worker", live(context, plan));
+    }
+}
 
 /// Starts a worker that accepts every job of `queue` until the run ends.
 pub(crate) fn start_last_worker(context: &RunContext, queue: &Queue) {
-    let args = Args::new().with("records", 50).with("end", "none");
-    WorkerPlan::new(queue.clone(), &args).boot(context);
+    let args = WorkerArgs {
+        queue: queue.number.into(),
+        records: 50,
+        work_us: 0,
+        trouble_percent: 0,
+        us: 0,
+        mode: Mode::Limit,
+        end: End::None,
+    };
+    WorkerPlan::new(queue.clone(), args).boot(context);
 }
 
 /// A process of a worker.
@@ -74,27 +105,24 @@ struct WorkerPlan {
     trouble_percent: u64,
     /// How long it runs until `end` happens.
     life: Duration,
-    end: String,
+    end: End,
 }
 
 impl WorkerPlan {
-    fn new(queue: Queue, args: &Args) -> WorkerPlan {
-        let number = |key: &str| args.get::<u64>(key).unwrap_or(0);
-        let word = |key: &str| args.get::<String>(key).unwrap_or_default();
-
+    fn new(queue: Queue, args: WorkerArgs) -> WorkerPlan {
         let mut config = ShareConsumerConfig::new(&queue.group_id());
-        config.max_records = number("records").clamp(1, 10_000) as usize;
-        if word("mode") == "batch" {
+        config.max_records = args.records.clamp(1, 10_000) as usize;
+        if args.mode == Mode::Batch {
             config.acquire_mode = AcquireMode::BatchOptimized;
         }
 
         WorkerPlan {
             queue,
             config,
-            work_us: number("work_us"),
-            trouble_percent: number("trouble_percent"),
-            life: Duration::from_micros(number("us")),
-            end: word("end"),
+            work_us: args.work_us,
+            trouble_percent: args.trouble_percent,
+            life: Duration::from_micros(args.us),
+            end: args.end,
         }
     }
 
@@ -111,7 +139,7 @@ impl WorkerPlan {
     }
 
     fn on(self, context: RunContext, runtime: Runtime, machine: Node) -> Worker {
-        let leaves = ["close", "drop"].contains(&self.end.as_str());
+        let leaves = matches!(self.end, End::Close | End::Drop);
         Worker {
             leaves_at: leaves.then(|| context.cluster.world.now() + self.life),
             plan: self,
@@ -135,20 +163,20 @@ async fn live(context: RunContext, plan: WorkerPlan) {
 
     // It comes back with records that others have got meanwhile.
     let away = plan.queue.lock * 2;
-    match plan.end.as_str() {
-        "kill" => machine.kill(),
-        "power" => machine.power_loss(),
-        "frozen" => {
+    match plan.end {
+        End::Kill => machine.kill(),
+        End::Power => machine.power_loss(),
+        End::Frozen => {
             machine.pause();
             world.sleep(away).await;
             machine.resume();
         }
-        "cut" => {
+        End::Cut => {
             block_links(&context, &machine, true);
             world.sleep(away).await;
             block_links(&context, &machine, false);
         }
-        _ => return,
+        End::None | End::Close | End::Drop => return,
     }
     cluster.did("queue-worker: vanished");
 }
@@ -188,7 +216,7 @@ impl Worker {
             }
         }
 
-        if self.plan.end == "drop" {
+        if self.plan.end == End::Drop {
             drop(consumer);
             self.runtime.sleep(AFTER_DROP).await;
         } else {

@@ -11,9 +11,10 @@ use milena_client::{
 use milena_runtime::{Lane, Runtime};
 use milena_types::{ErrorCode, Offset, Timestamp};
 
+use crate::plan::PlanPartition;
 use crate::plan::tiering::{ARCHIVE, ARCHIVE_TOPICS, ENABLE, LOCAL_MS};
-use crate::plan::{Args, PlanPartition};
-use crate::workload::operation::Operation;
+use crate::plan::typed::{arguments, words};
+use crate::workload::operation::{Operation, performed_by};
 use crate::workload::{BROKERS_CHOICE, RunContext, client};
 
 /// The time limit of a request.
@@ -50,39 +51,53 @@ pub(crate) const OPERATION: Operation = Operation {
     what: "fills a tiered topic, sometimes with future timestamps, lets many consumers read it \
            at once, and leaves it idle or deletes it, sometimes while it has no leader",
     guarantees: &["T3", "T4", "T6"],
-    numbers: &["number", "ahead_ms", "readers", "us"],
-    words: &[("end", &["keep", "delete", "leaderless"])],
-    draw: |_| {},
-    act: |context, runtime, args| Box::pin(run(context, runtime, args)),
+    ..performed_by!(run)
 };
 
-async fn run(context: RunContext, runtime: Runtime, args: Args) {
-    let number = |key: &str| args.get::<u64>(key).unwrap_or(0);
-    let end: String = args.get("end").unwrap_or_default();
-    let size = if number("readers") > 0 { LARGE } else { SMALL };
-    let archive = Archive::new(context, runtime, &args, size);
+arguments! {
+    pub(crate) struct ArchiveArgs {
+        number: u64,
+        ahead_ms: i64,
+        readers: u64,
+        us: u64,
+        end: End,
+    }
+}
 
-    let is_leaderless = end == "leaderless";
+words! {
+    /// What happens to the topic after `us`. `leaderless` deletes it while its leader is down.
+    End {
+        Keep = "keep",
+        Delete = "delete",
+        Leaderless = "leaderless",
+    }
+}
+
+async fn run(context: RunContext, runtime: Runtime, args: ArchiveArgs) {
+    let size = if args.readers > 0 { LARGE } else { SMALL };
+    let archive = Archive::new(context, runtime, args.number, size);
+
+    let is_leaderless = args.end == End::Leaderless;
     let replicas = if is_leaderless { 1 } else { BROKERS_CHOICE };
     if !archive.create(replicas).await {
         return;
     }
-    archive.fill(number("ahead_ms") as i64).await;
-    archive.start_readers(number("readers"));
+    archive.fill(args.ahead_ms).await;
+    archive.start_readers(args.readers);
 
-    let idle = Duration::from_micros(number("us"));
+    let idle = Duration::from_micros(args.us);
     archive.runtime.sleep(idle).await;
     if is_leaderless {
         archive.kill_leader();
     }
-    if end != "keep" {
+    if args.end != End::Keep {
         archive.delete().await;
     }
 }
 
-/// The partition that an operation with these `args` fills.
-pub(super) fn partition_of(args: &Args) -> PlanPartition {
-    let place = args.get::<u64>("number").unwrap_or(0) % ARCHIVE_TOPICS.len() as u64;
+/// The partition that an operation with this `number` fills.
+pub(super) fn partition_of(number: u64) -> PlanPartition {
+    let place = number % ARCHIVE_TOPICS.len() as u64;
     PlanPartition {
         topic: ARCHIVE_TOPICS.start + place as u16,
         partition: 0,
@@ -100,10 +115,10 @@ pub(super) struct Archive {
 }
 
 impl Archive {
-    pub(super) fn new(context: RunContext, runtime: Runtime, args: &Args, size: Size) -> Archive {
+    pub(super) fn new(context: RunContext, runtime: Runtime, number: u64, size: Size) -> Archive {
         Archive {
             client: client(&context, &runtime, ARCHIVE, REQUEST),
-            tp: partition_of(args),
+            tp: partition_of(number),
             size,
             context,
             runtime,

@@ -1,5 +1,5 @@
 //! Operations on tiered topics. `draw/tiering.rs` draws them.
 
-pub(super) mod archive;
-pub(super) mod restore;
-pub(super) mod switch;
+pub(crate) mod archive;
+pub(crate) mod restore;
+pub(crate) mod switch;

@@ -12,9 +12,10 @@ use milena_types::{Offset, TopicName};
 use super::archive::{Archive, RETRY_DELAY, SMALL, partition_of};
 use crate::cluster::Cluster;
 use crate::observation::{Observation, Recall, RecallStep};
-use crate::plan::tiering::{DAMAGES, ENABLE, RESTORE};
-use crate::plan::{Args, PlanPartition};
-use crate::workload::operation::Operation;
+use crate::plan::PlanPartition;
+use crate::plan::tiering::{ENABLE, RESTORE};
+use crate::plan::typed::{Arguments, arguments, words};
+use crate::workload::operation::{Operation, performed_by};
 use crate::workload::{BROKERS_CHOICE, RunContext};
 
 /// How long an object stays damaged.
@@ -26,11 +27,27 @@ pub(crate) const OPERATION: Operation = Operation {
     what: "reads a tiered topic while one of its objects is damaged, and then restores the topic \
            from the store",
     guarantees: &["T7"],
-    numbers: &["number", "object", "bit"],
-    words: &[("damage", DAMAGES)],
-    draw: |_| {},
-    act: |context, runtime, args| Box::pin(run(context, runtime, args)),
+    ..performed_by!(run)
 };
+
+arguments! {
+    pub(crate) struct RestoreArgs {
+        number: u64,
+        object: usize,
+        bit: usize,
+        damage: ObjectDamage,
+    }
+}
+
+words! {
+    /// What happens to an object for a while.
+    ObjectDamage {
+        None = "none",
+        Flip = "flip",
+        Shorten = "shorten",
+        Remove = "remove",
+    }
+}
 
 /// Reads the restored topics once more, after the faults.
 pub(crate) async fn read_restored(
@@ -39,7 +56,7 @@ pub(crate) async fn read_restored(
 ) -> Result<(), ClientError> {
     let cluster = &context.cluster;
     for act in cluster.plan().acts.iter().filter(|act| act.kind == RESTORE) {
-        let source = partition_of(&act.args);
+        let source = partition_of(RestoreArgs::of(&act.args).number);
         let restored = restored_name(source);
         if cluster
             .metadata()
@@ -52,8 +69,8 @@ pub(crate) async fn read_restored(
     Ok(())
 }
 
-async fn run(context: RunContext, runtime: Runtime, args: Args) {
-    let archive = Archive::new(context, runtime, &args, SMALL);
+async fn run(context: RunContext, runtime: Runtime, args: RestoreArgs) {
+    let archive = Archive::new(context, runtime, args.number, SMALL);
     let Archive {
         context,
         runtime,
@@ -70,7 +87,7 @@ async fn run(context: RunContext, runtime: Runtime, args: Args) {
     }
 
     // Reads may fail while there are faults.
-    if damage(&context.cluster, *tp, &args) {
+    if damage(&context.cluster, *tp, args) {
         let repaired = runtime.sleep(DAMAGED_FOR + RETRY_DELAY);
         let _ = runtime
             .timeout(DAMAGED_FOR, read(context, client, *tp, &tp.topic()))
@@ -98,23 +115,22 @@ async fn until_stored(archive: &Archive) -> bool {
 }
 
 /// Returns whether an object of `tp` is now damaged, for [`DAMAGED_FOR`].
-fn damage(cluster: &Cluster, tp: PlanPartition, args: &Args) -> bool {
-    let number = |name: &str| args.get::<usize>(name).unwrap_or(0);
+fn damage(cluster: &Cluster, tp: PlanPartition, args: RestoreArgs) -> bool {
     let bucket = cluster.bucket();
     let keys = cluster.stored_keys(tp);
-    let key = keys[number("object") % keys.len()].clone();
+    let key = keys[args.object % keys.len()].clone();
     let intact = bucket.contents(&key).expect("it was just listed");
 
-    let position = number("bit") / 8 % intact.len();
-    match args.get::<String>("damage").unwrap_or_default().as_str() {
-        "flip" => {
+    let position = args.bit / 8 % intact.len();
+    match args.damage {
+        ObjectDamage::Flip => {
             let mut damaged = intact.to_vec();
-            damaged[position] ^= 1 << (number("bit") % 8);
+            damaged[position] ^= 1 << (args.bit % 8);
             bucket.write(&key, damaged);
         }
-        "shorten" => bucket.write(&key, intact.slice(..position)),
-        "remove" => bucket.remove(&key),
-        _ => return false,
+        ObjectDamage::Shorten => bucket.write(&key, intact.slice(..position)),
+        ObjectDamage::Remove => bucket.remove(&key),
+        ObjectDamage::None => return false,
     }
     cluster.did("restore: an object was damaged");
 

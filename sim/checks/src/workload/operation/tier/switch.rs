@@ -8,9 +8,10 @@ use milena_runtime::Runtime;
 use milena_types::Offset;
 
 use crate::observation::Observation;
+use crate::plan::Plan;
 use crate::plan::tiering::{COPY_DISABLE, ENABLE, LOCAL_BYTES, LOCAL_MS, SWITCH};
-use crate::plan::{Args, Plan};
-use crate::workload::operation::Operation;
+use crate::plan::typed::{arguments, words};
+use crate::workload::operation::{Operation, performed_by};
 use crate::workload::{RunContext, client};
 
 /// The time limit of a request.
@@ -21,20 +22,32 @@ pub(crate) const OPERATION: Operation = Operation {
     name: SWITCH,
     what: "stops the copying of a tiered topic or switches its tiering off, and sometimes back on",
     guarantees: &["T2", "T3"],
-    numbers: &["topic", "back_us"],
-    words: &[("to", &["read-only", "off"])],
-    draw: |_| {},
-    act: |context, runtime, args| Box::pin(run(context, runtime, args)),
+    ..performed_by!(run)
 };
 
-async fn run(context: RunContext, runtime: Runtime, args: Args) {
+arguments! {
+    pub(crate) struct SwitchArgs {
+        topic: u16,
+        back_us: u64,
+        to: Tiering,
+    }
+}
+
+words! {
+    /// The state to which tiering is switched.
+    Tiering {
+        ReadOnly = "read-only",
+        Off = "off",
+    }
+}
+
+async fn run(context: RunContext, runtime: Runtime, args: SwitchArgs) {
     let plan = context.cluster.plan();
-    let number: u16 = args.get("topic").unwrap_or(0);
-    let Some(topic) = plan.topics.get(usize::from(number)) else {
+    let Some(topic) = plan.topics.get(usize::from(args.topic)) else {
         return;
     };
 
-    let is_off = args.get::<String>("to").is_ok_and(|to| to == "off");
+    let is_off = args.to == Tiering::Off;
     let settings: &[(&str, &str)] = if is_off {
         &[(ENABLE, "false"), ("remote.log.delete.on.disable", "true")]
     } else {
@@ -51,7 +64,7 @@ async fn run(context: RunContext, runtime: Runtime, args: Args) {
         if !topic.has_retention() {
             return;
         }
-        for tp in plan.partitions().filter(|tp| tp.topic == number) {
+        for tp in plan.partitions().filter(|tp| tp.topic == args.topic) {
             let to = Offset(i64::MAX);
             context.observe(&Observation::DeleteAsked { tp, to });
         }
@@ -68,13 +81,13 @@ async fn run(context: RunContext, runtime: Runtime, args: Args) {
     }
 
     let client = client(&context, &runtime, SWITCH, REQUEST);
-    if alter(&client, number, &there).await {
+    if alter(&client, args.topic, &there).await {
         context.cluster.did(SWITCH);
     }
 
-    let pause = Duration::from_micros(args.get("back_us").unwrap_or(0));
+    let pause = Duration::from_micros(args.back_us);
     runtime.sleep(pause).await;
-    if !pause.is_zero() && alter(&client, number, &back).await {
+    if !pause.is_zero() && alter(&client, args.topic, &back).await {
         context.cluster.did("switch-tiering: back");
     }
 }

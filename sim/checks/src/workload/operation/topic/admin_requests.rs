@@ -18,8 +18,9 @@ use milena_world::{Salt, Stream};
 use crate::observation::{Observation, OfAdmin};
 use crate::plan::act::ADMIN_REQUESTS;
 use crate::plan::topics::ADMIN_TOPICS;
-use crate::plan::{Args, PORT, Plan};
-use crate::workload::operation::Operation;
+use crate::plan::typed::arguments;
+use crate::plan::{PORT, Plan};
+use crate::workload::operation::{Operation, performed_by};
 use crate::workload::{BROKERS_CHOICE, RunContext};
 
 /// The time limit of a connection and of a request.
@@ -34,29 +35,35 @@ pub(crate) const OPERATION: Operation = Operation {
     name: ADMIN_REQUESTS,
     what: "creates and deletes topics and gets producer ids, each time through any broker",
     guarantees: &["C8", "I3"],
-    numbers: &["number", "requests", "pause_us"],
-    words: &[],
     draw: |work| {
-        let args = Args::new()
-            .with("number", 0)
-            .with("requests", work.random.between(2, 10))
-            .with("pause_us", work.pick(&[1_000, 100_000, 600_000]));
-        work.add(ADMIN_REQUESTS, args);
+        let args = AdminRequestsArgs {
+            number: 0,
+            requests: work.random.between(2, 10),
+            pause_us: work.pick(&[1_000, 100_000, 600_000]),
+        };
+        work.add(ADMIN_REQUESTS, args.into());
     },
-    act: |context, runtime, args| {
-        Box::pin(async move {
-            let number = |key| args.get::<u64>(key).unwrap_or(0);
-            let name = format!("{ADMIN_REQUESTS}{}", number("number"));
-            let mut admin = Admin {
-                random: Stream::new(context.cluster.plan().seed, Salt::Workload, &name),
-                context,
-                runtime,
-                existing: Vec::new(),
-            };
-            admin.run(number("requests"), number("pause_us")).await;
-        })
-    },
+    ..performed_by!(run)
 };
+
+arguments! {
+    pub(crate) struct AdminRequestsArgs {
+        number: u64,
+        requests: u64,
+        pause_us: u64,
+    }
+}
+
+async fn run(context: RunContext, runtime: Runtime, args: AdminRequestsArgs) {
+    let name = format!("{ADMIN_REQUESTS}{}", args.number);
+    let mut admin = Admin {
+        random: Stream::new(context.cluster.plan().seed, Salt::Workload, &name),
+        context,
+        runtime,
+        existing: Vec::new(),
+    };
+    admin.run(args.requests, args.pause_us).await;
+}
 
 /// A connection to one broker.
 pub(crate) struct AdminConnection {

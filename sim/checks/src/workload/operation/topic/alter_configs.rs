@@ -19,9 +19,10 @@ use milena_wire::messages::incremental_alter_configs_request::{
 use milena_world::{Salt, Stream};
 
 use crate::observation::{Keys, Observation, OfConfig};
+use crate::plan::Plan;
 use crate::plan::topics::ALTERED;
-use crate::plan::{Args, Plan};
-use crate::workload::operation::Operation;
+use crate::plan::typed::arguments;
+use crate::workload::operation::{Operation, performed_by};
 use crate::workload::{BROKERS_CHOICE, RunContext, call_any_broker, client};
 
 /// Kafka's resource type for a topic.
@@ -45,17 +46,16 @@ pub(crate) const OPERATION: Operation = Operation {
     name: "alter-configs",
     what: "alters and reads configurations of topics in use; some alterations are invalid",
     guarantees: &["D6", "C8"],
-    numbers: &["number", "steps", "which", "pause_us"],
-    words: &[],
     draw: |work| {
         for number in 0..work.times() {
-            let args = Args::new()
-                .with("number", number)
-                .with("steps", work.random.between(1, 12))
-                .with("which", work.random.below(1_000))
-                .with("pause_us", work.pick(&[1_000, 100_000, 500_000]));
+            let args = AlterConfigsArgs {
+                number,
+                steps: work.random.between(1, 12),
+                which: work.random.below(1_000),
+                pause_us: work.pick(&[1_000, 100_000, 500_000]),
+            };
             let from = work.acts.len();
-            work.add("alter-configs", args);
+            work.add("alter-configs", args.into());
 
             // the first administrator creates the separate topic
             if number == 0 {
@@ -63,44 +63,50 @@ pub(crate) const OPERATION: Operation = Operation {
             }
         }
     },
-    act: |context, runtime, args| {
-        Box::pin(async move {
-            let number = |key| args.get::<u64>(key).unwrap_or(0);
-            let client = client(&context, &runtime, "alter", REQUEST);
-
-            if number("number") == 0 {
-                create_topic(&context, &runtime, &client).await;
-                let writing = write(context.clone(), runtime.clone());
-                drop(runtime.spawn(Lane::Data, "altered-write", writing));
-                let reading = read(context.clone(), runtime.clone());
-                drop(runtime.spawn(Lane::Data, "altered-read", reading));
-            }
-
-            let name = format!("alter{}", number("number"));
-            let random = Stream::new(context.cluster.plan().seed, Salt::Workload, &name);
-            let mut administrator = Administrator {
-                context,
-                client,
-                random,
-            };
-
-            for step in 0..number("steps").min(STEPS_MAX - 1) {
-                if administrator.context.progress.is_over() {
-                    return;
-                }
-
-                let topic = administrator.topic(number("which") + step);
-                administrator
-                    .alter(&topic, number("number") * STEPS_MAX + step)
-                    .await;
-                administrator.show(&topic).await;
-                runtime
-                    .sleep(Duration::from_micros(number("pause_us")))
-                    .await;
-            }
-        })
-    },
+    ..performed_by!(run)
 };
+
+arguments! {
+    struct AlterConfigsArgs {
+        number: u64,
+        steps: u64,
+        which: u64,
+        pause_us: u64,
+    }
+}
+
+async fn run(context: RunContext, runtime: Runtime, args: AlterConfigsArgs) {
+    let client = client(&context, &runtime, "alter", REQUEST);
+
+    if args.number == 0 {
+        create_topic(&context, &runtime, &client).await;
+        let writing = write(context.clone(), runtime.clone());
+        drop(runtime.spawn(Lane::Data, "altered-write", writing));
+        let reading = read(context.clone(), runtime.clone());
+        drop(runtime.spawn(Lane::Data, "altered-read", reading));
+    }
+
+    let name = format!("alter{}", args.number);
+    let random = Stream::new(context.cluster.plan().seed, Salt::Workload, &name);
+    let mut administrator = Administrator {
+        context,
+        client,
+        random,
+    };
+
+    for step in 0..args.steps.min(STEPS_MAX - 1) {
+        if administrator.context.progress.is_over() {
+            return;
+        }
+
+        let topic = administrator.topic(args.which + step);
+        administrator
+            .alter(&topic, args.number * STEPS_MAX + step)
+            .await;
+        administrator.show(&topic).await;
+        runtime.sleep(Duration::from_micros(args.pause_us)).await;
+    }
+}
 
 struct Administrator {
     context: RunContext,

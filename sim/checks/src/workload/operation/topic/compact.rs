@@ -15,10 +15,11 @@ use milena_types::{ErrorCode, Offset};
 use milena_world::{Salt, Stream};
 
 use crate::observation::{KeyedRecord, Observation, Payload, RecordId};
+use crate::plan::Plan;
 use crate::plan::act::COMPACT;
 use crate::plan::topics::COMPACTED;
-use crate::plan::{Args, Plan};
-use crate::workload::operation::Operation;
+use crate::plan::typed::arguments;
+use crate::workload::operation::{Operation, performed_by};
 use crate::workload::{BROKERS_CHOICE, RunContext, client};
 
 /// The number of its producer, which no producer of a plan has.
@@ -37,63 +38,65 @@ pub(crate) const OPERATION: Operation = Operation {
     name: COMPACT,
     what: "writes and reads a topic with few keys while it is compacted",
     guarantees: &["L16"],
-    numbers: &[
-        "keys",
-        "records",
-        "tombstones",
-        "segment_bytes",
-        "retention_ms",
-        "dirty",
-        "pause_us",
-        "delivery_ms",
-    ],
-    words: &[],
     draw: |work| {
         let records = work.random.between(50, 400);
-        let args = Args::new()
-            .with("keys", work.pick(&[1, 3, 10, 40]))
-            .with("records", records)
-            .with("tombstones", work.pick(&[0, 10, 50]))
-            .with("segment_bytes", work.pick(&[400, 400, 400, 1_000, 4_000]))
-            .with("retention_ms", work.pick(&[0, 300, 3_000, 86_400_000]))
-            .with("dirty", work.pick(&[0, 1, 30]))
-            .with("pause_us", work.duration_us * 2 / records)
+        let args = CompactArgs {
+            keys: work.pick(&[1, 3, 10, 40]),
+            records,
+            tombstones: work.pick(&[0, 10, 50]),
+            segment_bytes: work.pick(&[400, 400, 400, 1_000, 4_000]),
+            retention_ms: work.pick(&[0, 300, 3_000, 86_400_000]),
+            dirty: work.pick(&[0, 1, 30]),
+            pause_us: work.duration_us * 2 / records,
             // a producer that gives up soon does not send records again that a crash lost
-            .with("delivery_ms", work.pick(&[20_000, 20_000, 1_000, 300]));
+            delivery_ms: work.pick(&[20_000, 20_000, 1_000, 300]),
+        };
 
         // start early, so that most of the run has compaction
         let from = work.acts.len();
-        work.add("compact", args);
+        work.add("compact", args.into());
         work.acts[from].at_us /= 8;
     },
-    act: |context, runtime, args| {
-        Box::pin(async move {
-            create_topic(&context, &runtime, &args).await;
-
-            let following = follow(context.clone(), runtime.clone(), args.clone());
-            drop(runtime.spawn(Lane::Data, "follow", following));
-            let rereading = reread(context.clone(), runtime.clone());
-            drop(runtime.spawn(Lane::Data, "reread", rereading));
-
-            write(&context, &runtime, &args).await;
-            context.observe(&Observation::Did { what: "compact" });
-        })
-    },
+    ..performed_by!(run)
 };
 
+arguments! {
+    struct CompactArgs {
+        keys: u64,
+        records: u64,
+        tombstones: u64,
+        segment_bytes: u64,
+        retention_ms: u64,
+        dirty: u64,
+        pause_us: u64,
+        delivery_ms: u64,
+    }
+}
+
+async fn run(context: RunContext, runtime: Runtime, args: CompactArgs) {
+    create_topic(&context, &runtime, args).await;
+
+    let following = follow(context.clone(), runtime.clone(), args);
+    drop(runtime.spawn(Lane::Data, "follow", following));
+    let rereading = reread(context.clone(), runtime.clone());
+    drop(runtime.spawn(Lane::Data, "reread", rereading));
+
+    write(&context, &runtime, args).await;
+    context.observe(&Observation::Did { what: "compact" });
+}
+
 /// Creates the topic, however long it takes.
-async fn create_topic(context: &RunContext, runtime: &Runtime, args: &Args) {
-    let number = |key: &str| args.get::<u64>(key).unwrap_or(0);
+async fn create_topic(context: &RunContext, runtime: &Runtime, args: CompactArgs) {
     let name = Plan::topic_name(COMPACTED.topic);
     let client = client(context, runtime, "keyed-admin", REQUEST);
 
-    let segment_bytes = number("segment_bytes").max(1);
-    let dirty_ratio = format!("0.{:02}", number("dirty").min(99));
+    let segment_bytes = args.segment_bytes.max(1);
+    let dirty_ratio = format!("0.{:02}", args.dirty.min(99));
     let mut new = NewTopic::new(&name, 1, BROKERS_CHOICE);
     new.configs = [
         ("cleanup.policy", "compact".to_owned()),
         ("internal.segment.bytes", segment_bytes.to_string()),
-        ("delete.retention.ms", number("retention_ms").to_string()),
+        ("delete.retention.ms", args.retention_ms.to_string()),
         ("min.cleanable.dirty.ratio", dirty_ratio),
     ]
     .map(|(key, value)| (key.to_owned(), value))
@@ -120,8 +123,7 @@ async fn create_topic(context: &RunContext, runtime: &Runtime, args: &Args) {
     }
 }
 
-async fn write(context: &RunContext, runtime: &Runtime, args: &Args) {
-    let number = |key: &str| args.get::<u64>(key).unwrap_or(0);
+async fn write(context: &RunContext, runtime: &Runtime, args: CompactArgs) {
     let plan = context.cluster.plan();
     let mut random = Stream::new(plan.seed, Salt::Workload, "keyed");
     let config = ProducerConfig {
@@ -131,7 +133,7 @@ async fn write(context: &RunContext, runtime: &Runtime, args: &Args) {
         batch_bytes: 300,
         linger: Duration::from_millis(random.below(2)),
         max_block: Duration::from_secs(5),
-        delivery_timeout: Duration::from_millis(number("delivery_ms")),
+        delivery_timeout: Duration::from_millis(args.delivery_ms),
         request_timeout: REQUEST,
         retry_backoff: Duration::from_millis(20),
         retry_backoff_max: Duration::from_millis(500),
@@ -139,13 +141,13 @@ async fn write(context: &RunContext, runtime: &Runtime, args: &Args) {
     };
     let producer = Producer::new(&client(context, runtime, "keyed", REQUEST), config);
 
-    for record in 0..number("records") {
+    for record in 0..args.records {
         if context.progress.is_over() {
             break;
         }
 
-        let key = random.below(number("keys").max(1)) as u16;
-        let is_tombstone = random.below(100) < number("tombstones");
+        let key = random.below(args.keys.max(1)) as u16;
+        let is_tombstone = random.below(100) < args.tombstones;
         let filler = random.below(FILLER) as usize;
         send(
             context,
@@ -159,7 +161,7 @@ async fn write(context: &RunContext, runtime: &Runtime, args: &Args) {
         .await;
 
         runtime
-            .sleep(Duration::from_micros(random.between(0, number("pause_us"))))
+            .sleep(Duration::from_micros(random.between(0, args.pause_us)))
             .await;
     }
 
@@ -221,14 +223,13 @@ async fn send(
 }
 
 /// Reads after the producer until consumers end.
-async fn follow(context: RunContext, runtime: Runtime, args: Args) {
+async fn follow(context: RunContext, runtime: Runtime, args: CompactArgs) {
     let client = client(&context, &runtime, "keyed-tail", REQUEST);
     let options = FetchOptions {
         max_bytes: 1_000,
         ..FetchOptions::default()
     };
-    let pause = Duration::from_micros(args.get::<u64>("pause_us").unwrap_or(0))
-        .max(Duration::from_millis(2));
+    let pause = Duration::from_micros(args.pause_us).max(Duration::from_millis(2));
 
     let mut position = Offset::ZERO;
     while !context.progress.readers_end() {

@@ -4,12 +4,13 @@
 use std::time::Duration;
 
 use milena_client::NewTopic;
+use milena_runtime::Runtime;
 
 use crate::observation::Observation;
-use crate::plan::Args;
 use crate::plan::topics::UNUSED_TOPICS;
-use crate::workload::operation::Operation;
-use crate::workload::{BROKERS_CHOICE, client};
+use crate::plan::typed::arguments;
+use crate::workload::operation::{Operation, performed_by};
+use crate::workload::{BROKERS_CHOICE, RunContext, client};
 
 /// The most unused topics.
 const UNUSED_TOPICS_MAX: u64 = 20;
@@ -21,36 +22,42 @@ pub(crate) const OPERATION: Operation = Operation {
     name: "create-topic",
     what: "creates an unused topic, whose name may exist already",
     guarantees: &["L8", "C8"],
-    numbers: &["number", "partitions"],
-    words: &[],
     draw: |work| {
         for _ in 0..work.times() {
-            let args = Args::new()
-                .with("number", work.random.below(UNUSED_TOPICS_MAX))
-                .with("partitions", work.pick(&[1, 2, 5]));
-            work.add("create-topic", args);
+            let args = CreateTopicArgs {
+                number: work.random.below(UNUSED_TOPICS_MAX) as u16,
+                partitions: work.pick(&[1, 2, 5]),
+            };
+            work.add("create-topic", args.into());
         }
     },
-    act: |context, runtime, args| {
-        Box::pin(async move {
-            let topic = UNUSED_TOPICS + args.get::<u16>("number").unwrap_or(0);
-            let name = crate::plan::Plan::topic_name(topic);
-            let client = client(&context, &runtime, "bystander", REQUEST);
-            let new = NewTopic::new(&name, args.get("partitions").unwrap_or(1), BROKERS_CHOICE);
-            let Ok(created) = client.create_topics(&[new]).await else {
-                return;
-            };
-
-            // a topic without an id existed before, and was reported by another client
-            if let Some(created) = created.into_iter().next()
-                && let Ok(id) = created.result
-                && !id.is_zero()
-            {
-                context.observe(&Observation::TopicMade { topic, id });
-                context.observe(&Observation::Did {
-                    what: "create-topic",
-                });
-            }
-        })
-    },
+    ..performed_by!(run)
 };
+
+arguments! {
+    struct CreateTopicArgs {
+        number: u16,
+        partitions: i32,
+    }
+}
+
+async fn run(context: RunContext, runtime: Runtime, args: CreateTopicArgs) {
+    let topic = UNUSED_TOPICS + args.number;
+    let name = crate::plan::Plan::topic_name(topic);
+    let client = client(&context, &runtime, "bystander", REQUEST);
+    let new = NewTopic::new(&name, args.partitions, BROKERS_CHOICE);
+    let Ok(created) = client.create_topics(&[new]).await else {
+        return;
+    };
+
+    // a topic without an id existed before, and was reported by another client
+    if let Some(created) = created.into_iter().next()
+        && let Ok(id) = created.result
+        && !id.is_zero()
+    {
+        context.observe(&Observation::TopicMade { topic, id });
+        context.observe(&Observation::Did {
+            what: "create-topic",
+        });
+    }
+}

@@ -12,9 +12,10 @@ use milena_world::{DiskControl, DiskEffect, DiskFault, DiskOp, FileKind};
 
 use super::recreate_topic::{RecreatedTopic, RunEnded};
 use crate::observation::Observation;
+use crate::plan::PlanPartition;
 use crate::plan::topics::{CLEANED_TOPICS, CLEANED_TOPICS_MAX, cleaned_partitions};
-use crate::plan::{Args, PlanPartition};
-use crate::workload::operation::Operation;
+use crate::plan::typed::{arguments, words};
+use crate::workload::operation::{Operation, performed_by};
 use crate::workload::transaction::named;
 use crate::workload::{RunContext, client};
 
@@ -26,13 +27,6 @@ const BATCHES: i32 = 4;
 const TIMEOUT: Duration = Duration::from_secs(2);
 /// How often it looks at the disks.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
-/// The operations of the cleaner that may be slow.
-const OPS: [(&str, DiskOp); 4] = [
-    ("open", DiskOp::Open),
-    ("write", DiskOp::Write),
-    ("sync", DiskOp::Sync),
-    ("name", DiskOp::Name),
-];
 
 /// The operation.
 pub(crate) const OPERATION: Operation = Operation {
@@ -40,33 +34,56 @@ pub(crate) const OPERATION: Operation = Operation {
     what: "deletes several compacted topics, or first their records, while the cleaner works on \
            one of them",
     guarantees: &["L16", "L17", "L18"],
-    numbers: &["topics", "slow_us"],
-    words: &[
-        ("op", &[OPS[0].0, OPS[1].0, OPS[2].0, OPS[3].0]),
-        ("what", &["topics", "records"]),
-    ],
     draw: |work| {
         // it takes long to simulate
         if work.random.below(2) == 0 {
             let topics = work.random.between(2, u64::from(CLEANED_TOPICS_MAX));
-            let args = Args::new()
-                .with("topics", topics)
-                .with("slow_us", work.random.between(60_000, 600_000))
-                .with("op", work.pick(&OPS).0)
-                .with("what", work.pick(&["topics", "topics", "records"]));
+            let args = DeleteCleanedArgs {
+                topics,
+                slow_us: work.random.between(60_000, 600_000),
+                op: work.pick(SlowOp::ALL),
+                what: work.pick(&[Deleted::Topics, Deleted::Topics, Deleted::Records]),
+            };
 
             let from = work.acts.len();
-            work.add(NAME, args);
+            work.add(NAME, args.into());
             work.acts[from].at_us /= 2;
         }
     },
-    act: |context, runtime, args| {
-        Box::pin(async move {
-            // it ends early with the run
-            let _ = run(&context, &runtime, &args).await;
-        })
-    },
+    ..performed_by!(run)
 };
+
+arguments! {
+    struct DeleteCleanedArgs {
+        topics: u64,
+        slow_us: u64,
+        op: SlowOp,
+        what: Deleted,
+    }
+}
+
+words! {
+    /// The operation of the cleaner that is slow.
+    SlowOp {
+        Open = "open",
+        Write = "write",
+        Sync = "sync",
+        Name = "name",
+    }
+}
+
+words! {
+    /// What is deleted first.
+    Deleted {
+        Topics = "topics",
+        Records = "records",
+    }
+}
+
+async fn run(context: RunContext, runtime: Runtime, args: DeleteCleanedArgs) {
+    // it ends early with the run
+    let _ = delete(&context, &runtime, args).await;
+}
 
 /// A topic that is deleted and created again.
 struct Topic {
@@ -75,9 +92,13 @@ struct Topic {
     id: TopicId,
 }
 
-async fn run(context: &RunContext, runtime: &Runtime, args: &Args) -> Result<(), RunEnded> {
+async fn delete(
+    context: &RunContext,
+    runtime: &Runtime,
+    args: DeleteCleanedArgs,
+) -> Result<(), RunEnded> {
     let mut topics = Vec::new();
-    for tp in cleaned_partitions().take(args.get("topics").unwrap_or(1)) {
+    for tp in cleaned_partitions().take(args.topics as usize) {
         let mut client = RecreatedTopic::new(context, runtime, tp.topic, true);
         client.init_producer_id().await?;
         let id = client.create().await?;
@@ -90,13 +111,12 @@ async fn run(context: &RunContext, runtime: &Runtime, args: &Args) -> Result<(),
         }
     }
 
-    let slow = Duration::from_micros(args.get("slow_us").unwrap_or(0));
+    let slow = Duration::from_micros(args.slow_us);
     if until_cleaning(context, args, slow, &mut topics).await? {
         context.observe(&Observation::Did { what: NAME });
     }
 
-    let what: String = args.get("what").unwrap_or_default();
-    if what == "records" {
+    if args.what == Deleted::Records {
         let below: BTreeMap<_, _> = topics
             .iter()
             .map(|topic| (named(topic.tp), Offset(BATCHES.into())))
@@ -131,16 +151,17 @@ async fn run(context: &RunContext, runtime: &Runtime, args: &Args) -> Result<(),
 /// that happened in time.
 async fn until_cleaning(
     context: &RunContext,
-    args: &Args,
+    args: DeleteCleanedArgs,
     slow: Duration,
     topics: &mut [Topic],
 ) -> Result<bool, RunEnded> {
     let world = &context.cluster.world;
-    let name = args.get::<String>("op").unwrap_or_default();
-    let op = OPS
-        .iter()
-        .find(|(known, _)| *known == name)
-        .map_or(DiskOp::Write, |(_, op)| *op);
+    let op = match args.op {
+        SlowOp::Open => DiskOp::Open,
+        SlowOp::Write => DiskOp::Write,
+        SlowOp::Sync => DiskOp::Sync,
+        SlowOp::Name => DiskOp::Name,
+    };
 
     // all topics of this operation, and no other, begin with these characters
     let fault = DiskFault::once(op, DiskEffect::Slow(slow))

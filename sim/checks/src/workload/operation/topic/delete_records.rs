@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use milena_client::OffsetSpec;
+use milena_runtime::Runtime;
 use milena_types::{ErrorCode, Offset};
 use milena_wire::Str;
 use milena_wire::messages::delete_records_request::{
@@ -11,8 +12,9 @@ use milena_wire::messages::delete_records_request::{
 };
 
 use crate::observation::Observation;
-use crate::plan::{Args, PlanPartition};
-use crate::workload::operation::Operation;
+use crate::plan::PlanPartition;
+use crate::plan::typed::arguments;
+use crate::workload::operation::{Operation, performed_by};
 use crate::workload::read::latest;
 use crate::workload::{RunContext, client, leader};
 
@@ -26,50 +28,53 @@ pub(crate) const OPERATION: Operation = Operation {
     name: "delete-records",
     what: "deletes some or all records of a partition in use, or asks for more than there are",
     guarantees: &["L17", "L8"],
-    numbers: &["which", "percent"],
-    words: &[],
     draw: |work| {
         for _ in 0..work.times() {
             let percent = work.pick(&[1, 30, 50, 90, 100, 100, 150]);
-            let args = Args::new()
-                .with("which", work.random.below(1_000))
-                .with("percent", percent);
-            work.add("delete-records", args);
+            let args = DeleteRecordsArgs {
+                which: work.random.below(1_000),
+                percent,
+            };
+            work.add("delete-records", args.into());
         }
     },
-    act: |context, runtime, args| {
-        Box::pin(async move {
-            let partitions: Vec<PlanPartition> = context.cluster.plan().partitions().collect();
-            let which: usize = args.get("which").unwrap_or(0);
-            let Some(tp) = partitions.get(which % partitions.len().max(1)).copied() else {
-                return;
-            };
-
-            let client = client(&context, &runtime, "delete-records", REQUEST);
-            let node = context.client_of(&runtime);
-            let Ok(end) = latest(&context, &node, &client, tp, OffsetSpec::Latest).await else {
-                return;
-            };
-
-            let percent: i64 = args.get("percent").unwrap_or(ALL);
-            let to = Offset(end.get().saturating_mul(percent) / ALL);
-            context.observe(&Observation::DeleteAsked { tp, to });
-            context.progress.delete(tp, to);
-
-            if let Some((asked, offset)) = delete(&context, &client, tp, to).await {
-                context.observe(&Observation::LogStart {
-                    tp,
-                    asked,
-                    offset,
-                    at: context.cluster.world.now(),
-                });
-                context.observe(&Observation::Did {
-                    what: "delete-records",
-                });
-            }
-        })
-    },
+    ..performed_by!(run)
 };
+
+arguments! {
+    struct DeleteRecordsArgs {
+        which: u64,
+        percent: i64,
+    }
+}
+
+async fn run(context: RunContext, runtime: Runtime, args: DeleteRecordsArgs) {
+    let Some(tp) = context.cluster.plan().chosen_partition(args.which) else {
+        return;
+    };
+
+    let client = client(&context, &runtime, "delete-records", REQUEST);
+    let node = context.client_of(&runtime);
+    let Ok(end) = latest(&context, &node, &client, tp, OffsetSpec::Latest).await else {
+        return;
+    };
+
+    let to = Offset(end.get().saturating_mul(args.percent) / ALL);
+    context.observe(&Observation::DeleteAsked { tp, to });
+    context.progress.delete(tp, to);
+
+    if let Some((asked, offset)) = delete(&context, &client, tp, to).await {
+        context.observe(&Observation::LogStart {
+            tp,
+            asked,
+            offset,
+            at: context.cluster.world.now(),
+        });
+        context.observe(&Observation::Did {
+            what: "delete-records",
+        });
+    }
+}
 
 /// Sends the request once. Returns when it was sent, and the log start in the reply.
 async fn delete(

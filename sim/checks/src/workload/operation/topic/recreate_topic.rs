@@ -20,8 +20,9 @@ use milena_wire::messages::produce_request::{
 use crate::observation::{Observation, OfId, Payload, RecordId};
 use crate::plan::act::{RECREATE_TOPIC, reborn};
 use crate::plan::topics::RECREATED_TOPICS;
-use crate::plan::{Args, Plan, PlanPartition};
-use crate::workload::operation::Operation;
+use crate::plan::typed::arguments;
+use crate::plan::{Plan, PlanPartition};
+use crate::workload::operation::{Operation, performed_by};
 use crate::workload::{BROKERS_CHOICE, RunContext, client, leader};
 
 /// The time limit of a request.
@@ -38,32 +39,37 @@ pub(crate) const OPERATION: Operation = Operation {
     name: RECREATE_TOPIC,
     what: "writes to a topic, deletes it, and creates it again with the same name, several times",
     guarantees: &["L18"],
-    numbers: &["number", "lives", "batches", "pause_us", "compacted"],
-    words: &[],
     draw: |work| {
-        for number in 0..work.times() {
-            let args = Args::new()
-                .with("number", number)
-                .with("lives", work.random.between(2, 5))
-                .with("batches", work.random.between(1, 6))
-                .with("pause_us", work.pick(&[0, 1_000, 100_000, 500_000]))
-                .with("compacted", work.random.below(2));
-            work.add("recreate-topic", args);
+        for number in 0..work.times() as u16 {
+            let args = RecreateTopicArgs {
+                number,
+                lives: work.random.between(2, 5),
+                batches: work.random.between(1, 6),
+                pause_us: work.pick(&[0, 1_000, 100_000, 500_000]),
+                compacted: work.random.below(2) == 1,
+            };
+            work.add("recreate-topic", args.into());
         }
     },
-    act: |context, runtime, args| {
-        Box::pin(async move {
-            let number = |key| args.get::<u64>(key).unwrap_or(1);
-            let topic = RECREATED_TOPICS + number("number") as u16;
-            let mut work =
-                RecreatedTopic::new(&context, &runtime, topic, args.get("compacted") == Ok(1));
-            // it ends early with the run
-            let _ = work
-                .live(number("lives"), number("batches"), number("pause_us"))
-                .await;
-        })
-    },
+    ..performed_by!(run)
 };
+
+arguments! {
+    pub(crate) struct RecreateTopicArgs {
+        number: u16,
+        lives: u64,
+        batches: u64,
+        pause_us: u64,
+        compacted: bool,
+    }
+}
+
+async fn run(context: RunContext, runtime: Runtime, args: RecreateTopicArgs) {
+    let topic = RECREATED_TOPICS + args.number;
+    let mut work = RecreatedTopic::new(&context, &runtime, topic, args.compacted);
+    // it ends early with the run
+    let _ = work.live(args.lives, args.batches, args.pause_us).await;
+}
 
 /// The run is over.
 pub(super) struct RunEnded;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use milena_client::Client;
-use milena_runtime::{Lane, select};
+use milena_runtime::{Lane, Runtime, select};
 use milena_wire::messages::add_offsets_to_txn_request::AddOffsetsToTxnRequest;
 use milena_wire::messages::add_partitions_to_txn_request::AddPartitionsToTxnRequest;
 use milena_wire::messages::end_txn_request::EndTxnRequest;
@@ -19,8 +19,9 @@ use milena_wire::{ApiKey, Request};
 
 use crate::observation::Call;
 use crate::oracle::progress::disruptions::Scope;
-use crate::plan::transactions::{LATE, LATE_KINDS};
-use crate::workload::operation::Operation;
+use crate::plan::transactions::LATE;
+use crate::plan::typed::{arguments, words};
+use crate::workload::operation::{Operation, performed_by};
 use crate::workload::transaction::Actor;
 use crate::workload::{RunContext, client};
 
@@ -38,56 +39,74 @@ pub(crate) const OPERATION: Operation = Operation {
     name: LATE,
     what: "makes transactional requests of clients and brokers arrive twice, late or reordered",
     guarantees: &["X1", "X2", "X4", "X7", "X10"],
-    numbers: &["us", "one_in", "late_us"],
-    words: &[("of", LATE_KINDS)],
-    draw: |_| {},
-    act: |context, runtime, args| {
-        Box::pin(async move {
-            let number = |key: &str| args.get::<u64>(key).unwrap_or(0);
-            let wanted = args.get::<String>("of").unwrap_or_default();
-            let actor = Actor::new(&context, &runtime);
-
-            let world = &context.cluster.world;
-            let end = world.now() + Duration::from_micros(number("us"));
-            while !context.progress.is_over() {
-                let call = select! {
-                    call = context.cluster.client_traffic.next_call() => call,
-                    () = world.sleep_until(end) => return,
-                };
-
-                if call.client_id != CLIENT_ID
-                    && let Some((kind, counter)) = kind_of(&call)
-                    && (wanted == kind || wanted == "any")
-                    && actor.one_in(number("one_in").max(1))
-                {
-                    let copy = delay(actor.clone(), call, number("late_us"), counter);
-                    drop(runtime.spawn(Lane::Data, "late-request", copy));
-                }
-            }
-        })
-    },
+    ..performed_by!(run)
 };
 
-/// The word for a transactional request among [`LATE_KINDS`], and its counter.
-fn kind_of(call: &Call) -> Option<(&'static str, &'static str)> {
+arguments! {
+    pub(crate) struct LateArgs {
+        us: u64,
+        one_in: u64,
+        late_us: u64,
+        of: Late,
+    }
+}
+
+words! {
+    /// The requests that arrive late. Only brokers send the last two kinds.
+    Late {
+        Any = "any",
+        Init = "init",
+        Add = "add",
+        Offsets = "offsets",
+        Produce = "produce",
+        End = "end",
+        Markers = "markers",
+        Verify = "verify",
+    }
+}
+
+async fn run(context: RunContext, runtime: Runtime, args: LateArgs) {
+    let actor = Actor::new(&context, &runtime);
+
+    let world = &context.cluster.world;
+    let end = world.now() + Duration::from_micros(args.us);
+    while !context.progress.is_over() {
+        let call = select! {
+            call = context.cluster.client_traffic.next_call() => call,
+            () = world.sleep_until(end) => return,
+        };
+
+        if call.client_id != CLIENT_ID
+            && let Some((kind, counter)) = kind_of(&call)
+            && (args.of == kind || args.of == Late::Any)
+            && actor.one_in(args.one_in.max(1))
+        {
+            let copy = delay(actor.clone(), call, args.late_us, counter);
+            drop(runtime.spawn(Lane::Data, "late-request", copy));
+        }
+    }
+}
+
+/// The kind of a transactional request, and its counter.
+fn kind_of(call: &Call) -> Option<(Late, &'static str)> {
     Some(match call.api {
-        ApiKey::InitProducerId => ("init", "late-requests: InitProducerId"),
+        ApiKey::InitProducerId => (Late::Init, "late-requests: InitProducerId"),
         ApiKey::AddPartitionsToTxn => {
             let request = call.request::<AddPartitionsToTxnRequest>()?;
             if request.transactions.is_empty() {
-                ("add", "late-requests: AddPartitionsToTxn")
+                (Late::Add, "late-requests: AddPartitionsToTxn")
             } else {
-                ("verify", "late-requests: a broker's verification")
+                (Late::Verify, "late-requests: a broker's verification")
             }
         }
-        ApiKey::AddOffsetsToTxn => ("add", "late-requests: AddOffsetsToTxn"),
-        ApiKey::TxnOffsetCommit => ("offsets", "late-requests: TxnOffsetCommit"),
+        ApiKey::AddOffsetsToTxn => (Late::Add, "late-requests: AddOffsetsToTxn"),
+        ApiKey::TxnOffsetCommit => (Late::Offsets, "late-requests: TxnOffsetCommit"),
         ApiKey::Produce => {
             call.request::<ProduceRequest>()?.transactional_id?;
-            ("produce", "late-requests: Produce")
+            (Late::Produce, "late-requests: Produce")
         }
-        ApiKey::EndTxn => ("end", "late-requests: EndTxn"),
-        ApiKey::WriteTxnMarkers => ("markers", "late-requests: WriteTxnMarkers"),
+        ApiKey::EndTxn => (Late::End, "late-requests: EndTxn"),
+        ApiKey::WriteTxnMarkers => (Late::Markers, "late-requests: WriteTxnMarkers"),
         _ => return None,
     })
 }

@@ -1,10 +1,10 @@
 //! Operations of transactional and idempotent producers.
 
-pub(super) mod late_requests;
-pub(super) mod read_cleaned;
-pub(super) mod resend;
-pub(super) mod slow_markers;
-pub(super) mod transaction_requests;
-pub(super) mod transaction_version;
-pub(super) mod transactional_producer;
-pub(super) mod transactions;
+pub(crate) mod late_requests;
+pub(crate) mod read_cleaned;
+pub(crate) mod resend;
+pub(crate) mod slow_markers;
+pub(crate) mod transaction_requests;
+pub(crate) mod transaction_version;
+pub(crate) mod transactional_producer;
+pub(crate) mod transactions;

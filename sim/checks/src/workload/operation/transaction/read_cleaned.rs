@@ -3,12 +3,15 @@
 //! topic's `min.cleanable.dirty.ratio` in percent. `draw/transactions.rs` draws it.
 
 use milena_client::{ConfigChange, Configured};
+use milena_runtime::Runtime;
 use milena_types::Offset;
 
 use crate::observation::OfTransaction;
 use crate::plan::transactions::{KEYED, READ_CLEANED};
+use crate::plan::typed::arguments;
 use crate::probes::SEGMENT_CLEANED;
-use crate::workload::operation::Operation;
+use crate::workload::RunContext;
+use crate::workload::operation::{Operation, performed_by};
 use crate::workload::transaction::{AGAIN, Actor};
 
 /// The size of a fetch, which is more than a segment has.
@@ -19,24 +22,27 @@ pub(crate) const OPERATION: Operation = Operation {
     name: READ_CLEANED,
     what: "reads the compacted topic of transactions whenever the cleaner has replaced a segment",
     guarantees: &["L16", "X1", "X2"],
-    numbers: &["dirty"],
-    words: &[],
-    draw: |_| {},
-    act: |context, runtime, args| {
-        Box::pin(async move {
-            let actor = Actor::new(&context, &runtime);
-            set_dirty_ratio(&actor, args.get("dirty").unwrap_or(0)).await;
-
-            while !actor.is_over() {
-                context.cluster.world.next_mark(SEGMENT_CLEANED).await;
-                read_all(&actor).await;
-
-                // other logs are cleaned too, some of them all the time
-                runtime.sleep(AGAIN).await;
-            }
-        })
-    },
+    ..performed_by!(run)
 };
+
+arguments! {
+    pub(crate) struct ReadCleanedArgs {
+        dirty: u64,
+    }
+}
+
+async fn run(context: RunContext, runtime: Runtime, args: ReadCleanedArgs) {
+    let actor = Actor::new(&context, &runtime);
+    set_dirty_ratio(&actor, args.dirty).await;
+
+    while !actor.is_over() {
+        context.cluster.world.next_mark(SEGMENT_CLEANED).await;
+        read_all(&actor).await;
+
+        // other logs are cleaned too, some of them all the time
+        runtime.sleep(AGAIN).await;
+    }
+}
 
 /// Tries until the topic exists, or the faults end.
 async fn set_dirty_ratio(actor: &Actor, percent: u64) {

@@ -2,14 +2,16 @@
 //! producer has replaced the record, compaction has removed it, and another replica may lead. The
 //! answer must still be the first offset. `draw/transactions.rs` draws it.
 
+use milena_runtime::Runtime;
 use milena_wire::messages::init_producer_id_request::InitProducerIdRequest;
 
 use crate::observation::OfTransaction;
 use crate::plan::transactions::{KEYED, RESEND};
-use crate::workload::call_any_broker;
-use crate::workload::operation::Operation;
+use crate::plan::typed::arguments;
+use crate::workload::operation::{Operation, performed_by};
 use crate::workload::transaction::wire::{Batch, Sender};
 use crate::workload::transaction::{AGAIN, Actor};
+use crate::workload::{RunContext, call_any_broker};
 
 /// How many records the second producer writes in between.
 const BETWEEN: i32 = 5;
@@ -19,23 +21,26 @@ pub(crate) const OPERATION: Operation = Operation {
     name: RESEND,
     what: "sends a batch again after compaction and elections",
     guarantees: &["I1", "L14"],
-    numbers: &["pause_us"],
-    words: &[],
-    draw: |_| {},
-    act: |context, runtime, args| {
-        Box::pin(async move {
-            loop {
-                // with new keys, because a batch of the last producers may still arrive
-                let actor = Actor::new(&context, &runtime);
-                if actor.is_over() {
-                    return;
-                }
-                run(&actor, args.get("pause_us").unwrap_or(0)).await;
-                runtime.sleep(AGAIN).await;
-            }
-        })
-    },
+    ..performed_by!(repeat)
 };
+
+arguments! {
+    pub(crate) struct ResendArgs {
+        pause_us: u64,
+    }
+}
+
+async fn repeat(context: RunContext, runtime: Runtime, args: ResendArgs) {
+    loop {
+        // with new keys, because a batch of the last producers may still arrive
+        let actor = Actor::new(&context, &runtime);
+        if actor.is_over() {
+            return;
+        }
+        run(&actor, args.pause_us).await;
+        runtime.sleep(AGAIN).await;
+    }
+}
 
 /// Returns at the first error that a retry cannot help.
 async fn run(actor: &Actor, pause_us: u64) -> Option<()> {

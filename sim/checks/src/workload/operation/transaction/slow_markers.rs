@@ -5,14 +5,15 @@
 
 use std::time::Duration;
 
-use milena_runtime::select;
+use milena_runtime::{Runtime, select};
 use milena_wire::ApiKey;
 
 use crate::observation::Observation;
 use crate::oracle::progress::disruptions::Scope;
 use crate::plan::transactions::SLOW_MARKERS;
+use crate::plan::typed::arguments;
 use crate::workload::RunContext;
-use crate::workload::operation::Operation;
+use crate::workload::operation::{Operation, performed_by};
 
 /// How long the markers that have waited may take afterwards.
 const CATCH_UP: Duration = Duration::from_secs(2);
@@ -23,17 +24,18 @@ pub(crate) const OPERATION: Operation = Operation {
     what: "holds up the markers that other brokers send to one broker, so that transactions end in \
            their partitions at times far apart",
     guarantees: &["K3", "K5"],
-    numbers: &["us"],
-    words: &[],
-    draw: |_| {},
-    act: |context, _, args| {
-        let span = Duration::from_micros(args.get("us").unwrap_or(0));
-        Box::pin(hold_markers(context, span))
-    },
+    ..performed_by!(hold_markers)
 };
 
+arguments! {
+    pub(crate) struct SlowMarkersArgs {
+        us: u64,
+    }
+}
+
 /// It strikes the broker to which the next markers are sent.
-async fn hold_markers(context: RunContext, span: Duration) {
+async fn hold_markers(context: RunContext, _: Runtime, args: SlowMarkersArgs) {
+    let span = Duration::from_micros(args.us);
     let cluster = &context.cluster;
     let world = &cluster.world;
     let end = cluster.plan().safety().min(world.now() + span);

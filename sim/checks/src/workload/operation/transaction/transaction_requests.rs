@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 
 use milena_rpc::RpcClient;
+use milena_runtime::Runtime;
 use milena_types::{ErrorCode, NodeId};
 use milena_wire::messages::add_offsets_to_txn_request::AddOffsetsToTxnRequest;
 use milena_wire::messages::add_partitions_to_txn_request::{
@@ -26,10 +27,11 @@ use milena_wire::{Request, Str};
 use crate::observation::OfTransaction;
 use crate::plan::PlanPartition;
 use crate::plan::transactions::{OUTPUT, REQUESTS};
-use crate::workload::leader;
-use crate::workload::operation::Operation;
+use crate::plan::typed::arguments;
+use crate::workload::operation::{Operation, performed_by};
 use crate::workload::transaction::wire::Sender;
 use crate::workload::transaction::{AGAIN, Actor, named};
+use crate::workload::{RunContext, leader};
 
 // Kafka's numbers of the kinds of coordinators.
 const GROUP_KEY: i8 = 0;
@@ -40,30 +42,35 @@ pub(crate) const OPERATION: Operation = Operation {
     name: REQUESTS,
     what: "runs transactions whose batches, EndTxn requests and markers arrive late",
     guarantees: &["X1", "X2", "X4", "I1"],
-    numbers: &["version", "timeout_ms", "pause_us"],
-    words: &[],
-    draw: |_| {},
-    act: |context, runtime, args| {
-        Box::pin(async move {
-            let actor = Actor::new(&context, &runtime);
-            let mut producer = Producer {
-                id: Str::from(format!("w{}", actor.number)),
-                late: Actor::new(&context, &runtime),
-                actor,
-                raises_epoch: args.get("version").unwrap_or(0) >= 2,
-                timeout_ms: args.get("timeout_ms").unwrap_or(0),
-                pause_us: args.get("pause_us").unwrap_or(0),
-                coordinator: None,
-                is_unanswered: false,
-            };
-
-            while !producer.actor.is_over() {
-                producer.run().await;
-                runtime.sleep(AGAIN).await;
-            }
-        })
-    },
+    ..performed_by!(run)
 };
+
+arguments! {
+    pub(crate) struct RequestsArgs {
+        version: u64,
+        timeout_ms: i32,
+        pause_us: u64,
+    }
+}
+
+async fn run(context: RunContext, runtime: Runtime, args: RequestsArgs) {
+    let actor = Actor::new(&context, &runtime);
+    let mut producer = Producer {
+        id: Str::from(format!("w{}", actor.number)),
+        late: Actor::new(&context, &runtime),
+        actor,
+        raises_epoch: args.version >= 2,
+        timeout_ms: args.timeout_ms,
+        pause_us: args.pause_us,
+        coordinator: None,
+        is_unanswered: false,
+    };
+
+    while !producer.actor.is_over() {
+        producer.run().await;
+        runtime.sleep(AGAIN).await;
+    }
+}
 
 struct Producer {
     actor: Actor,

@@ -5,13 +5,15 @@
 
 use std::time::Duration;
 
+use milena_runtime::Runtime;
 use milena_world::Node;
 
 use crate::fault::impact::RETRANSMISSION;
 use crate::oracle::progress::disruptions::Scope;
 use crate::plan::transactions::PRODUCER;
+use crate::plan::typed::{arguments, words};
 use crate::workload::RunContext;
-use crate::workload::operation::Operation;
+use crate::workload::operation::{Operation, performed_by};
 use crate::workload::transaction::application::{Application, config};
 
 /// How long a process is frozen or cut off: longer than its session in the group, and than some
@@ -23,46 +25,68 @@ pub(crate) const OPERATION: Operation = Operation {
     name: PRODUCER,
     what: "writes or processes records in transactions, until it crashes or is fenced",
     guarantees: &["X1", "X2", "X7", "X8"],
-    numbers: &["id", "version", "timeout_ms", "pause_us", "us"],
-    words: &[
-        (
-            "role",
-            &["write", "write-bulk", "process", "process-server"],
-        ),
-        ("end", &["none", "kill", "power", "frozen", "cut"]),
-    ],
-    draw: |_| {},
-    act: |context, _, args| {
-        Box::pin(async move {
-            if context.progress.is_over() || !context.cluster.plan().has_transactions() {
-                return;
-            }
-
-            let number = |key: &str| args.get::<u64>(key).unwrap_or(0);
-            let word = |key: &str| args.get::<String>(key).unwrap_or_default();
-            let timeout = Duration::from_millis(number("timeout_ms"));
-            let mut config = config(&format!("x{}", number("id")), timeout);
-            config.max_version = number("version").min(2) as i16;
-
-            let application = Application {
-                config,
-                processes: word("role").starts_with("process"),
-                is_bulk: word("role") == "write-bulk",
-                is_classic: word("role") != "process-server",
-                pause_us: number("pause_us"),
-            };
-            let machine = application.boot(&context);
-
-            let undisturbed = Duration::from_micros(number("us"));
-            context.cluster.world.sleep(undisturbed).await;
-            if !context.cluster.is_healed() {
-                disturb(&context, &machine, &word("end")).await;
-            }
-        })
-    },
+    ..performed_by!(run)
 };
 
-async fn disturb(context: &RunContext, machine: &Node, how: &str) {
+arguments! {
+    pub(crate) struct ProducerArgs {
+        id: u64,
+        version: u64,
+        timeout_ms: u64,
+        pause_us: u64,
+        us: u64,
+        role: Role,
+        end: End,
+    }
+}
+
+words! {
+    /// What the application does. `process-server` uses the consumer protocol (KIP-848).
+    Role {
+        Write = "write",
+        WriteBulk = "write-bulk",
+        Process = "process",
+        ProcessServer = "process-server",
+    }
+}
+
+words! {
+    /// What happens to the process after `us`.
+    End {
+        None = "none",
+        Kill = "kill",
+        Power = "power",
+        Frozen = "frozen",
+        Cut = "cut",
+    }
+}
+
+async fn run(context: RunContext, _: Runtime, args: ProducerArgs) {
+    if context.progress.is_over() || !context.cluster.plan().has_transactions() {
+        return;
+    }
+
+    let timeout = Duration::from_millis(args.timeout_ms);
+    let mut config = config(&format!("x{}", args.id), timeout);
+    config.max_version = args.version.min(2) as i16;
+
+    let application = Application {
+        config,
+        processes: matches!(args.role, Role::Process | Role::ProcessServer),
+        is_bulk: args.role == Role::WriteBulk,
+        is_classic: args.role != Role::ProcessServer,
+        pause_us: args.pause_us,
+    };
+    let machine = application.boot(&context);
+
+    let undisturbed = Duration::from_micros(args.us);
+    context.cluster.world.sleep(undisturbed).await;
+    if !context.cluster.is_healed() {
+        disturb(&context, &machine, args.end).await;
+    }
+}
+
+async fn disturb(context: &RunContext, machine: &Node, how: End) {
     let world = &context.cluster.world;
     let block = |blocked| {
         for member in context.cluster.members() {
@@ -72,18 +96,18 @@ async fn disturb(context: &RunContext, machine: &Node, how: &str) {
     context.disrupt(Scope::Machine(machine.index()), AWAY + RETRANSMISSION);
 
     match how {
-        "kill" => machine.kill(),
-        "power" => machine.power_loss(),
-        "frozen" => {
+        End::Kill => machine.kill(),
+        End::Power => machine.power_loss(),
+        End::Frozen => {
             machine.pause();
             world.sleep(AWAY).await;
             machine.resume();
         }
-        "cut" => {
+        End::Cut => {
             block(true);
             world.sleep(AWAY).await;
             block(false);
         }
-        _ => {}
+        End::None => {}
     }
 }

@@ -4,7 +4,7 @@
 //! `draw/transactions.rs` draws it.
 
 use milena_client::{ConfigChange, Configured, Isolation, OffsetSpec};
-use milena_runtime::Lane;
+use milena_runtime::{Lane, Runtime};
 use milena_types::Offset;
 
 use crate::observation::{Awaited, OfTransaction};
@@ -12,7 +12,9 @@ use crate::plan::PlanPartition;
 use crate::plan::tiering::{ENABLE, LOCAL_BYTES};
 use crate::plan::topics::GROUPS_TOPIC;
 use crate::plan::transactions::{INPUT, KEYED, OUTPUT, PARTITIONS, SETUP, STATE_TOPIC};
-use crate::workload::operation::Operation;
+use crate::plan::typed::arguments;
+use crate::workload::RunContext;
+use crate::workload::operation::{Operation, performed_by};
 use crate::workload::transaction::{AGAIN, Actor};
 
 /// The longest pause between two fetches of a partition, in microseconds.
@@ -26,56 +28,60 @@ pub(crate) const OPERATION: Operation = Operation {
     name: SETUP,
     what: "reads the records of transactions with read_committed, while they are compacted",
     guarantees: &["X1", "X2", "X3", "L7"],
-    numbers: &["segment_bytes", "retention_ms", "stuck"],
-    words: &[],
-    draw: |_| {},
-    act: |context, runtime, args| {
-        Box::pin(async move {
-            let number = |key: &str| args.get::<u64>(key).unwrap_or(0);
-            let actor = Actor::new(&context, &runtime);
-
-            let configs = |least: u64| {
-                let segment_bytes = number("segment_bytes").clamp(least, 1 << 30);
-                [
-                    ("internal.segment.bytes", segment_bytes.to_string()),
-                    ("retention.ms", "-1".to_owned()),
-                    ("cleanup.policy", "compact".to_owned()),
-                    ("min.cleanable.dirty.ratio", "0".to_owned()),
-                    ("delete.retention.ms", number("retention_ms").to_string()),
-                ]
-            };
-
-            let compacted = configs(SEGMENT_BYTES_MIN);
-            let mut not_compacted = compacted[..2].to_vec();
-            if context.cluster.plan().has_tiering() {
-                not_compacted.push((ENABLE, "true".to_owned()));
-                not_compacted.push((LOCAL_BYTES, "1".to_owned()));
-            }
-
-            actor.create(INPUT[1], &not_compacted).await;
-            actor.create(OUTPUT, &not_compacted).await;
-            actor.create(KEYED, &compacted).await;
-
-            for tp in PARTITIONS {
-                drop(runtime.spawn(Lane::Data, "read-committed", follow(actor.clone(), tp)));
-            }
-
-            actor.did(SETUP);
-            let changes = configs(STATE_SEGMENT_BYTES_MIN)
-                .map(|(key, value)| ConfigChange::Set(key.to_owned(), value));
-
-            for topic in [STATE_TOPIC, GROUPS_TOPIC] {
-                while !actor.is_over() {
-                    let altered = actor.client.alter(Configured::Topic(topic), &changes).await;
-                    if altered.is_ok() {
-                        break;
-                    }
-                    runtime.sleep(AGAIN * 5).await;
-                }
-            }
-        })
-    },
+    ..performed_by!(run)
 };
+
+arguments! {
+    pub(crate) struct SetupArgs {
+        segment_bytes: u64,
+        retention_ms: u64,
+        stuck: bool,
+    }
+}
+
+async fn run(context: RunContext, runtime: Runtime, args: SetupArgs) {
+    let actor = Actor::new(&context, &runtime);
+
+    let configs = |least: u64| {
+        let segment_bytes = args.segment_bytes.clamp(least, 1 << 30);
+        [
+            ("internal.segment.bytes", segment_bytes.to_string()),
+            ("retention.ms", "-1".to_owned()),
+            ("cleanup.policy", "compact".to_owned()),
+            ("min.cleanable.dirty.ratio", "0".to_owned()),
+            ("delete.retention.ms", args.retention_ms.to_string()),
+        ]
+    };
+
+    let compacted = configs(SEGMENT_BYTES_MIN);
+    let mut not_compacted = compacted[..2].to_vec();
+    if context.cluster.plan().has_tiering() {
+        not_compacted.push((ENABLE, "true".to_owned()));
+        not_compacted.push((LOCAL_BYTES, "1".to_owned()));
+    }
+
+    actor.create(INPUT[1], &not_compacted).await;
+    actor.create(OUTPUT, &not_compacted).await;
+    actor.create(KEYED, &compacted).await;
+
+    for tp in PARTITIONS {
+        drop(runtime.spawn(Lane::Data, "read-committed", follow(actor.clone(), tp)));
+    }
+
+    actor.did(SETUP);
+    let changes = configs(STATE_SEGMENT_BYTES_MIN)
+        .map(|(key, value)| ConfigChange::Set(key.to_owned(), value));
+
+    for topic in [STATE_TOPIC, GROUPS_TOPIC] {
+        while !actor.is_over() {
+            let altered = actor.client.alter(Configured::Topic(topic), &changes).await;
+            if altered.is_ok() {
+                break;
+            }
+            runtime.sleep(AGAIN * 5).await;
+        }
+    }
+}
 
 /// Follows the end of a partition, and sometimes reads from an earlier offset, which may be inside
 /// a transaction.

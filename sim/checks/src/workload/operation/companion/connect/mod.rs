@@ -8,14 +8,16 @@ mod tally;
 
 use milena_config::parse_properties;
 use milena_connect::{Worker, WorkerConfig};
-use milena_runtime::select;
+use milena_runtime::{Runtime, select};
 
 use super::Companion;
 use super::process::{HTTP_PORT, Process};
 use super::user::User;
 use crate::plan::companions::CONNECTORS;
+use crate::plan::typed::arguments;
 use crate::plan::{Args, ServiceKind};
-use crate::workload::operation::Operation;
+use crate::workload::RunContext;
+use crate::workload::operation::{Operation, performed_by};
 
 /// Sessions are shorter than many faults, so that former owners of tasks come back. Few partitions
 /// keep a run cheap.
@@ -43,15 +45,20 @@ pub(crate) const OPERATION: Operation = Operation {
     name: CONNECTORS,
     what: "changes, pauses, restarts and deletes connectors at any Connect worker",
     guarantees: &["K3", "K4", "K7"],
-    numbers: &["pause_us"],
-    words: &[],
-    draw: |_| {},
-    act: |context, runtime, args| {
-        tally::start(&context);
-        let user = User::new(&context, &runtime, ServiceKind::Connect);
-        Box::pin(connectors::work(user, args.get("pause_us").unwrap_or(0)))
-    },
+    ..performed_by!(use_connectors)
 };
+
+arguments! {
+    struct ConnectorsArgs {
+        pause_us: u64,
+    }
+}
+
+async fn use_connectors(context: RunContext, runtime: Runtime, args: ConnectorsArgs) {
+    tally::start(&context);
+    let user = User::new(&context, &runtime, ServiceKind::Connect);
+    connectors::work(user, args.pause_us).await;
+}
 
 /// The configuration of the worker on `host`. `settings` are keys of a worker's properties file.
 fn config(settings: &Args, host: &str) -> Result<WorkerConfig, String> {

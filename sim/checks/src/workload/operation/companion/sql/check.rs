@@ -9,8 +9,10 @@ use serde_json::json;
 
 use super::input::{Input, now_ms, read_as_inserts};
 use super::queries::{Query, SOURCES};
+use super::{InputArgs, QueryArgs};
 use crate::observation::{OfCompanion, QueryResult};
 use crate::plan::companions::{SQL_INPUT, SQL_QUERY};
+use crate::plan::typed::Arguments;
 use crate::workload::operation::companion::user::{User, text_of};
 
 /// So many more orders reach nearly every group of an aggregate, and show its state.
@@ -23,9 +25,9 @@ pub(super) async fn check(user: User) -> Result<(), String> {
     let mut queries = BTreeMap::new();
     for act in &cluster.plan().acts {
         if act.kind == SQL_INPUT && !cluster.is_broken_forever(act.client) {
-            input = Some(&act.args);
+            input = Some(InputArgs::of(&act.args));
         } else if act.kind == SQL_QUERY && !cluster.is_broken_forever(act.client) {
-            let query = Query::of(&act.args);
+            let query = Query::named(QueryArgs::of(&act.args).query);
             queries.insert(query.name, query);
         }
     }

@@ -5,7 +5,7 @@ use milena_client::{Producer, ProducerConfig, ProducerRecord, Record, Timestamp}
 use milena_world::EPOCH_MS;
 use serde_json::{Map, Value, json};
 
-use crate::plan::Args;
+use super::InputArgs;
 use crate::workload::operation::companion::user::{AGAIN, User, topic};
 
 const CUSTOMERS: &str = "sql-customers";
@@ -35,13 +35,12 @@ pub(super) struct Input<'a> {
 }
 
 impl Input<'_> {
-    /// `args` are those of the operation.
-    pub(super) fn new<'a>(user: &'a User, args: &Args) -> Input<'a> {
+    pub(super) fn new<'a>(user: &'a User, args: InputArgs) -> Input<'a> {
         Input {
             user,
             producer: Producer::new(&user.client, ProducerConfig::default()),
-            customers: args.get("customers").unwrap_or(0).clamp(1, RECORDS_MAX),
-            backlog: args.get("backlog").unwrap_or(0).min(RECORDS_MAX),
+            customers: args.customers.clamp(1, RECORDS_MAX),
+            backlog: args.backlog.min(RECORDS_MAX),
         }
     }
 

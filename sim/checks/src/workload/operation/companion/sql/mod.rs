@@ -6,17 +6,18 @@ mod input;
 mod queries;
 
 use milena_http::Method;
-use milena_runtime::select;
+use milena_runtime::{Runtime, select};
 use milena_sql::{Server, Settings};
 use serde_json::json;
 
-use super::Companion;
 use super::process::Process;
-use super::streams;
 use super::user::{AGAIN, User, text_of};
+use super::{Companion, streams};
+use crate::plan::ServiceKind;
 use crate::plan::companions::{SQL_INPUT, SQL_QUERY};
-use crate::plan::{Args, ServiceKind};
-use crate::workload::operation::Operation;
+use crate::plan::typed::arguments;
+use crate::workload::RunContext;
+use crate::workload::operation::{Operation, performed_by};
 use input::Input;
 use queries::Query;
 
@@ -32,31 +33,36 @@ pub(crate) const INPUT: Operation = Operation {
     name: SQL_INPUT,
     what: "fills topics with a backlog, declares them at an SQL server, and goes on writing them",
     guarantees: &["K6", "K7"],
-    numbers: &["customers", "backlog", "pause_us"],
-    words: &[],
-    draw: |_| {},
-    act: |context, runtime, args| {
-        let user = User::new(&context, &runtime, ServiceKind::Sql);
-        Box::pin(write_input(user, args))
-    },
+    ..performed_by!(write_input)
 };
+
+arguments! {
+    struct InputArgs {
+        customers: u64,
+        backlog: u64,
+        pause_us: u64,
+    }
+}
 
 /// The operation that starts a query.
 pub(crate) const QUERY: Operation = Operation {
     name: SQL_QUERY,
     what: "starts a persistent query with exactly-once: a filter, an aggregate, windows or a join",
     guarantees: &["K6"],
-    numbers: &[],
-    words: &[("query", &queries::NAMES)],
-    draw: |_| {},
-    act: |context, runtime, args| {
-        let user = User::new(&context, &runtime, ServiceKind::Sql);
-        Box::pin(async move {
-            execute(&user, &Query::of(&args).statements()).await;
-            user.did(SQL_QUERY);
-        })
-    },
+    ..performed_by!(start_query)
 };
+
+arguments! {
+    struct QueryArgs {
+        query: &'static str as queries::NAMES,
+    }
+}
+
+async fn start_query(context: RunContext, runtime: Runtime, args: QueryArgs) {
+    let user = User::new(&context, &runtime, ServiceKind::Sql);
+    execute(&user, &Query::named(args.query).statements()).await;
+    user.did(SQL_QUERY);
+}
 
 async fn run(process: Process) -> Result<(), String> {
     let mut settings = Settings::default();
@@ -76,8 +82,9 @@ async fn run(process: Process) -> Result<(), String> {
     Ok(())
 }
 
-async fn write_input(user: User, args: Args) {
-    let input = Input::new(&user, &args);
+async fn write_input(context: RunContext, runtime: Runtime, args: InputArgs) {
+    let user = User::new(&context, &runtime, ServiceKind::Sql);
+    let input = Input::new(&user, args);
     input.write_backlog().await;
 
     // No query can start before this, so each finds the backlog.
@@ -88,7 +95,7 @@ async fn write_input(user: User, args: Args) {
         input
             .write_orders(user.random_below(input::BURST_MAX))
             .await;
-        user.pause(args.get("pause_us").unwrap_or(0)).await;
+        user.pause(args.pause_us).await;
     }
     input.close().await;
 }

@@ -2,8 +2,6 @@
 //! which it reads partitions: no window closes during a run, and the rows that a stream looks up
 //! are older than the stream and never change.
 
-use crate::plan::Args;
-
 /// The streams and tables on the topics of `input`. The JSON keys of `customers` make a join
 /// repartition that table.
 pub(super) const SOURCES: &str = "\
@@ -90,9 +88,8 @@ pub(super) const NAMES: [&str; QUERIES.len()] = {
 };
 
 impl Query {
-    /// The query that the arguments of an operation name.
-    pub(super) fn of(args: &Args) -> &'static Query {
-        let name: String = args.get("query").unwrap_or_default();
+    /// The query with one of [`NAMES`].
+    pub(super) fn named(name: &str) -> &'static Query {
         let found = QUERIES.iter().find(|query| query.name == name);
         found.expect("plans have known queries only")
     }

@@ -7,7 +7,7 @@ mod settings;
 use std::time::Duration;
 
 use milena_client::{Client, ClientConfig};
-use milena_runtime::select;
+use milena_runtime::{Runtime, select};
 use milena_streams::{Streams, StreamsConfig, StreamsError};
 
 use super::Companion;
@@ -15,7 +15,9 @@ use super::process::Process;
 use super::user::{AGAIN, User};
 use crate::plan::ServiceKind;
 use crate::plan::companions::STREAMS_INPUT;
-use crate::workload::operation::Operation;
+use crate::plan::typed::arguments;
+use crate::workload::RunContext;
+use crate::workload::operation::{Operation, performed_by};
 pub(super) use settings::config;
 
 /// How often the metrics of an instance are looked at.
@@ -33,15 +35,19 @@ pub(crate) const OPERATION: Operation = Operation {
     name: STREAMS_INPUT,
     what: "writes the numbers that the Streams application counts, sums and copies",
     guarantees: &["K5", "K7"],
-    numbers: &["pause_us"],
-    words: &[],
-    draw: |_| {},
-    act: |context, runtime, args| {
-        let user = User::new(&context, &runtime, ServiceKind::Streams);
-        let pause_us = args.get("pause_us").unwrap_or(0);
-        Box::pin(application::write_input(user, pause_us))
-    },
+    ..performed_by!(write_input)
 };
+
+arguments! {
+    struct InputArgs {
+        pause_us: u64,
+    }
+}
+
+async fn write_input(context: RunContext, runtime: Runtime, args: InputArgs) {
+    let user = User::new(&context, &runtime, ServiceKind::Streams);
+    application::write_input(user, args.pause_us).await;
+}
 
 async fn run(process: Process) -> Result<(), String> {
     let config = config(&process.settings)?;
