@@ -112,6 +112,7 @@ impl ServeOptions {
             disks: self.disks,
             ..Plan::default()
         }
+        .with_journal()
     }
 
     /// The properties of node `index` beyond those of the plan. Fails if they do not fit together.

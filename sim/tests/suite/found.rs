@@ -9,15 +9,26 @@ use milena_sim::run::{How, execute};
 
 #[test]
 fn plans_that_once_failed_pass() {
+    run_saved_plans(0, |plan| plan);
+}
+
+#[test]
+fn plans_that_once_failed_pass_with_the_journal() {
+    run_saved_plans(4, Plan::with_journal);
+}
+
+/// All plans together take minutes, so `.ci/run` asks for another eighth of them at each commit.
+/// With a different `shift`, the two tests together run a quarter.
+fn run_saved_plans(shift: usize, change: fn(Plan) -> Plan) {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/found");
     let entries = fs::read_dir(&folder).expect("the folder of plans");
     let mut files: Vec<_> = entries.map(|entry| entry.unwrap().path()).collect();
     files.sort();
 
-    // All plans together take minutes, so `.ci/run` asks for another quarter at each commit.
-    if let Ok(quarter) = std::env::var("FOUND_PLANS_QUARTER") {
-        let quarter: usize = quarter.parse().expect("a number from 0 to 3");
-        files = files.into_iter().skip(quarter).step_by(4).collect();
+    if let Ok(eighth) = std::env::var("FOUND_PLANS_EIGHTH") {
+        let eighth: usize = eighth.parse().expect("a number from 0 to 7");
+        let first = (eighth + shift) % 8;
+        files = files.into_iter().skip(first).step_by(8).collect();
     }
     assert!(!files.is_empty(), "no plan in {}", folder.display());
 
@@ -27,7 +38,7 @@ fn plans_that_once_failed_pass() {
         let plan: Plan = text
             .parse()
             .unwrap_or_else(|error| panic!("{name}: {error}"));
-        if let Some(failure) = execute(plan, &How::default()).result.failure {
+        if let Some(failure) = execute(change(plan), &How::default()).result.failure {
             panic!("{name}: {failure}");
         }
     }

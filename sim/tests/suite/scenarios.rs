@@ -32,12 +32,29 @@ fn read(path: &Path) -> Scenario {
 
 #[test]
 fn every_scenario_has_the_expected_output() {
+    check_scenarios(|_| {});
+}
+
+#[test]
+fn every_scenario_has_the_same_output_with_the_journal() {
+    check_scenarios(|scenario| {
+        for block in &mut scenario.blocks {
+            if block.command.verb == "start" {
+                let key = "milena.log.journal.enable".to_owned();
+                block.command.keys.entry(key).or_insert("true".to_owned());
+            }
+        }
+    });
+}
+
+fn check_scenarios(change: fn(&mut Scenario)) {
     let scenarios = scenarios();
     assert!(scenarios.len() >= 6, "{scenarios:?}");
 
     let mut wrong = Vec::new();
     for path in &scenarios {
-        let scenario = read(path);
+        let mut scenario = read(path);
+        change(&mut scenario);
         assert!(
             !scenario.blocks.is_empty(),
             "{} does nothing",

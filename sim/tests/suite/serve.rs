@@ -5,6 +5,9 @@ use std::net::TcpStream;
 use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, SystemTime};
 
+use milena_wire::messages::describe_configs_request::{
+    DescribeConfigsRequest, DescribeConfigsResource,
+};
 use milena_wire::messages::find_coordinator_request::FindCoordinatorRequest;
 use milena_wire::messages::find_coordinator_response::FindCoordinatorResponse;
 use milena_wire::messages::metadata_request::MetadataRequest;
@@ -238,6 +241,31 @@ fn bad_input_gets_the_valid_choices_and_other_sites_get_nothing() {
     let mut stream = connect(server.node(1));
     stream.write_all(&u32::MAX.to_be_bytes()).unwrap();
     assert!(matches!(stream.read(&mut [0]), Ok(0)));
+}
+
+#[test]
+fn the_journal_is_on_unless_it_is_switched_off() {
+    const KEY: &str = "milena.log.journal.enable";
+    const BROKER: i8 = 4;
+    let value_with = |arguments: &[&str]| {
+        let server = Server::start(arguments);
+        let request = DescribeConfigsRequest {
+            resources: vec![DescribeConfigsResource {
+                resource_type: BROKER,
+                resource_name: "1".into(),
+                configuration_keys: Some(vec![KEY.into()]),
+                ..Default::default()
+            }],
+            ..Default::default()
+        };
+        let response = call(&mut connect(server.node(1)), 4, &request);
+        let value = response.results[0].configs[0].value.as_ref();
+        value.unwrap().to_string()
+    };
+
+    assert_eq!(value_with(&["--nodes", "1"]), "true");
+    let off = format!("{KEY}=false");
+    assert_eq!(value_with(&["--nodes", "1", "--set", &off]), "false");
 }
 
 #[test]
