@@ -10,17 +10,12 @@ use serde_json::{Map, Value, json};
 
 use super::{BadRequest, Fields, Served};
 use crate::cluster::Cluster;
-use crate::fault::disk::lost_journal;
-use crate::fault::{FAMILIES, Kind};
-use crate::plan::fault::{DISK, SHARE_LEADER};
+use crate::fault::{FAMILIES, Kind, Target};
+use crate::plan::fault::DISK;
 use crate::plan::{Args, Fault, Machine};
 
 /// The kind that gives a partition another leader. Plans have an operation for it, not a fault.
 const MOVE: &str = "move";
-/// The kinds that act on the topics, clients or taps of a plan, which a served cluster lacks.
-const ONLY_IN_PLANS: [&str; 4] = ["late-isr-change", "outcast", "rot-vouched", SHARE_LEADER];
-/// The kinds that act on the whole cluster.
-const WITHOUT_NODE: [&str; 2] = ["roll", "balance"];
 /// The largest number in a request. No sum of them overflows.
 const NUMBER_MAX: i64 = 10_000_000_000;
 
@@ -71,7 +66,7 @@ fn kinds() -> impl Iterator<Item = (&'static Kind, &'static str)> {
         let kinds = family.kinds.iter();
         kinds.map(|kind| (kind, family.what))
     });
-    all.filter(|(kind, _)| !ONLY_IN_PLANS.contains(&kind.name))
+    all.filter(|(kind, _)| kind.target != Target::PartOfPlan)
 }
 
 /// The fields of a request for `kind` besides `node`, with their defaults or their choices.
@@ -127,7 +122,7 @@ impl Served {
             return Err(BadRequest::unknown("fault", &name, names));
         };
 
-        let member = if WITHOUT_NODE.contains(&kind.name) {
+        let member = if kind.target == Target::Cluster {
             self.cluster.clone()
         } else {
             self.find(&fields.require("node")?)?
@@ -144,11 +139,11 @@ impl Served {
                 "`{name}` cannot strike the disk with the metadata log; it needs --disks 2 and disk=1"
             )));
         }
-        if matches!(kind.name, "stop" | "pause") && !member.is_up() {
+        if kind.target == Target::RunningNode && !member.is_up() {
             let node = member.node.name();
             return Err(BadRequest::new(format!("{node} is down at the moment")));
         }
-        if kind.name == lost_journal::NAME && member.node.is_up() {
+        if kind.target == Target::StoppedNode && member.node.is_up() {
             let message = format!("`{name}` needs a node that is down; cause `power` first");
             return Err(BadRequest::new(message));
         }
@@ -313,12 +308,10 @@ fn number_in(
 
 /// The fault in the words of a request: `kill n2 down=5s`.
 fn describe(fault: &Fault) -> String {
-    let (kind, _) = kinds()
-        .find(|(kind, _)| kind.name == fault.kind)
-        .expect("only these kinds are caused");
+    let kind = fault.definition();
 
     let mut text = kind.name.to_owned();
-    if !WITHOUT_NODE.contains(&kind.name) {
+    if kind.target != Target::Cluster {
         text.push_str(&format!(" {}", fault.machine()));
     }
 

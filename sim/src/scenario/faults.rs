@@ -6,6 +6,7 @@ use milena_world::{DiskEffect, DiskFault, DiskOp, DiskProfile, Node, Ratio, When
 
 use super::cluster::{Failed, Output, ScenarioCluster};
 use super::words::Command;
+use crate::fault::{Op, Way};
 
 const NOTHING: Output = Ok(String::new());
 
@@ -17,15 +18,8 @@ fn ends(cluster: &ScenarioCluster, command: &Command) -> Result<(Node, Node), Fa
 
 pub(super) async fn cut(cluster: &mut ScenarioCluster, command: &Command) -> Output {
     let (client, node) = ends(cluster, command)?;
-    let way: String = command.get("way", "both".to_owned());
-
-    let world = &cluster.world;
-    if way != "out" {
-        world.link(&client, &node, |link| link.blocked = true);
-    }
-    if way != "in" {
-        world.link(&node, &client, |link| link.blocked = true);
-    }
+    let way = command.get("way", Way::Both);
+    way.set_blocked(&cluster.world, &node, &client, true);
     NOTHING
 }
 
@@ -82,17 +76,7 @@ pub(super) async fn slow_disk(cluster: &mut ScenarioCluster, command: &Command) 
 
 /// The operation that `command` names; a sync if it names none.
 fn disk_op(command: &Command) -> DiskOp {
-    match command.get("op", "sync".to_owned()).as_str() {
-        "mount" => DiskOp::Mount,
-        "open" => DiskOp::Open,
-        "read" => DiskOp::Read,
-        "write" => DiskOp::Write,
-        "set-len" => DiskOp::SetLen,
-        "name" => DiskOp::Name,
-        "list" => DiskOp::List,
-        "sync-dir" => DiskOp::SyncDir,
-        _ => DiskOp::Sync,
-    }
+    command.get("op", Op::Sync).into()
 }
 
 pub(super) async fn eio(cluster: &mut ScenarioCluster, command: &Command) -> Output {

@@ -8,6 +8,8 @@ use std::pin::Pin;
 use super::cluster::{Output, ScenarioCluster, partition};
 use super::words::{Command, SyntaxError, nearest, span};
 use super::{applications, clients, faults, groups, inspect, nodes, replicas, transactions};
+use crate::fault::{Op, Way};
+use crate::plan::typed::Argument;
 
 /// The form of an argument.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -52,9 +54,6 @@ const BASE: Verb = Verb {
     properties: false,
     act: |_, _| Box::pin(async { Ok(String::new()) }),
 };
-const OPS: &[&str] = &[
-    "mount", "open", "read", "write", "set-len", "sync", "name", "list", "sync-dir",
-];
 const SHOWN: &[&str] = &[
     "log",
     "files",
@@ -378,7 +377,7 @@ const VERBS: &[Verb] = &[
         what: "block the link between them; `in` is towards the node",
         words: &[Form::Any, Form::Any],
         least: 2,
-        keys: &[("way", Form::OneOf(&["both", "in", "out"]))],
+        keys: &[("way", Form::OneOf(Way::WORDS))],
         act: |s, c| Box::pin(faults::cut(s, c)),
         ..BASE
     },
@@ -437,7 +436,7 @@ const VERBS: &[Verb] = &[
         words: &[Form::Any],
         least: 1,
         keys: &[
-            ("op", Form::OneOf(OPS)),
+            ("op", Form::OneOf(Op::WORDS)),
             ("by", Form::Span),
             ("under", Form::Any),
             ("disk", Form::UpTo(7)),
@@ -472,7 +471,7 @@ const VERBS: &[Verb] = &[
         words: &[Form::Any],
         least: 1,
         keys: &[
-            ("op", Form::OneOf(OPS)),
+            ("op", Form::OneOf(Op::WORDS)),
             ("times", Form::UpTo(1_000)),
             ("under", Form::Any),
             ("disk", Form::UpTo(7)),

@@ -1,14 +1,18 @@
 //! Clock faults of nodes and clients: the wall clock jumps, or both clocks run fast or slow.
 
+use std::time::Duration;
+
 use milena_world::Node;
 
-use super::{Chance, Family, Kind};
 use crate::cluster::Cluster;
-use crate::plan::{Args, DataLoss};
+use crate::fault::impact::Impact;
+use crate::fault::{Chance, Family, Kind, kind};
+use crate::plan::Args;
+use crate::plan::typed::arguments;
 
 /// The machine of client `client`; -1 is the node.
-fn machine(cluster: &Cluster, args: &Args) -> Node {
-    match args.number("client") {
+fn machine(cluster: &Cluster, client: i64) -> Node {
+    match client {
         -1 => cluster.node.clone(),
         client => cluster.client(client),
     }
@@ -53,45 +57,48 @@ pub(super) const FAMILY: Family = Family {
     },
     kinds: &[
         Kind {
-            name: "clock-jump",
-            numbers: &["client", "ms"],
-            words: &[],
-            data_loss: DataLoss::Nothing,
-            needs_restart: false,
-            affects_disk: false,
-            act: |cluster, args| {
-                Box::pin(async move {
-                    let node = machine(&cluster, &args);
-                    let by = args.number("ms");
-
-                    // A served clock has jumped by years to the real date. The bound would undo that.
-                    if cluster.is_served() {
-                        node.jump_wall(by);
-                    } else {
-                        node.jump_wall(bounded(node.jumped_ms(), by));
-                    }
-                })
-            },
+            may_be_silent: false,
+            impact: |_| Impact::Clock,
+            ..kind!("clock-jump", Jump, jump)
         },
-        Kind {
-            name: "clock-drift",
-            numbers: &["client", "ppm", "us"],
-            words: &[],
-            data_loss: DataLoss::Nothing,
-            needs_restart: false,
-            affects_disk: false,
-            act: |cluster, args| {
-                Box::pin(async move {
-                    let node = machine(&cluster, &args);
-                    let most = milena_world::DRIFT_PPM_MAX;
-                    node.set_drift(args.number("ppm").clamp(-most, most));
-                    cluster.world.sleep(args.span("us")).await;
-                    node.set_drift(0);
-                })
-            },
-        },
+        kind!("clock-drift", Drift, drift),
     ],
 };
+
+arguments! {
+    struct Jump {
+        client: i64,
+        ms: i64,
+    }
+}
+
+async fn jump(cluster: Cluster, args: Jump) {
+    let node = machine(&cluster, args.client);
+    let by = args.ms;
+
+    // A served clock has jumped by years to the real date. The bound would undo that.
+    if cluster.is_served() {
+        node.jump_wall(by);
+    } else {
+        node.jump_wall(bounded(node.jumped_ms(), by));
+    }
+}
+
+arguments! {
+    struct Drift {
+        client: i64,
+        ppm: i64,
+        us: Duration,
+    }
+}
+
+async fn drift(cluster: Cluster, args: Drift) {
+    let node = machine(&cluster, args.client);
+    let most = milena_world::DRIFT_PPM_MAX;
+    node.set_drift(args.ppm.clamp(-most, most));
+    cluster.world.sleep(args.us).await;
+    node.set_drift(0);
+}
 
 #[cfg(test)]
 mod tests {

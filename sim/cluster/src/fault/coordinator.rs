@@ -7,32 +7,50 @@
 use std::time::Duration;
 
 use milena_client::{Client, ClientConfig, HostPort, Move};
-use milena_runtime::select;
 use milena_types::{NodeId, TopicPartition};
 
-use super::process::quorum_timing::cut_off;
-use super::{Chance, Family, FaultSchedule, Kind};
+use super::process::quorum_timing::{cut_off, until_step};
 use crate::cluster::Cluster;
-use crate::plan::fault::{
-    GROUP_COORDINATOR, SHARE_COORDINATOR, SHARE_GROUP_COORDINATOR, SHARE_LEADER,
-    TRANSACTION_COORDINATOR,
-};
+use crate::fault::{Act, Chance, Family, FaultSchedule, Kind, Target};
 use crate::plan::topics::GROUPS_TOPIC;
 use crate::plan::transactions::STATE_TOPIC;
+use crate::plan::typed::{Argument, Arguments, arguments, words};
 use crate::plan::{Args, DataLoss, PORT, Plan, queues};
 use crate::probes::{
     GROUP_STEPS, SHARE_GROUP_STEPS, SHARE_LEADER_STEPS, SHARE_STATE_STEPS, Step, TRANSACTION_STEPS,
 };
 
-/// What happens to the coordinator, and for `us` microseconds:
-///
-/// - `kill`, `power`: its node is down.
-/// - `cut`: its node is cut off from the others, and goes on as if it led.
-/// - `elect`: another replica leads.
-/// - `move`: its node has no replica.
-/// - `epoch`: a follower is frozen and loses its replica. The same broker leads in a new epoch,
-///   while the markers of the old one wait for that follower (KAFKA-16352).
-const HOW: &[&str] = &["kill", "power", "cut", "elect", "move", "epoch"];
+const GROUP_COORDINATOR: &str = "group-coordinator";
+const TRANSACTION_COORDINATOR: &str = "transaction-coordinator";
+const SHARE_COORDINATOR: &str = "share-coordinator";
+const SHARE_GROUP_COORDINATOR: &str = "share-group-coordinator";
+const SHARE_LEADER: &str = "share-leader";
+
+words! {
+    /// What happens to the coordinator, for `us` microseconds.
+    How {
+        Kill = "kill",
+        Power = "power",
+        /// Its node is cut off from the others, and goes on as if it led.
+        Cut = "cut",
+        /// Another replica leads.
+        Elect = "elect",
+        /// Its node has no replica.
+        Move = "move",
+        /// A follower is frozen and loses its replica. The same broker leads in a new epoch, while
+        /// the markers of the old one wait for that follower (KAFKA-16352).
+        Epoch = "epoch",
+    }
+}
+
+arguments! {
+    /// The arguments beside `after`, whose words differ between the kinds.
+    pub(super) struct Aimed {
+        delay_us: Duration,
+        us: Duration,
+        how: How,
+    }
+}
 
 /// The time limit of the operator's requests.
 const REQUEST: Duration = Duration::from_secs(1);
@@ -50,13 +68,10 @@ pub const GROUPS: Family = Family {
     chance: Chance::Aimed,
     draw: |schedule| draw(schedule, GROUP_COORDINATOR, &GROUP_STEPS),
     kinds: &[Kind {
-        name: GROUP_COORDINATOR,
-        numbers: &["delay_us", "us"],
-        words: &[("after", &words(GROUP_STEPS)), ("how", HOW)],
-        data_loss: DataLoss::Unsynced,
-        needs_restart: false,
-        affects_disk: false,
-        act: |cluster, args| Box::pin(strike(cluster, args, GROUP_COORDINATOR)),
+        words: &[("after", &step_names(GROUP_STEPS)), ("how", How::WORDS)],
+        ..aimed(GROUP_COORDINATOR, |cluster, args| {
+            Box::pin(strike(cluster, args, GROUP_COORDINATOR))
+        })
     }],
 };
 
@@ -69,13 +84,13 @@ pub(crate) const TRANSACTIONS: Family = Family {
     chance: Chance::Aimed,
     draw: |schedule| draw(schedule, TRANSACTION_COORDINATOR, &TRANSACTION_STEPS),
     kinds: &[Kind {
-        name: TRANSACTION_COORDINATOR,
-        numbers: &["delay_us", "us"],
-        words: &[("after", &words(TRANSACTION_STEPS)), ("how", HOW)],
-        data_loss: DataLoss::Unsynced,
-        needs_restart: false,
-        affects_disk: false,
-        act: |cluster, args| Box::pin(strike(cluster, args, TRANSACTION_COORDINATOR)),
+        words: &[
+            ("after", &step_names(TRANSACTION_STEPS)),
+            ("how", How::WORDS),
+        ],
+        ..aimed(TRANSACTION_COORDINATOR, |cluster, args| {
+            Box::pin(strike(cluster, args, TRANSACTION_COORDINATOR))
+        })
     }],
 };
 
@@ -88,13 +103,13 @@ pub(crate) const SHARE_STATE: Family = Family {
     chance: Chance::Aimed,
     draw: |schedule| draw(schedule, SHARE_COORDINATOR, &SHARE_STATE_STEPS),
     kinds: &[Kind {
-        name: SHARE_COORDINATOR,
-        numbers: &["delay_us", "us"],
-        words: &[("after", &words(SHARE_STATE_STEPS)), ("how", HOW)],
-        data_loss: DataLoss::Unsynced,
-        needs_restart: false,
-        affects_disk: false,
-        act: |cluster, args| Box::pin(strike(cluster, args, SHARE_COORDINATOR)),
+        words: &[
+            ("after", &step_names(SHARE_STATE_STEPS)),
+            ("how", How::WORDS),
+        ],
+        ..aimed(SHARE_COORDINATOR, |cluster, args| {
+            Box::pin(strike(cluster, args, SHARE_COORDINATOR))
+        })
     }],
 };
 
@@ -106,13 +121,13 @@ pub(crate) const SHARE_GROUPS: Family = Family {
     chance: Chance::Aimed,
     draw: |schedule| draw(schedule, SHARE_GROUP_COORDINATOR, &SHARE_GROUP_STEPS),
     kinds: &[Kind {
-        name: SHARE_GROUP_COORDINATOR,
-        numbers: &["delay_us", "us"],
-        words: &[("after", &words(SHARE_GROUP_STEPS)), ("how", HOW)],
-        data_loss: DataLoss::Unsynced,
-        needs_restart: false,
-        affects_disk: false,
-        act: |cluster, args| Box::pin(strike(cluster, args, SHARE_GROUP_COORDINATOR)),
+        words: &[
+            ("after", &step_names(SHARE_GROUP_STEPS)),
+            ("how", How::WORDS),
+        ],
+        ..aimed(SHARE_GROUP_COORDINATOR, |cluster, args| {
+            Box::pin(strike(cluster, args, SHARE_GROUP_COORDINATOR))
+        })
     }],
 };
 
@@ -125,18 +140,27 @@ pub(crate) const SHARE_LEADERS: Family = Family {
     chance: Chance::Aimed,
     draw: |schedule| draw(schedule, SHARE_LEADER, &SHARE_LEADER_STEPS),
     kinds: &[Kind {
-        name: SHARE_LEADER,
-        numbers: &["delay_us", "us"],
-        words: &[("after", &words(SHARE_LEADER_STEPS)), ("how", HOW)],
-        data_loss: DataLoss::Unsynced,
-        needs_restart: false,
-        affects_disk: false,
-        act: |cluster, args| Box::pin(strike(cluster, args, SHARE_LEADER)),
+        words: &[
+            ("after", &step_names(SHARE_LEADER_STEPS)),
+            ("how", How::WORDS),
+        ],
+        target: Target::PartOfPlan,
+        ..aimed(SHARE_LEADER, |cluster, args| {
+            Box::pin(strike(cluster, args, SHARE_LEADER))
+        })
     }],
 };
 
+const fn aimed(name: &'static str, act: Act) -> Kind {
+    Kind {
+        data_loss: DataLoss::Unsynced,
+        moves_coordinators: true,
+        ..Kind::new(name, act).taking::<Aimed>()
+    }
+}
+
 /// The names of `steps` in plans.
-pub(super) const fn words<const N: usize>(steps: [Step; N]) -> [&'static str; N] {
+pub(super) const fn step_names<const N: usize>(steps: [Step; N]) -> [&'static str; N] {
     let mut words = [""; N];
     let mut index = 0;
     while index < N {
@@ -150,15 +174,15 @@ fn draw(schedule: &mut FaultSchedule<'_>, kind: &str, steps: &[Step]) {
     for _ in 0..=schedule.times() {
         // an election is over sooner than a restart, so a run has room for more of them
         let how = if schedule.nodes == 1 {
-            schedule.pick(&["kill", "power"])
+            schedule.pick(&[How::Kill, How::Power])
         } else if schedule.random.below(2) == 0 {
-            schedule.pick(HOW)
+            schedule.pick(How::ALL)
         } else {
-            schedule.pick(&["elect", "epoch"])
+            schedule.pick(&[How::Elect, How::Epoch])
         };
         let us = match how {
-            "cut" => schedule.random.between(500_000, 5_000_000),
-            "epoch" => schedule.random.between(50_000, 400_000),
+            How::Cut => schedule.random.between(500_000, 5_000_000),
+            How::Epoch => schedule.random.between(50_000, 400_000),
             _ => schedule.span(1_000, 500_000),
         };
 
@@ -193,23 +217,22 @@ async fn strike(cluster: Cluster, args: Args, kind: &'static str) {
             (Plan::topic_name(queue.topic()), &SHARE_LEADER_STEPS[..])
         }
     };
-    if !after_step(&cluster, &args, kind, steps).await {
+    let Some(Aimed { us: span, how, .. }) = after_step(&cluster, &args, kind, steps).await else {
         return;
-    }
+    };
 
-    let span = args.span("us");
-    match args.word("how").as_str() {
-        "kill" => cluster.kill(span),
-        "power" => cluster.power_loss(span),
-        "cut" => cut_off(&cluster, 0, span).await,
-        how => {
+    match how {
+        How::Kill => cluster.kill(span),
+        How::Power => cluster.power_loss(span),
+        How::Cut => cut_off(&cluster, 0, span).await,
+        How::Elect | How::Move | How::Epoch => {
             let Some(operator) = Operator::new(cluster, &topic) else {
                 return;
             };
 
             match how {
-                "elect" => operator.elect_another(span).await,
-                "move" => operator.move_away(span).await,
+                How::Elect => operator.elect_another(span).await,
+                How::Move => operator.move_away(span).await,
                 _ => operator.raise_epoch(span).await,
             }
             operator.keep_replicas().await;
@@ -218,32 +241,23 @@ async fn strike(cluster: Cluster, args: Args, kind: &'static str) {
 }
 
 /// Waits until the fault's node has taken the step that `after` names, and then for `delay_us`.
-/// Returns whether it is time to strike, which it is not once the faults have ended.
+/// Returns how to strike, or `None` once the faults have ended.
 pub(super) async fn after_step(
     cluster: &Cluster,
     args: &Args,
     kind: &'static str,
     steps: &[Step],
-) -> bool {
-    let step = steps
-        .iter()
-        .find(|step| step.word == args.word("after"))
-        .expect("plans have known steps only");
-
-    let world = &cluster.world;
-    let own = cluster.node.index();
-    let reached = async { while world.next_mark(step.mark).await.index() != own {} };
-    select! {
-        () = reached => world.sleep(args.span("delay_us")).await,
-        () = world.sleep_until(cluster.plan().safety()) => return false,
-    }
-    if cluster.is_healed() {
-        return false;
+) -> Option<Aimed> {
+    let aimed = Aimed::of(args);
+    let names: Vec<&str> = steps.iter().map(|step| step.word).collect();
+    let step = steps[args.position("after", &names).expect("a known step")];
+    if !until_step(cluster, step.mark, aimed.delay_us).await {
+        return None;
     }
 
-    world.note("fault", format_args!("{kind}{args}"));
+    cluster.world.note("fault", format_args!("{kind}{args}"));
     cluster.did(kind);
-    true
+    Some(aimed)
 }
 
 /// Changes the partitions of a coordinator, as an operator does.

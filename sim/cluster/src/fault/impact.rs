@@ -1,8 +1,7 @@
-//! How each kind of fault may delay clients.
+//! How a fault may delay clients.
 
 use std::time::Duration;
 
-use crate::plan::fault::{AIMED, STORE, TIER_STEP};
 use crate::plan::{DataLoss, Fault, Machine};
 
 /// The longest time until a sender retransmits what a blocked link held back, with some round
@@ -33,56 +32,23 @@ pub enum Impact {
     Unbounded,
 }
 
+/// The longest time that data is under way on a link with this latency and loss.
+pub(super) fn transit_time(latency: Duration, loss_percent: u32) -> Duration {
+    if loss_percent > 0 {
+        latency + LOSSES
+    } else {
+        latency
+    }
+}
+
 impl Fault {
     /// How it may delay clients.
     pub fn impact(&self) -> Impact {
-        let span = |key| {
-            self.args
-                .get(key)
-                .map_or(Duration::ZERO, Duration::from_micros)
-        };
-        let losses = if self.args.get("loss_percent").unwrap_or(0) > 0 {
-            LOSSES
-        } else {
-            Duration::ZERO
-        };
-        let under_way =
-            losses + span("latency_us") + span("delay_us") + span("by_us") + span("slow_us");
-        let client = || self.args.number("client");
-        let is_slow = || {
-            self.args
-                .get::<String>("harm")
-                .is_ok_and(|harm| harm == "slow")
-        };
-
         match self.machine() {
-            Machine::Instance(..) => return Impact::Nothing,
-            Machine::Client(index) => return Impact::Client(index.into(), Some(RETRANSMISSION)),
-            Machine::Node(_) => {}
-        }
-
-        match self.kind.as_str() {
-            "kill" | "power" | "stop" | "pause" | "absent" | "quorum-timing"
-            | "late-isr-change" | "node-reset" | "short-reads" | "evict" | "clock-drift" => {
-                Impact::Brief(Duration::ZERO)
-            }
-            STORE => Impact::Nothing,
-            "side-file" | "roll" | "balance" | "lasting" | TIER_STEP => {
-                Impact::Brief(Duration::ZERO)
-            }
-            kind if AIMED.contains(&kind) => Impact::Brief(Duration::ZERO),
-            "node-cut" | "relay" => Impact::Brief(RETRANSMISSION),
-            "clock-jump" => Impact::Clock,
-            "outcast" => Impact::Client(client(), None),
-            "hold" => Impact::Client(client(), Some(span("us"))),
-            "cut" | "swizzle" | "reset" | "slow-network" => {
-                Impact::Client(client(), Some(under_way + RETRANSMISSION))
-            }
-            _ if self.data_loss() >= DataLoss::Corruption => Impact::Unbounded,
-            // the slow operation may come at any time
-            "file-fault" if is_slow() => Impact::Unbounded,
-            _ if self.needs_restart() => Impact::Disk,
-            _ => Impact::Slow(under_way),
+            Machine::Instance(..) => Impact::Nothing,
+            Machine::Client(index) => Impact::Client(index.into(), Some(RETRANSMISSION)),
+            Machine::Node(_) if self.data_loss() >= DataLoss::Corruption => Impact::Unbounded,
+            Machine::Node(_) => (self.definition().impact)(&self.args),
         }
     }
 }

@@ -8,18 +8,23 @@ mod coordinator;
 pub mod disk;
 pub mod draw;
 pub mod impact;
+mod kind;
 mod network;
 pub mod process;
 mod schedule;
 mod tiering;
 
+pub use disk::Op;
+pub use kind::{Act, Kind, Target};
+pub use network::Way;
 pub use schedule::FaultSchedule;
 
 use milena_runtime::BoxFuture;
 
+use self::kind::{Outage, Span, kind};
 use crate::cluster::Cluster;
 use crate::plan::fault::{DISK, Harm, MACHINE, NODE};
-use crate::plan::{Args, DataLoss, Fault, Machine, PlanError};
+use crate::plan::{Args, Fault, Machine, PlanError};
 
 /// A family of faults. A seed uses all of it or nothing.
 pub struct Family {
@@ -51,28 +56,6 @@ pub enum Chance {
     /// effects can be told apart; this is the weight of the family.
     Beyond(u64),
 }
-
-/// A kind of fault.
-pub struct Kind {
-    /// Its name in plans.
-    pub name: &'static str,
-    /// The arguments that are numbers.
-    pub numbers: &'static [&'static str],
-    /// The arguments that are words, with their allowed values.
-    pub words: &'static [(&'static str, &'static [&'static str])],
-    /// The data that it may destroy.
-    pub data_loss: DataLoss,
-    /// Whether something stays out of service after the fault until the node is restarted, as Kafka
-    /// documents it for log directories.
-    pub needs_restart: bool,
-    /// Whether it affects one of the node's disks. `disk=` names it if it is not the first.
-    pub affects_disk: bool,
-    /// Performs the fault and returns when it is over.
-    pub act: Act,
-}
-
-/// Performs a fault and returns when it is over.
-pub type Act = fn(Cluster, Args) -> BoxFuture<'static, ()>;
 
 /// Every family. To add one, write its file and add it here and to its folder's `mod.rs`.
 pub const FAMILIES: &[&Family] = &[
@@ -122,11 +105,12 @@ pub const FAMILIES: &[&Family] = &[
     &tiering::STEP_FAULTS,
 ];
 
-fn kind(name: &str) -> Option<&'static Kind> {
-    FAMILIES
-        .iter()
-        .flat_map(|family| family.kinds)
-        .find(|kind| kind.name == name)
+fn kinds() -> impl Iterator<Item = &'static Kind> {
+    FAMILIES.iter().flat_map(|family| family.kinds)
+}
+
+fn kind_named(name: &str) -> Option<&'static Kind> {
+    kinds().find(|kind| kind.name == name)
 }
 
 impl Fault {
@@ -135,30 +119,31 @@ impl Fault {
     /// # Panics
     /// If no family has such a kind.
     pub fn new(at_us: u64, name: &str, args: Args) -> Fault {
-        let &Kind {
-            data_loss,
-            needs_restart,
-            affects_disk,
-            ..
-        } = kind(name).unwrap_or_else(|| panic!("no fault is called `{name}`"));
+        let kind = kind_named(name).unwrap_or_else(|| panic!("no fault is called `{name}`"));
 
         Fault {
             at_us,
             kind: name.to_owned(),
             args,
             harm: Harm {
-                data_loss,
-                needs_restart,
-                affects_disk,
+                data_loss: kind.data_loss,
+                needs_restart: kind.needs_restart,
+                affects_disk: kind.affects_disk,
+                may_be_silent: kind.may_be_silent,
+                moves_coordinators: kind.moves_coordinators,
             },
         }
     }
 
+    /// The definition of its kind.
+    pub fn definition(&self) -> &'static Kind {
+        kind_named(&self.kind).expect("plans have known kinds only")
+    }
+
     /// Performs the fault on `cluster` and returns when it is over.
     pub fn act(&self, cluster: &Cluster) -> BoxFuture<'static, ()> {
-        let kind = kind(&self.kind).expect("plans have known kinds only");
         let target = cluster.at_disk(self.machine(), self.disk());
-        (kind.act)(target, self.args.clone())
+        (self.definition().act)(target, self.args.clone())
     }
 
     /// Whether it affects links between nodes, or needs other nodes to recover from it.
@@ -182,12 +167,9 @@ impl Fault {
     pub(crate) fn from_args(mut args: Args) -> Result<Fault, PlanError> {
         let at_us: u64 = args.take("at_us")?;
         let name: String = args.take("kind")?;
-        let names = FAMILIES
-            .iter()
-            .flat_map(|family| family.kinds)
-            .map(|kind| kind.name);
+        let names = kinds().map(|kind| kind.name);
         let unknown = || PlanError::new(format!("unknown fault `{name}`")).among(&name, names);
-        let kind = kind(&name).ok_or_else(unknown)?;
+        let kind = kind_named(&name).ok_or_else(unknown)?;
 
         let node = args.find::<u16>(NODE)?;
         let machine = args.find::<Machine>(MACHINE).map_err(|error| {
@@ -214,39 +196,16 @@ impl Fault {
     }
 }
 
-impl Args {
-    /// The numeric argument `key`.
-    fn number(&self, key: &str) -> i64 {
-        self.get(key)
-            .expect("a fault has the arguments of its kind")
-    }
-
-    /// The argument `key`, which is a word.
-    fn word(&self, key: &str) -> String {
-        self.get(key)
-            .expect("a fault has the arguments of its kind")
-    }
-
-    /// The argument `key` in microseconds.
-    fn span(&self, key: &str) -> std::time::Duration {
-        std::time::Duration::from_micros(u64::try_from(self.number(key)).unwrap_or(0))
-    }
-}
-
 #[cfg(test)]
 mod tests {
+    use super::impact::Impact;
     use super::*;
     use crate::plan::Plan;
-    use crate::plan::fault::NEVER_SILENT;
 
     #[test]
     fn names_of_families_and_kinds_are_unique() {
         let mut names: Vec<&str> = FAMILIES.iter().map(|family| family.name).collect();
-        let mut kinds: Vec<&str> = FAMILIES
-            .iter()
-            .flat_map(|family| family.kinds)
-            .map(|kind| kind.name)
-            .collect();
+        let mut kinds: Vec<&str> = kinds().map(|kind| kind.name).collect();
         let counts = (names.len(), kinds.len());
         names.sort_unstable();
         names.dedup();
@@ -256,8 +215,14 @@ mod tests {
     }
 
     #[test]
-    fn kinds_that_are_listed_by_name_exist() {
-        assert!(NEVER_SILENT.iter().all(|name| kind(name).is_some()));
+    fn a_kind_says_how_it_delays_clients() {
+        let impact = |kind, line: &str| Fault::new(0, kind, line.split(' ').collect()).impact();
+        let seconds = std::time::Duration::from_secs;
+
+        assert_eq!(impact("kill", "down_us=5"), Impact::Brief(seconds(0)));
+        assert_eq!(impact("rot", "which=0"), Impact::Unbounded);
+        let lossy = "us=1 other=-1 latency_us=1000000 loss_percent=5";
+        assert_eq!(impact("node-slow", lossy), Impact::Slow(seconds(14)));
     }
 
     #[test]

@@ -4,24 +4,66 @@ use std::time::Duration;
 
 use milena_world::{Ratio, StoreFaults};
 
-use super::coordinator::{after_step, words};
+use super::coordinator::{Aimed, How, after_step, step_names};
 use super::process::quorum_timing::cut_off;
-use super::{Chance, Family, FaultSchedule, Kind};
 use crate::cluster::Cluster;
+use crate::fault::impact::Impact;
+use crate::fault::{Chance, Family, FaultSchedule, Kind, kind};
 use crate::plan::fault::{STORE, TIER_STEP};
-use crate::plan::{Args, DataLoss};
+use crate::plan::typed::{Argument, Arguments, words};
+use crate::plan::{Args, DataLoss, PlanError};
 use crate::probes::{COPY_FINISHED, TIER_STEPS};
 
-/// What goes wrong with calls to the store, for `us` microseconds:
-///
-/// - `away`: none gets an answer.
-/// - `keys`: all are refused.
-/// - `errors`: `percent` of them fail.
-/// - `late`: `percent` of the writes and deletions time out, and take effect.
-/// - `cut`: `percent` of the bodies are cut short.
-/// - `slow`: they take up to [`SLOWDOWN`] longer.
-/// - `unmounted`: from the next finished copy on, they reach an empty place.
-const TROUBLES: &[&str] = &["away", "keys", "errors", "late", "cut", "slow", "unmounted"];
+words! {
+    /// What goes wrong with calls to the store.
+    Trouble {
+        /// None gets an answer.
+        Away = "away",
+        /// All are refused.
+        Keys = "keys",
+        /// `percent` of them fail.
+        Errors = "errors",
+        /// `percent` of the writes and deletions time out, and take effect.
+        Late = "late",
+        /// `percent` of the bodies are cut short.
+        Cut = "cut",
+        /// They take up to [`SLOWDOWN`] longer.
+        Slow = "slow",
+        /// From the next finished copy on, they reach an empty place.
+        Unmounted = "unmounted",
+    }
+}
+
+words! {
+    /// Whose calls have the trouble.
+    Callers {
+        All = "all",
+        Node = "node",
+    }
+}
+
+struct StoreTrouble {
+    us: Duration,
+    percent: u32,
+    trouble: Trouble,
+    callers: Callers,
+}
+
+// `arguments!` cannot declare these, because no field can have the name `for`.
+impl Arguments for StoreTrouble {
+    const NUMBERS: &[&str] = &["us", "percent"];
+    const WORDS: &[(&str, &[&str])] = &[("trouble", Trouble::WORDS), ("for", Callers::WORDS)];
+
+    fn read(args: &Args) -> Result<StoreTrouble, PlanError> {
+        Ok(StoreTrouble {
+            us: Argument::read(args, "us")?,
+            percent: Argument::read(args, "percent")?,
+            trouble: Argument::read(args, "trouble")?,
+            callers: Argument::read(args, "for")?,
+        })
+    }
+}
+
 const SLOWDOWN: Duration = Duration::from_secs(2);
 
 /// What happens to a broker after a step. One that is `cut` off from the other nodes still reaches
@@ -38,7 +80,7 @@ pub(crate) const STORE_FAULTS: Family = Family {
     draw: |schedule| {
         for _ in 0..=schedule.times() {
             let args = Args::new()
-                .with("trouble", schedule.pick(TROUBLES))
+                .with("trouble", schedule.pick(Trouble::ALL))
                 .with("for", schedule.pick(&["all", "all", "node"]))
                 .with("percent", schedule.pick(&[10, 30, 100]))
                 .with("us", schedule.random.between(100_000, 6_000_000));
@@ -47,13 +89,9 @@ pub(crate) const STORE_FAULTS: Family = Family {
         }
     },
     kinds: &[Kind {
-        name: STORE,
-        numbers: &["us", "percent"],
-        words: &[("trouble", TROUBLES), ("for", &["all", "node"])],
-        data_loss: DataLoss::Nothing,
-        needs_restart: false,
-        affects_disk: false,
-        act: |cluster, args| Box::pin(trouble_store(cluster, args)),
+        may_be_silent: false,
+        impact: |_| Impact::Nothing,
+        ..kind!(STORE, StoreTrouble, trouble_store)
     }],
 };
 
@@ -66,27 +104,23 @@ pub(crate) const STEP_FAULTS: Family = Family {
     chance: Chance::Aimed,
     draw: draw_steps,
     kinds: &[Kind {
-        name: TIER_STEP,
-        numbers: &["delay_us", "us"],
-        words: &[("after", &words(TIER_STEPS)), ("how", HOW)],
+        words: &[("after", &step_names(TIER_STEPS)), ("how", HOW)],
         data_loss: DataLoss::Unsynced,
-        needs_restart: false,
-        affects_disk: false,
-        act: |cluster, args| Box::pin(strike(cluster, args)),
+        ..Kind::new(TIER_STEP, |cluster, args| Box::pin(strike(cluster, args))).taking::<Aimed>()
     }],
 };
 
-async fn trouble_store(cluster: Cluster, args: Args) {
-    let share = Ratio::percent(args.number("percent").clamp(0, 100) as u32);
+async fn trouble_store(cluster: Cluster, args: StoreTrouble) {
+    let share = Ratio::percent(args.percent);
     let mut faults = StoreFaults::default();
-    match args.word("trouble").as_str() {
-        "away" => faults.is_away = true,
-        "keys" => faults.refuses_keys = true,
-        "errors" => faults.errors = share,
-        "late" => faults.late_writes = share,
-        "cut" => faults.cut_bodies = share,
-        "unmounted" => faults.is_unmounted = true,
-        _ => faults.slowdown = SLOWDOWN,
+    match args.trouble {
+        Trouble::Away => faults.is_away = true,
+        Trouble::Keys => faults.refuses_keys = true,
+        Trouble::Errors => faults.errors = share,
+        Trouble::Late => faults.late_writes = share,
+        Trouble::Cut => faults.cut_bodies = share,
+        Trouble::Unmounted => faults.is_unmounted = true,
+        Trouble::Slow => faults.slowdown = SLOWDOWN,
     }
 
     // Before the first copy, nothing tells a mount point from a new store.
@@ -98,9 +132,8 @@ async fn trouble_store(cluster: Cluster, args: Args) {
     }
 
     let bucket = cluster.bucket();
-    let is_for_all = args.word("for") == "all";
     let set = |faults: Option<StoreFaults>| {
-        if is_for_all {
+        if args.callers == Callers::All {
             bucket.set_faults(|current| *current = faults.unwrap_or_default());
         } else {
             bucket.set_node_faults(&cluster.node, faults);
@@ -109,7 +142,7 @@ async fn trouble_store(cluster: Cluster, args: Args) {
 
     set(Some(faults));
     cluster.did(STORE);
-    cluster.world.sleep(args.span("us")).await;
+    cluster.world.sleep(args.us).await;
     set(None);
 }
 
@@ -139,14 +172,14 @@ fn draw_steps(schedule: &mut FaultSchedule<'_>) {
 }
 
 async fn strike(cluster: Cluster, args: Args) {
-    if !after_step(&cluster, &args, TIER_STEP, &TIER_STEPS).await {
+    let aimed = after_step(&cluster, &args, TIER_STEP, &TIER_STEPS).await;
+    let Some(Aimed { us: span, how, .. }) = aimed else {
         return;
-    }
+    };
 
-    let span = args.span("us");
-    match args.word("how").as_str() {
-        "kill" => cluster.kill(span),
-        "power" => cluster.power_loss(span),
+    match how {
+        How::Kill => cluster.kill(span),
+        How::Power => cluster.power_loss(span),
         _ => cut_off(&cluster, 0, span).await,
     }
 }

@@ -10,46 +10,10 @@ pub const NODE: &str = "node";
 pub const MACHINE: &str = "machine";
 /// The argument with the number of the disk.
 pub const DISK: &str = "disk";
-/// The faults that are aimed at coordinators.
-pub(crate) const GROUP_COORDINATOR: &str = "group-coordinator";
-pub(crate) const TRANSACTION_COORDINATOR: &str = "transaction-coordinator";
-pub(crate) const SHARE_COORDINATOR: &str = "share-coordinator";
-pub(crate) const SHARE_GROUP_COORDINATOR: &str = "share-group-coordinator";
-/// The fault that is aimed in the same way at the leader of a queue.
-pub const SHARE_LEADER: &str = "share-leader";
-/// All of these.
-pub(crate) const AIMED: [&str; 5] = [
-    GROUP_COORDINATOR,
-    TRANSACTION_COORDINATOR,
-    SHARE_COORDINATOR,
-    SHARE_GROUP_COORDINATOR,
-    SHARE_LEADER,
-];
 /// The fault of the object store.
 pub const STORE: &str = "tier-store";
 /// The fault that follows a step of tiered storage.
 pub const TIER_STEP: &str = "tier-step";
-/// Faults after which the node is gone or still reachable by the others, so that none of its
-/// heartbeats is lost.
-pub(crate) const NEVER_SILENT: [&str; 17] = [
-    "absent",
-    "kill",
-    "power",
-    "stop",
-    "roll",
-    "balance",
-    "cut",
-    "swizzle",
-    "reset",
-    "slow-network",
-    "hold",
-    "outcast",
-    "clock-jump",
-    "short-reads",
-    "failed-sync",
-    "evict",
-    STORE,
-];
 
 /// A fault of a plan.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -70,6 +34,8 @@ pub(crate) struct Harm {
     pub(crate) data_loss: DataLoss,
     pub(crate) needs_restart: bool,
     pub(crate) affects_disk: bool,
+    pub(crate) may_be_silent: bool,
+    pub(crate) moves_coordinators: bool,
 }
 
 /// The data that a fault may destroy on a disk, from least to most.
@@ -143,7 +109,7 @@ impl Fault {
 
     /// Whether the node may go on without being heard, so that another node leads in its place.
     fn may_be_silent(&self) -> bool {
-        !NEVER_SILENT.contains(&self.kind.as_str())
+        self.harm.may_be_silent
     }
 
     /// The disk of the node that it affects, if any.
@@ -174,7 +140,7 @@ impl Plan {
 
     /// Whether an operator may elect other coordinators and move their partitions.
     pub fn moves_coordinators(&self) -> bool {
-        let is_aimed = |fault: &Fault| AIMED.contains(&fault.kind.as_str());
+        let is_aimed = |fault: &Fault| fault.harm.moves_coordinators;
         self.nodes > 1 && self.faults.iter().any(is_aimed)
     }
 

@@ -1,6 +1,6 @@
 //! EIO for any operation except a sync.
 
-use super::{DEAD_DISK, DISK_ERROR, OP_NAMES};
+use super::{DEAD_DISK, DISK_ERROR, Op};
 use crate::fault::{Chance, Family};
 use crate::plan::Args;
 
@@ -16,8 +16,8 @@ pub(crate) const FAMILY: Family = Family {
 
             // writes are the most frequent operation, and the most difficult to handle
             let op = match schedule.random.below(2) {
-                0 => "write",
-                _ => schedule.pick(OP_NAMES),
+                0 => Op::Write,
+                _ => schedule.pick(Op::ALL),
             };
 
             // sometimes nothing works any more, like a file system that shut down after its first

@@ -1,9 +1,8 @@
 //! A sync fails and drops dirty pages.
 
-use milena_world::DiskEffect;
-
-use super::{EVICT, inject};
-use crate::fault::{Chance, Family, Kind};
+use super::{EVICT, Failure, fail};
+use crate::fault::impact::Impact;
+use crate::fault::{Chance, Family, Kind, kind};
 use crate::plan::{Args, DataLoss};
 
 /// The family.
@@ -28,13 +27,13 @@ pub(crate) const FAMILY: Family = Family {
     },
     kinds: &[
         Kind {
-            name: "failed-sync",
-            numbers: &["times"],
             words: &[("op", &["sync", "sync-dir"])],
             data_loss: DataLoss::Unsynced,
             needs_restart: true,
             affects_disk: true,
-            act: |cluster, args| Box::pin(async move { inject(&cluster, &args, DiskEffect::Eio) }),
+            may_be_silent: false,
+            impact: |_| Impact::Disk,
+            ..kind!("failed-sync", Failure, fail)
         },
         EVICT,
     ],

@@ -3,78 +3,106 @@
 
 use std::time::Duration;
 
-use milena_world::{DiskEffect, DiskFault, FileKind, When};
+use milena_world::{DiskEffect, FileKind};
 
-use super::OP_NAMES;
-use crate::fault::Kind;
+use super::{Op, repeated};
+use crate::cluster::Cluster;
+use crate::fault::impact::Impact;
+use crate::fault::{Kind, kind};
 use crate::observation::{Observation, Rot};
-use crate::plan::DataLoss;
+use crate::plan::typed::{Argument, Arguments, arguments, words};
+use crate::plan::{Args, DataLoss, PlanError};
 
 /// How much longer a slow operation takes.
 const SLOW: Duration = Duration::from_millis(500);
 
 /// The next operations on one kind of file fail, or take long.
 pub(super) const FILE_FAULT: Kind = Kind {
-    name: "file-fault",
-    numbers: &["times"],
-    words: &[
-        ("file", FileKind::NAMES),
-        ("op", OP_NAMES),
-        ("harm", &["eio", "enospc", "slow"]),
-    ],
     data_loss: DataLoss::Unsynced,
     needs_restart: true,
     affects_disk: true,
-    act: |cluster, args| {
-        Box::pin(async move {
-            let times = u32::try_from(args.number("times")).unwrap_or(1).max(1);
-            let word = |key| {
-                args.get::<String>(key)
-                    .expect("a fault has all its arguments")
-            };
-            let effect = match word("harm").as_str() {
-                "eio" => DiskEffect::Eio,
-                "enospc" => DiskEffect::Enospc,
-                _ => DiskEffect::Slow(SLOW),
-            };
-            let fault = DiskFault {
-                when: When::Next(times),
-                ..DiskFault::once(super::op(&args), effect)
-            };
-            let kind = FileKind::named(&word("file")).expect("plans have known kinds only");
-            cluster.disk().inject(fault.of(kind));
-        })
+    impact: |args| match FileFault::of(args).harm {
+        // the slow operation may come at any time
+        Harm::Slow => Impact::Unbounded,
+        Harm::Eio | Harm::Enospc => Impact::Disk,
     },
+    ..kind!("file-fault", FileFault, fail)
 };
 
 /// A bit flips in a file of one kind.
 pub(super) const FILE_ROT: Kind = Kind {
-    name: "file-rot",
-    numbers: &["which"],
-    words: &[("file", FileKind::NAMES)],
     data_loss: DataLoss::Corruption,
-    needs_restart: false,
     affects_disk: true,
-    act: |cluster, args| {
-        Box::pin(async move {
-            let disk = cluster.disk();
-            let kind: String = args.get("file").expect("a fault has all its arguments");
-            let kind = FileKind::named(&kind);
-            let files: Vec<String> = disk
-                .files()
-                .into_iter()
-                .filter(|path| FileKind::of(path) == kind)
-                .collect();
-            let which = args.number("which").unsigned_abs() as usize;
-            let Some(path) = files.get(which % files.len().max(1)) else {
-                return;
-            };
-
-            cluster.observe(&Observation::Rotted {
-                tp: None,
-                rot: Rot::Anywhere,
-            });
-            disk.flip_random_bit(path);
-        })
-    },
+    ..kind!("file-rot", FileRot, flip_bit)
 };
+
+words! {
+    /// What happens to an operation.
+    Harm {
+        Eio = "eio",
+        Enospc = "enospc",
+        Slow = "slow",
+    }
+}
+
+impl Harm {
+    pub(super) fn effect(self) -> DiskEffect {
+        match self {
+            Harm::Eio => DiskEffect::Eio,
+            Harm::Enospc => DiskEffect::Enospc,
+            Harm::Slow => DiskEffect::Slow(SLOW),
+        }
+    }
+}
+
+impl Argument for FileKind {
+    const WORDS: &[&str] = FileKind::NAMES;
+
+    fn read(args: &Args, key: &str) -> Result<FileKind, PlanError> {
+        Ok(FileKind::ALL[args.position(key, Self::WORDS)?].1)
+    }
+
+    fn text(&self) -> String {
+        let named = FileKind::ALL.iter().find(|(_, kind)| kind == self);
+        named.expect("every kind has a name").0.to_owned()
+    }
+}
+
+arguments! {
+    struct FileFault {
+        times: u64,
+        file: FileKind,
+        op: Op,
+        harm: Harm,
+    }
+}
+
+async fn fail(cluster: Cluster, args: FileFault) {
+    let fault = repeated(args.op, args.harm.effect(), args.times);
+    cluster.disk().inject(fault.of(args.file));
+}
+
+arguments! {
+    struct FileRot {
+        which: usize,
+        file: FileKind,
+    }
+}
+
+async fn flip_bit(cluster: Cluster, args: FileRot) {
+    let disk = cluster.disk();
+    let files: Vec<String> = disk
+        .files()
+        .into_iter()
+        .filter(|path| FileKind::of(path) == Some(args.file))
+        .collect();
+    let Some(path) = files.get(args.which % files.len().max(1)) else {
+        return;
+    };
+
+    cluster.observe(&Observation::Rotted {
+        tp: None,
+        rot: Rot::Anywhere,
+    });
+    disk.flip_random_bit(path);
+}

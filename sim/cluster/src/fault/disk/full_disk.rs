@@ -1,6 +1,11 @@
 //! The disk fills up, and has space again later.
 
-use crate::fault::{Chance, Family, Kind};
+use std::time::Duration;
+
+use crate::cluster::Cluster;
+use crate::fault::impact::Impact;
+use crate::fault::{Chance, Family, Kind, kind};
+use crate::plan::typed::arguments;
 use crate::plan::{Args, DataLoss};
 
 /// The family.
@@ -19,20 +24,23 @@ pub(crate) const FAMILY: Family = Family {
         }
     },
     kinds: &[Kind {
-        name: "full-disk",
-        numbers: &["free_bytes", "us"],
-        words: &[],
         data_loss: DataLoss::Unsynced,
-        needs_restart: false,
         affects_disk: true,
-        act: |cluster, args| {
-            Box::pin(async move {
-                let free = u64::try_from(args.number("free_bytes")).unwrap_or(0);
-                let disk = cluster.disk();
-                disk.set_capacity(Some(disk.used() + free));
-                cluster.world.sleep(args.span("us")).await;
-                disk.set_capacity(cluster.disk_capacity());
-            })
-        },
+        impact: |_| Impact::Slow(Duration::ZERO),
+        ..kind!("full-disk", FullDisk, fill)
     }],
 };
+
+arguments! {
+    struct FullDisk {
+        free_bytes: u64,
+        us: Duration,
+    }
+}
+
+async fn fill(cluster: Cluster, args: FullDisk) {
+    let disk = cluster.disk();
+    disk.set_capacity(Some(disk.used() + args.free_bytes));
+    cluster.world.sleep(args.us).await;
+    disk.set_capacity(cluster.disk_capacity());
+}

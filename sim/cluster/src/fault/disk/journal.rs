@@ -5,16 +5,26 @@ use std::time::Duration;
 
 use milena_world::{DiskEffect, DiskFault, DiskOp, FileKind};
 
-use super::{POLL_INTERVAL, until_struck};
+use super::{Op, POLL_INTERVAL, until_struck};
 use crate::cluster::Cluster;
 use crate::cluster::journal::durable_run;
-use crate::fault::{Chance, Family, FaultSchedule, Kind};
+use crate::fault::impact::Impact;
+use crate::fault::{Chance, Family, FaultSchedule, Kind, kind};
+use crate::plan::typed::{Argument, arguments, words};
 use crate::plan::{Args, DataLoss};
 
 /// How long to wait for the operation. After that the node crashes in any case.
 const TIMEOUT: Duration = Duration::from_secs(1);
 /// The files that a replay writes and syncs.
 const FILES: &[&str] = &["segment", "journal"];
+
+words! {
+    /// How a replay ends.
+    Crash {
+        Kill = "kill",
+        Power = "power",
+    }
+}
 
 /// The family.
 pub(crate) const FAMILY: Family = Family {
@@ -35,26 +45,21 @@ pub(crate) const FAMILY: Family = Family {
     },
     kinds: &[
         Kind {
-            name: "journal-power",
-            numbers: &["us", "down_us"],
-            words: &[],
             data_loss: DataLoss::Unsynced,
-            needs_restart: false,
             affects_disk: true,
-            act: |cluster, args| Box::pin(cut_power_during_sync(cluster, args)),
+            impact: |_| Impact::Slow(Duration::ZERO),
+            ..kind!("journal-power", JournalPower, cut_power_during_sync)
         },
         Kind {
-            name: "replay-crash",
-            numbers: &["down_us"],
             words: &[
                 ("file", FILES),
                 ("op", &["write", "sync"]),
-                ("how", &["kill", "power"]),
+                ("how", Crash::WORDS),
             ],
             data_loss: DataLoss::Unsynced,
-            needs_restart: false,
             affects_disk: true,
-            act: |cluster, args| Box::pin(crash_during_replay(cluster, args)),
+            impact: |_| Impact::Slow(Duration::ZERO),
+            ..kind!("replay-crash", ReplayCrash, crash_during_replay)
         },
     ],
 };
@@ -70,7 +75,7 @@ fn add_replay_crash(schedule: &mut FaultSchedule<'_>, at: u64) {
     let args = Args::new()
         .with("file", schedule.pick(FILES))
         .with("op", schedule.pick(&["write", "sync"]))
-        .with("how", schedule.pick(&["kill", "power"]))
+        .with("how", schedule.pick(Crash::ALL))
         .with("down_us", schedule.span(1_000, 500_000));
     schedule.add(at, "replay-crash", args);
 }
@@ -95,10 +100,17 @@ fn add_error(schedule: &mut FaultSchedule<'_>, at: u64) {
     schedule.add(later, "evict", Args::new());
 }
 
+arguments! {
+    struct JournalPower {
+        us: Duration,
+        down_us: Duration,
+    }
+}
+
 /// Lets a sync of the journal hang, then cuts the power. Groups that are written in the meantime
 /// may survive although an earlier one is lost or torn.
-async fn cut_power_during_sync(cluster: Cluster, args: Args) {
-    let span = args.span("us");
+async fn cut_power_during_sync(cluster: Cluster, args: JournalPower) {
+    let span = args.us;
     let hang = DiskFault::once(DiskOp::Sync, DiskEffect::Slow(span + 2 * POLL_INTERVAL));
     let hangs = until_struck(&cluster, hang.of(FileKind::Journal), TIMEOUT).await;
     cluster.world.sleep(span).await;
@@ -106,24 +118,28 @@ async fn cut_power_during_sync(cluster: Cluster, args: Args) {
         return;
     }
 
-    cluster.power_loss(args.span("down_us"));
+    cluster.power_loss(args.down_us);
     if hangs {
         cluster.did("journal-power");
     }
 }
 
+arguments! {
+    struct ReplayCrash {
+        down_us: Duration,
+        file: FileKind,
+        op: Op,
+        how: Crash,
+    }
+}
+
 /// Cuts the power, and lets the next start crash at its first such operation.
-async fn crash_during_replay(cluster: Cluster, args: Args) {
-    let word = |key| {
-        args.get::<String>(key)
-            .expect("a fault has all its arguments")
-    };
-    let down = args.span("down_us");
+async fn crash_during_replay(cluster: Cluster, args: ReplayCrash) {
+    let down = args.down_us;
     cluster.power_loss(down);
 
-    let file = FileKind::named(&word("file")).expect("plans have known kinds only");
-    let hang = DiskFault::once(super::op(&args), DiskEffect::Slow(2 * POLL_INTERVAL));
-    let hangs = until_struck(&cluster, hang.of(file), down + TIMEOUT).await;
+    let hang = DiskFault::once(args.op.into(), DiskEffect::Slow(2 * POLL_INTERVAL));
+    let hangs = until_struck(&cluster, hang.of(args.file), down + TIMEOUT).await;
     if cluster.is_healed() {
         return;
     }
@@ -133,9 +149,8 @@ async fn crash_during_replay(cluster: Cluster, args: Args) {
         cluster.did("replay-crash");
     }
 
-    if word("how") == "kill" {
-        cluster.kill(down);
-    } else {
-        cluster.power_loss(down);
+    match args.how {
+        Crash::Kill => cluster.kill(down),
+        Crash::Power => cluster.power_loss(down),
     }
 }

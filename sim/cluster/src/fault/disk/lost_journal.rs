@@ -8,14 +8,27 @@ use milena_world::DiskControl;
 
 use crate::cluster::Cluster;
 use crate::cluster::journal::{bit_of_vouched_group, durable_markers};
-use crate::fault::{Chance, Family, FaultSchedule, Kind};
+use crate::fault::{Chance, Family, FaultSchedule, Kind, Target, kind};
 use crate::observation::{Observation, Rot};
+use crate::plan::typed::{arguments, words};
 use crate::plan::{Args, DataLoss};
 
 /// The kind.
 pub const NAME: &str = "lost-journal";
-/// What happens to the file.
-const DAMAGES: &[&str] = &["removed", "cut", "headers", "group"];
+
+words! {
+    /// What happens to the file.
+    Damage {
+        /// The file is gone.
+        Removed = "removed",
+        /// The file loses its end.
+        Cut = "cut",
+        /// A bit flips in both headers.
+        Headers = "headers",
+        /// A bit flips in a group that was synced.
+        Group = "group",
+    }
+}
 
 /// The family.
 pub(crate) const FAMILY: Family = Family {
@@ -25,13 +38,10 @@ pub(crate) const FAMILY: Family = Family {
     chance: Chance::Beyond(2),
     draw,
     kinds: &[Kind {
-        name: NAME,
-        numbers: &["which"],
-        words: &[("how", DAMAGES)],
         data_loss: DataLoss::Corruption,
-        needs_restart: false,
         affects_disk: true,
-        act: |cluster, args| Box::pin(async move { strike(&cluster, &args) }),
+        target: Target::StoppedNode,
+        ..kind!(NAME, LostJournal, strike)
     }],
 };
 
@@ -45,7 +55,7 @@ fn draw(schedule: &mut FaultSchedule<'_>) {
 
     let args = Args::new()
         .with("node", damaged)
-        .with("how", schedule.pick(DAMAGES))
+        .with("how", schedule.pick(Damage::ALL))
         .with("which", schedule.random.below(1_000_000));
 
     // faults of nearly the same moment begin in any order, and the node is down for at least 1 ms
@@ -59,7 +69,14 @@ fn draw(schedule: &mut FaultSchedule<'_>) {
     }
 }
 
-fn strike(cluster: &Cluster, args: &Args) {
+arguments! {
+    struct LostJournal {
+        which: u64,
+        how: Damage,
+    }
+}
+
+async fn strike(cluster: Cluster, args: LostJournal) {
     let disk = cluster.disk();
     if cluster.node.is_up() || !damage(&disk, args) {
         return;
@@ -83,25 +100,25 @@ fn strike(cluster: &Cluster, args: &Args) {
 }
 
 /// Returns whether the journal had the part that is to be damaged.
-fn damage(disk: &DiskControl, args: &Args) -> bool {
+fn damage(disk: &DiskControl, LostJournal { which, how }: LostJournal) -> bool {
     let Some(bytes) = disk.contents(JOURNAL).filter(|bytes| !bytes.is_empty()) else {
         return false;
     };
-    let how: String = args.get("how").expect("a fault has all its arguments");
-    let which = args.number("which").unsigned_abs();
 
-    match how.as_str() {
-        "removed" => disk.remove_durable(JOURNAL),
-        "cut" => {
+    match how {
+        Damage::Removed => disk.remove_durable(JOURNAL),
+        Damage::Cut => {
             disk.write_durable(JOURNAL, &bytes[..which as usize % bytes.len()]);
             true
         }
-        "headers" => {
+        Damage::Headers => {
             // a header has more than 256 bytes
             let bit = which % (256 * 8);
             disk.flip_bit(JOURNAL, BLOCK * 8 + bit);
             disk.flip_bit(JOURNAL, bit)
         }
-        _ => bit_of_vouched_group(disk, which).is_some_and(|bit| disk.flip_bit(JOURNAL, bit)),
+        Damage::Group => {
+            bit_of_vouched_group(disk, which).is_some_and(|bit| disk.flip_bit(JOURNAL, bit))
+        }
     }
 }

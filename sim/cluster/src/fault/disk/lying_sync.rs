@@ -1,10 +1,14 @@
 //! Some syncs succeed without doing anything, and the power fails later. Milena does not promise to
 //! survive that, but the remaining data must be correct.
 
+use std::time::Duration;
+
 use milena_world::{DiskEffect, DiskFault, DiskOp, Ratio};
 
-use crate::fault::{Chance, Family, Kind};
+use crate::cluster::Cluster;
+use crate::fault::{Chance, Family, Kind, kind};
 use crate::observation::{Observation, Rot};
+use crate::plan::typed::arguments;
 use crate::plan::{Args, DataLoss};
 
 /// The family.
@@ -25,25 +29,28 @@ pub(crate) const FAMILY: Family = Family {
         schedule.add(later, "power", Args::new().with("down_us", down));
     },
     kinds: &[Kind {
-        name: "lying-sync",
-        numbers: &["us", "percent"],
-        words: &[],
         data_loss: DataLoss::Corruption,
-        needs_restart: false,
         affects_disk: true,
-        act: |cluster, args| {
-            Box::pin(async move {
-                cluster.observe(&Observation::Rotted {
-                    tp: None,
-                    rot: Rot::Anywhere,
-                });
-
-                let rate = Ratio::percent(args.number("percent").clamp(0, 100) as u32);
-                let lie = DiskFault::rate(DiskOp::Sync, DiskEffect::Lie, rate);
-                cluster.disk().inject(lie.clone());
-                cluster.world.sleep(args.span("us")).await;
-                cluster.disk().withdraw(&lie);
-            })
-        },
+        ..kind!("lying-sync", LyingSync, lie)
     }],
 };
+
+arguments! {
+    struct LyingSync {
+        us: Duration,
+        percent: u32,
+    }
+}
+
+async fn lie(cluster: Cluster, args: LyingSync) {
+    cluster.observe(&Observation::Rotted {
+        tp: None,
+        rot: Rot::Anywhere,
+    });
+
+    let rate = Ratio::percent(args.percent);
+    let lie = DiskFault::rate(DiskOp::Sync, DiskEffect::Lie, rate);
+    cluster.disk().inject(lie.clone());
+    cluster.world.sleep(args.us).await;
+    cluster.disk().withdraw(&lie);
+}

@@ -4,10 +4,13 @@
 //! whole batch that replaces one with the same offset and length in another partition's log,
 //! because Kafka's format does not say which partition a batch belongs to.
 
-use milena_world::{DiskEffect, DiskFault, DiskOp, When};
+use milena_world::DiskEffect;
 
-use crate::fault::{Chance, Family, Kind};
+use super::{Op, repeated};
+use crate::cluster::Cluster;
+use crate::fault::{Chance, Family, Kind, kind};
 use crate::observation::{Observation, Rot};
+use crate::plan::typed::arguments;
 use crate::plan::{Args, DataLoss};
 
 /// The family.
@@ -30,28 +33,26 @@ pub(crate) const FAMILY: Family = Family {
         }
     },
     kinds: &[Kind {
-        name: "misdirect",
-        numbers: &["times"],
-        words: &[],
         data_loss: DataLoss::Corruption,
-        needs_restart: false,
         affects_disk: true,
-        act: |cluster, args| {
-            Box::pin(async move {
-                // any file may be overwritten, and any log may miss a write
-                cluster.observe(&Observation::Rotted {
-                    tp: None,
-                    rot: Rot::Anywhere,
-                });
-                cluster.observe(&Observation::Misdirected);
-
-                let times = u32::try_from(args.number("times")).unwrap_or(1).max(1);
-                cluster.disk().inject(DiskFault {
-                    when: When::Next(times),
-                    ..DiskFault::once(DiskOp::Write, DiskEffect::Misdirect)
-                        .under(cluster.topic_prefix())
-                });
-            })
-        },
+        ..kind!("misdirect", Misdirect, misdirect)
     }],
 };
+
+arguments! {
+    struct Misdirect {
+        times: u64,
+    }
+}
+
+async fn misdirect(cluster: Cluster, args: Misdirect) {
+    // any file may be overwritten, and any log may miss a write
+    cluster.observe(&Observation::Rotted {
+        tp: None,
+        rot: Rot::Anywhere,
+    });
+    cluster.observe(&Observation::Misdirected);
+
+    let fault = repeated(Op::Write, DiskEffect::Misdirect, args.times);
+    cluster.disk().inject(fault.under(cluster.topic_prefix()));
+}

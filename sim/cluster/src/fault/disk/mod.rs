@@ -22,84 +22,99 @@ use std::time::Duration;
 
 use milena_world::{DiskEffect, DiskFault, DiskOp, Ratio, When};
 
-use super::Kind;
 use crate::cluster::Cluster;
-use crate::plan::{Args, DataLoss};
+use crate::fault::impact::Impact;
+use crate::fault::{Kind, kind};
+use crate::plan::DataLoss;
+use crate::plan::typed::{arguments, words};
 
 /// How often [`until_struck`] checks the disk.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
-/// The operations by their names in plans.
-const OPS: &[(&str, DiskOp)] = &[
-    ("mount", DiskOp::Mount),
-    ("open", DiskOp::Open),
-    ("read", DiskOp::Read),
-    ("write", DiskOp::Write),
-    ("set-len", DiskOp::SetLen),
-    ("sync", DiskOp::Sync),
-    ("name", DiskOp::Name),
-    ("list", DiskOp::List),
-    ("sync-dir", DiskOp::SyncDir),
-];
-pub(super) const OP_NAMES: &[&str] = &[
-    "mount", "open", "read", "write", "set-len", "sync", "name", "list", "sync-dir",
-];
+words! {
+    /// An operation of a disk, as plans and scenarios name it.
+    Op {
+        /// Mounts the disk.
+        Mount = "mount",
+        /// Opens a file.
+        Open = "open",
+        /// Reads or sends a file.
+        Read = "read",
+        /// Writes to a file.
+        Write = "write",
+        /// Sets the length of a file.
+        SetLen = "set-len",
+        /// Syncs a file.
+        Sync = "sync",
+        /// Changes a name in a directory.
+        Name = "name",
+        /// Lists a directory.
+        List = "list",
+        /// Syncs a directory.
+        SyncDir = "sync-dir",
+    }
+}
+
+impl From<Op> for DiskOp {
+    fn from(op: Op) -> DiskOp {
+        match op {
+            Op::Mount => DiskOp::Mount,
+            Op::Open => DiskOp::Open,
+            Op::Read => DiskOp::Read,
+            Op::Write => DiskOp::Write,
+            Op::SetLen => DiskOp::SetLen,
+            Op::Sync => DiskOp::Sync,
+            Op::Name => DiskOp::Name,
+            Op::List => DiskOp::List,
+            Op::SyncDir => DiskOp::SyncDir,
+        }
+    }
+}
 
 pub(super) const DISK_ERROR: Kind = Kind {
-    name: "disk-error",
-    numbers: &["times"],
-    words: &[("op", OP_NAMES)],
     data_loss: DataLoss::Unsynced,
     needs_restart: true,
     affects_disk: true,
-    act: |cluster, args| Box::pin(async move { inject(&cluster, &args, DiskEffect::Eio) }),
+    impact: |_| Impact::Disk,
+    ..kind!("disk-error", Failure, fail)
 };
 
 /// Every operation fails until the repair.
 pub(super) const DEAD_DISK: Kind = Kind {
-    name: "dead-disk",
-    numbers: &[],
-    words: &[],
     data_loss: DataLoss::Unsynced,
     needs_restart: true,
     affects_disk: true,
-    act: |cluster, _| {
-        Box::pin(async move {
-            for (_, op) in OPS {
-                let fault = DiskFault::rate(*op, DiskEffect::Eio, Ratio::ONE);
-                cluster.disk().inject(fault);
-            }
-        })
-    },
+    impact: |_| Impact::Disk,
+    ..Kind::new("dead-disk", |cluster, _| Box::pin(fail_everything(cluster)))
 };
 
 pub(super) const EVICT: Kind = Kind {
-    name: "evict",
-    numbers: &[],
-    words: &[],
-    data_loss: DataLoss::Nothing,
-    needs_restart: false,
     affects_disk: true,
-    act: |cluster, _| Box::pin(async move { cluster.disk().evict_cache() }),
+    may_be_silent: false,
+    ..Kind::new("evict", |cluster, _| {
+        Box::pin(async move { cluster.disk().evict_cache() })
+    })
 };
 
-/// The operation in `args`.
-pub(super) fn op(args: &Args) -> DiskOp {
-    let name: String = args.get("op").expect("a disk error has an operation");
-    let known = OPS.iter().find(|(known, _)| *known == name);
-    let (_, op) = known.expect("plans hold known operations only");
-    *op
+arguments! {
+    struct Failure {
+        times: u64,
+        op: Op,
+    }
 }
 
-/// Adds a fault for the next operations in `args`.
-pub(super) fn inject(cluster: &Cluster, args: &Args, effect: DiskEffect) {
-    let op = op(args);
-    let times = u32::try_from(args.number("times")).unwrap_or(1);
-    let when = When::Next(times.max(1));
-    cluster.disk().inject(DiskFault {
-        when,
-        ..DiskFault::once(op, effect)
-    });
+async fn fail(cluster: Cluster, args: Failure) {
+    cluster
+        .disk()
+        .inject(repeated(args.op, DiskEffect::Eio, args.times));
+}
+
+/// A fault of the next `times` operations `op`, and at least of one.
+fn repeated(op: Op, effect: DiskEffect, times: u64) -> DiskFault {
+    DiskFault {
+        when: When::Next(times.clamp(1, u32::MAX.into()) as u32),
+        ..DiskFault::once(op.into(), effect)
+    }
 }
 
 /// Adds `fault` and waits until an operation meets it. Returns false, and withdraws it, if none does
@@ -116,4 +131,11 @@ pub(super) async fn until_struck(cluster: &Cluster, fault: DiskFault, timeout: D
     let has_struck = !disk.holds(&fault);
     disk.withdraw(&fault);
     has_struck
+}
+
+async fn fail_everything(cluster: Cluster) {
+    for &op in Op::ALL {
+        let fault = DiskFault::rate(op.into(), DiskEffect::Eio, Ratio::ONE);
+        cluster.disk().inject(fault);
+    }
 }

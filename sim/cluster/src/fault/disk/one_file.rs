@@ -2,10 +2,14 @@
 //! Only what depends on that file may be out of service.
 
 use milena_log::journal::{JOURNAL, is_marker_file};
-use milena_world::{DiskEffect, DiskFault, FileKind, When};
+use milena_world::FileKind;
 
-use super::OP_NAMES;
-use crate::fault::{Chance, Family, Kind};
+use super::file_kind::Harm;
+use super::{Op, repeated};
+use crate::cluster::Cluster;
+use crate::fault::impact::Impact;
+use crate::fault::{Chance, Family, Kind, kind};
+use crate::plan::typed::{Argument, arguments};
 use crate::plan::{Args, DataLoss};
 
 /// The family.
@@ -35,7 +39,7 @@ pub(crate) const FAMILY: Family = Family {
                 0 => {
                     let kinds = FileKind::NAMES;
                     let file = schedule.pick(kinds);
-                    let effect = schedule.pick(&["eio", "enospc", "slow"]);
+                    let effect = schedule.pick(Harm::ALL);
                     let args = Args::new()
                         .with("file", file)
                         .with("op", op)
@@ -49,43 +53,37 @@ pub(crate) const FAMILY: Family = Family {
     },
     kinds: &[
         Kind {
-            name: "one-file",
-            numbers: &["which", "times"],
-            words: &[("op", OP_NAMES), ("harm", &["eio", "enospc"])],
+            words: &[("op", Op::WORDS), ("harm", &["eio", "enospc"])],
             data_loss: DataLoss::Unsynced,
             needs_restart: true,
             affects_disk: true,
-            act: |cluster, args| {
-                Box::pin(async move {
-                    let disk = cluster.disk();
-
-                    // `which` means the same file with and without a journal, which has its own
-                    // family
-                    let mut files = disk.files();
-                    files.retain(|path| path != JOURNAL && !is_marker_file(path));
-                    if files.is_empty() {
-                        return;
-                    }
-
-                    let under =
-                        files[args.number("which").unsigned_abs() as usize % files.len()].clone();
-                    let times = u32::try_from(args.number("times")).unwrap_or(1).max(1);
-                    let effect: String = args.get("harm").expect("a fault has all its arguments");
-                    let effect = if effect == "eio" {
-                        DiskEffect::Eio
-                    } else {
-                        DiskEffect::Enospc
-                    };
-                    let op = super::op(&args);
-                    disk.inject(DiskFault {
-                        under,
-                        when: When::Next(times),
-                        ..DiskFault::once(op, effect)
-                    });
-                    disk.count(|stats| stats.one_file += 1);
-                })
-            },
+            impact: |_| Impact::Disk,
+            ..kind!("one-file", OneFile, fail)
         },
         super::file_kind::FILE_FAULT,
     ],
 };
+
+arguments! {
+    struct OneFile {
+        which: usize,
+        times: u64,
+        op: Op,
+        harm: Harm,
+    }
+}
+
+async fn fail(cluster: Cluster, args: OneFile) {
+    let disk = cluster.disk();
+
+    // `which` means the same file with and without a journal, which has its own family
+    let mut files = disk.files();
+    files.retain(|path| path != JOURNAL && !is_marker_file(path));
+    if files.is_empty() {
+        return;
+    }
+
+    let path = &files[args.which % files.len()];
+    disk.inject(repeated(args.op, args.harm.effect(), args.times).under(path));
+    disk.count(|stats| stats.one_file += 1);
+}

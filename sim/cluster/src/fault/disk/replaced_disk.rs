@@ -1,7 +1,8 @@
 //! A machine is off, and has an empty disk when it is on again. A single node loses everything, but
 //! must not show anything false.
 
-use crate::fault::{Chance, Family, Kind};
+use crate::cluster::Cluster;
+use crate::fault::{Chance, Family, Kind, Outage, kind};
 use crate::plan::{Args, DataLoss};
 
 /// The kind.
@@ -20,17 +21,13 @@ pub(crate) const FAMILY: Family = Family {
         schedule.add(at, NAME, Args::new().with("down_us", down));
     },
     kinds: &[Kind {
-        name: NAME,
-        numbers: &["down_us"],
-        words: &[],
         data_loss: DataLoss::Disk,
-        needs_restart: false,
         affects_disk: true,
-        act: |cluster, args| {
-            Box::pin(async move {
-                cluster.power_loss(args.span("down_us"));
-                cluster.replace_disk();
-            })
-        },
+        ..kind!(NAME, Outage, replace)
     }],
 };
+
+async fn replace(cluster: Cluster, args: Outage) {
+    cluster.power_loss(args.down_us);
+    cluster.replace_disk();
+}

@@ -6,8 +6,10 @@
 //! one within a gap that compaction left before it; and one that changes between a fetch's check of
 //! the headers and the sending of the bytes.
 
-use crate::fault::{Chance, Family, Kind};
+use crate::cluster::Cluster;
+use crate::fault::{Chance, Family, Kind, kind};
 use crate::observation::{Observation, Rot};
+use crate::plan::typed::arguments;
 use crate::plan::{Args, DataLoss};
 
 /// The family.
@@ -25,37 +27,39 @@ pub(crate) const FAMILY: Family = Family {
     },
     kinds: &[
         Kind {
-            name: "rot",
-            numbers: &["which"],
-            words: &[],
             data_loss: DataLoss::Corruption,
-            needs_restart: false,
             affects_disk: true,
-            act: |cluster, args| {
-                Box::pin(async move {
-                    let disk = cluster.disk();
-                    let files: Vec<String> = disk
-                        .files()
-                        .into_iter()
-                        .filter(|path| path.ends_with(".log") && cluster.may_rot(path))
-                        .collect();
-                    if files.is_empty() {
-                        return;
-                    }
-
-                    let path = &files[args.number("which").unsigned_abs() as usize % files.len()];
-                    let tp = cluster
-                        .plan()
-                        .partitions()
-                        .find(|tp| path.starts_with(&format!("{tp}/")));
-                    cluster.observe(&Observation::Rotted {
-                        tp,
-                        rot: Rot::Anywhere,
-                    });
-                    disk.flip_random_bit(path);
-                })
-            },
+            ..kind!("rot", AnyBit, flip_bit)
         },
         super::file_kind::FILE_ROT,
     ],
 };
+
+arguments! {
+    struct AnyBit {
+        which: usize,
+    }
+}
+
+async fn flip_bit(cluster: Cluster, args: AnyBit) {
+    let disk = cluster.disk();
+    let files: Vec<String> = disk
+        .files()
+        .into_iter()
+        .filter(|path| path.ends_with(".log") && cluster.may_rot(path))
+        .collect();
+    if files.is_empty() {
+        return;
+    }
+
+    let path = &files[args.which % files.len()];
+    let tp = cluster
+        .plan()
+        .partitions()
+        .find(|tp| path.starts_with(&format!("{tp}/")));
+    cluster.observe(&Observation::Rotted {
+        tp,
+        rot: Rot::Anywhere,
+    });
+    disk.flip_random_bit(path);
+}

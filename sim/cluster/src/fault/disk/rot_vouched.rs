@@ -4,9 +4,10 @@
 
 use std::time::Duration;
 
-use crate::cluster::{durable_claims, records_below};
-use crate::fault::{Chance, Family, Kind};
+use crate::cluster::{Cluster, durable_claims, records_below};
+use crate::fault::{Chance, Family, Kind, Target, kind};
 use crate::observation::{Observation, Rot};
+use crate::plan::typed::arguments;
 use crate::plan::{Args, DataLoss};
 
 /// How long to wait for a recovery point above zero.
@@ -35,37 +36,38 @@ pub(crate) const FAMILY: Family = Family {
         }
     },
     kinds: &[Kind {
-        name: NAME,
-        numbers: &["which"],
-        words: &[],
         data_loss: DataLoss::Corruption,
-        needs_restart: false,
         affects_disk: true,
-        act: |cluster, args| {
-            Box::pin(async move {
-                let which = args.number("which").unsigned_abs();
-                let until = cluster.world.now() + TIMEOUT;
-                while cluster.world.now() < until {
-                    let disk = cluster.disk();
-                    let claims = durable_claims(&disk, &cluster.plan().moved());
-
-                    for tp in cluster.plan().partitions() {
-                        if let Some(recovery_point) = claims.get(&tp.to_string())
-                            && let Some((path, bit)) =
-                                records_below(&disk, tp, *recovery_point, which)
-                        {
-                            cluster.observe(&Observation::Rotted {
-                                tp: Some(tp),
-                                rot: Rot::Vouched,
-                            });
-                            disk.flip_bit(&path, bit);
-                            return;
-                        }
-                    }
-
-                    cluster.world.sleep(POLL_INTERVAL).await;
-                }
-            })
-        },
+        target: Target::PartOfPlan,
+        ..kind!(NAME, VouchedBit, flip_bit)
     }],
 };
+
+arguments! {
+    struct VouchedBit {
+        which: u64,
+    }
+}
+
+async fn flip_bit(cluster: Cluster, args: VouchedBit) {
+    let until = cluster.world.now() + TIMEOUT;
+    while cluster.world.now() < until {
+        let disk = cluster.disk();
+        let claims = durable_claims(&disk, &cluster.plan().moved());
+
+        for tp in cluster.plan().partitions() {
+            if let Some(recovery_point) = claims.get(&tp.to_string())
+                && let Some((path, bit)) = records_below(&disk, tp, *recovery_point, args.which)
+            {
+                cluster.observe(&Observation::Rotted {
+                    tp: Some(tp),
+                    rot: Rot::Vouched,
+                });
+                disk.flip_bit(&path, bit);
+                return;
+            }
+        }
+
+        cluster.world.sleep(POLL_INTERVAL).await;
+    }
+}

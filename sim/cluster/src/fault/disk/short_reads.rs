@@ -1,9 +1,13 @@
 //! Reads return fewer bytes than asked for.
 
+use std::time::Duration;
+
 use milena_world::{DiskEffect, DiskFault, DiskOp, Ratio};
 
-use crate::fault::{Chance, Family, Kind};
-use crate::plan::{Args, DataLoss};
+use crate::cluster::Cluster;
+use crate::fault::{Chance, Family, Kind, kind};
+use crate::plan::Args;
+use crate::plan::typed::arguments;
 
 /// The family.
 pub(crate) const FAMILY: Family = Family {
@@ -21,20 +25,23 @@ pub(crate) const FAMILY: Family = Family {
         }
     },
     kinds: &[Kind {
-        name: "short-reads",
-        numbers: &["percent", "us"],
-        words: &[],
-        data_loss: DataLoss::Nothing,
-        needs_restart: false,
         affects_disk: true,
-        act: |cluster, args| {
-            Box::pin(async move {
-                let rate = Ratio::percent(args.number("percent").clamp(0, 100) as u32);
-                let short = DiskFault::rate(DiskOp::Read, DiskEffect::Short, rate);
-                cluster.disk().inject(short.clone());
-                cluster.world.sleep(args.span("us")).await;
-                cluster.disk().withdraw(&short);
-            })
-        },
+        may_be_silent: false,
+        ..kind!("short-reads", ShortReads, shorten)
     }],
 };
+
+arguments! {
+    struct ShortReads {
+        percent: u32,
+        us: Duration,
+    }
+}
+
+async fn shorten(cluster: Cluster, args: ShortReads) {
+    let rate = Ratio::percent(args.percent);
+    let short = DiskFault::rate(DiskOp::Read, DiskEffect::Short, rate);
+    cluster.disk().inject(short.clone());
+    cluster.world.sleep(args.us).await;
+    cluster.disk().withdraw(&short);
+}

@@ -16,28 +16,61 @@ use milena_world::DiskControl;
 
 use super::POLL_INTERVAL;
 use crate::cluster::{CLEAN_SHUTDOWN, Cluster};
-use crate::fault::{Chance, Family, FaultSchedule, Kind};
+use crate::fault::{Chance, Family, FaultSchedule, Kind, kind};
 use crate::observation::{Observation, Rot};
+use crate::plan::typed::{Argument, arguments, words};
 use crate::plan::{Args, DataLoss, Plan};
 
 /// The longest wait for a clean stop.
 const STOP_MAX: Duration = Duration::from_secs(3);
-const HARMS: &[&str] = &["removed", "old", "garbled"];
-const ENDS: &[&str] = &["stop", "kill"];
 
-const DERIVED_FILES: &[&str] = &[
-    "recovery-points",
-    "high-watermarks",
-    "log-starts",
-    "cleaner-offsets",
-    "clean-shutdown",
-    "epochs",
-    "index",
-    "time-index",
-    "all-indexes",
-    "snapshots",
-    "journal-marker",
-];
+arguments! {
+    struct Loss {
+        age_us: Duration,
+        down_us: Duration,
+        file: SideFile,
+        how: Harm,
+        end: End,
+    }
+}
+
+words! {
+    /// What happens to the files.
+    Harm {
+        Removed = "removed",
+        Old = "old",
+        Garbled = "garbled",
+    }
+}
+
+words! {
+    /// How the node goes down.
+    End {
+        Stop = "stop",
+        Kill = "kill",
+    }
+}
+
+words! {
+    /// A kind of side file. Those from `TopicId` on can never be rebuilt.
+    SideFile {
+        RecoveryPoints = "recovery-points",
+        HighWatermarks = "high-watermarks",
+        LogStarts = "log-starts",
+        CleanerOffsets = "cleaner-offsets",
+        CleanShutdown = "clean-shutdown",
+        Epochs = "epochs",
+        Index = "index",
+        TimeIndex = "time-index",
+        AllIndexes = "all-indexes",
+        Snapshots = "snapshots",
+        JournalMarker = "journal-marker",
+        TopicId = "topic-id",
+        MetaProperties = "meta-properties",
+    }
+}
+
+const DERIVED_FILES: &[&str] = SideFile::WORDS.split_at(SideFile::TopicId as usize).0;
 const LOST_FILES: &[&str] = &[
     "recovery-points",
     "log-starts",
@@ -54,13 +87,14 @@ pub(crate) const DERIVED: Family = Family {
     chance: Chance::Usual,
     draw: |schedule| draw(schedule, "side-file", DERIVED_FILES),
     kinds: &[Kind {
-        name: "side-file",
-        numbers: &["age_us", "down_us"],
-        words: &[("file", DERIVED_FILES), ("how", HARMS), ("end", ENDS)],
+        words: &[
+            ("file", DERIVED_FILES),
+            ("how", Harm::WORDS),
+            ("end", End::WORDS),
+        ],
         data_loss: DataLoss::Unclean,
-        needs_restart: false,
         affects_disk: true,
-        act: |cluster, args| Box::pin(strike(cluster, args, Reach::Derived)),
+        ..kind!("side-file", Loss, strike, Reach::Derived)
     }],
 };
 
@@ -72,13 +106,14 @@ pub(crate) const ANY: Family = Family {
     chance: Chance::Beyond(1),
     draw: |schedule| draw(schedule, "lost-side-file", LOST_FILES),
     kinds: &[Kind {
-        name: "lost-side-file",
-        numbers: &["age_us", "down_us"],
-        words: &[("file", LOST_FILES), ("how", HARMS), ("end", ENDS)],
+        words: &[
+            ("file", LOST_FILES),
+            ("how", Harm::WORDS),
+            ("end", End::WORDS),
+        ],
         data_loss: DataLoss::Corruption,
-        needs_restart: false,
         affects_disk: true,
-        act: |cluster, args| Box::pin(strike(cluster, args, Reach::Any)),
+        ..kind!("lost-side-file", Loss, strike, Reach::Any)
     }],
 };
 
@@ -94,21 +129,20 @@ fn draw(schedule: &mut FaultSchedule<'_>, kind: &str, files: &[&str]) {
         let at = schedule.moment();
         let args = Args::new()
             .with("file", schedule.pick(files))
-            .with("how", schedule.pick(HARMS))
-            .with("end", schedule.pick(ENDS))
+            .with("how", schedule.pick(Harm::ALL))
+            .with("end", schedule.pick(End::ALL))
             .with("age_us", schedule.span(100_000, 4_000_000))
             .with("down_us", schedule.span(1_000, 500_000));
         schedule.add(at, kind, args);
     }
 }
 
-async fn strike(cluster: Cluster, args: Args, reach: Reach) {
+async fn strike(cluster: Cluster, args: Loss, reach: Reach) {
     let disk = cluster.disk();
-    let file = args.word("file");
-    let old = contents(&disk, &file);
-    cluster.world.sleep(args.span("age_us")).await;
+    let old = contents(&disk, args.file);
+    cluster.world.sleep(args.age_us).await;
 
-    if args.word("end") == "stop" && !cluster.is_healed() && cluster.stop(STOP_MAX) {
+    if args.end == End::Stop && !cluster.is_healed() && cluster.stop(STOP_MAX) {
         let until = cluster.world.now() + STOP_MAX;
         while cluster.node.is_up() && cluster.world.now() < until {
             cluster.world.sleep(POLL_INTERVAL).await;
@@ -117,9 +151,9 @@ async fn strike(cluster: Cluster, args: Args, reach: Reach) {
     if cluster.is_healed() || !cluster.has_run() {
         return;
     }
-    cluster.kill(args.span("down_us"));
+    cluster.kill(args.down_us);
 
-    let mut files = contents(&disk, &file);
+    let mut files = contents(&disk, args.file);
     if reach == Reach::Derived {
         files.retain(|path, _| can_be_rebuilt(cluster.plan(), &disk, path));
     }
@@ -135,13 +169,13 @@ async fn strike(cluster: Cluster, args: Args, reach: Reach) {
         .iter()
         .any(|fault| fault.kind == "full-disk");
     for (path, current) in &files {
-        let replacement = match (args.word("how").as_str(), old.get(path)) {
-            ("garbled", _) => Some(vec![0xff; 7]),
-            ("old", Some(old)) if reach == Reach::Derived => {
+        let replacement = match (args.how, old.get(path)) {
+            (Harm::Garbled, _) => Some(vec![0xff; 7]),
+            (Harm::Old, Some(old)) if reach == Reach::Derived => {
                 lower_offsets(old, current).or_else(|| Some(old.clone()))
             }
-            ("old", old) => old.cloned(),
-            _ => None,
+            (Harm::Old, old) => old.cloned(),
+            (Harm::Removed, _) => None,
         };
         match replacement {
             Some(bytes) if !may_be_full => disk.write_durable(path, &bytes),
@@ -163,23 +197,22 @@ async fn strike(cluster: Cluster, args: Args, reach: Reach) {
     }
 }
 
-/// The files that plans call `file`, by path.
-fn contents(disk: &DiskControl, file: &str) -> BTreeMap<String, Vec<u8>> {
+/// The files of one kind, by path.
+fn contents(disk: &DiskControl, file: SideFile) -> BTreeMap<String, Vec<u8>> {
     let ending = match file {
-        "recovery-points" => RECOVERY_POINTS,
-        "high-watermarks" => HIGH_WATERMARKS,
-        "log-starts" => LOG_STARTS,
-        "cleaner-offsets" => CLEANER_OFFSETS,
-        "clean-shutdown" => CLEAN_SHUTDOWN,
-        "epochs" => LEADER_EPOCH_CHECKPOINT,
-        "index" => ".index",
-        "time-index" => ".timeindex",
-        "all-indexes" => "index",
-        "snapshots" => ".snapshot",
-        "journal-marker" => ".journal.deleted",
-        "topic-id" => PARTITION_METADATA,
-        "meta-properties" => META_PROPERTIES,
-        _ => unreachable!("plans have known files only"),
+        SideFile::RecoveryPoints => RECOVERY_POINTS,
+        SideFile::HighWatermarks => HIGH_WATERMARKS,
+        SideFile::LogStarts => LOG_STARTS,
+        SideFile::CleanerOffsets => CLEANER_OFFSETS,
+        SideFile::CleanShutdown => CLEAN_SHUTDOWN,
+        SideFile::Epochs => LEADER_EPOCH_CHECKPOINT,
+        SideFile::Index => ".index",
+        SideFile::TimeIndex => ".timeindex",
+        SideFile::AllIndexes => "index",
+        SideFile::Snapshots => ".snapshot",
+        SideFile::JournalMarker => ".journal.deleted",
+        SideFile::TopicId => PARTITION_METADATA,
+        SideFile::MetaProperties => META_PROPERTIES,
     };
 
     let mut found = BTreeMap::new();

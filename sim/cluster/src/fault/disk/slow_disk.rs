@@ -4,8 +4,11 @@ use std::time::Duration;
 
 use milena_world::{DiskEffect, DiskFault, DiskOp, DiskProfile, Ratio};
 
-use crate::fault::{Chance, Family, Kind};
-use crate::plan::{Args, DataLoss};
+use crate::cluster::Cluster;
+use crate::fault::impact::Impact;
+use crate::fault::{Chance, Family, Kind, Span, kind};
+use crate::plan::Args;
+use crate::plan::typed::{Arguments, arguments};
 
 /// The family.
 pub(crate) const FAMILY: Family = Family {
@@ -40,60 +43,62 @@ pub(crate) const FAMILY: Family = Family {
     },
     kinds: &[
         Kind {
-            name: "slow-disk",
-            numbers: &["us", "sync_us", "write_us"],
-            words: &[],
-            data_loss: DataLoss::Nothing,
-            needs_restart: false,
             affects_disk: true,
-            act: |cluster, args| {
-                Box::pin(async move {
-                    let range = |key| (0, Duration::as_nanos(&args.span(key)) as u64);
-                    let profile = DiskProfile {
-                        sync_ns: range("sync_us"),
-                        write_ns: range("write_us"),
-                        ..DiskProfile::default()
-                    };
-                    cluster.disk().set_profile(profile);
-                    cluster.world.sleep(args.span("us")).await;
-                    cluster.disk().set_profile(DiskProfile::default());
-                })
-            },
+            impact: |_| Impact::Slow(Duration::ZERO),
+            ..kind!("slow-disk", SlowDisk, slow_down)
         },
         // a few syncs of records take long, and all others are fast
         Kind {
-            name: "hiccups",
-            numbers: &["us", "percent", "by_us"],
-            words: &[],
-            data_loss: DataLoss::Nothing,
-            needs_restart: false,
             affects_disk: true,
-            act: |cluster, args| {
-                Box::pin(async move {
-                    let rate = Ratio::percent(args.number("percent").clamp(0, 100) as u32);
-                    let slow =
-                        DiskFault::rate(DiskOp::Sync, DiskEffect::Slow(args.span("by_us")), rate);
-                    let slow = slow.under(cluster.topic_prefix());
-                    cluster.disk().inject(slow.clone());
-                    cluster.world.sleep(args.span("us")).await;
-                    cluster.disk().withdraw(&slow);
-                })
-            },
+            impact: |args| Impact::Slow(Hiccups::of(args).by_us),
+            ..kind!("hiccups", Hiccups, hiccup)
         },
         Kind {
-            name: "stall",
-            numbers: &["us"],
-            words: &[],
-            data_loss: DataLoss::Nothing,
-            needs_restart: false,
             affects_disk: true,
-            act: |cluster, args| {
-                Box::pin(async move {
-                    cluster.disk().stall();
-                    cluster.world.sleep(args.span("us")).await;
-                    cluster.disk().unstall();
-                })
-            },
+            impact: |_| Impact::Slow(Duration::ZERO),
+            ..kind!("stall", Span, stall)
         },
     ],
 };
+
+arguments! {
+    struct SlowDisk {
+        us: Duration,
+        sync_us: Duration,
+        write_us: Duration,
+    }
+}
+
+async fn slow_down(cluster: Cluster, args: SlowDisk) {
+    let profile = DiskProfile {
+        sync_ns: (0, args.sync_us.as_nanos() as u64),
+        write_ns: (0, args.write_us.as_nanos() as u64),
+        ..DiskProfile::default()
+    };
+    cluster.disk().set_profile(profile);
+    cluster.world.sleep(args.us).await;
+    cluster.disk().set_profile(DiskProfile::default());
+}
+
+arguments! {
+    struct Hiccups {
+        us: Duration,
+        percent: u32,
+        by_us: Duration,
+    }
+}
+
+async fn hiccup(cluster: Cluster, args: Hiccups) {
+    let rate = Ratio::percent(args.percent);
+    let slow = DiskFault::rate(DiskOp::Sync, DiskEffect::Slow(args.by_us), rate);
+    let slow = slow.under(cluster.topic_prefix());
+    cluster.disk().inject(slow.clone());
+    cluster.world.sleep(args.us).await;
+    cluster.disk().withdraw(&slow);
+}
+
+async fn stall(cluster: Cluster, args: Span) {
+    cluster.disk().stall();
+    cluster.world.sleep(args.us).await;
+    cluster.disk().unstall();
+}

@@ -1,7 +1,12 @@
 //! A node starts while one of its disks is not mounted, so that an empty directory is in its place.
 //! At the next start the disk is back with all its data.
 
-use crate::fault::{Chance, Family, Kind};
+use std::time::Duration;
+
+use crate::cluster::Cluster;
+use crate::fault::impact::Impact;
+use crate::fault::{Chance, Family, Kind, kind};
+use crate::plan::typed::arguments;
 use crate::plan::{Args, DataLoss};
 
 /// The kind.
@@ -21,32 +26,34 @@ pub(crate) const FAMILY: Family = Family {
         schedule.add(at, NAME, args);
     },
     kinds: &[Kind {
-        name: NAME,
-        numbers: &["away_us", "down_us"],
-        words: &[],
         data_loss: DataLoss::Unclean,
         // if the repair comes before the mount, the disk is only found at the next start
         needs_restart: true,
         affects_disk: true,
-        act: |cluster, args| {
-            Box::pin(async move {
-                let away = args.span("away_us");
-                let down = args.span("down_us");
-
-                // a disk that is missing at the first start was never part of the node
-                if !cluster.has_run() {
-                    return;
-                }
-
-                cluster.kill(down);
-                cluster.disk().unmount();
-                cluster.world.sleep(down + away).await;
-
-                if !cluster.is_healed() {
-                    cluster.kill(down);
-                    cluster.disk().mount();
-                }
-            })
-        },
+        impact: |_| Impact::Disk,
+        ..kind!(NAME, Unmounted, unmount)
     }],
 };
+
+arguments! {
+    struct Unmounted {
+        away_us: Duration,
+        down_us: Duration,
+    }
+}
+
+async fn unmount(cluster: Cluster, args: Unmounted) {
+    // a disk that is missing at the first start was never part of the node
+    if !cluster.has_run() {
+        return;
+    }
+
+    cluster.kill(args.down_us);
+    cluster.disk().unmount();
+    cluster.world.sleep(args.down_us + args.away_us).await;
+
+    if !cluster.is_healed() {
+        cluster.kill(args.down_us);
+        cluster.disk().mount();
+    }
+}

@@ -4,8 +4,11 @@ use std::time::Duration;
 
 use milena_world::Ratio;
 
-use crate::fault::{Chance, Family, Kind};
-use crate::plan::{Args, DataLoss};
+use crate::cluster::Cluster;
+use crate::fault::impact::Impact;
+use crate::fault::{Chance, Family, Kind, kind};
+use crate::plan::Args;
+use crate::plan::typed::{Arguments, arguments};
 
 /// The family.
 pub(crate) const FAMILY: Family = Family {
@@ -26,25 +29,28 @@ pub(crate) const FAMILY: Family = Family {
         }
     },
     kinds: &[Kind {
-        name: "accept",
-        numbers: &["us", "delay_us", "error_percent", "refuse_percent"],
-        words: &[],
-        data_loss: DataLoss::Nothing,
-        needs_restart: false,
-        affects_disk: false,
-        act: |cluster, args| {
-            Box::pin(async move {
-                let percent = |key| Ratio::percent(args.number(key).clamp(0, 100) as u32);
-                cluster.node.set_accept(|kernel| {
-                    kernel.accept_delay_ns = (0, Duration::as_nanos(&args.span("delay_us")) as u64);
-                    kernel.accept_error = percent("error_percent");
-                    kernel.refuse = percent("refuse_percent");
-                });
-                cluster.world.sleep(args.span("us")).await;
-                cluster
-                    .node
-                    .set_accept(|kernel| *kernel = milena_world::NodeFaults::default());
-            })
-        },
+        impact: |args| Impact::Slow(Accept::of(args).delay_us),
+        ..kind!("accept", Accept, hinder)
     }],
 };
+
+arguments! {
+    struct Accept {
+        us: Duration,
+        delay_us: Duration,
+        error_percent: u32,
+        refuse_percent: u32,
+    }
+}
+
+async fn hinder(cluster: Cluster, args: Accept) {
+    cluster.node.set_accept(|kernel| {
+        kernel.accept_delay_ns = (0, args.delay_us.as_nanos() as u64);
+        kernel.accept_error = Ratio::percent(args.error_percent);
+        kernel.refuse = Ratio::percent(args.refuse_percent);
+    });
+    cluster.world.sleep(args.us).await;
+    cluster
+        .node
+        .set_accept(|kernel| *kernel = milena_world::NodeFaults::default());
+}

@@ -2,11 +2,22 @@
 //! direction, or has a very slow link. Everything else must go on. Faults that always end never
 //! find code that waits for such a client.
 
-use crate::fault::{Chance, Family, Kind};
-use crate::plan::{Args, DataLoss};
+use crate::cluster::Cluster;
+use crate::fault::impact::Impact;
+use crate::fault::{Chance, Family, Kind, Target, kind};
+use crate::plan::Args;
+use crate::plan::typed::{Arguments, arguments, words};
 
-/// How it breaks.
-const HOW: &[&str] = &["dead", "dark", "mute", "deaf", "slow"];
+words! {
+    /// How the machine breaks.
+    How {
+        Dead = "dead",
+        Dark = "dark",
+        Mute = "mute",
+        Deaf = "deaf",
+        Slow = "slow",
+    }
+}
 
 /// The family.
 pub(crate) const FAMILY: Family = Family {
@@ -23,22 +34,25 @@ pub(crate) const FAMILY: Family = Family {
 
         let at = schedule.moment();
         let client = schedule.random.between(1, u64::from(schedule.clients) - 1);
-        let how = schedule.pick(HOW);
+        let how = schedule.pick(How::ALL);
         let args = Args::new().with("client", client).with("how", how);
         schedule.add(at, "outcast", args);
     },
     kinds: &[Kind {
-        name: "outcast",
-        numbers: &["client"],
-        words: &[("how", HOW)],
-        data_loss: DataLoss::Nothing,
-        needs_restart: false,
-        affects_disk: false,
-        act: |cluster, args| {
-            Box::pin(async move {
-                let how: String = args.get("how").expect("a fault has all its arguments");
-                cluster.break_forever(args.number("client"), &how);
-            })
-        },
+        may_be_silent: false,
+        target: Target::PartOfPlan,
+        impact: |args| Impact::Client(Outcast::of(args).client, None),
+        ..kind!("outcast", Outcast, break_forever)
     }],
 };
+
+arguments! {
+    struct Outcast {
+        client: i64,
+        how: How,
+    }
+}
+
+async fn break_forever(cluster: Cluster, args: Outcast) {
+    cluster.break_forever(args.client, args.how.word());
+}

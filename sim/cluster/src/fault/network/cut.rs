@@ -1,11 +1,13 @@
 //! Links between a client and the node are blocked for a while.
 
-use milena_runtime::BoxFuture;
+use std::time::Duration;
 
-use super::set_blocked;
+use super::Way;
 use crate::cluster::Cluster;
-use crate::fault::{Chance, Family, Kind};
-use crate::plan::{Args, DataLoss};
+use crate::fault::impact::{Impact, RETRANSMISSION};
+use crate::fault::{Chance, Family, Kind, kind};
+use crate::plan::Args;
+use crate::plan::typed::{Arguments, arguments};
 
 /// The family.
 pub(crate) const FAMILY: Family = Family {
@@ -18,7 +20,7 @@ pub(crate) const FAMILY: Family = Family {
             let at = schedule.moment();
             let client = schedule.client();
             let us = schedule.span(1_000, 10_000_000);
-            let way = schedule.pick(&["both", "in", "out"]);
+            let way = schedule.pick(Way::ALL);
             let args = Args::new()
                 .with("client", client)
                 .with("us", us)
@@ -27,25 +29,27 @@ pub(crate) const FAMILY: Family = Family {
         }
     },
     kinds: &[Kind {
-        name: "cut",
-        numbers: &["client", "us"],
-        words: &[("way", &["both", "in", "out"])],
-        data_loss: DataLoss::Nothing,
-        needs_restart: false,
-        affects_disk: false,
-        act,
+        may_be_silent: false,
+        impact: |args| Impact::Client(Cut::of(args).client, Some(RETRANSMISSION)),
+        ..kind!("cut", Cut, cut)
     }],
 };
 
-/// Blocks the links of a client, and unblocks them later.
-pub(super) fn act(cluster: Cluster, args: Args) -> BoxFuture<'static, ()> {
-    Box::pin(async move {
-        let way: String = args.get("way").expect("a cut has a direction");
-        let client = cluster.client(args.number("client"));
+arguments! {
+    pub(super) struct Cut {
+        client: i64,
+        us: Duration,
+        way: Way,
+    }
+}
 
-        set_blocked(&cluster, &client, &way, true);
-        cluster.world.sleep(args.span("us")).await;
-        set_blocked(&cluster, &client, &way, false);
-        cluster.keep_broken_clients();
-    })
+/// Blocks the links of a client, and unblocks them later.
+pub(super) async fn cut(cluster: Cluster, args: Cut) {
+    let Cluster { world, node, .. } = &cluster;
+    let client = cluster.client(args.client);
+
+    args.way.set_blocked(world, node, &client, true);
+    world.sleep(args.us).await;
+    args.way.set_blocked(world, node, &client, false);
+    cluster.keep_broken_clients();
 }

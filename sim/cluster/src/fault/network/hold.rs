@@ -2,8 +2,14 @@
 //! sent later on other connections. A request that the client has given up and retried arrives a
 //! second time.
 
-use crate::fault::{Chance, Family, Kind};
-use crate::plan::{Args, DataLoss};
+use std::time::Duration;
+
+use super::Way;
+use crate::cluster::Cluster;
+use crate::fault::impact::Impact;
+use crate::fault::{Chance, Family, Kind, kind};
+use crate::plan::Args;
+use crate::plan::typed::{Arguments, arguments};
 
 /// The family.
 pub(crate) const FAMILY: Family = Family {
@@ -23,26 +29,33 @@ pub(crate) const FAMILY: Family = Family {
         }
     },
     kinds: &[Kind {
-        name: "hold",
-        numbers: &["client", "us", "which"],
         words: &[("way", &["in", "out"])],
-        data_loss: DataLoss::Nothing,
-        needs_restart: false,
-        affects_disk: false,
-        act: |cluster, args| {
-            Box::pin(async move {
-                let client = cluster.client(args.number("client"));
-                let until = cluster.world.now() + args.span("us");
-                let way: String = args.get("way").expect("a fault has all its arguments");
-                let which = args.number("which").unsigned_abs();
-
-                let (from, to) = if way == "in" {
-                    (&client, &cluster.node)
-                } else {
-                    (&cluster.node, &client)
-                };
-                cluster.world.hold_connection(from, to, which, until);
-            })
+        may_be_silent: false,
+        impact: |args| {
+            let hold = Hold::of(args);
+            Impact::Client(hold.client, Some(hold.us))
         },
+        ..kind!("hold", Hold, hold)
     }],
 };
+
+arguments! {
+    struct Hold {
+        client: i64,
+        us: Duration,
+        which: u64,
+        way: Way,
+    }
+}
+
+async fn hold(cluster: Cluster, args: Hold) {
+    let client = cluster.client(args.client);
+    let until = cluster.world.now() + args.us;
+
+    let (from, to) = if args.way == Way::In {
+        (&client, &cluster.node)
+    } else {
+        (&cluster.node, &client)
+    };
+    cluster.world.hold_connection(from, to, args.which, until);
+}

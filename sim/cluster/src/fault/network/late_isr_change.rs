@@ -13,9 +13,10 @@ use milena_wire::{ApiKey, frame};
 use milena_world::Frame;
 
 use crate::cluster::Cluster;
-use crate::fault::{Chance, Family, Kind};
+use crate::fault::{Chance, Family, Kind, Target, kind};
 use crate::observation::{Observation, OfMetadata};
-use crate::plan::{Args, CONTROLLER_PORT, DataLoss};
+use crate::plan::typed::arguments;
+use crate::plan::{Args, CONTROLLER_PORT};
 
 /// The kind.
 const NAME: &str = "late-isr-change";
@@ -41,29 +42,8 @@ pub(crate) const FAMILY: Family = Family {
         }
     },
     kinds: &[Kind {
-        name: NAME,
-        numbers: &["late_us", "reset_us"],
-        words: &[],
-        data_loss: DataLoss::Nothing,
-        needs_restart: false,
-        affects_disk: false,
-        act: |cluster, args| {
-            Box::pin(async move {
-                let world = &cluster.world;
-                let sent = select! {
-                    sent = cluster.traffic.next_alter_partition() => sent,
-                    () = world.sleep_until(cluster.plan().safety()) => return,
-                };
-                world.sleep(args.span("reset_us")).await;
-                world.reset_connections(&sent.from, &sent.to);
-                world.sleep(args.span("late_us")).await;
-
-                let delivery = deliver(&cluster, &sent);
-                if let Ok(Some(())) = cluster.spare_runtime().timeout(TIMEOUT, delivery).await {
-                    cluster.did(NAME);
-                }
-            })
-        },
+        target: Target::PartOfPlan,
+        ..kind!(NAME, LateChange, delay_next_change)
     }],
 };
 
@@ -115,4 +95,27 @@ async fn exchange(cluster: &Cluster, sent: &Frame) -> Option<Bytes> {
     let mut reply = vec![0; reply_length as usize];
     connection.read.read_exact(&mut reply).await.ok()?;
     Some(reply.into())
+}
+
+arguments! {
+    struct LateChange {
+        late_us: Duration,
+        reset_us: Duration,
+    }
+}
+
+async fn delay_next_change(cluster: Cluster, args: LateChange) {
+    let world = &cluster.world;
+    let sent = select! {
+        sent = cluster.traffic.next_alter_partition() => sent,
+        () = world.sleep_until(cluster.plan().safety()) => return,
+    };
+    world.sleep(args.reset_us).await;
+    world.reset_connections(&sent.from, &sent.to);
+    world.sleep(args.late_us).await;
+
+    let delivery = deliver(&cluster, &sent);
+    if let Ok(Some(())) = cluster.spare_runtime().timeout(TIMEOUT, delivery).await {
+        cluster.did(NAME);
+    }
 }

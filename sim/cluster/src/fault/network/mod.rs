@@ -10,18 +10,30 @@ pub(super) mod reset;
 pub(super) mod slow_network;
 pub(super) mod swizzle;
 
-use milena_world::Node;
+use milena_world::{Node, World};
 
-use crate::cluster::Cluster;
+use crate::plan::typed::words;
 
-/// Blocks or unblocks the links between the node of `cluster` and `other`. `way` is `in`, `out` or
-/// `both`, as the node sees it.
-pub(super) fn set_blocked(cluster: &Cluster, other: &Node, way: &str, blocked: bool) {
-    let Cluster { world, node, .. } = cluster;
-    if way != "out" {
-        world.link(other, node, |link| link.blocked = blocked);
+words! {
+    /// The direction of a link, as a node sees it.
+    Way {
+        /// To the node and from it.
+        Both = "both",
+        /// To the node.
+        In = "in",
+        /// From the node.
+        Out = "out",
     }
-    if way != "in" {
-        world.link(node, other, |link| link.blocked = blocked);
+}
+
+impl Way {
+    /// Blocks or unblocks these links between `node` and `other`.
+    pub fn set_blocked(self, world: &World, node: &Node, other: &Node, blocked: bool) {
+        if self != Way::Out {
+            world.link(other, node, |link| link.blocked = blocked);
+        }
+        if self != Way::In {
+            world.link(node, other, |link| link.blocked = blocked);
+        }
     }
 }

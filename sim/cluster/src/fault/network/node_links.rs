@@ -2,12 +2,16 @@
 //! connections are reset. A node that the others do not hear goes on and may believe that it still
 //! leads. An instance of a service has the same faults on its links to nodes and other instances.
 
+use std::time::Duration;
+
 use milena_world::{Node, Ratio};
 
-use super::set_blocked;
+use super::Way;
 use crate::cluster::Cluster;
-use crate::fault::{Chance, Family, FaultSchedule, Kind};
-use crate::plan::{Args, DataLoss};
+use crate::fault::impact::{Impact, RETRANSMISSION, transit_time};
+use crate::fault::{Chance, Family, FaultSchedule, Kind, kind};
+use crate::plan::Args;
+use crate::plan::typed::{Arguments, arguments};
 
 /// The family.
 pub(crate) const FAMILY: Family = Family {
@@ -27,74 +31,24 @@ pub(crate) const FAMILY: Family = Family {
     },
     kinds: &[
         Kind {
-            name: "node-cut",
-            numbers: &["us", "other"],
-            words: &[("way", &["both", "in", "out"])],
-            data_loss: DataLoss::Nothing,
-            needs_restart: false,
-            affects_disk: false,
-            act: |cluster, args| {
-                Box::pin(async move {
-                    let way: String = args.get("way").expect("a cut has a way");
-                    let others = others(&cluster, &args);
-                    let block = |blocked: bool| {
-                        for other in &others {
-                            set_blocked(&cluster, other, &way, blocked);
-                        }
-                    };
-
-                    block(true);
-                    cluster.did("between nodes");
-                    cluster.world.sleep(args.span("us")).await;
-                    block(false);
-                })
-            },
+            impact: |_| Impact::Brief(RETRANSMISSION),
+            ..kind!("node-cut", NodeCut, cut_links)
         },
         Kind {
-            name: "node-slow",
-            numbers: &["us", "other", "latency_us", "loss_percent"],
-            words: &[],
-            data_loss: DataLoss::Nothing,
-            needs_restart: false,
-            affects_disk: false,
-            act: |cluster, args| {
-                Box::pin(async move {
-                    let latency_ns = args.number("latency_us").max(1) as u64 * 1_000;
-                    let loss = Ratio::percent(args.number("loss_percent").clamp(0, 100) as u32);
-                    let others = others(&cluster, &args);
-                    set(&cluster, &others, (latency_ns / 4, latency_ns), loss);
-                    cluster.did("between nodes");
-                    cluster.world.sleep(args.span("us")).await;
-                    let usual = milena_world::Link::default();
-                    set(&cluster, &others, usual.latency_ns, usual.loss);
-                })
+            impact: |args| {
+                let slow = NodeSlow::of(args);
+                Impact::Slow(transit_time(slow.latency_us, slow.loss_percent))
             },
+            ..kind!("node-slow", NodeSlow, slow_down_links)
         },
-        Kind {
-            name: "node-reset",
-            numbers: &[],
-            words: &[],
-            data_loss: DataLoss::Nothing,
-            needs_restart: false,
-            affects_disk: false,
-            act: |cluster, _| {
-                Box::pin(async move {
-                    for other in cluster.supervised() {
-                        if other.node.index() != cluster.node.index() {
-                            cluster.world.reset_connections(&cluster.node, &other.node);
-                        }
-                    }
-                    cluster.did("between nodes");
-                })
-            },
-        },
+        Kind::new("node-reset", |cluster, _| Box::pin(reset_links(cluster))),
     ],
 };
 
 fn cut(schedule: &mut FaultSchedule<'_>, at: u64) {
     let us = schedule.span(1_000, 20_000_000);
     let other = schedule.node();
-    let way = schedule.pick(&["both", "in", "out"]);
+    let way = schedule.pick(Way::ALL);
     let args = Args::new()
         .with("us", us)
         .with("other", other)
@@ -124,9 +78,9 @@ fn set(cluster: &Cluster, others: &[Node], latency_ns: (u64, u64), loss: Ratio) 
 }
 
 /// The node that `other` names. If it is -1 or the fault's own node: all other nodes and instances.
-fn others(cluster: &Cluster, args: &Args) -> Vec<Node> {
+fn others(cluster: &Cluster, other: i64) -> Vec<Node> {
     let own = cluster.node.index();
-    if let Ok(named) = usize::try_from(args.number("other"))
+    if let Ok(named) = usize::try_from(other)
         && let Some(other) = cluster.nodes().nth(named)
         && other.node.index() != own
     {
@@ -135,4 +89,56 @@ fn others(cluster: &Cluster, args: &Args) -> Vec<Node> {
 
     let nodes = cluster.supervised().map(|member| member.node);
     nodes.filter(|node| node.index() != own).collect()
+}
+
+arguments! {
+    struct NodeCut {
+        us: Duration,
+        other: i64,
+        way: Way,
+    }
+}
+
+async fn cut_links(cluster: Cluster, args: NodeCut) {
+    let others = others(&cluster, args.other);
+    let block = |blocked: bool| {
+        for other in &others {
+            args.way
+                .set_blocked(&cluster.world, &cluster.node, other, blocked);
+        }
+    };
+
+    block(true);
+    cluster.did("between nodes");
+    cluster.world.sleep(args.us).await;
+    block(false);
+}
+
+arguments! {
+    struct NodeSlow {
+        us: Duration,
+        other: i64,
+        latency_us: Duration,
+        loss_percent: u32,
+    }
+}
+
+async fn slow_down_links(cluster: Cluster, args: NodeSlow) {
+    let latency_ns = (args.latency_us.as_nanos() as u64).max(1_000);
+    let loss = Ratio::percent(args.loss_percent);
+    let others = others(&cluster, args.other);
+    set(&cluster, &others, (latency_ns / 4, latency_ns), loss);
+    cluster.did("between nodes");
+    cluster.world.sleep(args.us).await;
+    let usual = milena_world::Link::default();
+    set(&cluster, &others, usual.latency_ns, usual.loss);
+}
+
+async fn reset_links(cluster: Cluster) {
+    for other in cluster.supervised() {
+        if other.node.index() != cluster.node.index() {
+            cluster.world.reset_connections(&cluster.node, &other.node);
+        }
+    }
+    cluster.did("between nodes");
 }

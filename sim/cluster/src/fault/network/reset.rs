@@ -1,7 +1,10 @@
 //! All connections of a client are reset on the way.
 
-use crate::fault::{Chance, Family, Kind};
-use crate::plan::{Args, DataLoss};
+use crate::cluster::Cluster;
+use crate::fault::impact::{Impact, RETRANSMISSION};
+use crate::fault::{Chance, Family, Kind, kind};
+use crate::plan::Args;
+use crate::plan::typed::{Arguments, arguments};
 
 /// The family.
 pub(crate) const FAMILY: Family = Family {
@@ -17,17 +20,19 @@ pub(crate) const FAMILY: Family = Family {
         }
     },
     kinds: &[Kind {
-        name: "reset",
-        numbers: &["client"],
-        words: &[],
-        data_loss: DataLoss::Nothing,
-        needs_restart: false,
-        affects_disk: false,
-        act: |cluster, args| {
-            Box::pin(async move {
-                let client = cluster.client(args.number("client"));
-                cluster.world.reset_connections(&client, &cluster.node);
-            })
-        },
+        may_be_silent: false,
+        impact: |args| Impact::Client(Reset::of(args).client, Some(RETRANSMISSION)),
+        ..kind!("reset", Reset, reset)
     }],
 };
+
+arguments! {
+    struct Reset {
+        client: i64,
+    }
+}
+
+async fn reset(cluster: Cluster, args: Reset) {
+    let client = cluster.client(args.client);
+    cluster.world.reset_connections(&client, &cluster.node);
+}

@@ -1,9 +1,14 @@
 //! A slow network with losses and little bandwidth.
 
+use std::time::Duration;
+
 use milena_world::Ratio;
 
-use crate::fault::{Chance, Family, Kind};
-use crate::plan::{Args, DataLoss};
+use crate::cluster::Cluster;
+use crate::fault::impact::{Impact, RETRANSMISSION, transit_time};
+use crate::fault::{Chance, Family, Kind, kind};
+use crate::plan::Args;
+use crate::plan::typed::{Arguments, arguments};
 
 /// The family.
 pub(crate) const FAMILY: Family = Family {
@@ -25,46 +30,48 @@ pub(crate) const FAMILY: Family = Family {
         }
     },
     kinds: &[Kind {
-        name: "slow-network",
-        numbers: &[
-            "client",
-            "us",
-            "latency_us",
-            "loss_percent",
-            "bytes_per_second",
-        ],
-        words: &[],
-        data_loss: DataLoss::Nothing,
-        needs_restart: false,
-        affects_disk: false,
-        act: |cluster, args| {
-            Box::pin(async move {
-                let client = cluster.client(args.number("client"));
-                let latency_ns = args.number("latency_us").max(1) as u64 * 1000;
-                let bandwidth = u64::try_from(args.number("bytes_per_second"))
-                    .ok()
-                    .filter(|rate| *rate > 0);
-                let loss = Ratio::percent(args.number("loss_percent").clamp(0, 100) as u32);
-
-                for (from, to) in [(&client, &cluster.node), (&cluster.node, &client)] {
-                    cluster.world.link(from, to, |link| {
-                        link.latency_ns = (latency_ns / 4, latency_ns);
-                        link.loss = loss;
-                        link.bandwidth = bandwidth;
-                    });
-                }
-
-                cluster.world.sleep(args.span("us")).await;
-                for (from, to) in [(&client, &cluster.node), (&cluster.node, &client)] {
-                    cluster.world.link(from, to, |link| {
-                        let mut healed = milena_world::Link::default();
-                        healed.blocked = link.blocked;
-                        *link = healed;
-                    });
-                }
-
-                cluster.keep_broken_clients();
-            })
+        may_be_silent: false,
+        impact: |args| {
+            let slow = SlowNetwork::of(args);
+            let transit = transit_time(slow.latency_us, slow.loss_percent);
+            Impact::Client(slow.client, Some(transit + RETRANSMISSION))
         },
+        ..kind!("slow-network", SlowNetwork, slow_down)
     }],
 };
+
+arguments! {
+    struct SlowNetwork {
+        client: i64,
+        us: Duration,
+        latency_us: Duration,
+        loss_percent: u32,
+        bytes_per_second: u64,
+    }
+}
+
+async fn slow_down(cluster: Cluster, args: SlowNetwork) {
+    let client = cluster.client(args.client);
+    let latency_ns = (args.latency_us.as_nanos() as u64).max(1_000);
+    let bandwidth = Some(args.bytes_per_second).filter(|rate| *rate > 0);
+    let loss = Ratio::percent(args.loss_percent);
+
+    for (from, to) in [(&client, &cluster.node), (&cluster.node, &client)] {
+        cluster.world.link(from, to, |link| {
+            link.latency_ns = (latency_ns / 4, latency_ns);
+            link.loss = loss;
+            link.bandwidth = bandwidth;
+        });
+    }
+
+    cluster.world.sleep(args.us).await;
+    for (from, to) in [(&client, &cluster.node), (&cluster.node, &client)] {
+        cluster.world.link(from, to, |link| {
+            let mut healed = milena_world::Link::default();
+            healed.blocked = link.blocked;
+            *link = healed;
+        });
+    }
+
+    cluster.keep_broken_clients();
+}

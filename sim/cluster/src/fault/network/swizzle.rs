@@ -1,9 +1,12 @@
 //! Clients are cut off one after the other and reconnected in another order, so that each sees
 //! another part of what happens.
 
-use super::cut;
-use crate::fault::{Chance, Family, FaultSchedule, Kind};
-use crate::plan::{Args, DataLoss};
+use super::cut::{Cut, cut};
+use crate::cluster::Cluster;
+use crate::fault::impact::{Impact, RETRANSMISSION};
+use crate::fault::{Chance, Family, FaultSchedule, Kind, kind};
+use crate::plan::Args;
+use crate::plan::typed::Arguments;
 
 /// The family.
 pub(crate) const FAMILY: Family = Family {
@@ -30,15 +33,13 @@ pub(crate) const FAMILY: Family = Family {
         }
     },
     kinds: &[Kind {
-        name: "swizzle",
-        numbers: &["client", "us"],
-        words: &[("way", &["both", "in", "out"])],
-        data_loss: DataLoss::Nothing,
-        needs_restart: false,
-        affects_disk: false,
-        act: |cluster, args| {
-            cluster.did("swizzle");
-            cut::act(cluster, args)
-        },
+        may_be_silent: false,
+        impact: |args| Impact::Client(Cut::of(args).client, Some(RETRANSMISSION)),
+        ..kind!("swizzle", Cut, swizzle)
     }],
 };
+
+async fn swizzle(cluster: Cluster, args: Cut) {
+    cluster.did("swizzle");
+    cut(cluster, args).await;
+}

@@ -1,8 +1,13 @@
 //! The limit of open files is lowered, often below what the process has open. It also holds for a
 //! process that starts meanwhile.
 
-use crate::fault::{Chance, Family, Kind};
-use crate::plan::{Args, DataLoss};
+use std::time::Duration;
+
+use crate::cluster::Cluster;
+use crate::fault::impact::Impact;
+use crate::fault::{Chance, Family, Kind, kind};
+use crate::plan::Args;
+use crate::plan::typed::arguments;
 
 /// The family.
 pub(crate) const FAMILY: Family = Family {
@@ -20,19 +25,20 @@ pub(crate) const FAMILY: Family = Family {
         }
     },
     kinds: &[Kind {
-        name: "few-descriptors",
-        numbers: &["us", "limit"],
-        words: &[],
-        data_loss: DataLoss::Nothing,
-        needs_restart: false,
-        affects_disk: false,
-        act: |cluster, args| {
-            Box::pin(async move {
-                let limit = usize::try_from(args.number("limit")).unwrap_or(0);
-                cluster.node.limit_descriptors(Some(limit));
-                cluster.world.sleep(args.span("us")).await;
-                cluster.node.limit_descriptors(None);
-            })
-        },
+        impact: |_| Impact::Slow(Duration::ZERO),
+        ..kind!("few-descriptors", FewDescriptors, restrict)
     }],
 };
+
+arguments! {
+    struct FewDescriptors {
+        us: Duration,
+        limit: usize,
+    }
+}
+
+async fn restrict(cluster: Cluster, args: FewDescriptors) {
+    cluster.node.limit_descriptors(Some(args.limit));
+    cluster.world.sleep(args.us).await;
+    cluster.node.limit_descriptors(None);
+}

@@ -9,16 +9,18 @@ use milena_runtime::select;
 use milena_world::{DiskEffect, DiskFault, DiskOp, FileKind};
 
 use crate::cluster::Cluster;
-use crate::fault::disk::{OP_NAMES, POLL_INTERVAL, until_struck};
+use crate::fault::disk::{Op, POLL_INTERVAL, until_struck};
+use crate::fault::impact::Impact;
 use crate::fault::{Act, Chance, Family, Kind};
 use crate::plan::act::retention_ms;
 use crate::plan::topics::COMPACTED;
+use crate::plan::typed::{Arguments, arguments};
 use crate::plan::{Args, DataLoss};
 
 /// How long to wait for a sync of records. After that the power fails at the operation in any case.
 const TIMEOUT: Duration = Duration::from_secs(3);
 /// The operations at which the power may fail.
-const BESIDE: &[&str] = &["open", "write", "name", "sync", "sync-dir"];
+const BESIDE: &[Op] = &[Op::Open, Op::Write, Op::Name, Op::Sync, Op::SyncDir];
 
 /// More operations than happen while a sync hangs.
 const NEVER: u64 = 100_000;
@@ -56,7 +58,7 @@ pub(crate) const FAMILY: Family = Family {
     kinds: &[
         kind("hang-power", |cluster, args| {
             let under = cluster.topic_prefix().to_owned();
-            Box::pin(strike(cluster, args, under))
+            Box::pin(strike(cluster, HangPower::of(&args), under))
         }),
         // a compaction that takes uncommitted records for committed is only found if the sync of
         // the compacted topic hangs
@@ -67,39 +69,44 @@ pub(crate) const FAMILY: Family = Family {
             } else {
                 cluster.topic_prefix().to_owned()
             };
-            Box::pin(strike(cluster, args, under))
+            Box::pin(strike(cluster, HangPower::of(&args), under))
         }),
     ],
 };
 
 const fn kind(name: &'static str, act: Act) -> Kind {
     Kind {
-        name,
-        numbers: &["us", "nth", "down_us"],
-        words: &[("op", OP_NAMES)],
         data_loss: DataLoss::Unsynced,
-        needs_restart: false,
         affects_disk: true,
-        act,
+        impact: |_| Impact::Slow(Duration::ZERO),
+        ..Kind::new(name, act).taking::<HangPower>()
+    }
+}
+
+arguments! {
+    struct HangPower {
+        us: Duration,
+        nth: u64,
+        down_us: Duration,
+        op: Op,
     }
 }
 
 /// Lets a sync hang of a segment whose path begins with `under`, then cuts the power.
-async fn strike(cluster: Cluster, args: Args, under: String) {
+async fn strike(cluster: Cluster, args: HangPower, under: String) {
     let disk = cluster.disk();
-    let span = args.span("us");
+    let span = args.us;
     let hang = DiskFault::once(DiskOp::Sync, DiskEffect::Slow(span + 2 * POLL_INTERVAL));
     let hang = hang.under(&under).of(FileKind::Segment);
     let hangs = until_struck(&cluster, hang, TIMEOUT).await;
 
-    let nth = args.number("nth").unsigned_abs();
     select! {
-        () = disk.operated(crate::fault::disk::op(&args), nth) => {}
+        () = disk.operated(args.op.into(), args.nth) => {}
         () = cluster.world.sleep(span) => {}
     }
 
     if !cluster.is_healed() {
         disk.count(|stats| stats.hung += u64::from(hangs));
-        cluster.power_loss(args.span("down_us"));
+        cluster.power_loss(args.down_us);
     }
 }

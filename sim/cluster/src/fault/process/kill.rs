@@ -1,6 +1,7 @@
 //! SIGKILL. The page cache survives.
 
-use crate::fault::{Chance, Family, Kind};
+use crate::cluster::Cluster;
+use crate::fault::{Chance, Family, Kind, Outage, kind};
 use crate::plan::DataLoss;
 
 /// The family.
@@ -11,12 +12,12 @@ pub(crate) const FAMILY: Family = Family {
     chance: Chance::Usual,
     draw: |schedule| schedule.add_crashes("kill"),
     kinds: &[Kind {
-        name: "kill",
-        numbers: &["down_us"],
-        words: &[],
         data_loss: DataLoss::Unclean,
-        needs_restart: false,
-        affects_disk: false,
-        act: |cluster, args| Box::pin(async move { cluster.kill(args.span("down_us")) }),
+        may_be_silent: false,
+        ..kind!("kill", Outage, kill)
     }],
 };
+
+async fn kill(cluster: Cluster, args: Outage) {
+    cluster.kill(args.down_us);
+}

@@ -5,17 +5,26 @@
 use std::time::Duration;
 
 use crate::cluster::Cluster;
-use crate::fault::{Chance, Family, Kind};
+use crate::fault::{Chance, Family, Kind, kind};
+use crate::plan::typed::{arguments, words};
 use crate::plan::{Args, DataLoss, Fault, Plan};
 
 /// The kind for a node without power.
 const NAME: &str = "absent";
 /// The kind for a node that keeps its process.
 const LASTING: &str = "lasting";
-/// What is wrong with such a node: it does not run, or nothing gets in, out, or neither.
-const HOW: &[&str] = &["frozen", "deaf", "mute", "isolated"];
 /// How soon the fault is back after the repair, or after the end of another fault, has lifted it.
 const RENEWAL: Duration = Duration::from_millis(20);
+
+words! {
+    /// What is wrong with a node: it does not run, or nothing gets in, out, or either way.
+    How {
+        Frozen = "frozen",
+        Deaf = "deaf",
+        Mute = "mute",
+        Isolated = "isolated",
+    }
+}
 
 /// The family.
 pub(crate) const FAMILY: Family = Family {
@@ -29,34 +38,29 @@ pub(crate) const FAMILY: Family = Family {
         if schedule.random.below(2) == 0 {
             schedule.add(at, NAME, Args::new());
         } else {
-            let how = schedule.pick(HOW);
+            let how = schedule.pick(How::ALL);
             schedule.add(at, LASTING, Args::new().with("how", how));
         }
     },
     kinds: &[
         Kind {
-            name: NAME,
-            numbers: &[],
-            words: &[],
             data_loss: DataLoss::Unsynced,
-            needs_restart: false,
-            affects_disk: false,
-            act: |cluster, _| Box::pin(async move { cluster.power_off() }),
+            may_be_silent: false,
+            ..Kind::new(NAME, |cluster, _| {
+                Box::pin(async move { cluster.power_off() })
+            })
         },
-        Kind {
-            name: LASTING,
-            numbers: &[],
-            words: &[("how", HOW)],
-            data_loss: DataLoss::Nothing,
-            needs_restart: false,
-            affects_disk: false,
-            act: |cluster, args| Box::pin(keep_broken(cluster, args)),
-        },
+        kind!(LASTING, Lasting, keep_broken),
     ],
 };
 
-async fn keep_broken(cluster: Cluster, args: Args) {
-    let how: String = args.get("how").expect("a fault has all its arguments");
+arguments! {
+    struct Lasting {
+        how: How,
+    }
+}
+
+async fn keep_broken(cluster: Cluster, args: Lasting) {
     if cluster.is_healed() {
         return;
     }
@@ -64,20 +68,20 @@ async fn keep_broken(cluster: Cluster, args: Args) {
     cluster.give_up();
     cluster.did(LASTING);
     while cluster.is_away() {
-        set_broken(&cluster, &how, true);
+        set_broken(&cluster, args.how, true);
         cluster.world.sleep(RENEWAL).await;
     }
 
-    set_broken(&cluster, &how, false);
+    set_broken(&cluster, args.how, false);
     cluster.keep_broken_clients();
 }
 
 /// Begins or ends the fault. Clients lose their links to the node too: as in Kafka, they could stay
 /// with a fenced broker that still answers.
-fn set_broken(cluster: &Cluster, how: &str, is_broken: bool) {
+fn set_broken(cluster: &Cluster, how: How, is_broken: bool) {
     let world = &cluster.world;
     let node = &cluster.node;
-    if how == "frozen" {
+    if how == How::Frozen {
         return if is_broken {
             node.pause()
         } else {
@@ -86,8 +90,8 @@ fn set_broken(cluster: &Cluster, how: &str, is_broken: bool) {
     }
 
     for other in world.nodes() {
-        let inward = (how != "mute").then_some((&other, node));
-        let outward = (how != "deaf").then_some((node, &other));
+        let inward = (how != How::Mute).then_some((&other, node));
+        let outward = (how != How::Deaf).then_some((node, &other));
 
         for (from, to) in inward.into_iter().chain(outward) {
             if from.index() != to.index() && world.is_blocked(from, to) != is_broken {

@@ -9,8 +9,8 @@ use milena_metadata::Image;
 use milena_types::{NodeId, TopicPartition};
 
 use crate::cluster::Cluster;
-use crate::fault::{Chance, Family, Kind};
-use crate::plan::{Args, DataLoss, PORT, Plan};
+use crate::fault::{Chance, Family, Kind, Outage, Target, kind};
+use crate::plan::{Args, PORT, Plan};
 
 /// The name of the fault that balances the brokers.
 pub const BALANCE: &str = "balance";
@@ -39,28 +39,20 @@ pub(crate) const FAMILY: Family = Family {
     },
     kinds: &[
         Kind {
-            name: "roll",
-            numbers: &["down_us"],
-            words: &[],
-            data_loss: DataLoss::Nothing,
-            needs_restart: false,
-            affects_disk: false,
-            act: |cluster, args| Box::pin(roll(cluster, args.span("down_us"))),
+            may_be_silent: false,
+            target: Target::Cluster,
+            ..kind!("roll", Outage, roll)
         },
         Kind {
-            name: BALANCE,
-            numbers: &[],
-            words: &[],
-            data_loss: DataLoss::Nothing,
-            needs_restart: false,
-            affects_disk: false,
-            act: |cluster, _| Box::pin(balance(cluster)),
+            may_be_silent: false,
+            target: Target::Cluster,
+            ..Kind::new(BALANCE, |cluster, _| Box::pin(balance(cluster)))
         },
     ],
 };
 
 /// Restarts one node after the other, the active controller last, until the faults end.
-async fn roll(cluster: Cluster, down: Duration) {
+async fn roll(cluster: Cluster, args: Outage) {
     let mut members: Vec<(NodeId, Cluster)> = (1..).map(NodeId).zip(cluster.nodes()).collect();
     members.sort_by_key(|(_, member)| member.voters().is_some_and(|(_, leads)| leads));
 
@@ -70,7 +62,7 @@ async fn roll(cluster: Cluster, down: Duration) {
         }
 
         let incarnation = member.node.incarnation();
-        member.stop(down);
+        member.stop(args.down_us);
         let is_back = || member.is_up() && member.node.incarnation() != incarnation;
         if !until(&cluster, is_back).await {
             return;

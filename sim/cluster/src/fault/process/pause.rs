@@ -1,7 +1,8 @@
 //! SIGSTOP, or a pause of the virtual machine.
 
-use crate::fault::{Chance, Family, Kind};
-use crate::plan::{Args, DataLoss};
+use crate::cluster::Cluster;
+use crate::fault::{Chance, Family, Kind, Span, Target, kind};
+use crate::plan::Args;
 
 /// The family.
 pub(crate) const FAMILY: Family = Family {
@@ -17,18 +18,13 @@ pub(crate) const FAMILY: Family = Family {
         }
     },
     kinds: &[Kind {
-        name: "pause",
-        numbers: &["us"],
-        words: &[],
-        data_loss: DataLoss::Nothing,
-        needs_restart: false,
-        affects_disk: false,
-        act: |cluster, args| {
-            Box::pin(async move {
-                cluster.node.pause();
-                cluster.world.sleep(args.span("us")).await;
-                cluster.node.resume();
-            })
-        },
+        target: Target::RunningNode,
+        ..kind!("pause", Span, pause)
     }],
 };
+
+async fn pause(cluster: Cluster, args: Span) {
+    cluster.node.pause();
+    cluster.world.sleep(args.us).await;
+    cluster.node.resume();
+}

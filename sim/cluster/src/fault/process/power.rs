@@ -1,6 +1,7 @@
 //! Power loss: unsynced data is lost, survives, or is torn.
 
-use crate::fault::{Chance, Family, Kind};
+use crate::cluster::Cluster;
+use crate::fault::{Chance, Family, Kind, Outage, kind};
 use crate::plan::DataLoss;
 
 /// The family.
@@ -11,12 +12,12 @@ pub(crate) const FAMILY: Family = Family {
     chance: Chance::Usual,
     draw: |schedule| schedule.add_crashes("power"),
     kinds: &[Kind {
-        name: "power",
-        numbers: &["down_us"],
-        words: &[],
         data_loss: DataLoss::Unsynced,
-        needs_restart: false,
-        affects_disk: false,
-        act: |cluster, args| Box::pin(async move { cluster.power_loss(args.span("down_us")) }),
+        may_be_silent: false,
+        ..kind!("power", Outage, cut_power)
     }],
 };
+
+async fn cut_power(cluster: Cluster, args: Outage) {
+    cluster.power_loss(args.down_us);
+}

@@ -8,21 +8,39 @@ use milena_runtime::select;
 use milena_world::Node;
 
 use crate::cluster::{Cluster, VOTE};
-use crate::fault::{Chance, Family, Kind};
+use crate::fault::{Chance, Family, Kind, kind};
+use crate::plan::typed::{arguments, words};
 use crate::plan::{Args, DataLoss};
 use crate::probes::{TRUNCATION, VOTERS_CHANGE};
 
 /// The kind.
 pub const NAME: &str = "quorum-timing";
-/// The steps by their names in plans, with their marks.
-const MOMENTS: [(&str, &str); 3] = [
-    ("vote", VOTE),
-    ("voters", VOTERS_CHANGE),
-    ("truncation", TRUNCATION),
-];
-const AFTER: &[&str] = &[MOMENTS[0].0, MOMENTS[1].0, MOMENTS[2].0];
-/// What happens: the node crashes or is cut off from the others, or the next node is cut off.
-const HOW: &[&str] = &["kill", "power", "cut", "cut-next"];
+
+words! {
+    /// The step after which the fault strikes.
+    After {
+        /// The node has voted.
+        Vote = "vote",
+        /// The voters have changed.
+        Voters = "voters",
+        /// The node has truncated its metadata log.
+        Truncation = "truncation",
+    }
+}
+
+words! {
+    /// What happens after the step.
+    How {
+        /// The node is killed.
+        Kill = "kill",
+        /// The node loses power.
+        Power = "power",
+        /// The node is cut off from the others.
+        Cut = "cut",
+        /// The next node is cut off from the others.
+        CutNext = "cut-next",
+    }
+}
 
 /// The family.
 pub(crate) const FAMILY: Family = Family {
@@ -32,17 +50,17 @@ pub(crate) const FAMILY: Family = Family {
     counter: "did: quorum-timing",
     chance: Chance::Between,
     draw: |schedule| {
-        for after in AFTER {
-            let at = if *after == "voters" {
+        for after in After::ALL {
+            let at = if *after == After::Voters {
                 0
             } else {
                 schedule.moment() / 2
             };
-            let how = schedule.pick(HOW);
+            let how = schedule.pick(How::ALL);
 
             // a cut lasts until the others have elected a leader, and often until the old one must
             // have resigned
-            let us = if how.starts_with("cut") {
+            let us = if matches!(how, How::Cut | How::CutNext) {
                 schedule.random.between(2_000_000, 9_000_000)
             } else {
                 schedule.span(1_000, 200_000)
@@ -61,59 +79,59 @@ pub(crate) const FAMILY: Family = Family {
         }
     },
     kinds: &[Kind {
-        name: NAME,
-        numbers: &["delay_us", "down_us"],
-        words: &[("after", AFTER), ("how", HOW)],
         data_loss: DataLoss::Unsynced,
-        needs_restart: false,
-        affects_disk: false,
-        act: |cluster, args| Box::pin(strike(cluster, args)),
+        ..kind!(NAME, QuorumTiming, strike)
     }],
 };
 
-async fn strike(cluster: Cluster, args: Args) {
-    let word = |key| {
-        args.get::<String>(key)
-            .expect("a fault has all its arguments")
-    };
-    let after = word("after");
-    let world = &cluster.world;
-    let (_, mark) = MOMENTS
-        .into_iter()
-        .find(|(name, _)| *name == after)
-        .expect("plans have known steps only");
-
-    let reached = async { while world.next_mark(mark).await.index() != cluster.node.index() {} };
-    select! {
-        () = reached => world.sleep(args.span("delay_us")).await,
-        () = world.sleep_until(cluster.plan().safety()) => return,
+arguments! {
+    struct QuorumTiming {
+        delay_us: Duration,
+        down_us: Duration,
+        after: After,
+        how: How,
     }
-    if cluster.is_healed() {
+}
+
+async fn strike(cluster: Cluster, args: QuorumTiming) {
+    let QuorumTiming { after, how, .. } = args;
+    let (mark, counter) = match after {
+        After::Vote => (VOTE, "quorum-timing: after a vote"),
+        After::Voters => (VOTERS_CHANGE, "quorum-timing: after a change of voters"),
+        After::Truncation => (TRUNCATION, "quorum-timing: after a truncation"),
+    };
+
+    if !until_step(&cluster, mark, args.delay_us).await {
         return;
     }
 
-    world.note(
+    let down = args.down_us;
+    let down_us = down.as_micros();
+    cluster.world.note(
         "fault",
-        format_args!(
-            "{NAME} down_us={} after={after} how={}",
-            args.number("down_us"),
-            word("how")
-        ),
+        format_args!("{NAME} down_us={down_us} after={after} how={how}"),
     );
-
     cluster.did(NAME);
-    cluster.did(match mark {
-        VOTE => "quorum-timing: after a vote",
-        VOTERS_CHANGE => "quorum-timing: after a change of voters",
-        _ => "quorum-timing: after a truncation",
-    });
+    cluster.did(counter);
 
-    let down = args.span("down_us");
-    match word("how").as_str() {
-        "kill" => cluster.kill(down),
-        "power" => cluster.power_loss(down),
-        how => cut_off(&cluster, usize::from(how == "cut-next"), down).await,
+    match how {
+        How::Kill => cluster.kill(down),
+        How::Power => cluster.power_loss(down),
+        How::Cut => cut_off(&cluster, 0, down).await,
+        How::CutNext => cut_off(&cluster, 1, down).await,
     }
+}
+
+/// Waits until the fault's node has reached `mark`, and then for `delay`. Returns whether it is time
+/// to strike, which it is not once the faults have ended.
+pub(crate) async fn until_step(cluster: &Cluster, mark: &'static str, delay: Duration) -> bool {
+    let Cluster { world, node, .. } = cluster;
+    let reached = async { while world.next_mark(mark).await.index() != node.index() {} };
+    select! {
+        () = reached => world.sleep(delay).await,
+        () = world.sleep_until(cluster.plan().safety()) => return false,
+    }
+    !cluster.is_healed()
 }
 
 /// Cuts off the node that comes `later` places after the fault's own.

@@ -1,7 +1,8 @@
 //! A clean stop, as by SIGTERM.
 
-use crate::fault::{Chance, Family, Kind};
-use crate::plan::{Args, DataLoss};
+use crate::cluster::Cluster;
+use crate::fault::{Chance, Family, Kind, Outage, Target, kind};
+use crate::plan::Args;
 
 /// The family.
 pub(crate) const FAMILY: Family = Family {
@@ -17,18 +18,14 @@ pub(crate) const FAMILY: Family = Family {
         }
     },
     kinds: &[Kind {
-        name: "stop",
-        numbers: &["down_us"],
-        words: &[],
-        data_loss: DataLoss::Nothing,
-        needs_restart: false,
-        affects_disk: false,
-        act: |cluster, args| {
-            Box::pin(async move {
-                if cluster.stop(args.span("down_us")) {
-                    cluster.did("stop");
-                }
-            })
-        },
+        may_be_silent: false,
+        target: Target::RunningNode,
+        ..kind!("stop", Outage, stop)
     }],
 };
+
+async fn stop(cluster: Cluster, args: Outage) {
+    if cluster.stop(args.down_us) {
+        cluster.did("stop");
+    }
+}

@@ -5,7 +5,10 @@ use std::time::Duration;
 
 use milena_world::{DiskEffect, DiskFault, DiskOp};
 
-use crate::fault::{Chance, Family, Kind};
+use crate::cluster::Cluster;
+use crate::fault::impact::Impact;
+use crate::fault::{Chance, Family, Kind, kind};
+use crate::plan::typed::{Arguments, arguments};
 use crate::plan::{Args, DataLoss};
 
 /// A sync of records is usually under way within this time.
@@ -30,29 +33,34 @@ pub(crate) const FAMILY: Family = Family {
         }
     },
     kinds: &[Kind {
-        name: "stop-power",
-        numbers: &["after_us", "down_us", "slow_us"],
-        words: &[],
         data_loss: DataLoss::Unsynced,
-        needs_restart: false,
         affects_disk: true,
-        act: |cluster, args| {
-            Box::pin(async move {
-                let after = args.span("after_us");
-                let down = args.span("down_us");
-                let slow = DiskFault::once(DiskOp::Sync, DiskEffect::Slow(args.span("slow_us")));
-                cluster.disk().inject(slow.under(cluster.topic_prefix()));
-                cluster.world.sleep(UNDER_WAY).await;
-                let stops = cluster.stop(after + down);
-                cluster.world.sleep(after).await;
-
-                if !cluster.is_healed() {
-                    cluster.power_loss(down);
-                    if stops {
-                        cluster.did("stop-power");
-                    }
-                }
-            })
-        },
+        impact: |args| Impact::Slow(StopPower::of(args).slow_us),
+        ..kind!("stop-power", StopPower, stop_and_cut_power)
     }],
 };
+
+arguments! {
+    struct StopPower {
+        after_us: Duration,
+        down_us: Duration,
+        slow_us: Duration,
+    }
+}
+
+async fn stop_and_cut_power(cluster: Cluster, args: StopPower) {
+    let after = args.after_us;
+    let down = args.down_us;
+    let slow = DiskFault::once(DiskOp::Sync, DiskEffect::Slow(args.slow_us));
+    cluster.disk().inject(slow.under(cluster.topic_prefix()));
+    cluster.world.sleep(UNDER_WAY).await;
+    let stops = cluster.stop(after + down);
+    cluster.world.sleep(after).await;
+
+    if !cluster.is_healed() {
+        cluster.power_loss(down);
+        if stops {
+            cluster.did("stop-power");
+        }
+    }
+}

@@ -2,10 +2,15 @@
 //! meantime. So a leader that was just elected is lost before it has written anything, or with
 //! records that no other node has (KIP-279, KAFKA-7128, KAFKA-7415, KAFKA-12619).
 
+use std::time::Duration;
+
 use milena_world::Node;
 
-use crate::fault::network::set_blocked;
-use crate::fault::{Chance, Family, FaultSchedule, Kind};
+use crate::cluster::Cluster;
+use crate::fault::impact::{Impact, RETRANSMISSION};
+use crate::fault::network::Way;
+use crate::fault::{Chance, Family, FaultSchedule, Kind, kind};
+use crate::plan::typed::{arguments, words};
 use crate::plan::{Args, DataLoss};
 
 /// The kind.
@@ -23,35 +28,9 @@ pub(crate) const FAMILY: Family = Family {
         }
     },
     kinds: &[Kind {
-        name: NAME,
-        numbers: &["down_us"],
-        words: &[("how", &["kill", "cut"])],
         data_loss: DataLoss::Unclean,
-        needs_restart: false,
-        affects_disk: false,
-        act: |cluster, args| {
-            Box::pin(async move {
-                let how: String = args.get("how").expect("a fault has all its arguments");
-                let down = args.span("down_us");
-                if how == "kill" {
-                    cluster.kill(down);
-                    return cluster.did("relay");
-                }
-
-                let index = cluster.node.index();
-                let others: Vec<Node> = cluster.supervised().map(|other| other.node).collect();
-                let block = |blocked: bool| {
-                    for other in others.iter().filter(|other| other.index() != index) {
-                        set_blocked(&cluster, other, "both", blocked);
-                    }
-                };
-
-                block(true);
-                cluster.did("relay");
-                cluster.world.sleep(down).await;
-                block(false);
-            })
-        },
+        impact: |_| Impact::Brief(RETRANSMISSION),
+        ..kind!(NAME, Relay, fail)
     }],
 };
 
@@ -61,7 +40,7 @@ fn draw(schedule: &mut FaultSchedule<'_>) {
     let mut at = schedule.moment();
     let mut node = schedule.node();
     let gap = schedule.span(500, 2_000_000);
-    let how = schedule.pick(&["kill", "kill", "cut"]);
+    let how = schedule.pick(&[How::Kill, How::Kill, How::Cut]);
 
     for _ in 0..schedule.random.between(2, 2 * u64::from(schedule.nodes)) {
         let down = gap / 2 + schedule.random.below(gap * 2);
@@ -76,4 +55,40 @@ fn draw(schedule: &mut FaultSchedule<'_>) {
         let nodes = u64::from(schedule.nodes);
         node = (node + schedule.random.between(1, nodes - 1)) % nodes;
     }
+}
+
+words! {
+    /// How each node fails.
+    How {
+        Kill = "kill",
+        Cut = "cut",
+    }
+}
+
+arguments! {
+    struct Relay {
+        down_us: Duration,
+        how: How,
+    }
+}
+
+async fn fail(cluster: Cluster, args: Relay) {
+    let down = args.down_us;
+    if args.how == How::Kill {
+        cluster.kill(down);
+        return cluster.did("relay");
+    }
+
+    let index = cluster.node.index();
+    let others: Vec<Node> = cluster.supervised().map(|other| other.node).collect();
+    let block = |blocked: bool| {
+        for other in others.iter().filter(|other| other.index() != index) {
+            Way::Both.set_blocked(&cluster.world, &cluster.node, other, blocked);
+        }
+    };
+
+    block(true);
+    cluster.did("relay");
+    cluster.world.sleep(down).await;
+    block(false);
 }
