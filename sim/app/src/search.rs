@@ -185,3 +185,23 @@ impl<S: Send + Sync + 'static> Reproducer for FaultRunner<'_, S> {
         Ok(None)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    // Like the test of a user, this program has no catalog, so the reader of plans accepts both.
+    #[test]
+    fn operations_and_other_services_are_rejected() {
+        let text = "milena-plan form=2\nworld seed=0\nservice kind=app instances=1\n";
+        let calm: Plan = text.parse().unwrap();
+
+        for (line, reason) in [
+            ("act at_us=1 client=0 kind=unknown", "a test has no"),
+            ("service kind=sql", "another test"),
+        ] {
+            let error = read_plan(&format!("{text}{line}"), &calm).unwrap_err();
+            assert!(error.contains(reason), "{line}: {error}");
+        }
+    }
+}
