@@ -65,6 +65,7 @@ pub(super) fn hunt(hunt: &Hunt) -> Result<bool, Problem> {
     let mut tally = Tally::default();
     let mut failures = Failures::new(&root(), commit());
     let mut pool = Pool::new(jobs(hunt.jobs))?;
+    super::output::mention_optimised_build();
     let progress = ProgressBar::new(hunt.time.as_secs(), "seconds", hunt.json);
     let mut problem = None;
 

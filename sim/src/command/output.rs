@@ -57,6 +57,16 @@ impl ProgressBar {
     }
 }
 
+/// Tells a person who starts a long campaign with an unoptimised build that there is a faster one.
+pub(super) fn mention_optimised_build() {
+    let program = std::env::current_exe().unwrap_or_default();
+    if program.ends_with("debug/sim") && stderr().is_terminal() {
+        eprintln!(
+            "note: this build is unoptimised; `cargo campaign` takes the same arguments, and runs seeds faster"
+        );
+    }
+}
+
 /// Prints a line. A closed pipe is ignored; any other error ends the program, since the result
 /// would be lost.
 pub(super) fn print_line(text: fmt::Arguments<'_>) {

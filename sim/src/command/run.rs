@@ -85,6 +85,9 @@ pub(super) fn run_and_watch(run: &Run, watch: &mut dyn FnMut(&Report)) -> Result
         drawing.focus = Some(Focus::Metadata);
     }
     drawing.check()?;
+    if run.seeds >= 100 {
+        super::output::mention_optimised_build();
+    }
 
     let mut failures = Failures::new(&root(), commit());
     let mut pool = Pool::new(jobs(run.jobs))?;

@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use milena_config::TlsSettings;
-use milena_runtime::{Connection, Runtime};
+use milena_runtime::{BoxFuture, Connection, Runtime};
 use rustls::pki_types::ServerName;
 use rustls::{ClientConfig, ClientConnection};
 
@@ -59,7 +59,15 @@ impl TlsConnector {
 
     /// Reads and checks the stores now, so that a mistake is reported before the first connection.
     pub async fn load(&self, runtime: &Runtime) -> Result<(), TlsError> {
-        self.stores.config(runtime).await.map(drop)
+        self.config(runtime).await.map(drop)
+    }
+
+    /// Boxed, so that the crates that connect do not each compile the reading of stores.
+    fn config<'a>(
+        &'a self,
+        runtime: &'a Runtime,
+    ) -> BoxFuture<'a, Result<Arc<ClientConfig>, TlsError>> {
+        Box::pin(self.stores.config(runtime))
     }
 
     /// Does the handshake with the server `host`, a name or an address. There is no timeout; the
@@ -73,7 +81,7 @@ impl TlsConnector {
         connection: Connection,
         host: &str,
     ) -> Result<Connection, HandshakeError> {
-        let config = self.stores.config(runtime).await?;
+        let config = self.config(runtime).await?;
         let Ok(name) = ServerName::try_from(host.trim_matches(['[', ']']).to_owned()) else {
             let reason = format!("`{host}` is not a valid host name for TLS");
             return Err(HandshakeError::Refused(reason));

@@ -4,7 +4,8 @@
 use crc_fast::{CrcAlgorithm, Digest};
 
 /// The CRC-32C of `bytes`.
-#[inline]
+// The library would otherwise be compiled again in each crate that calls this.
+#[inline(never)]
 pub fn crc32c(bytes: &[u8]) -> u32 {
     crc_fast::crc32_iscsi(bytes)
 }

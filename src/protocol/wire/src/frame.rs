@@ -103,13 +103,25 @@ pub fn encode_response_with_errors<M: Message>(
     correlation_id: i32,
     response: &M,
 ) -> Result<(Vec<Piece>, Vec<i16>), EncodeError> {
+    encode_response_frame(key, version, correlation_id, &|e| {
+        response.encode(e, version)
+    })
+}
+
+/// The part that is the same for all responses, so that it is compiled only once.
+fn encode_response_frame(
+    key: ApiKey,
+    version: i16,
+    correlation_id: i32,
+    encode_body: &dyn Fn(&mut Encoder) -> Result<(), EncodeError>,
+) -> Result<(Vec<Piece>, Vec<i16>), EncodeError> {
     let header = ResponseHeader {
         correlation_id,
         ..ResponseHeader::default()
     };
     let mut e = Encoder::for_frame();
     header.encode(&mut e, key.response_header_version(version))?;
-    response.encode(&mut e, version)?;
+    encode_body(&mut e)?;
 
     let errors = e.take_errors();
     Ok((e.into_frame()?, errors))

@@ -9,6 +9,7 @@ mod docs;
 mod layers;
 mod module_loops;
 mod qualify;
+mod shared_build;
 mod sweeps;
 mod test;
 mod test_targets;

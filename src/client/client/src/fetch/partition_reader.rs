@@ -216,83 +216,85 @@ impl Client {
         }
     }
 
-    async fn fetch_once(
-        &self,
-        topic_partition: &TopicPartition,
+    fn fetch_once<'a>(
+        &'a self,
+        topic_partition: &'a TopicPartition,
         offset: Offset,
-        options: &FetchOptions,
-    ) -> Result<Option<PartitionData>, ClientError> {
-        self.ensure_topic(&topic_partition.topic).await?;
-        let leader = self.known_leader(topic_partition).await?;
-        let (source, may_redirect) = self.source(topic_partition, leader.node).await;
-        let connection = self.connection(source).await?;
-        let rack = match &self.config.rack {
-            Some(rack) if may_redirect => rack.as_str(),
-            _ => "",
-        };
+        options: &'a FetchOptions,
+    ) -> BoxFuture<'a, Result<Option<PartitionData>, ClientError>> {
+        Box::pin(async move {
+            self.ensure_topic(&topic_partition.topic).await?;
+            let leader = self.known_leader(topic_partition).await?;
+            let (source, may_redirect) = self.source(topic_partition, leader.node).await;
+            let connection = self.connection(source).await?;
+            let rack = match &self.config.rack {
+                Some(rack) if may_redirect => rack.as_str(),
+                _ => "",
+            };
 
-        let partition = FetchPartition {
-            partition: topic_partition.partition.get(),
-            current_leader_epoch: leader.epoch.get(),
-            fetch_offset: offset.get(),
-            partition_max_bytes: options.max_bytes,
-            ..FetchPartition::default()
-        };
+            let partition = FetchPartition {
+                partition: topic_partition.partition.get(),
+                current_leader_epoch: leader.epoch.get(),
+                fetch_offset: offset.get(),
+                partition_max_bytes: options.max_bytes,
+                ..FetchPartition::default()
+            };
 
-        let topic = FetchTopic {
-            topic: Str::from(&topic_partition.topic),
-            topic_id: leader.topic_id,
-            partitions: vec![partition],
-            ..FetchTopic::default()
-        };
+            let topic = FetchTopic {
+                topic: Str::from(&topic_partition.topic),
+                topic_id: leader.topic_id,
+                partitions: vec![partition],
+                ..FetchTopic::default()
+            };
 
-        let request = FetchRequest {
-            max_wait_ms: i32::try_from(options.max_wait.as_millis()).unwrap_or(i32::MAX),
-            min_bytes: options.min_bytes,
-            max_bytes: options.max_bytes,
-            isolation_level: options.isolation.code(),
-            session_epoch: -1,
-            rack_id: Str::copy_from(rack),
-            topics: vec![topic],
-            ..FetchRequest::default()
-        };
+            let request = FetchRequest {
+                max_wait_ms: i32::try_from(options.max_wait.as_millis()).unwrap_or(i32::MAX),
+                min_bytes: options.min_bytes,
+                max_bytes: options.max_bytes,
+                isolation_level: options.isolation.code(),
+                session_epoch: -1,
+                rack_id: Str::copy_from(rack),
+                topics: vec![topic],
+                ..FetchRequest::default()
+            };
 
-        let newest = if leader.topic_id.is_zero() {
-            TOPIC_IDS_SINCE - 1
-        } else {
-            i16::MAX
-        };
-        let version = connection.versions().pick_up_to::<FetchRequest>(newest)?;
-        let reply = connection.call_at(version, &request).await?;
+            let newest = if leader.topic_id.is_zero() {
+                TOPIC_IDS_SINCE - 1
+            } else {
+                i16::MAX
+            };
+            let version = connection.versions().pick_up_to::<FetchRequest>(newest)?;
+            let reply = connection.call_at(version, &request).await?;
 
-        let what = || format!("fetching {topic_partition} from offset {offset}");
-        if reply.error_code != 0 {
-            return Err(ClientError::api(what(), reply.error_code));
-        }
+            let what = || format!("fetching {topic_partition} from offset {offset}");
+            if reply.error_code != 0 {
+                return Err(ClientError::api(what(), reply.error_code));
+            }
 
-        // A broker withholds the whole response from a consumer that is above its quota.
-        if reply.responses.is_empty() && reply.throttle_time_ms > 0 {
-            let throttle = Duration::from_millis(reply.throttle_time_ms.unsigned_abs().into());
-            self.runtime().sleep(throttle).await;
-            return Ok(None);
-        }
+            // A broker withholds the whole response from a consumer that is above its quota.
+            if reply.responses.is_empty() && reply.throttle_time_ms > 0 {
+                let throttle = Duration::from_millis(reply.throttle_time_ms.unsigned_abs().into());
+                self.runtime().sleep(throttle).await;
+                return Ok(None);
+            }
 
-        let found = reply
-            .responses
-            .into_iter()
-            .flat_map(|topic| topic.partitions)
-            .find(|found| found.partition_index == topic_partition.partition.get())
-            .ok_or_else(|| ClientError::Incomplete(what()))?;
-        if found.error_code != 0 {
-            return Err(ClientError::api(what(), found.error_code));
-        }
-        if found.preferred_read_replica >= 0 {
-            self.set_read_replica(topic_partition, NodeId(found.preferred_read_replica))
-                .await;
-            return Ok(None);
-        }
+            let found = reply
+                .responses
+                .into_iter()
+                .flat_map(|topic| topic.partitions)
+                .find(|found| found.partition_index == topic_partition.partition.get())
+                .ok_or_else(|| ClientError::Incomplete(what()))?;
+            if found.error_code != 0 {
+                return Err(ClientError::api(what(), found.error_code));
+            }
+            if found.preferred_read_replica >= 0 {
+                self.set_read_replica(topic_partition, NodeId(found.preferred_read_replica))
+                    .await;
+                return Ok(None);
+            }
 
-        Ok(Some(found))
+            Ok(Some(found))
+        })
     }
 
     /// A reader of `partition` that starts at `offset`.
