@@ -362,8 +362,9 @@ fn http2_requests_share_a_connection_and_end_one_by_one() {
 
             // open responses keep the connection beyond the timeout
             runtime.sleep(Duration::from_millis(1500)).await;
-            while bodies.pop().is_some() {
+            while let Some(body) = bodies.pop() {
                 assert!(gone.is_empty() && !client.is_closed());
+                drop(body);
                 assert_eq!(gone.recv().await, Some(()));
             }
         };
