@@ -14,9 +14,9 @@ use super::{MemberKey, RunContext, client};
 use crate::observation::{Awaited, MemberId, Observation, OfMember, Payload};
 use crate::oracle::progress::disruptions::Scope;
 use crate::plan::act::GROUP_MEMBER;
-use crate::plan::typed::Arguments;
+use crate::plan::groups::MemberAssignor;
+use crate::plan::typed::{Arguments, arguments, words};
 use crate::plan::{Act, Plan, PlanPartition};
-use crate::workload::operation::group::group_member::{End, MemberArgs};
 
 /// How often a member looks whether it must end.
 const LOOK_INTERVAL: Duration = Duration::from_millis(100);
@@ -37,6 +37,32 @@ const CLOSE: Duration = Duration::from_secs(10);
 pub(super) const SESSIONS_BUSY: u32 = 2;
 /// How many heartbeats are due in a session.
 pub(super) const HEARTBEATS: u32 = 5;
+
+arguments! {
+    pub(crate) struct MemberArgs {
+        group: u16,
+        member: u16,
+        topic: u16,
+        topics: u16,
+        session_ms: u64,
+        instance: u16,
+        commit_ms: u64,
+        work_us: u64,
+        us: u64,
+        assignor: MemberAssignor,
+        end: End,
+    }
+}
+
+words! {
+    /// How the process ends after `us`.
+    End {
+        Close = "close",
+        Drop = "drop",
+        Kill = "kill",
+        Power = "power",
+    }
+}
 
 /// A process of a member.
 #[derive(Clone, Debug)]

@@ -4,7 +4,7 @@
 
 mod context;
 mod group_state;
-mod member;
+pub(crate) mod member;
 pub(crate) mod monitoring;
 pub(crate) mod operation;
 mod partitions;

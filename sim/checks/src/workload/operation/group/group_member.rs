@@ -4,10 +4,8 @@
 use milena_runtime::Runtime;
 
 use crate::plan::act::GROUP_MEMBER;
-use crate::plan::groups::MemberAssignor;
-use crate::plan::typed::{arguments, words};
 use crate::workload::RunContext;
-use crate::workload::member::{MemberPlan, live};
+use crate::workload::member::{MemberArgs, MemberPlan, live};
 use crate::workload::operation::{Operation, performed_by};
 
 /// The operation.
@@ -17,32 +15,6 @@ pub(crate) const OPERATION: Operation = Operation {
     guarantees: &["G1", "G7", "G8", "G10"],
     ..performed_by!(run)
 };
-
-arguments! {
-    pub(crate) struct MemberArgs {
-        group: u16,
-        member: u16,
-        topic: u16,
-        topics: u16,
-        session_ms: u64,
-        instance: u16,
-        commit_ms: u64,
-        work_us: u64,
-        us: u64,
-        assignor: MemberAssignor,
-        end: End,
-    }
-}
-
-words! {
-    /// How the process ends after `us`.
-    End {
-        Close = "close",
-        Drop = "drop",
-        Kill = "kill",
-        Power = "power",
-    }
-}
 
 async fn run(context: RunContext, _: Runtime, args: MemberArgs) {
     let cluster = context.cluster.clone();
