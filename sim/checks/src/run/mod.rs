@@ -23,6 +23,7 @@ use milena_world::{RunResult, run_with};
 use crate::logs::keep_logs;
 use crate::oracle::{Counts, Judge};
 use crate::plan::Plan;
+use crate::workload::add_omitted_numbers;
 
 /// Options for running a plan.
 #[derive(Clone, Debug, Default)]
@@ -54,7 +55,9 @@ impl Outcome {
 }
 
 /// Runs `plan` on its own thread.
-pub fn execute(plan: Plan, how: &How) -> Outcome {
+pub fn execute(mut plan: Plan, how: &How) -> Outcome {
+    plan.acts.iter_mut().for_each(add_omitted_numbers);
+
     let options = options_of(&plan, how.record);
     let counts = Arc::new(Mutex::new(Counts::default()));
     let result = {

@@ -5,6 +5,7 @@
 pub(crate) mod companion;
 mod connection;
 pub(crate) mod group;
+mod omitted;
 pub(crate) mod placement;
 pub(crate) mod queue;
 pub(crate) mod security;
@@ -16,6 +17,7 @@ use milena_runtime::{BoxFuture, Runtime};
 use milena_world::Stream;
 
 pub(crate) use group::commit_offsets::{Register, register_groups};
+pub(crate) use omitted::add_omitted_numbers;
 pub(crate) use queue::worker::start_last_worker;
 pub(crate) use tier::restore::read_restored;
 pub(crate) use topic::admin_requests::AdminConnection;
@@ -157,8 +159,7 @@ pub(crate) fn perform(
     runtime: &Runtime,
 ) -> BoxFuture<'static, ()> {
     let operation = operation(&act.kind).expect("plans have known operations only");
-    let args = with_defaults(&act.kind, act.args.clone());
-    (operation.act)(context.clone(), runtime.clone(), args)
+    (operation.act)(context.clone(), runtime.clone(), act.args.clone())
 }
 
 /// Reads the arguments of a line `act`.
