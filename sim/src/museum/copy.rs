@@ -84,11 +84,10 @@ impl PatchedCopy {
             command.env("CARGO_BUILD_BUILD_DIR", target);
         }
 
-        // cargo names what it builds of a workspace by the paths within it. With the same profile
-        // the next build of the sources would use the copy's crates, with the bug in them
-        command
-            .env("CARGO_PROFILE_DEV_DEBUG", "none")
-            .env("CARGO_PROFILE_CAMPAIGN_DEBUG", "none");
+        // Cargo names what it builds of a workspace by the paths within it, so the next build of the
+        // sources could use the copy's crates, with the bug in them. A wrapper gives them other
+        // names in every profile. `env` only starts the compiler.
+        command.env("RUSTC_WORKSPACE_WRAPPER", "env");
 
         // the patch is a few lines: most of the crates above need not be generated again
         command.env("CARGO_INCREMENTAL", "1");
