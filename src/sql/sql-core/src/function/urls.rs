@@ -1,5 +1,7 @@
 //! Functions on URLs, which are read as Java's `URI` reads them.
 
+use std::net::Ipv6Addr;
+
 use milena_text::uri::Uri;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 
@@ -110,7 +112,27 @@ fn parse(text: &str) -> Option<Uri<'_>> {
     if url.path.contains(['[', ']']) {
         return None;
     }
+
+    // Java accepts an authority that is no server's address, but not with brackets in it.
+    let has_brackets = url.authority.is_some_and(|text| text.contains(['[', ']']));
+    if has_brackets && !server(url).is_some_and(|(host, _)| is_ipv6_literal(host)) {
+        return None;
+    }
     Some(url)
+}
+
+/// Whether `host` is like `[::1]` or `[fe80::1%25eth0]`.
+fn is_ipv6_literal(host: &str) -> bool {
+    let Some(literal) = host
+        .strip_prefix('[')
+        .and_then(|rest| rest.strip_suffix(']'))
+    else {
+        return false;
+    };
+    let address = literal
+        .split_once('%')
+        .map_or(literal, |(address, _zone)| address);
+    address.parse::<Ipv6Addr>().is_ok()
 }
 
 /// For Java, a URL such as `mailto:name` has neither a path nor a query.
