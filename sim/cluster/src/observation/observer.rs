@@ -9,3 +9,9 @@ pub trait Observer: Send + Sync {
     /// Takes an observation made on `node`.
     fn observe(&self, node: &Node, seen: &Observation);
 }
+
+impl<T: Observer> Observer for std::sync::Arc<T> {
+    fn observe(&self, node: &Node, seen: &Observation) {
+        T::observe(self, node, seen);
+    }
+}
