@@ -188,7 +188,11 @@ fn the_failures_of_a_broker_name_no_hidden_topic() {
     assert_hidden("payroll");
     assert!(explain("ann").contains("why tiering fails"));
 
-    replace_by_file(&folder.join("second"));
+    // Only the new logs can fail. In a broken directory a checkpoint might fail first, and its
+    // message names no topic.
+    for partition in 0..4 {
+        fs::write(folder.join(format!("second/bonuses-{partition}")), "").unwrap();
+    }
     admin("topic create bonuses --partitions=4");
     assert_hidden("bonuses");
 
