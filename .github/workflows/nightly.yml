@@ -28,7 +28,7 @@ jobs:
           - seeds cluster-seeds
           - tiering-seeds security-seeds registry-seeds
           - connect-seeds streams-seeds sql-seeds
-          - sweeps double-run
+          - sweeps found-plans double-run
           - kcat queue golden mutations differential
           - lean-client lean-binary lean-simulator outside-crate
           - kafka-directories kafka-quorum kafka-replication kafka-takeover kafka-drain kafka-tools

@@ -17,7 +17,7 @@ fn plans_that_once_failed_pass_with_the_journal() {
     run_saved_plans(4, Plan::with_journal);
 }
 
-/// All plans together take minutes, so `.ci/run` asks for another eighth of them at each commit.
+/// All plans together take minutes, so `cargo xtask test` asks for another eighth at each commit.
 /// With a different `shift`, the two tests together run a quarter.
 fn run_saved_plans(shift: usize, change: fn(Plan) -> Plan) {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/found");

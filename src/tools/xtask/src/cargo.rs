@@ -7,10 +7,16 @@ use std::process::Command;
 /// [`plain`] or [`with_clippy`]. The two do not share the builds of our own crates.
 pub type Cargo = fn(&Path) -> Command;
 
-/// Cargo, as a shell in `root` would start it.
+/// Cargo in `root`, for a build of the whole workspace.
 pub fn plain(root: &Path) -> Command {
     let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
-    command(root, cargo)
+    let mut cargo = command(root, cargo);
+
+    // For all test programs, the compiler's caches take 5 GB, and slow the first build down.
+    if std::env::var_os("CARGO_INCREMENTAL").is_none() {
+        cargo.env("CARGO_INCREMENTAL", "0");
+    }
+    cargo
 }
 
 /// Cargo with clippy's driver as the compiler of the workspace. The driver is rustc with more

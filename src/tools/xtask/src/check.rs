@@ -1,7 +1,6 @@
 //! `cargo xtask check`: the checks that every change must pass.
 
 use std::path::Path;
-use std::process::Command;
 use std::time::Instant;
 
 use crate::test::{self, Job, Programs, Queue};
@@ -31,14 +30,20 @@ pub fn run(root: &Path, extent: Extent) -> Result<(), String> {
 
     let programs = step("build and clippy", || test::build(root, cargo::with_clippy))?;
     let long_programs = step("build and clippy of long tests and benchmarks", || {
-        let arguments = ["build", "--workspace", "--test=*", "--bench=*"];
+        let arguments = [
+            "build",
+            "--profile=test",
+            "--workspace",
+            "--test=*",
+            "--bench=*",
+        ];
         Programs::build(cargo::with_clippy(root).args(arguments))
     })?;
     if extent == Extent::BuildOnly {
         return Ok(());
     }
 
-    let commits = commit_count(root)?;
+    let commits = test::commit_count(root)?;
     let mut jobs = Vec::new();
     if extent == Extent::Everything {
         jobs.push(sweeps::part(root, &long_programs, commits)?);
@@ -88,17 +93,6 @@ fn format_step(root: &Path) -> Result<(), String> {
         Ok(status) => Err(format!("cargo fmt ended with {status}")),
         Err(error) => Err(format!("cargo: {error}")),
     }
-}
-
-/// The number of commits, or 0 outside a repository.
-fn commit_count(root: &Path) -> Result<u64, String> {
-    let output = Command::new("git")
-        .args(["rev-list", "--count", "HEAD"])
-        .current_dir(root)
-        .output()
-        .map_err(|error| format!("git: {error}"))?;
-    let count = String::from_utf8_lossy(&output.stdout);
-    Ok(count.trim().parse().unwrap_or(0))
 }
 
 /// Checks that the comparison with `kafka-protocol` compiles. It is in a separate workspace, which

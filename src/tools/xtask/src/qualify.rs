@@ -304,6 +304,18 @@ const SECTIONS: &[Section] = &[
         ],
     },
     Section {
+        name: "found-plans",
+        shows: "every plan that once failed passes, as it was saved and with the journal",
+        command: &[
+            "cargo",
+            "test",
+            "--profile=campaign",
+            "--package=milena-sim",
+            "--test=suite",
+            "found::",
+        ],
+    },
+    Section {
         name: "lean-client",
         shows: "the client compiles without TLS, SASL and HTTP",
         command: &[

@@ -7,6 +7,7 @@ mod runner;
 
 use std::fs;
 use std::path::Path;
+use std::process::Command;
 
 pub use job::{Job, Queue};
 pub use programs::{Programs, TestProgram};
@@ -46,11 +47,26 @@ pub fn jobs(root: &Path, cargo: Cargo, programs: &Programs) -> Result<Vec<Job>, 
         let rank = LONGEST.iter().position(|name| *name == test.name);
         (rank.unwrap_or(LONGEST.len()), test.name.clone())
     });
+
+    // All saved plans together take minutes. `qualify found-plans` runs them.
+    let eighth = commit_count(root).unwrap_or(0) % 8;
+    println!("FOUND_PLANS_EIGHTH={eighth}");
     for test in tests {
-        jobs.push(test_program(root, test)?);
+        jobs.push(test_program(root, test, eighth)?);
     }
 
     Ok(jobs)
+}
+
+/// The number of commits, or 0 outside a repository.
+pub fn commit_count(root: &Path) -> Result<u64, String> {
+    let output = Command::new("git")
+        .args(["rev-list", "--count", "HEAD"])
+        .current_dir(root)
+        .output()
+        .map_err(|error| format!("git: {error}"))?;
+    let count = String::from_utf8_lossy(&output.stdout);
+    Ok(count.trim().parse().unwrap_or(0))
 }
 
 fn doc_tests(root: &Path, cargo: Cargo) -> Job {
@@ -69,8 +85,9 @@ fn python_tests(root: &Path, programs: &Programs) -> Result<Job, String> {
     Ok(Job::new("tests/run-pytest", Queue::Python, command))
 }
 
-fn test_program(root: &Path, test: &TestProgram) -> Result<Job, String> {
+fn test_program(root: &Path, test: &TestProgram, eighth: u64) -> Result<Job, String> {
     let mut command = test.command(root);
+    command.env("FOUND_PLANS_EIGHTH", eighth.to_string());
 
     // A crate reaches the real clock only through `milena-host`.
     let path = test.folder.join("Cargo.toml");

@@ -163,7 +163,17 @@ fn show_result(report: &Report) {
     if report.outcome.has_passed {
         println!("ok     {seconds:6.1} s  {name}");
     } else {
-        println!("FAILED {seconds:6.1} s  {name}\n{}\n", report.output);
+        let output = without_successes(&report.output);
+        println!("FAILED {seconds:6.1} s  {name}\n{output}\n");
+    }
+}
+
+/// Leaves out what the passed tests have printed, which would bury the failures.
+fn without_successes(output: &str) -> &str {
+    let failures = output.find("\nfailures:\n");
+    match output.find("\nsuccesses:\n") {
+        Some(_) => &output[failures.unwrap_or(0)..],
+        None => output,
     }
 }
 
