@@ -254,6 +254,28 @@ impl Config {
         self
     }
 
+    /// The problems of keys that would change data, but that the connector does not implement. Each
+    /// comes with the one value that describes what the connector does, or with `""`.
+    pub fn unsupported(&self, keys: &[(&str, &str)]) -> Vec<Problem> {
+        let mut problems = Vec::new();
+        for &(key, harmless) in keys {
+            let Some(value) = self.get(key) else {
+                continue;
+            };
+            if value.is_empty() || value.eq_ignore_ascii_case(harmless) {
+                continue;
+            }
+
+            let reason = if harmless.is_empty() {
+                "this key is not supported".to_owned()
+            } else {
+                format!("only {harmless} is supported")
+            };
+            problems.push(Problem::invalid(key, value, reason));
+        }
+        problems
+    }
+
     /// The problems of `keys`, whose names here start with `prefix`.
     pub fn problems(&self, prefix: &str, keys: &[Key]) -> Vec<Problem> {
         let mut problems = Vec::new();

@@ -138,6 +138,44 @@ impl Schema {
         }
     }
 
+    /// Whether this is the schema of a change event of Debezium: by its name, or without a name by
+    /// its whole shape. Single fields prove nothing, since audit tables have `op` and `after` too.
+    pub fn is_envelope(&self) -> bool {
+        if let Some(name) = &self.name {
+            return name.ends_with(".Envelope");
+        }
+
+        let kind = |name| Some(&self.fields()[self.position(name)?].schema.kind);
+        let is_struct = |name| matches!(kind(name), Some(Type::Struct(_)));
+        kind("op") == Some(&Type::String)
+            && ["before", "after", "source"].into_iter().all(is_struct)
+    }
+
+    /// How many units of a timestamp of Connect or Debezium make a second. `None` for other types.
+    pub fn timestamp_units(&self) -> Option<i64> {
+        match self.name.as_deref()? {
+            TIMESTAMP | "io.debezium.time.Timestamp" => Some(1000),
+            "io.debezium.time.MicroTimestamp" => Some(1_000_000),
+            "io.debezium.time.NanoTimestamp" => Some(1_000_000_000),
+            _ => None,
+        }
+    }
+
+    /// How many units of a time of day make a second. `None` for other types.
+    pub fn time_units(&self) -> Option<i64> {
+        match self.name.as_deref()? {
+            TIME | "io.debezium.time.Time" => Some(1000),
+            "io.debezium.time.MicroTime" => Some(1_000_000),
+            "io.debezium.time.NanoTime" => Some(1_000_000_000),
+            _ => None,
+        }
+    }
+
+    /// Whether the values count days since 1970, as the dates of Connect and Debezium do.
+    pub fn is_date(&self) -> bool {
+        matches!(self.name.as_deref(), Some(DATE | "io.debezium.time.Date"))
+    }
+
     /// The position of a field in [`Value::Struct`].
     pub fn position(&self, name: &str) -> Option<usize> {
         self.fields().iter().position(|field| field.name == name)

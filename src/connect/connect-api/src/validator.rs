@@ -24,4 +24,10 @@ pub trait Validator: Send + Sync {
         let _ = (key, config);
         false
     }
+
+    /// Further warnings, one sentence each, such as for a part of a value that has no effect.
+    fn warnings(&self, config: &Config) -> Vec<String> {
+        let _ = config;
+        Vec::new()
+    }
 }

@@ -228,23 +228,7 @@ impl Flavor {
 
 /// The problems of `keys` that must be empty or have the given value.
 pub fn unsupported(config: &Config, keys: &[(&str, &str)]) -> Vec<Problem> {
-    let mut problems = Vec::new();
-    for &(key, harmless) in keys {
-        let Some(value) = config.get(key) else {
-            continue;
-        };
-        if value.is_empty() || value.eq_ignore_ascii_case(harmless) {
-            continue;
-        }
-
-        let reason = if harmless.is_empty() {
-            "this key is not supported".to_owned()
-        } else {
-            format!("only {harmless} is supported")
-        };
-        problems.push(Problem::invalid(key, value, reason));
-    }
-    problems
+    config.unsupported(keys)
 }
 
 /// The error of a task whose configuration has `problems`.

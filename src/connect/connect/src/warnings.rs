@@ -31,6 +31,10 @@ pub(crate) fn of_connector(
         warnings.push(warning(key, &reason));
     }
 
+    if let Some(validator) = validator {
+        warnings.extend(validator.warnings(config));
+    }
+
     if config.0.len() > KEYS_MAX || warnings.len() > WARNINGS_MAX {
         warnings.truncate(WARNINGS_MAX);
         warnings.push("further keys may have no effect; there are too many to name".to_owned());
