@@ -151,12 +151,16 @@ impl Schema {
             && ["before", "after", "source"].into_iter().all(is_struct)
     }
 
-    /// How many units of a timestamp of Connect or Debezium make a second. `None` for other types.
+    /// How many units of a timestamp make a second. `None` for other types.
     pub fn timestamp_units(&self) -> Option<i64> {
         match self.name.as_deref()? {
-            TIMESTAMP | "io.debezium.time.Timestamp" => Some(1000),
-            "io.debezium.time.MicroTimestamp" => Some(1_000_000),
-            "io.debezium.time.NanoTimestamp" => Some(1_000_000_000),
+            TIMESTAMP | "io.debezium.time.Timestamp" | "avro:local-timestamp-millis" => Some(1000),
+            "io.debezium.time.MicroTimestamp"
+            | "avro:timestamp-micros"
+            | "avro:local-timestamp-micros" => Some(1_000_000),
+            "io.debezium.time.NanoTimestamp"
+            | "avro:timestamp-nanos"
+            | "avro:local-timestamp-nanos" => Some(1_000_000_000),
             _ => None,
         }
     }
@@ -165,10 +169,18 @@ impl Schema {
     pub fn time_units(&self) -> Option<i64> {
         match self.name.as_deref()? {
             TIME | "io.debezium.time.Time" => Some(1000),
-            "io.debezium.time.MicroTime" => Some(1_000_000),
+            "io.debezium.time.MicroTime" | "avro:time-micros" => Some(1_000_000),
             "io.debezium.time.NanoTime" => Some(1_000_000_000),
             _ => None,
         }
+    }
+
+    /// The name to serialise. Confluent's converter gives a plain number for a time of Avro that
+    /// Connect has no type for. Here a name such as `avro:time-micros` keeps its unit inside a task.
+    pub fn written_name(&self) -> Option<&str> {
+        self.name
+            .as_deref()
+            .filter(|name| !name.starts_with("avro:"))
     }
 
     /// Whether the values count days since 1970, as the dates of Connect and Debezium do.

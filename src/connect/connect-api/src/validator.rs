@@ -25,6 +25,14 @@ pub trait Validator: Send + Sync {
         false
     }
 
+    /// What is refused only when a configuration is submitted, such as a key that an earlier release
+    /// ignored. A stored connector starts in spite of it, with a warning. The messages must not
+    /// repeat a value, which may be a secret.
+    fn check_submitted(&self, config: &Config) -> Vec<Problem> {
+        let _ = config;
+        Vec::new()
+    }
+
     /// Further warnings, one sentence each, such as for a part of a value that has no effect.
     fn warnings(&self, config: &Config) -> Vec<String> {
         let _ = config;

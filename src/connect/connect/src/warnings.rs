@@ -33,6 +33,9 @@ pub(crate) fn of_connector(
 
     if let Some(validator) = validator {
         warnings.extend(validator.warnings(config));
+        for problem in validator.check_submitted(config) {
+            warnings.push(problem.message);
+        }
     }
 
     if config.0.len() > KEYS_MAX || warnings.len() > WARNINGS_MAX {

@@ -57,6 +57,9 @@ pub(super) async fn problems(
         problems.push(Problem::new(key, message));
     }
     problems.extend(validate::problems(&worker.config, plugin, &resolved));
+    if let Some(validator) = worker.plugins.validator(plugin) {
+        problems.extend(validator.check_submitted(&resolved.config));
+    }
     Ok(problems)
 }
 
