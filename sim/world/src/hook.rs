@@ -1,6 +1,8 @@
 //! Implements the macros of `milena_probe` during a run, and lets faults wait for marks and stop
 //! sites.
 
+use std::any::Any;
+use std::cell::RefCell;
 use std::rc::Rc;
 
 use milena_probe::Hook;
@@ -15,7 +17,21 @@ use crate::world::World;
 /// The share of expensive checks that run.
 const EXPENSIVE: Ratio = Ratio::new(1, 20);
 
+/// Gets the node, the state and the step of an `audit!`.
+type Auditor = Box<dyn FnMut(&Node, &dyn Any, &dyn Any)>;
+
+thread_local! {
+    /// Every run has a thread of its own.
+    static AUDITOR: RefCell<Option<Auditor>> = const { RefCell::new(None) };
+}
+
 impl World {
+    /// Passes each `audit!` of this run to `auditor`, with the node that executes it. While the
+    /// auditor runs, all probes are off, so it can call the product's code without leaving a trace.
+    pub fn set_auditor(&self, auditor: impl FnMut(&Node, &dyn Any, &dyn Any) + 'static) {
+        AUDITOR.set(Some(Box::new(auditor)));
+    }
+
     /// Waits until a node reaches the mark `name`, and returns that node before virtual time goes
     /// on.
     pub async fn next_mark(&self, name: &'static str) -> Node {
@@ -75,6 +91,22 @@ impl Hook for Probe {
             .lock()
             .draw_chance(Salt::Expensive, DRIVER, EXPENSIVE)
     }
+
+    fn is_audited(&self) -> bool {
+        AUDITOR.with_borrow(Option::is_some)
+    }
+
+    fn audit(&self, state: &dyn Any, step: &dyn Any) {
+        let Some(mut auditor) = AUDITOR.take() else {
+            return;
+        };
+        let index = self.0.lock().turn_of;
+
+        milena_probe::install(None);
+        auditor(&Node::new(self.0.clone(), index), state, step);
+        install(&self.0);
+        AUDITOR.set(Some(auditor));
+    }
 }
 
 /// Connects this thread's probes to `world`.
@@ -84,5 +116,6 @@ pub(crate) fn install(world: &World) {
 
 /// Disconnects this thread's probes.
 pub(crate) fn remove() {
+    AUDITOR.take();
     milena_probe::install(None);
 }

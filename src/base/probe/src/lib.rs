@@ -5,12 +5,19 @@
 //!   reach.
 //! - `expensive!` states an invariant that is too expensive to check outside the simulator.
 //! - `buggify!` marks a place where the simulator may make rare behaviour common.
+//! - `audit!` shows the simulator a state that was derived from a log, which it compares with the
+//!   history of that log as a [`Digest`].
 //!
 //! Only `sim` installs a hook. Without one, every macro except `always!` costs one predictable
 //! branch. This crate has no dependencies and never changes what production code does.
 
+mod digest;
+
+use std::any::Any;
 use std::cell::RefCell;
 use std::rc::Rc;
+
+pub use digest::Digest;
 
 /// The simulator's side of the macros, for the thread that runs a simulation.
 pub trait Hook {
@@ -20,6 +27,12 @@ pub trait Hook {
     fn buggify(&self, name: &'static str) -> bool;
     /// Whether to run an `expensive!` check now.
     fn expensive(&self) -> bool;
+    /// Whether `audit!` has a receiver.
+    fn is_audited(&self) -> bool {
+        false
+    }
+    /// An `audit!` shows a state, and the step that led to it.
+    fn audit(&self, _state: &dyn Any, _step: &dyn Any) {}
 }
 
 thread_local! {
@@ -50,6 +63,18 @@ pub fn fires(name: &'static str) -> bool {
 #[doc(hidden)]
 pub fn checks_expensive() -> bool {
     hook().is_some_and(|hook| hook.expensive())
+}
+
+/// Whether `audit!` has a receiver. Always false in production.
+pub fn is_audited() -> bool {
+    hook().is_some_and(|hook| hook.is_audited())
+}
+
+#[doc(hidden)]
+pub fn show(state: &dyn Any, step: &dyn Any) {
+    if let Some(hook) = hook() {
+        hook.audit(state, step);
+    }
 }
 
 /// States an invariant, also in production: if it is broken, this panics, which ends the process.
@@ -106,6 +131,17 @@ macro_rules! expensive {
 macro_rules! buggify {
     ($name:literal) => {
         $crate::fires($name)
+    };
+}
+
+/// Shows the simulator a reference to a `state`, and the `step` that it has just taken. Their types
+/// select the audit. Production evaluates neither argument.
+#[macro_export]
+macro_rules! audit {
+    ($state:expr, $step:expr $(,)?) => {
+        if $crate::is_audited() {
+            $crate::show($state, &$step)
+        }
     };
 }
 
