@@ -12,10 +12,12 @@ use crate::support::{config, record, replay};
 use milena_log::{Committer, RecoveryPoints};
 use milena_metalog::wire::fetch::FetchLimits;
 use milena_metalog::{
-    Endpoint, Leadership, MetaFormat, MetaLog, MetaLogConfig, Peers, QuorumPort, ReplicaKey, Reply,
-    RpcPort, RpcPortConfig, SendError, Voter, format,
+    Endpoint, Leadership, MetaFormat, MetaLog, MetaLogConfig, MetaLogError, Peers, QuorumPort,
+    ReplicaKey, Reply, RpcPort, RpcPortConfig, SendError, Voter, format,
 };
-use milena_quorum::{FetchRequest, LogEnd, Peer, Request, Timeouts, VoteRequest};
+use milena_quorum::{
+    BeginQuorumEpochRequest, FetchRequest, LogEnd, Peer, Request, Timeouts, VoteRequest,
+};
 use milena_rpc::{Call, Limits, RpcClient, Server, Service};
 use milena_runtime::{BoxFuture, Lane, Runtime};
 use milena_types::{DirectoryId, ErrorCode, NodeId, Offset, Uuid};
@@ -166,6 +168,21 @@ impl Cluster {
     }
 
     fn with(seed: u64, count: i32, config: MetaLogConfig) -> Cluster {
+        let cluster = Cluster::formatted(seed, count, config, |_| 1..=count);
+        for id in 1..=count {
+            cluster.start(NodeId(id));
+        }
+
+        cluster
+    }
+
+    /// Nodes that have not started. `voters_of` gives the voters that a node is formatted with.
+    fn formatted(
+        seed: u64,
+        count: i32,
+        config: MetaLogConfig,
+        voters_of: impl Fn(i32) -> RangeInclusive<i32>,
+    ) -> Cluster {
         let mut cluster = Cluster {
             world: World::shuffled(seed),
             nodes: Nodes::default(),
@@ -181,15 +198,11 @@ impl Cluster {
                 node_id: NodeId(id),
                 cluster_id: CLUSTER.into(),
                 directory_id: directory(id),
-                voters: (1..=count).map(voter).collect(),
+                voters: voters_of(id).map(voter).collect(),
                 bootstrap_records: Vec::new(),
             };
             block_on(format(&disk.runtime(), &disk.mount(), form)).unwrap();
             cluster.disks.insert(NodeId(id), disk);
-        }
-
-        for id in 1..=count {
-            cluster.start(NodeId(id));
         }
 
         cluster
@@ -560,6 +573,45 @@ fn adding_an_unknown_voter_makes_the_leader_open_no_connection() {
         accepted.is_err(),
         "the leader connected to the unknown voter"
     );
+}
+
+#[test]
+fn a_starting_sole_voter_does_not_depose_the_leader_of_another_log() {
+    let stray = NodeId(1);
+    let voters_of = |id| if id == stray.get() { 1..=1 } else { 1..=3 };
+    let cluster = Cluster::formatted(0, 3, config(), voters_of);
+    cluster.isolate(stray);
+    for id in 1..=3 {
+        cluster.start(NodeId(id));
+    }
+
+    let (leader, leadership) = cluster.leader(&[2, 3]);
+    cluster.append(leader, leadership, &["wanted"]);
+
+    // Each start raises the sole voter's epoch.
+    for _ in 0..=leadership.epoch.0 {
+        let (_, own) = cluster.leader(&[1]);
+        cluster.append(stray, own, &["unwanted"]);
+        cluster.start(stray);
+    }
+
+    cluster.world.heal_all();
+    let starting = cluster.node(stray);
+    assert!(!starting.leadership().is_self);
+    let announcement = Request::BeginQuorumEpoch(BeginQuorumEpochRequest {
+        voter: None,
+        epoch: leadership.epoch,
+        leader,
+        endpoints: voter(leader.get()).endpoints,
+    });
+
+    let answer = block_on(starting.ask(announcement));
+    assert!(answer.is_none(), "the leader would learn a higher epoch");
+    let error = block_on(starting.failed());
+    assert!(matches!(error, MetaLogError::Foreign { .. }), "{error}");
+
+    cluster.sleep(5000);
+    cluster.append(leader, leadership, &["unharmed"]);
 }
 
 #[test]

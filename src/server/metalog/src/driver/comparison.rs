@@ -63,10 +63,11 @@ impl Driver {
         else {
             return reply;
         };
-        if !self.quorum.leadership().is_self
-            || rival.epoch > self.quorum.epoch()
-            || rival.endpoints.is_empty()
-        {
+
+        // A sole voter has its new epoch from its start on, and leads once that is on its disk.
+        let is_sole_voter = self.quorum.voters().set.is_only(self.config.local);
+        let leads = self.quorum.leadership().is_self || is_sole_voter;
+        if !leads || rival.epoch > self.quorum.epoch() || rival.endpoints.is_empty() {
             return reply;
         }
 
