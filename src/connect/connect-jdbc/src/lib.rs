@@ -2,6 +2,7 @@
 //!
 //! Each class serves both Postgres and MySQL; `connection.url` decides.
 
+mod mysql_parameters;
 mod mysql_url;
 mod sink;
 mod source;

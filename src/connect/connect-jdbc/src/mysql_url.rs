@@ -1,11 +1,12 @@
 //! JDBC URLs of MySQL. Pure. Errors never repeat the URL, since it may hold a password.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use milena_connect_api::{Config, Problem};
-use milena_connect_mysql::connection::{Login, TLS_PARAMETERS, Tls};
-use percent_encoding::percent_decode_str;
+use milena_connect_mysql::connection::{Login, Tls};
+use milena_connect_tables::parameters::decoded;
+
+use crate::mysql_parameters::Parameters;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
 const QUERY_TIMEOUT: Duration = Duration::from_secs(600);
@@ -29,38 +30,19 @@ pub fn configured_login(config: &Config, user_key: &str) -> Result<Login, Proble
     login(config, user_key).map_err(|reason| Problem::invalid("connection.url", "[hidden]", reason))
 }
 
-/// Whether `configured_login` passes `key` to the connection.
-pub fn reads(key: &str) -> bool {
-    key.strip_prefix("connection.")
-        .is_some_and(|name| TLS_PARAMETERS.contains(&name))
-}
-
 fn login(config: &Config, user_key: &str) -> Result<Login, &'static str> {
     let url = config.get("connection.url").unwrap_or("");
     let rest = url
         .strip_prefix("jdbc:mysql://")
         .ok_or("the URL must start with jdbc:mysql://")?;
-    let (place, query) = rest.split_once('?').unwrap_or((rest, ""));
+    let (place, _) = rest.split_once('?').unwrap_or((rest, ""));
     let (authority, database) = place.split_once('/').unwrap_or((place, ""));
     let (credentials, address) = authority.rsplit_once('@').unwrap_or(("", authority));
     let (host, port) = host_and_port(address)?;
-
-    // The names are in lower case here. A misspelt `sslmode` must not leave a connection open.
-    let mut parameters = BTreeMap::new();
     let (user, password) = credentials.split_once(':').unwrap_or((credentials, ""));
-    parameters.insert("user".to_owned(), decoded(user));
-    parameters.insert("password".to_owned(), decoded(password));
-    for parameter in query.split('&') {
-        let (name, value) = parameter.split_once('=').unwrap_or((parameter, ""));
-        parameters.insert(name.to_lowercase(), decoded(value));
-    }
-    for (name, value) in config.under("connection.").0 {
-        if !value.is_empty() {
-            parameters.insert(name.to_lowercase(), value);
-        }
-    }
 
-    let get = |name: &str| parameters.get(&name.to_lowercase()).cloned();
+    let parameters = Parameters::of(config);
+    let get = |name: &str| parameters.get(name).map(str::to_owned);
     for (name, reason) in UNSUPPORTED {
         if get(name).is_some_and(|value| value != "false") {
             return Err(reason);
@@ -71,7 +53,7 @@ fn login(config: &Config, user_key: &str) -> Result<Login, &'static str> {
     let user = own_user
         .map(str::to_owned)
         .or(get("user"))
-        .unwrap_or_default();
+        .unwrap_or_else(|| decoded(user));
     if user.is_empty() {
         return Err("the user is missing, both in the URL and in its own key");
     }
@@ -81,7 +63,7 @@ fn login(config: &Config, user_key: &str) -> Result<Login, &'static str> {
         port,
         database: decoded(database),
         user,
-        password: get("password").unwrap_or_default(),
+        password: get("password").unwrap_or_else(|| decoded(password)),
         tls: Tls::read(get).map_err(|(_, reason)| reason)?,
         timeout: QUERY_TIMEOUT,
         connect_timeout: CONNECT_TIMEOUT,
@@ -106,12 +88,6 @@ fn host_and_port(address: &str) -> Result<(&str, u16), &'static str> {
         "" => Ok(("localhost", port)),
         host => Ok((host, port)),
     }
-}
-
-fn decoded(text: &str) -> String {
-    percent_decode_str(&text.replace('+', " "))
-        .decode_utf8_lossy()
-        .into_owned()
 }
 
 #[cfg(test)]

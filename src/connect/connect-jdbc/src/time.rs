@@ -32,15 +32,11 @@ impl Moment {
 }
 
 /// The value of `db.timezone`.
-pub struct Zone(milena_zone::Zone);
+pub struct Zone(pub milena_zone::Zone);
 
 impl Zone {
     pub fn utc() -> Zone {
         Zone(milena_zone::Zone::utc())
-    }
-
-    pub fn parse(id: &str) -> Option<Zone> {
-        milena_zone::Zone::parse(id).map(Zone)
     }
 
     /// An instant with the offset that the zone has then.
@@ -60,6 +56,16 @@ impl Zone {
             micros: micros - offset_ms * 1000,
             offset: (offset_ms / 1000) as i32,
         }
+    }
+
+    /// The microseconds since midnight in UTC of a time of day. As in JDBC, the day is 1970-01-01.
+    pub fn time(&self, text: &str) -> Option<i64> {
+        let micros = time(text)?;
+        let moment = self.at_wall_clock(micros);
+        if moment.offset == 0 || text.contains(['+', '-']) {
+            return Some(micros);
+        }
+        Some(moment.micros.rem_euclid(DAY))
     }
 
     /// Reads `2026-03-31 09:30:15.25`. The time may be missing, and an offset and ` BC` may follow.

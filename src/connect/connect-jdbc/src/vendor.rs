@@ -2,6 +2,7 @@
 
 use milena_connect_api::{Config, Problem};
 use milena_connect_mysql::connection::quote_name;
+use milena_connect_tables::parameters::Judge;
 use postgres_protocol::escape::escape_identifier;
 
 #[derive(Clone, Copy, PartialEq, Debug)]
@@ -18,8 +19,17 @@ impl Vendor {
         } else if url.starts_with("jdbc:mysql:") {
             Ok(Vendor::MySql)
         } else {
-            let reason = "only jdbc:postgresql: and jdbc:mysql: URLs are supported";
+            let reason = "only jdbc:postgresql: and jdbc:mysql: URLs are supported; the latter \
+                          also reach MariaDB";
             Err(Problem::invalid("connection.url", "[hidden]", reason))
+        }
+    }
+
+    /// What judges the parameters in the URL of `config`.
+    pub fn judge(config: &Config) -> Judge {
+        match Vendor::of(config) {
+            Ok(Vendor::MySql) => crate::mysql_parameters::support,
+            _ => milena_connect_postgres::url::support,
         }
     }
 

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use milena_connect_api::{Config, Problem};
-use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+use milena_connect_tables::parameters::{self, Role, Support, decoded};
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
 use crate::connection::Login;
 use crate::tls::{self, Tls};
@@ -18,7 +19,10 @@ pub fn configured_login(config: &Config, user_key: &str) -> Result<Login, Proble
     // Confluent's connectors pass other keys under `connection.` to the driver, where those in the URL
     // win.
     let mut options = String::new();
-    for name in ["currentSchema"].into_iter().chain(tls::PARAMETERS) {
+    for name in ["currentSchema", "options"]
+        .into_iter()
+        .chain(tls::PARAMETERS)
+    {
         if let Some(value) = config.get(&format!("connection.{name}")) {
             let value = utf8_percent_encode(value, NON_ALPHANUMERIC);
             options += &format!("{name}={value}&");
@@ -36,16 +40,25 @@ pub fn configured_login(config: &Config, user_key: &str) -> Result<Login, Proble
         .map_err(|reason| Problem::invalid("connection.url", "[hidden]", reason))
 }
 
-/// Whether `configured_login` passes `key` to the connection.
-pub fn reads(key: &str) -> bool {
-    key.strip_prefix("connection.")
-        .is_some_and(|name| name == "currentSchema" || tls::PARAMETERS.contains(&name))
-}
-
-fn decoded(text: &str) -> String {
-    percent_decode_str(&text.replace('+', " "))
-        .decode_utf8_lossy()
-        .into_owned()
+/// What becomes of a parameter of pgJDBC. Those that are not named here tune the driver's buffers,
+/// caches, logs and timeouts, or belong to a login method that fails with its own message.
+pub fn support(role: Role, name: &str, value: &str) -> Support {
+    match (name, value.to_lowercase().as_str()) {
+        ("user" | "password" | "currentSchema" | "options", _) => Support::Works,
+        _ if tls::PARAMETERS.contains(&name) => Support::Works,
+        // These choose another server or database.
+        ("PGHOST" | "PGPORT" | "PGDBNAME" | "host" | "port" | "dbname" | "service", _) => {
+            Support::Refused
+        }
+        // These name Java classes.
+        ("socketFactory" | "sslhostnameverifier" | "authenticationPluginClassName", _) => {
+            Support::Refused
+        }
+        // These ask for protection.
+        ("gssEncMode", "require") | ("requireAuth", _) => Support::Refused,
+        ("readOnly", "true") if role != Role::Source => Support::Refused,
+        _ => Support::Harmless,
+    }
 }
 
 /// As with the JDBC driver, a user and a password in the URL win over the given ones.
@@ -53,7 +66,7 @@ pub fn login(url: &str, user: &str, password: &str) -> Result<Login, &'static st
     let rest = url
         .strip_prefix("jdbc:postgresql:")
         .ok_or("only jdbc:postgresql: URLs are supported")?;
-    let (place, query) = rest.split_once('?').unwrap_or((rest, ""));
+    let (place, _) = rest.split_once('?').unwrap_or((rest, ""));
     let (address, database) = match place.strip_prefix("//") {
         Some(rest) => rest.split_once('/').unwrap_or((rest, "")),
         None => ("", place),
@@ -89,10 +102,7 @@ pub fn login(url: &str, user: &str, password: &str) -> Result<Login, &'static st
     };
 
     let mut others = BTreeMap::new();
-    for parameter in query.split('&') {
-        let (name, value) = parameter.split_once('=').unwrap_or((parameter, ""));
-        let value = decoded(value);
-
+    for (name, value) in parameters::of_url(url) {
         match name {
             "user" => login.user = value,
             "password" => login.password = value,

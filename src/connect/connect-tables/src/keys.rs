@@ -74,6 +74,19 @@ const CONFLUENT_KEYS: &[Key] = &[
         "The column for a value that is a string.",
     )
     .or("record_value"),
+    Key::optional(
+        "db.timezone",
+        Text,
+        "The time zone of columns that have none.",
+    )
+    .or("UTC"),
+    Key::optional(
+        "date.timezone",
+        Text,
+        "With UTC, db.timezone does not apply to dates.",
+    )
+    .one_of(&["DB_TIMEZONE", "UTC"])
+    .or("DB_TIMEZONE"),
 ];
 
 /// Aiven's sink has these beside Confluent's.
@@ -153,7 +166,6 @@ const DEBEZIUM_KEYS: &[Key] = &[
 ];
 
 const CONFLUENT_UNSUPPORTED: &[(&str, &str)] = &[
-    ("db.timezone", "UTC"),
     ("timestamp.fields.list", ""),
     (
         "jdbc.credentials.provider.class",
@@ -162,8 +174,6 @@ const CONFLUENT_UNSUPPORTED: &[(&str, &str)] = &[
 ];
 
 const DEBEZIUM_UNSUPPORTED: &[(&str, &str)] = &[
-    ("use.time.zone", "UTC"),
-    ("database.time_zone", "UTC"),
     ("collection.table.format", "${table}"),
     (
         "collection.naming.strategy",
@@ -210,10 +220,34 @@ impl Flavor {
     pub fn also_reads(self, key: &str, config: &Config) -> bool {
         match key {
             "table.name.format" => config.get("collection.name.format").is_none(),
-            "dialect.name" => self != Flavor::Debezium,
+            "dialect.name" | "date.calendar.system" => self != Flavor::Debezium,
             // These count as read, since the only value that they may have is what the sink does.
             _ => self.unsupported_keys().iter().any(|(name, _)| *name == key),
         }
+    }
+
+    /// The keys with which the Java sink would act otherwise, but that a stored connector may have.
+    pub fn check_submitted(self, config: &Config) -> Vec<Problem> {
+        let mut problems = Vec::new();
+        for (key, value) in &config.0 {
+            let reason = match (self, key.as_str()) {
+                (Flavor::Confluent, "date.calendar.system") if value.trim() == "LEGACY" => {
+                    "dates before 1582 are always Gregorian"
+                }
+                (Flavor::Debezium, "hibernate.agroal.initialSQL") => {
+                    "the sink runs no such statement"
+                }
+                (Flavor::Debezium, key) if key.starts_with("hibernate.connection.") => {
+                    "put the parameters of the driver into connection.url"
+                }
+                _ => continue,
+            };
+            problems.push(Problem::new(
+                key,
+                format!("{key} is not supported: {reason}"),
+            ));
+        }
+        problems
     }
 
     /// The first value is for Confluent's sink and for Aiven's.

@@ -8,8 +8,10 @@
 pub mod evolution;
 pub mod keys;
 pub mod logical;
+pub mod parameters;
 pub mod plugin;
 pub mod row;
 pub mod settings;
 pub mod unavailable;
 pub mod value;
+pub mod zones;

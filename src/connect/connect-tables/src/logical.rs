@@ -1,6 +1,6 @@
 //! The logical types of Connect and of Debezium.
 
-use milena_connect_api::{DATE, DECIMAL, Schema, TIME, TIMESTAMP, Type};
+use milena_connect_api::{DECIMAL, Schema, Type};
 
 use crate::keys::Flavor;
 
@@ -22,16 +22,19 @@ pub enum Logical {
 }
 
 pub fn logical(schema: &Schema) -> Option<Logical> {
+    if let Some(units) = schema.timestamp_units() {
+        return Some(Logical::Timestamp(units));
+    }
+    if let Some(units) = schema.time_units() {
+        return Some(Logical::Time(units));
+    }
+    if schema.is_date() {
+        return Some(Logical::Date);
+    }
+
     let name = schema.name.as_deref()?;
     Some(match name.strip_prefix("io.debezium.").unwrap_or(name) {
         DECIMAL => Logical::Decimal,
-        DATE | "time.Date" => Logical::Date,
-        TIME | "time.Time" => Logical::Time(1000),
-        "time.MicroTime" => Logical::Time(1_000_000),
-        "time.NanoTime" => Logical::Time(1_000_000_000),
-        TIMESTAMP | "time.Timestamp" => Logical::Timestamp(1000),
-        "time.MicroTimestamp" => Logical::Timestamp(1_000_000),
-        "time.NanoTimestamp" => Logical::Timestamp(1_000_000_000),
         "time.MicroDuration" => Logical::Duration,
         "time.ZonedTimestamp" => Logical::Iso("timestamptz"),
         "time.IsoTimestamp" => Logical::Iso("timestamp"),
@@ -49,13 +52,17 @@ pub fn logical(schema: &Schema) -> Option<Logical> {
     })
 }
 
+/// The logical type that decides how a value is written to a column of the type `target`. The Java
+/// sinks take Avro's own times for plain numbers, so only a column of times gets them as times.
+pub fn logical_in(schema: &Schema, target: &str) -> Option<Logical> {
+    let holds_times = target.starts_with("date") || target.starts_with("time");
+    logical(schema).filter(|_| holds_times || schema.written_name().is_some())
+}
+
 /// The logical type that decides the type of a new column. Only Debezium's sink knows more than
 /// Connect's own.
 pub fn known_logical(schema: &Schema, flavor: Flavor) -> Option<Logical> {
-    let has_connect_name = schema
-        .name
-        .as_deref()
-        .is_some_and(|name| name.starts_with("org.apache.kafka."));
+    let has_connect_name = schema.written_name()?.starts_with("org.apache.kafka.");
     let knows_name =
         flavor == Flavor::Debezium || has_connect_name || matches!(schema.kind, Type::Struct(_));
     if knows_name { logical(schema) } else { None }

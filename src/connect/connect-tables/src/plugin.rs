@@ -8,15 +8,17 @@ use milena_connect_api::{
 };
 
 use crate::keys::Flavor;
+use crate::parameters::{self, Judge, Role};
 use crate::settings::Settings;
+use crate::zones::Zones;
 
 /// What a sink writes to.
 pub trait Database: Send + Sync + 'static {
     /// What is wrong with the keys of the connection.
     fn check(flavor: Flavor, config: &Config) -> Vec<Problem>;
 
-    /// Whether the connection uses `key`, which is not among those of the flavor.
-    fn reads(key: &str, config: &Config) -> bool;
+    /// What judges the parameters of the connection.
+    fn judge(config: &Config) -> Judge;
 
     /// What a request to validate finds at the server.
     fn validate(flavor: Flavor, context: Context) -> BoxFuture<'static, Vec<Problem>>;
@@ -66,6 +68,25 @@ impl<D: Database> Validator for SinkValidator<D> {
     }
 
     fn reads(&self, key: &str, config: &Config) -> bool {
-        self.0.also_reads(key, config) || D::reads(key, config)
+        self.0.also_reads(key, config)
+            || parameters::reads(D::judge(config), Role::Sink(self.0), key, config)
+    }
+
+    fn check_submitted(&self, config: &Config) -> Vec<Problem> {
+        let mut problems = self.0.check_submitted(config);
+        problems.extend(parameters::refusals(
+            D::judge(config),
+            Role::Sink(self.0),
+            config,
+        ));
+        problems
+    }
+
+    fn warnings(&self, config: &Config) -> Vec<String> {
+        let mut warnings = parameters::warnings(D::judge(config), Role::Sink(self.0), config);
+        if let Ok(zones) = Zones::read(self.0, config) {
+            warnings.extend(zones.warning());
+        }
+        warnings
     }
 }

@@ -92,11 +92,9 @@ impl<'a> Typed<'a> {
         }
     }
 
-    /// Whether this is a change event of Debezium.
+    /// Whether this is a change event with a row. A user's own type may be named `Envelope` too.
     fn is_envelope(self) -> bool {
-        let name = self.schema.name.as_ref();
-        let name_fits = name.is_none_or(|name| name.ends_with(".Envelope"));
-        name_fits && self.text("op").is_some() && self.field("after").is_some()
+        self.schema.is_envelope() && self.text("op").is_some() && self.field("after").is_some()
     }
 
     fn cell(self, name: &'a str, is_key: bool) -> Cell<'a> {

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use milena_connect_api::{Config, Problem};
 
-use crate::keys::{Flavor, unsupported};
+use crate::keys::Flavor;
+use crate::zones::Zones;
 
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub enum InsertMode {
@@ -40,6 +41,7 @@ pub struct Settings {
     pub adds_columns: bool,
     pub keeps_case: bool,
     pub replaces_null: bool,
+    pub zones: Zones,
 }
 
 impl Settings {
@@ -75,7 +77,7 @@ impl Settings {
         let included = list(flavor.choose("fields.whitelist", "field.include.list"));
         let excluded = flavor.choose(Vec::new(), list("field.exclude.list"));
 
-        let mut problems = unsupported(config, flavor.unsupported_keys());
+        let mut problems = config.unsupported(flavor.unsupported_keys());
         let mut refuse = |key: &str, reason: &str| {
             problems.push(Problem::invalid(key, config.get(key).unwrap_or(""), reason));
         };
@@ -108,6 +110,14 @@ impl Settings {
             }
         }
 
+        let zones = match Zones::read(flavor, config) {
+            Ok(zones) => zones,
+            Err(problem) => {
+                problems.push(problem);
+                return Err(problems);
+            }
+        };
+
         let quotes_names = choice("quote.sql.identifiers") != "never"
             && (!is_aiven || config.flag("sql.quote.identifiers"));
         let format = flavor
@@ -134,6 +144,7 @@ impl Settings {
             adds_columns: flavor.choose(config.flag("auto.evolve"), evolves),
             keeps_case: flavor.choose(quotes_names, config.flag("quote.identifiers")),
             replaces_null: flavor.choose(config.flag("replace.null.with.default"), false),
+            zones,
         };
 
         if problems.is_empty() {

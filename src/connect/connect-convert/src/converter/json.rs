@@ -207,7 +207,7 @@ fn schema_json(schema: &Arc<Schema>, style: Style) -> Result<Json<'static>> {
 
     Ok(json
         .with("optional", schema.optional)
-        .with_some("name", schema.name.as_deref())
+        .with_some("name", schema.written_name())
         .with_some("version", schema.version)
         .with_some("doc", schema.doc.as_deref())
         .with_some("parameters", Json::of_parameters(&schema.parameters))

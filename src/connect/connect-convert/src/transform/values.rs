@@ -354,10 +354,14 @@ impl Timestamps {
 
     /// The milliseconds since 1970 that `value` stands for.
     fn millis(&self, schema: Option<&Schema>, value: &Value) -> Result<i64> {
-        if let Some(logical) = schema.and_then(Logical::of)
-            && let Some(millis) = logical.millis(value)
-        {
-            return Ok(millis);
+        // A logical type has its own unit. `unix.precision` is that of plain numbers.
+        if let (Some(schema), Some(number)) = (schema, integer(value)) {
+            if schema.is_date() {
+                return Ok(number.saturating_mul(DAY_MS));
+            }
+            if let Some(units) = schema.timestamp_units().or(schema.time_units()) {
+                return Ok(scaled(number, 1000, units.into()));
+            }
         }
 
         match (value, &self.pattern) {

@@ -1,6 +1,7 @@
 //! The JDBC sinks: their part for MySQL, and the choice between that and the one for Postgres.
 
 mod fence;
+mod session;
 mod statement;
 mod task;
 #[cfg(test)]
@@ -9,7 +10,8 @@ mod values;
 
 use milena_connect_api::{BoxFuture, Config, Context, Error, Opening, Problem, Sink};
 use milena_connect_postgres::Postgres;
-use milena_connect_tables::keys::{Flavor, unsupported};
+use milena_connect_tables::keys::Flavor;
+use milena_connect_tables::parameters::Judge;
 use milena_connect_tables::plugin::Database;
 use milena_connect_tables::settings::Settings;
 
@@ -26,19 +28,17 @@ impl Database for ByUrl {
             Ok(Vendor::Postgres) => Postgres::check(flavor, config),
             Ok(Vendor::MySql) => {
                 let mut problems =
-                    unsupported(config, &[("dialect.name", Vendor::MySql.dialect_name())]);
+                    config.unsupported(&[("dialect.name", Vendor::MySql.dialect_name())]);
                 problems.extend(mysql_url::configured_login(config, flavor.user_key()).err());
+                problems.extend(session::check(flavor, config).err());
                 problems
             }
             Err(problem) => vec![problem],
         }
     }
 
-    fn reads(key: &str, config: &Config) -> bool {
-        match Vendor::of(config) {
-            Ok(Vendor::MySql) => mysql_url::reads(key),
-            _ => Postgres::reads(key, config),
-        }
+    fn judge(config: &Config) -> Judge {
+        Vendor::judge(config)
     }
 
     fn validate(flavor: Flavor, context: Context) -> BoxFuture<'static, Vec<Problem>> {
@@ -61,11 +61,11 @@ impl Database for ByUrl {
 /// Logs in to MySQL, and looks for the tables that the sink will need and may not create.
 async fn try_out(flavor: Flavor, context: Context) -> Vec<Problem> {
     let config = &context.config;
-    let settings = match Settings::read(flavor, config) {
+    let mut settings = match Settings::read(flavor, config) {
         Ok(settings) => settings,
         Err(problems) => return problems,
     };
-    let mut server = match Server::connect(flavor, &context).await {
+    let mut server = match Server::connect(&mut settings, &context).await {
         Ok(server) => server,
         Err(error) => {
             let message = format!("Could not connect to database. {error}");

@@ -3,9 +3,9 @@
 use milena_connect_api::{Error, Result, Value};
 use milena_connect_mysql::connection::quote_name;
 use milena_connect_tables::evolution::{Columns, Dialect};
-use milena_connect_tables::keys::Flavor;
 use milena_connect_tables::row::{Action, Cell, Content, Row};
-use milena_connect_tables::settings::InsertMode;
+use milena_connect_tables::settings::{InsertMode, Settings};
+use milena_connect_tables::zones::Zones;
 
 use super::values;
 
@@ -13,6 +13,9 @@ use super::values;
 const FULL_STATEMENT_BYTES: usize = 256 << 10;
 /// The most that is sent for a batch. The runtime passes the records of a larger one in parts.
 const MAX_BATCH_BYTES: usize = 128 << 20;
+
+/// Stands for the type of an `AUTO_INCREMENT` column in which the session would keep a 0.
+pub const SERIAL: &str = "serial";
 
 /// The quoted form of `table` or `database.table`.
 pub fn table(name: &str) -> Result<String> {
@@ -37,7 +40,7 @@ pub fn stored_name(field: &str) -> String {
 }
 
 pub struct MySqlDialect<'a> {
-    pub flavor: Flavor,
+    pub settings: &'a Settings,
     /// For the text in a primary key. The usual collations would take `a` and `A` for one key.
     pub key_collation: &'a str,
 }
@@ -54,7 +57,7 @@ impl Dialect for MySqlDialect<'_> {
     }
 
     fn column_definition(&self, cell: &Cell) -> Option<String> {
-        let kind = values::column_type(cell.schema, self.flavor, cell.is_key)?;
+        let kind = values::column_type(cell.schema, self.settings.flavor, cell.is_key)?;
         let mut definition = format!("{} {kind}", quote_name(cell.name));
         if kind.starts_with("varchar") {
             definition += &format!(" COLLATE {}", self.key_collation);
@@ -62,7 +65,8 @@ impl Dialect for MySqlDialect<'_> {
 
         if let Some(default) = &cell.schema.default
             && *default != Value::Null
-            && let Some(literal) = values::literal(cell.schema, default, &kind)
+            && let Some(literal) =
+                values::literal(cell.schema, default, &kind, &self.settings.zones)
         {
             // These types take only an expression as their default.
             if ["text", "blob", "json"]
@@ -107,7 +111,7 @@ struct Clauses {
 }
 
 impl Clauses {
-    fn new(row: &Row, columns: &Columns) -> Result<Clauses> {
+    fn new(row: &Row, columns: &Columns, zones: &Zones) -> Result<Clauses> {
         let mut clauses = Clauses::default();
         for cell in &row.cells {
             let target = columns
@@ -123,12 +127,20 @@ impl Clauses {
             }
 
             let name = quote_name(cell.name);
-            let literal = values::literal(cell.schema, &cell.value, target).ok_or_else(|| {
-                Error::Data(format!(
-                    "MySQL cannot hold the value of the field {}",
-                    cell.name
-                ))
-            })?;
+            let literal =
+                values::literal(cell.schema, &cell.value, target, zones).ok_or_else(|| {
+                    Error::Data(format!(
+                        "MySQL cannot hold the value of the field {}",
+                        cell.name
+                    ))
+                })?;
+
+            // Outside the key, a 0 asks for a new number. If it stayed, each upsert would find the
+            // same row, and overwrite it.
+            if target == SERIAL && !cell.is_key && literal.trim_matches('\'').parse() == Ok(0.0) {
+                continue;
+            }
+
             if cell.is_key {
                 clauses.conditions.push(format!("{name} = {literal}"));
             } else if cell.content == Content::Given {
@@ -172,9 +184,10 @@ impl Script {
         table: &str,
         row: &Row,
         columns: &Columns,
-        mode: InsertMode,
+        settings: &Settings,
     ) -> Result<()> {
-        let clauses = Clauses::new(row, columns)?;
+        let mode = settings.insert_mode;
+        let clauses = Clauses::new(row, columns, &settings.zones)?;
         let needs_key = row.action == Action::Delete
             || (row.action == Action::Write && mode != InsertMode::Insert);
         if needs_key && clauses.conditions.is_empty() {

@@ -9,17 +9,13 @@ use milena_connect_tables::keys::{Flavor, invalid};
 use milena_connect_tables::row::{Action, Row, Rows};
 use milena_connect_tables::settings::Settings;
 
-use super::fence;
 use super::statement::{self, MySqlDialect, Script};
+use super::{fence, session};
 use crate::mysql_url::configured_login;
 
 /// The most tables whose columns are remembered.
 const MAX_TABLES: usize = 10_000;
 
-/// As with the JDBC driver, a value that does not fit is an error, and is not cut. And a key of 0
-/// must stay 0 in an `AUTO_INCREMENT` column, or each upsert would add a row.
-const SESSION: &str = "SET autocommit = 1, \
-    sql_mode = CONCAT_WS(',', NULLIF(@@sql_mode, ''), 'STRICT_TRANS_TABLES,NO_AUTO_VALUE_ON_ZERO')";
 /// Only the newer collation tells keys apart that differ in spaces at their end.
 const SERVER_FACTS: &str = "SELECT @@max_allowed_packet, MIN(collation_name) \
     FROM information_schema.collations WHERE collation_name IN ('utf8mb4_0900_bin', 'utf8mb4_bin')";
@@ -64,6 +60,8 @@ pub struct Server {
     connection: Connection,
     max_statement_bytes: usize,
     key_collation: String,
+    /// See [`session::set_mode`].
+    keeps_zero: bool,
     /// By quoted name. It is cleared after an error, since a user may have changed a table.
     tables: BTreeMap<String, Columns>,
 }
@@ -87,10 +85,11 @@ fn classify(failure: Failure) -> Error {
 
 impl Task {
     pub async fn open(flavor: Flavor, context: &Context) -> Result<Task> {
-        let settings = Settings::read(flavor, &context.config).map_err(invalid)?;
+        let mut settings = Settings::read(flavor, &context.config).map_err(invalid)?;
+        let server = Server::connect(&mut settings, context).await?;
         Ok(Task {
             rows: Rows::new(settings),
-            server: Server::connect(flavor, context).await?,
+            server,
         })
     }
 
@@ -118,7 +117,7 @@ impl Task {
 
             let table = statement::table(&row.table)?;
             if let Some(columns) = self.server.prepare(&table, &row, settings).await? {
-                script.push(&table, &row, columns, settings.insert_mode)?;
+                script.push(&table, &row, columns, settings)?;
             }
         }
         Ok(script.finish())
@@ -126,16 +125,19 @@ impl Task {
 }
 
 impl Server {
-    pub async fn connect(flavor: Flavor, context: &Context) -> Result<Server> {
-        let login = configured_login(&context.config, flavor.user_key())?;
+    /// Completes the time zones in `settings`, which may depend on the server.
+    pub async fn connect(settings: &mut Settings, context: &Context) -> Result<Server> {
+        let login = configured_login(&context.config, settings.flavor.user_key())?;
         let mut connection = Connection::open(&context.runtime, &login).await?;
-        connection.execute(SESSION).await?;
+        session::set_zone(&mut connection, settings, context).await?;
+        let keeps_zero = session::set_mode(&mut connection, settings, &context.config).await?;
 
         let [packet_bytes, key_collation] = connection.row(SERVER_FACTS).await?;
         Ok(Server {
             connection,
             max_statement_bytes: packet_bytes.parse().map_err(|_| Failure::malformed())?,
             key_collation,
+            keeps_zero,
             tables: BTreeMap::new(),
         })
     }
@@ -211,7 +213,7 @@ impl Server {
         }
 
         let dialect = MySqlDialect {
-            flavor: settings.flavor,
+            settings,
             key_collation: &self.key_collation,
         };
         if let Some(sql) = evolution::definition(&dialect, table, row, &columns, settings)? {
@@ -257,8 +259,12 @@ impl Server {
     pub async fn columns(&mut self, table: &str) -> std::result::Result<Columns, Failure> {
         let sql = format!("SHOW COLUMNS FROM {table}");
         let mut columns = Columns::new();
-        for [name, kind, _null, _key, _default, _extra] in self.connection.rows(&sql).await? {
-            let kind = kind.split(['(', ' ']).next().unwrap_or_default();
+        for [name, kind, _null, _key, _default, extra] in self.connection.rows(&sql).await? {
+            let kind = if self.keeps_zero && extra.contains("auto_increment") {
+                statement::SERIAL
+            } else {
+                kind.split(['(', ' ']).next().unwrap_or_default()
+            };
             columns.insert(statement::stored_name(&name), kind.to_owned());
         }
         Ok(columns)

@@ -56,7 +56,7 @@ fn upserts(records: &[SinkRecord]) -> Vec<String> {
     for record in records {
         let row = rows.row(record).unwrap().unwrap();
         script
-            .push("t", &row, &Columns::new(), rows.settings.insert_mode)
+            .push("t", &row, &Columns::new(), &rows.settings)
             .unwrap();
     }
     script.finish()
@@ -100,7 +100,7 @@ fn a_new_table_has_quoted_names_and_an_exact_key() {
     let record = record("a", "x`; --", Some(""));
     let row = rows.row(&record).unwrap().unwrap();
     let dialect = MySqlDialect {
-        flavor: Flavor::Confluent,
+        settings: &rows.settings,
         key_collation: "utf8mb4_bin",
     };
 
@@ -129,6 +129,7 @@ fn values_are_written_as_their_column_needs() {
     let zoned = Schema::logical(Type::String, "io.debezium.time.ZonedTimestamp");
     let date = Schema::logical(Type::Int32, DATE);
     let plain = Schema::new(Type::Int32);
+    let zones = rows(Flavor::Confluent, "").settings.zones;
     let in_paris = Value::String("2026-01-01T00:30:00+01:00".to_owned());
 
     for (schema, value, target, expected) in [
@@ -156,7 +157,10 @@ fn values_are_written_as_their_column_needs() {
         (&plain, Value::Int32(0), "varchar", Some("'0'")),
         (&plain, Value::Float64(f64::NAN), "double", None),
     ] {
-        assert_eq!(values::literal(schema, &value, target).as_deref(), expected);
+        assert_eq!(
+            values::literal(schema, &value, target, &zones).as_deref(),
+            expected
+        );
     }
 }
 
@@ -170,11 +174,12 @@ proptest! {
 
     #[test]
     fn any_number_gives_a_short_time_or_none(
-        name in "io\\.debezium\\.time\\.(Micro|Nano)?(Time|Timestamp|Date|Duration)",
+        name in "io\\.debezium\\.time\\.(Micro|Nano)?(Time|Timestamp|Date|Duration)|avro:timestamp-nanos",
         number in prop_oneof![any::<i64>(), Just(i64::MIN), Just(i64::MAX)],
     ) {
         let schema = Schema::logical(Type::Int64, &name);
-        let literal = values::literal(&schema, &Value::Int64(number), "time");
+        let zones = rows(Flavor::Confluent, "db.timezone=Asia/Tokyo").settings.zones;
+        let literal = values::literal(&schema, &Value::Int64(number), "time", &zones);
         prop_assert!(literal.is_none_or(|literal| literal.len() < 40));
     }
 }

@@ -6,8 +6,9 @@
 use milena_connect_api::{Schema, Type, Value};
 use milena_connect_postgres::calendar::DAY;
 use milena_connect_tables::keys::Flavor;
-use milena_connect_tables::logical::{Logical, days_and_micros, known_logical, logical};
+use milena_connect_tables::logical::{Logical, days_and_micros, known_logical, logical_in};
 use milena_connect_tables::value::{integer, to_hex};
+use milena_connect_tables::zones::Zones;
 use milena_text::date::Calendar;
 use milena_text::date::iso::{push_date, push_time};
 use milena_text::decimal::Decimal;
@@ -50,7 +51,7 @@ pub fn column_type(schema: &Schema, flavor: Flavor, is_key: bool) -> Option<Stri
 }
 
 /// The literal of a value, for a column of the type `target`. `None` if MySQL has no such value.
-pub fn literal(schema: &Schema, value: &Value, target: &str) -> Option<String> {
+pub fn literal(schema: &Schema, value: &Value, target: &str, zones: &Zones) -> Option<String> {
     let is_one_of = |names: &[&str]| names.iter().any(|name| target.contains(name));
     let is_temporal = is_one_of(&["date", "time"]);
     let is_string = is_one_of(&["char", "text", "binary", "blob", "json"]);
@@ -58,7 +59,7 @@ pub fn literal(schema: &Schema, value: &Value, target: &str) -> Option<String> {
     // MySQL compares a column of text with a number as numbers, so that 0 would find every word.
     let number = |digits: String| if is_string { string(&digits) } else { digits };
 
-    Some(match (logical(schema), value) {
+    Some(match (logical_in(schema, target), value) {
         (_, Value::Null) => "NULL".to_owned(),
         (Some(Logical::Decimal), Value::Bytes(bytes)) => {
             let scale = schema.parameter("scale")?.parse().ok()?;
@@ -74,13 +75,20 @@ pub fn literal(schema: &Schema, value: &Value, target: &str) -> Option<String> {
             let big_endian: Vec<u8> = little_endian.iter().rev().copied().collect();
             hexadecimal(&big_endian)
         }
-        (Some(Logical::Iso(_)), Value::String(text)) if is_temporal => {
+        (Some(Logical::Iso(kind)), Value::String(text)) if is_temporal => {
             let text = text.replace('T', " ");
-            let micros = Zone::utc().timestamp(text.trim_end_matches('Z'))?.micros;
+            let mut micros = Zone::utc().timestamp(text.trim_end_matches('Z'))?.micros;
+            if kind == "timestamptz" {
+                micros += zones.zoned.offset_at(micros.div_euclid(1000)) * 1000;
+            }
             string(&temporal(Logical::Timestamp(1_000_000), micros, target)?)
         }
-        (Some(Logical::Text("time" | "timetz")), Value::String(text)) if is_temporal => {
-            let micros = time::time(text.trim_end_matches('Z'))?;
+        (Some(Logical::Text(kind @ ("time" | "timetz"))), Value::String(text)) if is_temporal => {
+            let mut micros = time::time(text.trim_end_matches('Z'))?;
+            let offset_ms = zones.zoned.offset_at(0);
+            if kind == "timetz" && offset_ms != 0 {
+                micros = (micros + offset_ms * 1000).rem_euclid(DAY);
+            }
             string(&temporal(Logical::Duration, micros, target)?)
         }
         // The JDBC source gives a year as its first day.
@@ -90,7 +98,8 @@ pub fn literal(schema: &Schema, value: &Value, target: &str) -> Option<String> {
         }
         // A column that was created for the physical type gets the physical value.
         (Some(logical), Value::Int32(_) | Value::Int64(_)) if is_temporal || is_string => {
-            string(&temporal(logical, integer(value)?, target)?)
+            let local = integer(&zones.local(schema, value))?;
+            string(&temporal(logical, local, target)?)
         }
         (_, Value::String(text)) => string(text),
         (_, Value::Bytes(bytes)) => format!("_binary {}", hexadecimal(bytes)),
@@ -124,7 +133,7 @@ fn decimal(bytes: &[u8], scale: i32) -> Option<String> {
     Some(Decimal::from_be_bytes_unlimited(bytes, scale.into()).to_string())
 }
 
-/// The text of a date, a time, a timestamp or a duration, in UTC.
+/// The text of a date, a time, a timestamp or a duration.
 fn temporal(logical: Logical, number: i64, target: &str) -> Option<String> {
     let mut text = String::with_capacity(32);
     let (days, micros) = match logical {

@@ -196,7 +196,7 @@ impl Mapping {
                 Value::Int32(days.try_into().ok()?)
             }
             Kind::Year => self.parse(Kind::Date, &format!("{text}-01-01"))?,
-            Kind::Time => Value::Int32((time::time(text)? / 1000) as i32),
+            Kind::Time => Value::Int32((self.zone.time(text)? / 1000) as i32),
             Kind::Timestamp { .. } => self.timestamp(text)?,
             Kind::Bits | Kind::Bytes | Kind::Numeric { .. } | Kind::Unsupported => return None,
         })

@@ -16,23 +16,6 @@ use crate::vendor::Vendor;
 /// Without a position, reading starts at the first day of MySQL's calendar.
 const EARLIEST: &str = "'1000-01-01 00:00:00'";
 
-/// `SELECT * FROM` a table, or the user's query. That is nested, so it may have its own `WHERE`.
-pub fn select_all(table: Option<&Table>, settings: &Settings) -> String {
-    let vendor = settings.vendor;
-    match table {
-        Some(table) => format!(
-            "SELECT * FROM {}.{}",
-            vendor.quote(&table.schema),
-            vendor.quote(&table.name)
-        ),
-        // The line break ends a comment.
-        None => format!(
-            "SELECT * FROM ({}\n) AS query",
-            settings.query.as_deref().unwrap_or("")
-        ),
-    }
-}
-
 /// How messages name a table or the query.
 pub fn subject(table: Option<&Table>) -> String {
     table.map_or("the query".to_owned(), |table| format!("the table {table}"))
@@ -146,19 +129,7 @@ impl Cursor {
             _ => format!("COALESCE({})", names.join(", ")),
         };
 
-        // Only whole seconds that have passed are read. A column may have no fractions, and then a
-        // row that is written later in this second gets the timestamp of one that was read.
-        let end = now
-            .micros
-            .saturating_sub(settings.delay_ms.saturating_mul(1000))
-            .max(0);
-        let end = literal(
-            vendor,
-            Moment {
-                micros: end - end % SECOND,
-                ..now
-            },
-        );
+        let end = end_literal(now, settings);
         let start = position.time.map(|time| literal(vendor, time));
 
         let after = match (start, &number, position.number) {
@@ -202,6 +173,33 @@ impl Cursor {
         }
         Ok(Some(position).filter(|position| *position != Position::default()))
     }
+}
+
+/// The values that Confluent's source binds to the parameters of its own condition, in their order.
+pub fn arguments(position: Position, now: Option<Moment>, settings: &Settings) -> Vec<String> {
+    // After a minus, a negative number without parentheses would start a comment.
+    let number = format!("({})", position.number.unwrap_or(-1));
+    let Some(now) = now else {
+        return vec![number];
+    };
+
+    let start = position.time.unwrap_or(settings.mapping.zone.at(0));
+    let start = literal(settings.vendor, start);
+    let end = end_literal(now, settings);
+    if settings.mode.follows_number() {
+        vec![end, start.clone(), number, start]
+    } else {
+        vec![start, end]
+    }
+}
+
+/// Only whole seconds that have passed are read. A column may have no fractions, and then a row that
+/// is written later in this second gets the timestamp of one that was read.
+fn end_literal(now: Moment, settings: &Settings) -> String {
+    let delay = settings.delay_ms.saturating_mul(1000);
+    let end = now.micros.saturating_sub(delay).max(0);
+    let micros = end - end % SECOND;
+    literal(settings.vendor, Moment { micros, ..now })
 }
 
 /// Postgres gives the literal the type of the column, and ignores the offset if that has no zone.

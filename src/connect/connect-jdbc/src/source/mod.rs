@@ -3,9 +3,11 @@
 mod column;
 mod cursor;
 mod keys;
+mod marks;
 mod mysql;
 mod position;
 mod postgres;
+mod query;
 mod scan;
 mod session;
 mod settings;
@@ -19,8 +21,10 @@ use std::sync::Arc;
 use milena_connect_api::{
     BoxFuture, Config, Context, Open, Plugin, Problem, Result, Source, Validator,
 };
+use milena_connect_tables::parameters::{self, Role};
 
-use self::cursor::{Cursor, select_all};
+use self::cursor::Cursor;
+use self::query::Query;
 use self::session::Session;
 use self::settings::Settings;
 use self::task::Task;
@@ -58,16 +62,16 @@ fn check(config: &Config) -> std::result::Result<(), Problem> {
     }
 }
 
-async fn connect(vendor: Vendor, context: &Context) -> Result<Box<dyn Session>> {
-    Ok(match vendor {
+async fn connect(settings: &Settings, context: &Context) -> Result<Box<dyn Session>> {
+    Ok(match settings.vendor {
         Vendor::Postgres => Box::new(postgres::Postgres::open(context).await?),
-        Vendor::MySql => Box::new(mysql::MySql::open(context).await?),
+        Vendor::MySql => Box::new(mysql::MySql::open(settings, context).await?),
     })
 }
 
 async fn open(context: Context) -> Result<Box<dyn Source>> {
     let settings = Settings::read(&context.config)?;
-    let session = connect(settings.vendor, &context).await?;
+    let session = connect(&settings, &context).await?;
     Ok(Box::new(Task::open(context, settings, session).await?))
 }
 
@@ -85,18 +89,22 @@ impl Validator for SourceValidator {
     fn reads(&self, key: &str, config: &Config) -> bool {
         let is_checked = ["dialect.name", "transaction.isolation.mode"].contains(&key)
             || keys::UNSUPPORTED.iter().any(|(name, _)| *name == key);
-        let is_of_connection = match Vendor::of(config) {
-            Ok(Vendor::MySql) => mysql_url::reads(key),
-            _ => milena_connect_postgres::url::reads(key),
-        };
-        is_checked || is_of_connection
+        is_checked || parameters::reads(Vendor::judge(config), Role::Source, key, config)
+    }
+
+    fn check_submitted(&self, config: &Config) -> Vec<Problem> {
+        parameters::refusals(Vendor::judge(config), Role::Source, config)
+    }
+
+    fn warnings(&self, config: &Config) -> Vec<String> {
+        parameters::warnings(Vendor::judge(config), Role::Source, config)
     }
 }
 
 /// Logs in, and looks for the tables and their columns without reading a row.
 async fn try_out(context: Context) -> std::result::Result<(), Problem> {
     let settings = Settings::read(&context.config)?;
-    let mut session = connect(settings.vendor, &context).await.map_err(|error| {
+    let mut session = connect(&settings, &context).await.map_err(|error| {
         Problem::new(
             "connection.url",
             format!("Could not connect to database. {error}"),
@@ -140,8 +148,9 @@ async fn try_out(context: Context) -> std::result::Result<(), Problem> {
     }
 
     for table in &inputs {
-        let select = select_all(table.as_ref(), &settings);
-        let columns = session.describe(&select).await.map_err(problem)?;
+        let (_, columns) = Query::find(&mut session, table.as_ref(), &settings)
+            .await
+            .map_err(problem)?;
         Cursor::new(table.as_ref(), &columns, &settings)
             .map_err(|error| Problem::new("mode", error.to_string()))?;
     }

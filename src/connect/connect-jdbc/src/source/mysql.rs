@@ -4,7 +4,8 @@ use milena_connect_api::{BoxFuture, Context, Error, Result};
 use milena_connect_mysql::connection::{self, ColumnFlags, ColumnType, Connection, Failure, Value};
 
 use super::column::{Column, Kind};
-use super::session::{Row, Session};
+use super::session::{Parsed, Row, Session};
+use super::settings::Settings;
 use crate::mysql_url::configured_login;
 
 const TABLES: &str = "SELECT DATABASE(), table_schema, table_name, \
@@ -12,21 +13,34 @@ const TABLES: &str = "SELECT DATABASE(), table_schema, table_name, \
     FROM information_schema.tables \
     WHERE table_schema NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema')";
 
-/// The session has the server's time zone, as that of the JDBC driver does: the defaults of
-/// `DATETIME` columns are in it. And the server must wait while Kafka takes no records, and
-/// must not cut a result at a limit of its own. Its limit of time would count that wait.
-const SESSION: &str = "SET time_zone = DEFAULT, autocommit = 1, net_write_timeout = 3600, \
-    max_execution_time = 0, sql_select_limit = 18446744073709551615";
+/// The server must wait while Kafka takes no records, and must not cut a result at a limit of its
+/// own.
+const SESSION: &str = "SET autocommit = 1, net_write_timeout = 3600, \
+    sql_select_limit = 18446744073709551615";
+/// The server's default may show rows that are rolled back later.
+const ISOLATION: &str = "SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ";
 
 const NO_SUCH_TABLE: u16 = 1146;
 
 pub struct MySql(Connection);
 
 impl MySql {
-    pub async fn open(context: &Context) -> Result<MySql> {
+    pub async fn open(settings: &Settings, context: &Context) -> Result<MySql> {
         let login = configured_login(&context.config, "connection.user")?;
         let mut connection = Connection::open(&context.runtime, &login).await?;
-        connection.execute(SESSION).await?;
+
+        // Like the driver's, the session has the server's time zone unless the URL forces another.
+        let zone = settings.forced_zone.as_deref().unwrap_or("DEFAULT");
+        // A limit of time would count the wait for Kafka.
+        let time_limit = if connection.version.contains("MariaDB") {
+            "max_statement_time"
+        } else {
+            "max_execution_time"
+        };
+        connection
+            .execute(&format!("{SESSION}, time_zone = {zone}, {time_limit} = 0"))
+            .await?;
+        connection.execute(ISOLATION).await?;
         Ok(MySql(connection))
     }
 }
@@ -34,6 +48,25 @@ impl MySql {
 impl Session for MySql {
     fn tables_query(&self) -> &'static str {
         TABLES
+    }
+
+    fn parse<'a>(&'a mut self, sql: &'a str) -> BoxFuture<'a, Result<Parsed>> {
+        Box::pin(async move {
+            let mut statement = match self.0.prepare(sql).await {
+                Err(refusal @ Failure::Refused { .. }) => return Ok(Err(classify(refusal))),
+                other => other?,
+            };
+
+            let columns = statement.columns.drain(..).map(column).collect();
+            let has_parameters = statement.parameters > 0;
+            self.0.close(statement).await?;
+            if has_parameters {
+                return Ok(Err(Error::Fatal(
+                    "The question marks of the query do not fit its mode".to_owned(),
+                )));
+            }
+            Ok(Ok(columns))
+        })
     }
 
     fn start<'a>(&'a mut self, sql: &'a str) -> BoxFuture<'a, Result<Vec<Column>>> {

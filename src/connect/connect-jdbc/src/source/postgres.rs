@@ -8,7 +8,7 @@ use milena_connect_postgres::url::configured_login;
 use postgres_protocol::message::frontend;
 
 use super::column::{Column, Kind};
-use super::session::{Row, Session, unexpected};
+use super::session::{Parsed, Row, Session, unexpected};
 
 const TABLES: &str = "SELECT current_database(), nspname, relname, \
     CASE relkind WHEN 'r' THEN 'TABLE' WHEN 'v' THEN 'VIEW' WHEN 'p' THEN 'PARTITIONED TABLE' \
@@ -120,6 +120,23 @@ impl Postgres {
 impl Session for Postgres {
     fn tables_query(&self) -> &'static str {
         TABLES
+    }
+
+    fn parse<'a>(&'a mut self, sql: &'a str) -> BoxFuture<'a, Result<Parsed>> {
+        Box::pin(async move {
+            let description = match self.description(sql).await {
+                Err(refusal @ Failure::Refused { .. }) => {
+                    self.0.finish().await?;
+                    return Ok(Err(classify(refusal)));
+                }
+                other => other?,
+            };
+
+            if description.is_empty() {
+                return Ok(Ok(Vec::new()));
+            }
+            Ok(Ok(self.columns(described(&description)?).await?))
+        })
     }
 
     fn start<'a>(&'a mut self, sql: &'a str) -> BoxFuture<'a, Result<Vec<Column>>> {

@@ -13,10 +13,16 @@ const MAX_LISTED_ROWS: usize = 200_000;
 /// The values of a row as the server sends them.
 pub type Row = Vec<Option<Bytes>>;
 
+/// The columns of a statement, or why the server refuses it. The session stays usable.
+pub type Parsed = Result<Vec<Column>>;
+
 /// A connection. It is not used again after an error.
 pub trait Session: Send {
     /// The query whose rows are the fields of each [`Table`]; the last is `1` for true.
     fn tables_query(&self) -> &'static str;
+
+    /// Has the server check a statement, without running it.
+    fn parse<'a>(&'a mut self, sql: &'a str) -> BoxFuture<'a, Result<Parsed>>;
 
     /// Starts a query. All its rows must be read before the next one.
     fn start<'a>(&'a mut self, sql: &'a str) -> BoxFuture<'a, Result<Vec<Column>>>;

@@ -3,12 +3,13 @@
 use std::time::Duration;
 
 use milena_connect_api::{Config, Error, Problem};
-use milena_connect_tables::keys::unsupported;
+use milena_connect_tables::zones::database_zone;
 use milena_text::pattern::{Pattern, quote};
 
 use super::column::{Granularity, Mapping, Numeric};
 use super::keys::{KEYS, UNSUPPORTED};
 use super::tables::{Filter, TABLE_TYPES, Table};
+use crate::mysql_parameters::Parameters;
 use crate::time::Zone;
 use crate::vendor::Vendor;
 
@@ -104,6 +105,8 @@ pub struct Settings {
     pub listing_interval: Duration,
     pub batch_rows: usize,
     pub mapping: Mapping,
+    /// The literal for the `time_zone` of MySQL's session, if the URL forces one.
+    pub forced_zone: Option<String>,
     pub requires_exactly_once: bool,
 }
 
@@ -123,6 +126,11 @@ impl Settings {
             _ => Mode::Bulk,
         };
         let query = text("query").or(text("query.masked"));
+        let mapping = mapping(config)?;
+        let forced_zone = match vendor {
+            Vendor::Postgres => None,
+            Vendor::MySql => Parameters::of(config).forced_zone(&mapping.zone.0)?,
+        };
 
         let settings = Settings {
             vendor,
@@ -148,7 +156,8 @@ impl Settings {
             poll_interval: duration("poll.interval.ms"),
             listing_interval: duration("table.poll.interval.ms"),
             batch_rows: config.parse("batch.max.rows").unwrap_or(1),
-            mapping: mapping(config)?,
+            mapping,
+            forced_zone,
             requires_exactly_once: choice(config, "exactly.once.support") == "required",
         };
         settings.check(config)?;
@@ -157,11 +166,8 @@ impl Settings {
 
     /// Finds values that are not supported, and keys that contradict each other.
     fn check(&self, config: &Config) -> Result<(), Problem> {
-        let mut problems = unsupported(config, UNSUPPORTED);
-        problems.extend(unsupported(
-            config,
-            &[("dialect.name", self.vendor.dialect_name())],
-        ));
+        let mut problems = config.unsupported(UNSUPPORTED);
+        problems.extend(config.unsupported(&[("dialect.name", self.vendor.dialect_name())]));
         if let Some(problem) = problems.pop() {
             return Err(problem);
         }
@@ -173,7 +179,7 @@ impl Settings {
         if !["", "default", "read_committed", "repeatable_read"].contains(&isolation.as_str()) {
             return refuse(
                 "transaction.isolation.mode",
-                "each query runs at the server's default level",
+                "each query reads one snapshot of the committed rows",
             );
         }
 
@@ -315,14 +321,11 @@ fn mapping(config: &Config) -> Result<Mapping, Problem> {
         _ => Granularity::Logical,
     };
 
-    let zone_id = config.get("db.timezone").unwrap_or("UTC");
-    let zone = Zone::parse(zone_id)
-        .ok_or_else(|| Problem::invalid("db.timezone", zone_id, "there is no such time zone"))?;
-
-    let url = config.get("connection.url").unwrap_or("").to_lowercase();
-    let zero_date_is_null = url
-        .replace('_', "")
-        .contains("zerodatetimebehavior=converttonull");
+    let zone = Zone(database_zone(config)?);
+    let zero_date_is_null = Parameters::of(config).has(
+        "zeroDateTimeBehavior",
+        &["CONVERT_TO_NULL", "convertToNull"],
+    );
     Ok(Mapping {
         numeric,
         granularity,

@@ -8,8 +8,9 @@ use milena_connect_postgres::calendar::SECOND;
 use milena_types::Instant;
 
 use super::column::{Column, Kind};
-use super::cursor::{Cursor, select_all, subject};
+use super::cursor::{Cursor, subject};
 use super::position::{Position, partitions};
+use super::query::Query;
 use super::scan::{Part, Scan};
 use super::session::Session;
 use super::settings::Settings;
@@ -25,8 +26,8 @@ struct Input {
     partition: Json,
     /// `None` until the first query, unless an offset is stored.
     position: Option<Position>,
-    /// As the last query has returned them.
-    columns: Option<Vec<Column>>,
+    /// With the columns that it has last returned.
+    query: Option<(Query, Vec<Column>)>,
     /// When the next query starts. `None` while the table is missing.
     due: Option<Instant>,
 }
@@ -89,7 +90,7 @@ impl Task {
                 table,
                 partition: partitions.remove(0),
                 position,
-                columns: None,
+                query: None,
                 due: Some(now),
             });
         }
@@ -188,23 +189,23 @@ impl Task {
             ));
         };
 
-        let select = select_all(table, settings);
-        let known = match input.columns.take() {
-            Some(columns) => columns,
+        let (query, known) = match input.query.take() {
+            Some(found) => found,
             None => {
-                let columns = self.session.describe(&select).await?;
+                check_zone_of_offset(position, now, settings)?;
+                let (query, columns) = Query::find(&mut self.session, table, settings).await?;
                 warn_of_unsupported(table, &columns, &[]);
-                columns
+                (query, columns)
             }
         };
-        let clauses = Cursor::new(table, &known, settings)?.clauses(position, now, settings);
+        let known_cursor = Cursor::new(table, &known, settings)?;
+        let sql = query.sql(&known_cursor, position, now, settings);
 
         // The table may have been altered since its columns were known.
-        let sql = format!("{select} {clauses} {}", settings.suffix);
         let columns = self.session.start(&sql).await?;
         warn_of_unsupported(table, &columns, &known);
         let cursor = Cursor::new(table, &columns, settings)?;
-        input.columns = Some(columns.clone());
+        input.query = Some((query, columns.clone()));
 
         let scan = Scan::new(table, columns, cursor, settings)?;
         self.read(index, scan).await
@@ -239,6 +240,29 @@ impl Task {
             offsets,
         }
     }
+}
+
+/// Only rows of the past are read, so a position in the future was stored by a session in another
+/// time zone, such as that of a release that ignored the forced zone.
+fn check_zone_of_offset(
+    position: Position,
+    now: Option<Moment>,
+    settings: &Settings,
+) -> Result<()> {
+    let (Some(time), Some(now), Some(_)) = (position.time, now, &settings.forced_zone) else {
+        return Ok(());
+    };
+
+    let is_initial = settings.initial_time == Some(time.micros / 1000);
+    if time.micros > now.micros && !is_initial {
+        return Err(Error::Fatal(
+            "The stored offset is in the future, so rows would be skipped. It may be from before \
+             forceConnectionTimeZoneToSession took effect; move it back by the difference \
+             between the zones"
+                .to_owned(),
+        ));
+    }
+    Ok(())
 }
 
 /// Names the columns that are left out, unless they were `known` before.

@@ -7,12 +7,14 @@ use serde_json::json;
 
 use super::column::{Column, Kind};
 use super::cursor::Cursor;
+use super::marks;
 use super::position::Position;
 use super::scan::{Part, Scan};
 use super::session::Row;
 use super::settings::Settings;
 use super::tables::Table;
 use crate::time::Zone;
+use crate::vendor::Vendor;
 
 const BOTH: &str = "mode=timestamp+incrementing timestamp.column.name=AT";
 const TIMESTAMP: Kind = Kind::Timestamp { has_zone: false };
@@ -98,7 +100,7 @@ fn offsets_are_confluents_and_keep_a_time_that_the_zone_skips() {
     assert_eq!(position.to_offset(&Zone::utc()), stored);
     assert!(Position::from_offset(&json!({"incrementing": "7"}), &Zone::utc()).is_err());
 
-    let paris = Zone::parse("Europe/Paris").unwrap();
+    let paris = settings("db.timezone=Europe/Paris").mapping.zone;
     let skipped = Position {
         time: paris.timestamp("2026-03-29 02:30:00"),
         number: None,
@@ -227,6 +229,12 @@ fn a_value_is_converted_exactly_or_not_at_all() {
             "00:30:00+01",
             Some(Value::Int32(84_600_000)),
         ),
+        (
+            "db.timezone=GMT+1",
+            Kind::Time,
+            "00:30:00",
+            Some(Value::Int32(84_600_000)),
+        ),
         ("", Kind::Time, "-01:00:00", None),
         (
             "db.timezone=GMT+1",
@@ -249,7 +257,48 @@ fn a_value_is_converted_exactly_or_not_at_all() {
     }
 }
 
+#[test]
+fn only_a_bare_question_mark_is_a_parameter() {
+    for (vendor, sql, expected) in [
+        (
+            Vendor::Postgres,
+            "a ?? '??' ??| ? -- ?\n?",
+            "a ? '??' ?| @ -- ?\n@",
+        ),
+        (
+            Vendor::Postgres,
+            r"date'\' ? E'''\'?' ?",
+            r"date'\' @ E'''\'?' @",
+        ),
+        (
+            Vendor::Postgres,
+            "$a$ $$ ? $a$ b$$ ? # ?",
+            "$a$ $$ ? $a$ b$$ @ # @",
+        ),
+        (
+            Vendor::Postgres,
+            "/* /* */ ? */ \"?\" ?",
+            "/* /* */ ? */ \"?\" @",
+        ),
+        (
+            Vendor::MySql,
+            r"/* /* */ ? '\'?' `?\` ? # ?",
+            r"/* /* */ @ '\'?' `?\` @ # ?",
+        ),
+    ] {
+        assert_eq!(marks::split(sql, vendor).join("@"), expected);
+    }
+}
+
 proptest! {
+    #[test]
+    fn splitting_at_question_marks_loses_no_other_text(sql in "[-?'\"`$/*#\\\\\n eé]{0,24}") {
+        prop_assert_eq!(&marks::split(&sql, Vendor::MySql).join("?"), &sql);
+
+        let joined = marks::split(&sql, Vendor::Postgres).concat();
+        prop_assert_eq!(joined.replace('?', ""), sql.replace('?', ""));
+    }
+
     #[test]
     fn a_restart_after_any_batch_reads_exactly_the_remaining_rows(
         mut seconds in prop::collection::vec(0..6_i64, 1..30),

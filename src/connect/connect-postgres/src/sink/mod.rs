@@ -14,10 +14,12 @@ use milena_connect_api::{
     BoxFuture, Config, Context, Error, Opening, Ownership, Problem, Result, Sink, SinkRecord, Value,
 };
 use milena_connect_tables::evolution::Columns;
-use milena_connect_tables::keys::{Flavor, invalid, unsupported};
+use milena_connect_tables::keys::{Flavor, invalid};
+use milena_connect_tables::parameters::Judge;
 use milena_connect_tables::plugin;
 use milena_connect_tables::row::{Action, Content, Row, Rows};
 use milena_connect_tables::settings::Settings;
+use milena_connect_tables::zones::Zones;
 use postgres_protocol::IsNull;
 use postgres_protocol::escape::escape_literal;
 use postgres_protocol::message::frontend;
@@ -48,14 +50,14 @@ impl plugin::Database for Postgres {
     fn check(flavor: Flavor, config: &Config) -> Vec<Problem> {
         let mut problems = Vec::new();
         if flavor != Flavor::Debezium {
-            problems = unsupported(config, &[("dialect.name", "PostgreSqlDatabaseDialect")]);
+            problems = config.unsupported(&[("dialect.name", "PostgreSqlDatabaseDialect")]);
         }
         problems.extend(url::configured_login(config, flavor.user_key()).err());
         problems
     }
 
-    fn reads(key: &str, _: &Config) -> bool {
-        url::reads(key)
+    fn judge(_: &Config) -> Judge {
+        url::support
     }
 
     /// Confluent's sink logs in. Debezium's checks only its keys.
@@ -167,6 +169,7 @@ impl Task {
             rows.extend(self.rows.row(record)?);
         }
 
+        let zones = &self.rows.settings.zones;
         let mut statements = BTreeMap::new();
         let mut messages = BytesMut::new();
         for row in &rows {
@@ -182,7 +185,7 @@ impl Task {
             };
 
             if let Some(prepared) = statements.get(&shape) {
-                execute(prepared, row, &mut messages)?;
+                execute(prepared, row, zones, &mut messages)?;
                 continue;
             }
 
@@ -199,7 +202,7 @@ impl Task {
             };
             frontend::close(b'S', &prepared.name, &mut messages).map_err(unsendable)?;
             frontend::parse(&prepared.name, &sql, [], &mut messages).map_err(unsendable)?;
-            execute(&prepared, row, &mut messages)?;
+            execute(&prepared, row, zones, &mut messages)?;
             statements.insert(shape, prepared);
         }
 
@@ -242,13 +245,13 @@ impl Task {
     }
 }
 
-fn execute(prepared: &Prepared, row: &Row, messages: &mut BytesMut) -> Result<()> {
+fn execute(prepared: &Prepared, row: &Row, zones: &Zones, messages: &mut BytesMut) -> Result<()> {
     let write_parameter = |(index, target): &(usize, String), out: &mut BytesMut| {
         let cell = &row.cells[*index];
         let text = match &*cell.value {
             Value::Null => None,
             value => {
-                let Some(text) = values::text(cell.schema, value, target) else {
+                let Some(text) = values::text_in(zones, cell.schema, value, target) else {
                     let name = cell.name;
                     let reason = format!(
                         "The value of the field {name} is too large, or no column can hold it"

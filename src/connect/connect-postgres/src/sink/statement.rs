@@ -71,7 +71,7 @@ impl Dialect for Postgres<'_> {
         // DDL has no parameters, so the default is a literal.
         if let Some(default) = &cell.schema.default
             && *default != Value::Null
-            && let Some(text) = values::text(cell.schema, default, &kind)
+            && let Some(text) = values::text_in(&self.0.zones, cell.schema, default, &kind)
             && !text.contains('\0')
         {
             definition += &format!(" DEFAULT {}", escape_literal(&text));

@@ -285,7 +285,7 @@ fn urls_are_read_as_by_the_driver_and_never_repeated() {
     assert_eq!(
         Settings::read(
             Flavor::Confluent,
-            &config("insert.mode=upsert db.timezone=CET")
+            &config("insert.mode=upsert db.timezone=Nowhere")
         )
         .err()
         .unwrap()

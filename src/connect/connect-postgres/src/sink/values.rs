@@ -2,7 +2,8 @@
 
 use milena_connect_api::{Schema, Type, Value};
 use milena_connect_tables::keys::Flavor;
-use milena_connect_tables::logical::{Logical, days_and_micros, known_logical, logical};
+use milena_connect_tables::logical::{Logical, days_and_micros, known_logical, logical_in};
+use milena_connect_tables::zones::Zones;
 use milena_text::date::Calendar;
 use milena_text::date::iso::{push_date, push_time};
 use milena_text::decimal::Decimal;
@@ -51,6 +52,15 @@ pub fn column_type(schema: &Schema, flavor: Flavor) -> Option<String> {
     Some(name.to_owned())
 }
 
+/// Like [`text`], with the local time for a column that has no time zone. Such a column ignores the
+/// offset in the text.
+pub fn text_in(zones: &Zones, schema: &Schema, value: &Value, target: &str) -> Option<String> {
+    match target.trim_end_matches(" without time zone") {
+        "date" | "time" | "timestamp" => text(schema, &zones.local(schema, value), target),
+        _ => text(schema, value, target),
+    }
+}
+
 /// The text of a value that is not null, for a column of the type `target`. `None` if it does not
 /// fit its schema, or is too large.
 pub fn text(schema: &Schema, value: &Value, target: &str) -> Option<String> {
@@ -58,7 +68,7 @@ pub fn text(schema: &Schema, value: &Value, target: &str) -> Option<String> {
     let is_physical =
         ["smallint", "integer", "bigint", "bytea", "text"].contains(&target.trim_end_matches("[]"));
 
-    Some(match (logical(schema), value) {
+    Some(match (logical_in(schema, target), value) {
         (Some(Logical::Decimal), Value::Bytes(bytes)) => {
             let scale = schema.parameter("scale")?.parse().ok()?;
             decimal(bytes, scale)?

@@ -279,7 +279,7 @@ impl<'a> Describer<'a> {
                 .with_some("connect.version", schema.version)
                 .with_some("connect.parameters", Json::of_parameters(&parameters))
                 .with_some("connect.default", default)
-                .with_some("connect.name", schema.name.as_deref())
+                .with_some("connect.name", schema.written_name())
                 .with_some("connect.type", narrow);
         }
 

@@ -198,6 +198,14 @@ impl Interpreter<'_> {
         if schema.name.is_none() && !name.is_empty() && !name.starts_with(UNNAMED) {
             schema.name = Some(name.to_owned());
         }
+
+        // Transforms and sinks need the unit of a time that Connect has no type for.
+        if schema.name.is_none()
+            && schema.kind == Type::Int64
+            && let Some(logical) = node.logical_type()
+        {
+            schema.name = Some(format!("avro:{logical}"));
+        }
     }
 }
 

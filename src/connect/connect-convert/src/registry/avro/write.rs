@@ -122,7 +122,7 @@ impl AvroWriter {
         out: &mut Vec<u8>,
     ) -> Result<()> {
         // A struct that stands for a union is written as its one field that is set.
-        let mut wanted_name = schema.and_then(|schema| schema.name.as_deref());
+        let mut wanted_name = schema.and_then(Schema::written_name);
         if wanted_name == Some(UNION)
             && let Some(union) = schema
             && let Value::Struct(values) = value

@@ -123,7 +123,7 @@ impl Describer {
             .as_ref()
             .map(|default| Plan::new(schema, self.style).document(default));
         Ok(json
-            .with_some("title", schema.name.as_deref())
+            .with_some("title", schema.written_name())
             .with_some("description", schema.doc.as_deref())
             .with_some("default", default.transpose()?)
             .with_some("connect.version", schema.version)

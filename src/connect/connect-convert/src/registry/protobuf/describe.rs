@@ -37,13 +37,13 @@ pub fn describe(schema: &Schema, config: &Config) -> Result<(String, Option<Stri
     };
 
     // The package is the name without its last part. It ends with a dot, unless it is empty.
-    let full_name = schema.name.as_deref().unwrap_or("");
+    let full_name = schema.written_name().unwrap_or("");
     let mut package = String::new();
     for part in full_name.rsplit('.').skip(1) {
         package = format!("{}.{package}", file.checked(part)?);
     }
 
-    let name = file.simple_name(schema.name.as_deref())?;
+    let name = file.simple_name(schema.written_name())?;
     let fields = schema
         .fields()
         .iter()

@@ -11,9 +11,7 @@ use milena_connect_api::{Data, Schema, Value};
 
 /// The schema of `data`, if it is a change event.
 fn envelope(data: &Data) -> Option<&Arc<Schema>> {
-    let schema = data.schema.as_ref()?;
-    let name = schema.name.as_ref()?;
-    name.ends_with(".Envelope").then_some(schema)
+    data.schema.as_ref().filter(|schema| schema.is_envelope())
 }
 
 /// The schema and the value of a struct's field. The value is null if the struct is.

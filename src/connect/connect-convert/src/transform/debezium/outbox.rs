@@ -262,16 +262,9 @@ impl Outbox {
     fn timestamp(&self, event: Row, row: Row) -> Result<Option<i64>> {
         if let Some(name) = self.config.get("table.field.event.timestamp") {
             let Data { schema, value } = column(row, name)?;
-            let type_name = schema.as_ref().and_then(|schema| schema.name.as_deref());
-            match (type_name, value) {
+            match (schema.and_then(|schema| schema.timestamp_units()), value) {
                 (_, Value::Null) => {}
-                (Some("io.debezium.time.Timestamp"), Value::Int64(time)) => return Ok(Some(time)),
-                (Some("io.debezium.time.MicroTimestamp"), Value::Int64(time)) => {
-                    return Ok(Some(time / 1000));
-                }
-                (Some("io.debezium.time.NanoTimestamp"), Value::Int64(time)) => {
-                    return Ok(Some(time / 1_000_000));
-                }
+                (Some(units), Value::Int64(time)) => return Ok(Some(time / (units / 1000))),
                 _ => refuse!("the column `{name}` is not a timestamp without time zone"),
             }
         }
