@@ -1,5 +1,8 @@
 """The Postgres source and sink against a real server."""
 
+import json
+from http import HTTPStatus
+
 from harness.postgres import Postgres
 from harness.worker import WITH_SCHEMAS, Worker
 
@@ -35,3 +38,87 @@ def test_a_snapshot_and_changes_reach_another_table(postgres: Postgres, worker: 
     worker.put("sink", postgres.sink(topic, "mirror") | WITH_SCHEMAS)
     worker.until_done("applies the last change", lambda: "káva" in mirrored())
     assert mirrored() == "2\tkáva"
+
+
+def test_rows_keep_their_key_if_the_table_changes_before_they_are_read(postgres: Postgres, worker: Worker) -> None:
+    def create(table: str) -> str:
+        return f"CREATE TABLE {table} (note int, id int PRIMARY KEY); ALTER TABLE {table} REPLICA IDENTITY FULL;"
+
+    postgres.sql(create("dropped") + create("rekeyed"))
+    worker.put("source", postgres.source("shop"))
+    worker.until_done("streams", lambda: postgres.sql("SELECT pid FROM pg_stat_replication WHERE state = 'streaming'"))
+
+    # Nothing of a transaction is read before its end.
+    postgres.sql(f"""
+        BEGIN;
+        INSERT INTO dropped (id) VALUES (7);
+        DROP TABLE dropped;
+
+        INSERT INTO rekeyed (id) VALUES (7);
+        ALTER TABLE rekeyed DROP note, DROP id, ADD other serial PRIMARY KEY;
+
+        {create("renamed")}
+        INSERT INTO renamed (id) VALUES (7);
+        ALTER TABLE renamed RENAME id TO other;
+        ALTER TABLE renamed ALTER note TYPE text, ALTER note SET DEFAULT '5';
+        COMMIT;
+    """)
+    for table in ("dropped", "rekeyed", "renamed"):
+        [event] = worker.values(f"shop.public.{table}", 1)
+        [record] = worker.cluster.records(f"shop.public.{table}")
+        assert json.loads(record["key"] or "null") == {"id": 7}, table
+        assert event["after"] == {"note": None, "id": 7}, table
+
+
+def test_keys_of_debezium_and_its_driver_work_or_are_refused(postgres: Postgres, worker: Worker) -> None:
+    postgres.sql("""
+        CREATE SCHEMA maps;
+        CREATE TABLE maps.spatial_ref_sys AS SELECT generate_series(1, 3) id;
+    """)
+    query = "SELECT * FROM spatial_ref_sys WHERE id = current_setting('shop.id')::int"
+    config = postgres.source("shop") | {
+        "table.ignore.builtin": "false",
+        "database.currentSchema": "maps",
+        "driver.options": "-c shop.id=2",
+        "snapshot.select.statement.overrides": "maps.spatial_ref_sys",
+        "snapshot.select.statement.overrides.maps.spatial_ref_sys": query,
+        "guardrail.collections.max": "1",
+    }
+
+    for key, value in {"database.gssEncMode": "require", "guardrail.collections.limit.action": "fail"}.items():
+        status, body = worker.call("PUT", "/connectors/source/config", config | {key: value})
+        assert status == HTTPStatus.BAD_REQUEST
+        assert key.removeprefix("database.") in body["message"]
+
+    worker.put("source", config)
+    [event] = worker.values("shop.maps.spatial_ref_sys", 1)
+    assert event["after"] == {"id": 2}
+
+
+def test_an_update_is_judged_by_the_values_of_its_fields(postgres: Postgres, worker: Worker) -> None:
+    postgres.sql("""
+        CREATE TABLE gauges (id numeric PRIMARY KEY, level float8);
+        ALTER TABLE gauges REPLICA IDENTITY FULL;
+        INSERT INTO gauges VALUES (1.0, 'NaN');
+    """)
+    topic = "shop.public.gauges"
+    worker.put("source", postgres.source("shop") | {"skip.messages.without.change": "true"})
+    worker.values(topic, 1)
+
+    postgres.sql("""
+        UPDATE gauges SET level = 'NaN';
+        UPDATE gauges SET level = 0;
+        UPDATE gauges SET level = '-0';
+        UPDATE gauges SET level = 5, id = 1.00;
+    """)
+    events = worker.values(topic, 4)
+    assert [event and event["op"] for event in events] == ["r", "u", "u", "u"]
+    assert [str(event["after"]["level"]) for event in events] == ["NaN", "0.0", "-0.0", "5.0"]
+
+
+def test_an_array_keeps_the_items_that_fit_its_field(postgres: Postgres, worker: Worker) -> None:
+    postgres.sql("CREATE TABLE prices AS SELECT '{1,NaN}'::numeric(3)[] list, 'NaN'::numeric(3) single")
+    worker.put("source", postgres.source("shop"))
+
+    [event] = worker.values("shop.public.prices", 1)
+    assert event["after"] == {"list": ["AQ==", None], "single": None}

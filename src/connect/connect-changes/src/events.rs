@@ -55,7 +55,7 @@ impl Event {
             RowChange::Insert(after) => emit(Event::with_after("c", after)),
             RowChange::Delete(before) => emit(Event::delete(before)),
             RowChange::Update(Some(before), after)
-                if capture.skips_unchanged && before.value == after.value => {}
+                if capture.skips_unchanged && is_same(&before.value, &after.value) => {}
             RowChange::Update(before, after) => emit(Event {
                 before: before.map_or(Value::Null, |image| image.value),
                 ..Event::with_after("u", after)
@@ -98,6 +98,20 @@ impl Event {
             after: Value::Null,
             headers: Vec::new(),
         }
+    }
+}
+
+/// Equality as in Java: NaN is the same as NaN, and 0.0 is not the same as -0.0.
+pub fn is_same(one: &Value, other: &Value) -> bool {
+    match (one, other) {
+        (Value::Float32(one), Value::Float32(other)) => one.total_cmp(other).is_eq(),
+        (Value::Float64(one), Value::Float64(other)) => one.total_cmp(other).is_eq(),
+        (Value::Struct(ones), Value::Struct(others))
+        | (Value::Array(ones), Value::Array(others)) => {
+            let mut pairs = ones.iter().zip(others);
+            ones.len() == others.len() && pairs.all(|(one, other)| is_same(one, other))
+        }
+        _ => one == other,
     }
 }
 

@@ -214,3 +214,14 @@ pub fn refusals(config: &Config) -> Vec<Problem> {
 
     problems
 }
+
+/// What earlier releases have ignored, so that a stored connector must start in spite of it.
+pub fn refusals_on_submission(config: &Config) -> Vec<Problem> {
+    // With `fail`, Debezium publishes nothing if the lists match more tables than expected.
+    let most_tables: i64 = config.parse("guardrail.collections.max").unwrap_or(0);
+    if most_tables > 0 {
+        config.unsupported(&[("guardrail.collections.limit.action", "warn")])
+    } else {
+        Vec::new()
+    }
+}

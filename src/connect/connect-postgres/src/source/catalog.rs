@@ -1,5 +1,7 @@
 //! Reads the definitions of tables from the catalog of Postgres.
 
+use std::collections::BTreeMap;
+
 use super::pgoutput::{Relation, RelationColumn};
 use super::settings::Settings;
 use super::table::{Column, Definition};
@@ -37,6 +39,8 @@ pub async fn tables(connection: &mut Connection, settings: &Settings) -> Result<
 /// A column as it is now.
 struct Current {
     column: RelationColumn,
+    /// From 1. Dropped columns keep their numbers.
+    number: usize,
     is_required: bool,
     default: String,
 }
@@ -49,13 +53,13 @@ async fn columns(connection: &mut Connection, oid: u32) -> Result<Vec<Current>> 
         "true"
     };
     let sql = format!(
-        "SELECT attname, atttypid, atttypmod, attnotnull, pg_get_expr(adbin, adrelid) FROM \
-         pg_attribute LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum AND \
+        "SELECT attnum, attname, atttypid, atttypmod, attnotnull, pg_get_expr(adbin, adrelid) \
+         FROM pg_attribute LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum AND \
          {is_default} WHERE attrelid = {oid} AND attnum > 0 AND NOT attisdropped ORDER BY attnum"
     );
 
     let mut columns = Vec::new();
-    for [name, type_oid, modifier, required, default] in connection.rows(&sql).await? {
+    for [attnum, name, type_oid, modifier, required, default] in connection.rows(&sql).await? {
         let column = RelationColumn {
             is_identity: false,
             name,
@@ -64,6 +68,7 @@ async fn columns(connection: &mut Connection, oid: u32) -> Result<Vec<Current>> 
         };
         columns.push(Current {
             column,
+            number: number(&attnum)?,
             is_required: required == "t",
             default,
         });
@@ -71,21 +76,31 @@ async fn columns(connection: &mut Connection, oid: u32) -> Result<Vec<Current>> 
     Ok(columns)
 }
 
-/// The columns of the primary key, or else of the first unique index.
-async fn key(connection: &mut Connection, oid: u32) -> Result<Vec<String>> {
+/// The names of the columns of each key, by the oid of its table.
+pub type Keys = BTreeMap<u32, Vec<String>>;
+
+/// The primary key, or else the first unique index: of one table, or of all.
+pub async fn keys(connection: &mut Connection, table: Option<u32>) -> Result<Keys> {
+    let is_wanted = table.map_or("true".to_owned(), |oid| format!("indrelid = {oid}"));
     let key_length = if connection.version >= 11 {
         "indnkeyatts"
     } else {
         "indnatts"
     };
     let sql = format!(
-        "SELECT attname FROM (SELECT indkey, {key_length} FROM pg_index JOIN pg_class c ON c.oid \
-         = indexrelid WHERE indrelid = {oid} AND indisunique AND indexprs IS NULL ORDER BY NOT \
-         indisprimary, relname LIMIT 1) i, unnest(indkey) WITH ORDINALITY k(number, place), \
-         pg_attribute WHERE attrelid = {oid} AND attnum = number AND place <= {key_length} ORDER \
-         BY place"
+        "SELECT indrelid, to_json(ARRAY(SELECT attname FROM unnest(indkey) WITH ORDINALITY \
+         k(number, place) JOIN pg_attribute ON attrelid = indrelid AND attnum = number WHERE \
+         place <= {key_length} ORDER BY place)) FROM pg_index JOIN pg_class c ON c.oid = \
+         indexrelid WHERE {is_wanted} AND indisunique AND indexprs IS NULL AND relnamespace <> \
+         'pg_toast'::regnamespace ORDER BY NOT indisprimary, relname"
     );
-    Ok(connection.query(&sql).await?.concat())
+
+    let mut keys = Keys::new();
+    for [oid, names] in connection.rows(&sql).await? {
+        let names = serde_json::from_str(&names).map_err(|_| Failure::malformed())?;
+        keys.entry(number(&oid)?).or_insert(names);
+    }
+    Ok(keys)
 }
 
 /// The types of the columns, and those that they are made of.
@@ -130,15 +145,19 @@ pub async fn present_columns(connection: &mut Connection, oid: u32) -> Result<Ve
     Ok(columns.into_iter().map(|current| current.column).collect())
 }
 
-/// The definition of a table with the columns of `relation`.
+/// The definition of a table with the columns of `relation`. `last_key` is the key that the table
+/// was last seen with.
 pub async fn definition(
     connection: &mut Connection,
     relation: Relation,
+    last_key: &[String],
     modes: &Modes,
 ) -> Result<Definition> {
     let current = columns(connection, relation.oid).await?;
     let types = types(connection, &relation.columns).await?;
-    let key_names = key(connection, relation.oid).await?;
+    let mut keys = keys(connection, Some(relation.oid)).await?;
+    let present_key = keys.remove(&relation.oid).unwrap_or_default();
+    let key_names = key_at_the_time(&relation, &current, &present_key).unwrap_or(last_key.to_vec());
     let key = key_positions(&relation, &key_names);
 
     let mut columns = Vec::new();
@@ -148,7 +167,10 @@ pub async fn definition(
         let mut default = None;
         if let Some(now) = current.iter().find(|now| now.column.name == column.name) {
             is_optional = !now.is_required;
-            if !now.default.is_empty() && types.has_defaults(column.type_oid) {
+
+            // The default of another type would be misread.
+            let has_same_type = now.column.type_oid == column.type_oid;
+            if has_same_type && !now.default.is_empty() && types.has_defaults(column.type_oid) {
                 default = Some(now.default.clone());
             }
         }
@@ -167,6 +189,43 @@ pub async fn definition(
         columns,
         key,
     })
+}
+
+/// The names that the columns of the present key have in `relation`. `None` if the table has been
+/// dropped since, or if one of them cannot be found.
+///
+/// With `REPLICA IDENTITY FULL` the log does not tell the key, and a record without a key neither
+/// replaces nor deletes its row in a sink.
+fn key_at_the_time(
+    relation: &Relation,
+    current: &[Current],
+    key: &[String],
+) -> Option<Vec<String>> {
+    if current.is_empty() {
+        return None;
+    }
+
+    let position_now = |name: &str| current.iter().position(|now| now.column.name == name);
+    let mut names = Vec::new();
+    for name in key {
+        if relation.columns.iter().any(|column| column.name == *name) {
+            names.push(name.clone());
+            continue;
+        }
+
+        // A renamed column has kept its position, unless a column before it has been dropped.
+        let position = position_now(name)?;
+        let now = &current[position];
+        let then = relation.columns.get(position)?;
+        let is_renamed = now.number == position + 1
+            && now.column.type_oid == then.type_oid
+            && position_now(&then.name).is_none();
+        if !is_renamed {
+            return None;
+        }
+        names.push(then.name.clone());
+    }
+    Some(names)
 }
 
 /// The catalog has the order of the key, but the table may have been changed or dropped since

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use milena_connect_api::{Error, Record, Result, Value};
-use milena_connect_changes::events::{Counts, Event, RowChange};
+use milena_connect_changes::events::{Counts, Event, RowChange, is_same};
 use milena_probe::reachable;
 
 use super::events::{Events, Place};
@@ -125,6 +125,7 @@ impl Changes {
                     lsn,
                     number: 0,
                     kind: "BEGIN",
+                    is_partial: false,
                 };
                 self.current = Some(begin);
 
@@ -236,7 +237,12 @@ impl Changes {
         // A delivered change is still emitted, so that the later events of its transaction get
         // their numbers.
         emit(self)?;
-        if self.position.covers(&change) {
+        if self.position.is_within(&change) {
+            if self.output.records.len() > before {
+                self.output.records.remove(before);
+            }
+            self.position.change = Some(change);
+        } else if self.position.covers(&change) {
             reachable!("postgres source: a change that was delivered comes again");
             self.output.records.truncate(before);
         } else {
@@ -265,7 +271,12 @@ impl Output {
         let before = old.as_mut().map(|old| table.image(old)).transpose()?;
         let after = new.map(|mut new| table.image(&mut new)).transpose()?;
         let change = match (before, after) {
-            (Some(before), Some(after)) if has_new_key => RowChange::UpdateKey(before, after),
+            // Two texts may give one key, as 1.0 and 1.00 do.
+            (Some(before), Some(after))
+                if has_new_key && !is_same(&before.key.value, &after.key.value) =>
+            {
+                RowChange::UpdateKey(before, after)
+            }
             (before, Some(after)) if operation == Operation::Update => {
                 RowChange::Update(before, after)
             }

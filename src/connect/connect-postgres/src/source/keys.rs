@@ -3,6 +3,7 @@
 use milena_connect_api::KeyType::{Boolean, Int, List, Long, Password, String as Text};
 use milena_connect_api::{Config, Key, Problem};
 use milena_connect_changes::keys as common;
+use milena_connect_tables::parameters::{Role, Support};
 
 pub fn all() -> Vec<Key> {
     [OWN_KEYS, common::KEYS].concat()
@@ -121,6 +122,30 @@ const OWN_KEYS: &[Key] = &[
         "Fails if the slot no longer has the stored offset.",
     )
     .or("true"),
+    Key::optional(
+        "offset.mismatch.strategy",
+        Text,
+        "If the slot is beyond the stored offset, trust_offset fails, and trust_slot and \
+         trust_greater_lsn continue from the slot.",
+    )
+    .one_of(&[
+        "no_validation",
+        "trust_offset",
+        "trust_slot",
+        "trust_greater_lsn",
+    ]),
+    Key::optional(
+        "internal.slot.seek.to.known.offset.on.start",
+        Boolean,
+        "The older form of offset.mismatch.strategy=trust_offset.",
+    )
+    .or("false"),
+    Key::optional(
+        "table.ignore.builtin",
+        Boolean,
+        "Leaves out PostGIS's table spatial_ref_sys.",
+    )
+    .or("true"),
     Key::optional("snapshot.mode", Text, "When the existing rows are read.")
         .one_of(&[
             "initial",
@@ -229,13 +254,20 @@ const RENAMED: &[(&str, &str)] = &[
     ("truncate.handling.mode", "skipped.operations"),
 ];
 
+/// Parameters of the JDBC driver, and the names under which Postgres takes them at a login.
+pub const SESSION_PARAMETERS: [(&str, &str); 2] =
+    [("currentSchema", "search_path"), ("options", "options")];
+
+fn driver_parameter(key: &str) -> Option<&str> {
+    key.strip_prefix("database.")
+        .or(key.strip_prefix("driver."))
+}
+
 /// Whether the source reads `key`, which is not among those of `all`.
 pub fn is_also_read(key: &str, config: &Config) -> bool {
-    let parameter = key
-        .strip_prefix("database.")
-        .or(key.strip_prefix("driver."));
-    if let Some(name) = parameter {
-        return crate::tls::PARAMETERS.contains(&name);
+    if let Some(name) = driver_parameter(key) {
+        return crate::tls::PARAMETERS.contains(&name)
+            || SESSION_PARAMETERS.iter().any(|(own, _)| *own == name);
     }
 
     common::is_also_read(key, config)
@@ -253,5 +285,22 @@ pub fn refusals(config: &Config) -> Vec<Problem> {
     }
 
     problems.extend(common::refusals(config));
+    problems
+}
+
+/// What earlier releases have ignored, so that a stored connector must start in spite of it.
+pub fn refusals_on_submission(config: &Config) -> Vec<Problem> {
+    let mut problems = common::refusals_on_submission(config);
+    for (key, value) in &config.0 {
+        let is_own = OWN_KEYS.iter().any(|own| own.name == key);
+        if let Some(name) = driver_parameter(key)
+            && !is_own
+            && !value.is_empty()
+            && crate::url::support(Role::Source, name, value.trim()) == Support::Refused
+        {
+            let message = format!("The driver's parameter {name} is not supported with this value");
+            problems.push(Problem::new(key, message));
+        }
+    }
     problems
 }

@@ -14,6 +14,9 @@ pub struct Change {
     pub number: u64,
     /// Debezium's `messageType`.
     pub kind: &'static str,
+    /// Whether only its first record is known to be delivered. Debezium gives one offset to a delete,
+    /// its tombstone and the create under a new key, and may end between them.
+    pub is_partial: bool,
 }
 
 impl Change {
@@ -33,6 +36,7 @@ impl Change {
             lsn: offset["lsn_proc"].as_i64()?,
             number,
             kind,
+            is_partial: offset[BOUNDS_SLOT].is_null() || offset[PARTIAL] == true,
         })
     }
 }
@@ -41,6 +45,8 @@ impl Change {
 /// offset has lost changes. Some releases of Debezium advance the slot of a quiet table without
 /// storing an offset.
 const BOUNDS_SLOT: &str = "bounds_slot";
+/// Keeps `Change::is_partial` if we store an offset before the server has sent that change again.
+const PARTIAL: &str = "partial";
 
 /// The last transaction that the server has sent, by which `Replay` recognises the log.
 #[derive(Clone, Copy, PartialEq, Debug)]
@@ -101,6 +107,9 @@ impl Stored {
     pub fn to_offset(self, publication: &str) -> Json {
         let mut offset = self.position.to_offset();
         offset[BOUNDS_SLOT] = self.bounds_slot.into();
+        if self.position.change.is_some_and(|change| change.is_partial) {
+            offset[PARTIAL] = true.into();
+        }
 
         if let Some(anchor) = self.position.anchor {
             offset["anchor_lsn"] = anchor.lsn.into();
@@ -199,6 +208,14 @@ impl Position {
                 })
             }
         }
+    }
+
+    /// Whether records of `change` may be missing, apart from the first.
+    pub fn is_within(&self, change: &Change) -> bool {
+        self.change.is_some_and(|last| {
+            last.is_partial
+                && (last.xid, last.lsn, last.number) == (change.xid, change.lsn, change.number)
+        })
     }
 
     /// Whether `change` is delivered. The server sends a transaction again from its begin.

@@ -24,6 +24,7 @@ pub struct Settings {
     pub capture: Arc<Capture>,
     /// Whether a snapshot locks all its tables at its start.
     pub locks_all: bool,
+    ignores_builtin: bool,
     /// For the prefixes of logical messages.
     pub messages: Filter,
     pub modes: Modes,
@@ -35,12 +36,22 @@ pub struct Slot {
     pub is_failover: bool,
     pub is_confirmed: bool,
     pub checks_offset: bool,
+    pub trust: Trust,
     pub quiet_interval: Duration,
     pub publication: String,
     /// The value of `publication.autocreate.mode`.
     pub publication_mode: String,
     pub publishes_via_root: bool,
     pub identities: Vec<Identity>,
+}
+
+/// What counts if the slot is beyond the stored offset.
+#[derive(Clone, Copy, PartialEq)]
+pub enum Trust {
+    /// The offset if we have stored it, and the slot if Debezium has.
+    OwnOffset,
+    AnyOffset,
+    Slot,
 }
 
 /// The replica identity that some tables shall have.
@@ -92,6 +103,7 @@ impl Settings {
             slot: slot(reader),
             capture: Arc::new(reader.capture("schema")),
             locks_all: reader.choice("snapshot.locking.mode") == "shared",
+            ignores_builtin: reader.config.flag("table.ignore.builtin"),
             messages: reader.filter("message.prefix"),
             modes: modes(reader),
         };
@@ -104,8 +116,8 @@ impl Settings {
     }
 
     pub fn captures(&self, schema: &str, name: &str) -> frame::Result<bool> {
-        let is_builtin =
-            ["pg_catalog", "information_schema"].contains(&schema) || name == "spatial_ref_sys";
+        let is_builtin = ["pg_catalog", "information_schema"].contains(&schema)
+            || (self.ignores_builtin && name == "spatial_ref_sys");
         Ok(!is_builtin && self.capture.selection.captures(schema, name)?)
     }
 }
@@ -148,6 +160,14 @@ fn read_tls(reader: &Reader, prefers_driver: bool) -> Result<Tls, (String, &'sta
 
 fn login(reader: &mut Reader) -> Login {
     let tls = tls(reader);
+
+    let mut parameters = Vec::new();
+    for (in_driver, in_postgres) in super::keys::SESSION_PARAMETERS {
+        if let Some(value) = reader.given(&reader.driver_key(in_driver)) {
+            parameters.push((in_postgres, value));
+        }
+    }
+
     Login {
         host: reader.text("database.hostname"),
         port: reader.port(),
@@ -155,7 +175,7 @@ fn login(reader: &mut Reader) -> Login {
         user: reader.text("database.user"),
         password: reader.password(),
         tls,
-        parameters: Vec::new(),
+        parameters,
         timeout: reader.query_timeout(),
     }
 }
@@ -182,6 +202,7 @@ fn slot(reader: &mut Reader) -> Slot {
         is_failover: reader.config.flag("slot.failover"),
         is_confirmed: reader.choice("lsn.flush.mode") != "manual",
         checks_offset: reader.config.flag("internal.log.position.check.enable"),
+        trust: trust(reader),
         quiet_interval: reader
             .duration("status.update.interval.ms")
             .unwrap_or_default(),
@@ -189,6 +210,18 @@ fn slot(reader: &mut Reader) -> Slot {
         publication_mode: reader.choice("publication.autocreate.mode"),
         publishes_via_root: reader.config.flag("publish.via.partition.root"),
         identities: identities(reader),
+    }
+}
+
+fn trust(reader: &Reader) -> Trust {
+    let seeks = reader
+        .config
+        .flag("internal.slot.seek.to.known.offset.on.start");
+    match reader.choice("offset.mismatch.strategy").as_str() {
+        "trust_slot" | "trust_greater_lsn" => Trust::Slot,
+        "trust_offset" => Trust::AnyOffset,
+        "" if seeks => Trust::AnyOffset,
+        _ => Trust::OwnOffset,
     }
 }
 

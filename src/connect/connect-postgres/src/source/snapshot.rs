@@ -165,7 +165,8 @@ impl Snapshot {
         relation
             .columns
             .retain(|column| readable.has_column(&column.name));
-        let definition = catalog::definition(connection, relation, &self.settings.modes).await?;
+        let definition =
+            catalog::definition(connection, relation, &[], &self.settings.modes).await?;
         let table = Table::new(definition, &self.settings)?;
 
         let mut columns = Vec::new();

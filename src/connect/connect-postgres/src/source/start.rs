@@ -5,7 +5,7 @@ use milena_connect_api::{Error, Result};
 
 use super::history::Loss;
 use super::position::{Phase, Position, Stored};
-use super::settings::Settings;
+use super::settings::{Settings, Trust};
 use super::slot::SlotState;
 
 #[derive(Clone, Copy, PartialEq, Debug)]
@@ -99,15 +99,21 @@ pub fn decide(
         slot.restart
             .is_some_and(|restart| restart <= position.commit)
     };
+    let trust = settings.slot.trust;
     let slot = match slot {
-        Some(slot) if keeps_offset(&slot) || !checks => slot,
+        Some(slot) if keeps_offset(&slot) || !checks || trust == Trust::Slot => slot,
         _ if checks || mode.after_loss => {
             return after_loss("is missing or no longer has the stored offset", false);
         }
         _ => return start(None),
     };
 
-    if checks && stored.bounds_slot && slot.confirmed > position.commit {
+    let bounds_slot = match trust {
+        Trust::OwnOffset => stored.bounds_slot,
+        Trust::AnyOffset => true,
+        Trust::Slot => false,
+    };
+    if checks && bounds_slot && slot.confirmed > position.commit {
         if slot.is_active {
             // Without transactions, the last owner of the task may still store offsets.
             return Err(Error::Retriable(format!(

@@ -56,6 +56,8 @@ pub struct Stream {
     replay: Replay,
     publication: Publication,
     changes: Changes,
+    /// As they were last seen. The catalog forgets a dropped table before its last rows are read.
+    keys: catalog::Keys,
     elapsed: Box<dyn Fn() -> Duration + Send + Sync>,
     received: Lsn,
     confirmed: Lsn,
@@ -82,6 +84,7 @@ impl Stream {
     ) -> Result<Stream> {
         let publication = Publication::read(catalog, settings).await?;
         publication.warn_of_gaps(catalog, settings).await?;
+        let keys = catalog::keys(catalog, None).await?;
 
         // Until the stream holds the slot, as during a long snapshot, it can be advanced,
         // invalidated or dropped. The next start of the task decides what follows from that.
@@ -111,6 +114,7 @@ impl Stream {
             replay: Replay::new(&position, slot.confirmed),
             publication,
             changes: Changes::new(settings.clone(), events, position),
+            keys,
             elapsed: Box::new(move || clock.now().since(started)),
             received: 0,
             confirmed: 0,
@@ -287,7 +291,9 @@ impl Stream {
         let settings = &self.settings;
         let oid = relation.oid;
         let table = if settings.captures(&relation.schema, &relation.name)? {
-            let definition = catalog::definition(catalog, relation, &settings.modes).await?;
+            let key = self.keys.entry(oid).or_default();
+            let definition = catalog::definition(catalog, relation, key, &settings.modes).await?;
+            *key = definition.key_names();
             Some(Table::new(definition, settings)?)
         } else {
             partitions::check_uncaptured(catalog, settings, oid).await?;

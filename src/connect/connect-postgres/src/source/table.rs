@@ -37,6 +37,11 @@ impl Definition {
     pub fn id(&self) -> String {
         format!("{}.{}", self.schema, self.name)
     }
+
+    pub fn key_names(&self) -> Vec<String> {
+        let columns = self.key.iter().map(|&index| &self.columns[index]);
+        columns.map(|column| column.name.clone()).collect()
+    }
 }
 
 pub struct Table {
@@ -204,7 +209,13 @@ impl Table {
 
             let absent = || required.clone().unwrap_or_default();
             let value = match tuple.cells[slot.column] {
-                Cell::Text(text) => kind.value(text, modes).ok_or(slot.column)?,
+                Cell::Text(text) => match kind.value(text, modes) {
+                    Some(value) => value,
+                    None if self.has_warned => {
+                        kind.value_with_gaps(text, modes).ok_or(slot.column)?
+                    }
+                    None => return Err(slot.column),
+                },
                 Cell::Null if tuple.is_whole && required.is_some() => {
                     return Err(slot.column);
                 }
@@ -234,12 +245,14 @@ impl Table {
                     return Err(Error::Fatal(problem));
                 }
 
-                if !self.has_warned {
+                // After the warning, `fields` keeps what it can of an array. If that has not helped
+                // either, the whole value becomes null.
+                if self.has_warned {
+                    *cell = Cell::Null;
+                } else {
                     self.has_warned = true;
                     tracing::warn!("{problem}. Such values are written as null.");
                 }
-
-                *cell = Cell::Null;
                 return Ok(());
             }
             _ => column.is_optional = true,

@@ -151,6 +151,34 @@ fn a_changed_key_gives_a_delete_a_tombstone_and_a_create() {
 }
 
 #[test]
+fn an_offset_of_debezium_may_lie_within_the_records_of_a_change() {
+    let replay = |stored: &serde_json::Value, new_id| {
+        let mut changes = changes(&settings(""), Position::from_offset(stored).unwrap());
+        let begin = Message::Begin {
+            commit: 20,
+            micros: 0,
+            xid: 1,
+        };
+        let update = row(1, Some("1"), Some([Cell::Text(new_id), Cell::Text("n")]));
+        changes.apply(10, begin).unwrap();
+        changes.apply(10, update).unwrap();
+
+        let records = changes.output.records.iter();
+        let operations: Vec<Value> = records.map(|record| field(record, "op").clone()).collect();
+        (operations, offset(changes.position))
+    };
+
+    let debeziums = json!({"lsn_proc": 10, "lsn_commit": 5, "messageType": "UPDATE", "txId": 1});
+    let (operations, ours) = replay(&debeziums, "2");
+    assert_eq!(operations, [Value::Null, text("c")]);
+    assert_eq!(replay(&ours, "2").0, []);
+    assert_eq!(replay(&debeziums, "1").0, [], "the key is unchanged");
+
+    let stored_before_replay = offset(Position::from_offset(&debeziums).unwrap());
+    assert_eq!(replay(&stored_before_replay, "2").0, operations);
+}
+
+#[test]
 fn a_null_from_before_a_not_null_constraint_stays_null() {
     let [record] = &records("", row(1, None, Some([Cell::Text("1"), Cell::Null])))[..] else {
         panic!()
@@ -429,6 +457,16 @@ fn a_slot_that_has_lost_changes_needs_a_snapshot() {
         decide("initial", &debeziums, Some(40), false).ok(),
         Some((false, Some(60), false))
     );
+
+    let trusts_offset = "initial offset.mismatch.strategy=trust_offset";
+    assert!(decide(trusts_offset, &debeziums, Some(40), false).is_err());
+
+    let trusts_slot = "initial offset.mismatch.strategy=trust_slot";
+    assert_eq!(
+        decide(trusts_slot, &ours, Some(55), false).ok(),
+        Some((false, Some(60), false))
+    );
+    assert!(decide(trusts_slot, &ours, None, false).is_err());
 }
 
 #[test]

@@ -32,6 +32,10 @@ impl Validator for SourceValidator {
         })
     }
 
+    fn check_submitted(&self, config: &Config) -> Vec<Problem> {
+        keys::refusals_on_submission(config)
+    }
+
     fn reads(&self, key: &str, config: &Config) -> bool {
         keys::is_also_read(key, config)
     }

@@ -79,8 +79,11 @@ impl Kind {
         } else if sql.starts_with("NULL::") {
             return None;
         } else {
-            let literal = first_literal(sql);
-            self.value(literal.as_deref().unwrap_or(sql), modes)?
+            let mut literal = first_literal(sql).unwrap_or_else(|| sql.to_owned());
+            if matches!(self, Kind::Timestamp(_)) && sql.ends_with("'::date") {
+                literal += " 00:00:00";
+            }
+            self.value(&literal, modes)?
         };
         (!matches!(value, Value::Struct(_))).then_some(value)
     }

@@ -170,6 +170,28 @@ impl Kind {
         })
     }
 
+    /// The value of an array with null for each item that does not fit, so that the others are kept.
+    pub fn value_with_gaps(&self, text: &str, modes: &Modes) -> Option<Value> {
+        let Kind::Array {
+            items,
+            has_nulls: true,
+        } = self
+        else {
+            return None;
+        };
+        // An enum is widened instead.
+        if matches!(**items, Kind::Enum(_)) {
+            return None;
+        }
+
+        let values = text::items(text)?
+            .into_iter()
+            .map(|item| items.value(&item?, modes));
+        Some(Value::Array(
+            values.map(Option::unwrap_or_default).collect(),
+        ))
+    }
+
     /// Changes the kind so that it may hold `text`: a new label, or a null in an array. False if
     /// nothing changed.
     pub fn widen(&mut self, text: &str) -> bool {

@@ -169,6 +169,10 @@ fn literals_become_defaults_and_functions_become_zeros() {
         default(Kind::Numeric(Some((10, 2))), "1.5"),
         Some(Value::Bytes(vec![0, 150].into()))
     );
+    assert_eq!(
+        default(Kind::Timestamp(super::Unit::Millis), "'1970-01-02'::date"),
+        Some(Value::Int64(86_400_000))
+    );
     assert_eq!(default(Kind::Int32, "(1 + 2)"), None);
     assert_eq!(default(Kind::Text(None), "NULL::character varying"), None);
 }
