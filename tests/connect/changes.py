@@ -1,4 +1,4 @@
-"""The tables, changes and connector settings on which Milena and Debezium are compared."""
+"""The types of Postgres with their corner cases, and the settings with which Debezium's values are recorded."""
 
 import os
 
@@ -119,18 +119,6 @@ if "postgis" in EXTENSIONS:
 if "vector" in EXTENSIONS:
     TYPES += [("vector(2)", "[1.5,-2]"), ("halfvec(2)", "[1.5,-2]")]
 
-DEFAULTS = [
-    "serial", "bigint GENERATED ALWAYS AS IDENTITY", "boolean DEFAULT true", "smallint DEFAULT 3", "integer DEFAULT -5",
-    "integer NOT NULL DEFAULT 1 + 2", "bigint DEFAULT 9223372036854775807", "real DEFAULT 1.5", "double precision DEFAULT random() * 0",
-    "numeric(10,2) NOT NULL DEFAULT 1.5", "numeric DEFAULT 2.5", "money DEFAULT 1", "text NOT NULL DEFAULT 'it''s'", "varchar(5) DEFAULT NULL",
-    "text DEFAULT md5('a')", "char(3) DEFAULT 'a'", "uuid DEFAULT gen_random_uuid()", "jsonb DEFAULT '{\"a\": 1}'", "json DEFAULT to_json(1)",
-    "date DEFAULT '2024-02-29'", "date DEFAULT CURRENT_DATE", "time DEFAULT '10:11:12'", "timestamp DEFAULT '2024-02-29 10:11:12.5'",
-    "timestamp NOT NULL DEFAULT now()", "timestamptz DEFAULT CURRENT_TIMESTAMP", "timestamptz(3) DEFAULT '2024-02-29 10:11:12+02'",
-    "timestamp DEFAULT (now() AT TIME ZONE 'utc')", "interval DEFAULT '1 hour'", "mood DEFAULT 'ok'", "bit(1) DEFAULT B'1'", "bit(3) DEFAULT B'101'",
-    "bytea DEFAULT '\\x01'", "integer[] DEFAULT '{1}'", "inet DEFAULT '10.0.0.1'", "positive DEFAULT 4", "integer GENERATED ALWAYS AS (id * 2) STORED",
-]  # fmt: skip
-
-REQUIRED = [(kind, values[0]) for kind, *values in TYPES if "[]" not in kind or kind == "text[]"]
 ROWS = max(len(values) for _, *values in TYPES) + 1
 
 
@@ -141,9 +129,7 @@ def literal(text):
 def typed_rows(first):
     """The last row is all nulls."""
     rows = [[str(first + row)] + [literal(values[row]) if row < len(values) else "NULL" for _, *values in TYPES] for row in range(ROWS)]
-    required = ", ".join(literal(value) for _, value in REQUIRED)
-    inserts = "".join(f"INSERT INTO types VALUES ({', '.join(row)});\n" for row in rows)
-    return f"{inserts}INSERT INTO required VALUES ({first}, {required}); INSERT INTO defaults (id) VALUES ({first});\n"
+    return "".join(f"INSERT INTO types VALUES ({', '.join(row)});\n" for row in rows)
 
 
 def columns(kinds):
@@ -156,71 +142,15 @@ TABLES = f"""
 CREATE TYPE mood AS ENUM ('sad', 'ok', 'happy'); CREATE TYPE pair AS (a int, b text);
 CREATE DOMAIN positive AS integer CHECK (VALUE > 0); CREATE DOMAIN price AS numeric(8,2);
 CREATE TABLE types (id int PRIMARY KEY, {columns(kind for kind, *_ in TYPES)});
-CREATE TABLE required (id int PRIMARY KEY, {columns(f"{kind} NOT NULL" for kind, _ in REQUIRED)});
-CREATE TABLE defaults (id int PRIMARY KEY, {columns(DEFAULTS)});
-CREATE TABLE people (id serial PRIMARY KEY, name text NOT NULL, email text, secret text);
-CREATE TABLE whole (a int, b text, note text, PRIMARY KEY (b, a)); ALTER TABLE whole REPLICA IDENTITY FULL;
-CREATE TABLE keyless (a int, b text); ALTER TABLE keyless REPLICA IDENTITY FULL;
-CREATE TABLE indexed (a int NOT NULL, b text); CREATE UNIQUE INDEX by_a ON indexed (a); ALTER TABLE indexed REPLICA IDENTITY USING INDEX by_a;
-CREATE TABLE toast (id int PRIMARY KEY, n int, t text, b bytea, j jsonb, ts text[], ns int[], h hstore);
-CREATE TABLE toast_whole (LIKE toast INCLUDING ALL); ALTER TABLE toast_whole REPLICA IDENTITY FULL;
-CREATE TABLE parted (id int PRIMARY KEY) PARTITION BY RANGE (id); CREATE TABLE parted_1 PARTITION OF parted FOR VALUES FROM (0) TO (100);
-CREATE SCHEMA "other one"; CREATE TABLE "other one"."Odd-""Name" ("the id" int PRIMARY KEY, "1st" text);
-CREATE TABLE zz_end (id int PRIMARY KEY);
 {typed_rows(0)}
-INSERT INTO people (name, email, secret) VALUES ('Ada', 'ada@example.org', 'one'), ('Bo', NULL, NULL), ('Cy', 'cy@example.org', 'three');
-INSERT INTO whole VALUES (1, 'x', 'n'); INSERT INTO keyless VALUES (1, 'x'); INSERT INTO indexed VALUES (1, 'x'); INSERT INTO parted VALUES (1);
-INSERT INTO "other one"."Odd-""Name" VALUES (1, 'x');
 """
 
-TOAST_ROW = f"""1, 0, {LONG}, {LONG}::bytea, to_jsonb({LONG}), ARRAY[{LONG}],
-  (SELECT array_agg(hashtext(n::text)) FROM generate_series(1, 800) n), hstore('k', {LONG})"""
-
-# Both connectors read a table's keys and defaults when they see it, so each step waits until both have caught up.
-STEPS = [
-    f"""
-{typed_rows(100)}
-DELETE FROM required WHERE id = 0; DELETE FROM types WHERE id = 0; DELETE FROM defaults WHERE id = 0;
-UPDATE people SET email = 'bo@example.org' WHERE id = 2; UPDATE people SET id = 30 WHERE id = 3; DELETE FROM people WHERE id = 1;
-BEGIN; INSERT INTO people (name) VALUES ('Di'), ('Ed'); UPDATE whole SET note = 'm'; UPDATE whole SET note = 'm'; UPDATE whole SET a = 2; DELETE FROM whole; COMMIT;
-BEGIN; INSERT INTO people (name) VALUES ('never'); ROLLBACK;
-UPDATE keyless SET b = 'y'; DELETE FROM keyless; UPDATE indexed SET b = 'y'; UPDATE indexed SET a = 2; DELETE FROM indexed;
-COPY keyless FROM stdin;
-1\ta
-2\tb
-\\.
-INSERT INTO toast VALUES ({TOAST_ROW}); UPDATE toast SET n = 1; INSERT INTO toast_whole VALUES ({TOAST_ROW}); UPDATE toast_whole SET n = 1;
-INSERT INTO parted VALUES (2); INSERT INTO "other one"."Odd-""Name" VALUES (2, 'y'); TRUNCATE keyless, whole;
-SELECT pg_logical_emit_message(true, 'inside', 'abc'); SELECT pg_logical_emit_message(false, 'outside', 'def');
-""",
-    """
-ALTER TABLE people ADD COLUMN age int NOT NULL DEFAULT 7, DROP COLUMN email; INSERT INTO people (name) VALUES ('Flo');
-CREATE TABLE later (id bigint PRIMARY KEY, m mood); INSERT INTO later VALUES (1, 'ok');
-""",
-    """
-ALTER TABLE people ALTER age TYPE bigint; ALTER TABLE people RENAME name TO nick; UPDATE people SET age = 8 WHERE id = 2;
-ALTER TYPE mood ADD VALUE 'elated'; INSERT INTO later VALUES (2, 'elated');
-""",
-]
-
-TYPED = {"table.include.list": r"public\.(types|required|defaults|toast|zz_end)"}
-UNTYPED = {"table.exclude.list": r"public\.(types|required|defaults|toast.*)"}
 VARIANTS = {
     "plain": {},
-    "strings": {**TYPED, "decimal.handling.mode": "string", "time.precision.mode": "isostring", "binary.handling.mode": "hex",
+    "strings": {"decimal.handling.mode": "string", "time.precision.mode": "isostring", "binary.handling.mode": "hex",
                 "interval.handling.mode": "string", "hstore.handling.mode": "map", "include.unknown.datatypes": "true"},
-    "doubles": {**TYPED, "decimal.handling.mode": "double", "time.precision.mode": "connect", "binary.handling.mode": "base64",
+    "doubles": {"decimal.handling.mode": "double", "time.precision.mode": "connect", "binary.handling.mode": "base64",
                 "unavailable.value.placeholder": "gone"},
-    "micros": {**TYPED, "time.precision.mode": "microseconds", "binary.handling.mode": "base64-url-safe", "money.fraction.digits": "3"},
-    # Debezium fails on a delete with a required column of an unknown type in bytes.
-    "nanos": {"table.include.list": "public.types,public.zz_end", "time.precision.mode": "nanoseconds", "include.unknown.datatypes": "true"},
-    "adaptive": {**TYPED, "time.precision.mode": "adaptive_time_microseconds", "snapshot.mode": "no_data"},
-    "metadata": {**UNTYPED, "provide.transaction.metadata": "true", "skipped.operations": "none", "tombstones.on.delete": "false",
-                 "schema.name.adjustment.mode": "avro", "field.name.adjustment.mode": "avro", "heartbeat.interval.ms": "2000"},
-    "filters": {**UNTYPED, "column.exclude.list": r".*\.secret", "message.key.columns": r"public.keyless:b;public\.whole:note,a",
-                "skipped.operations": "c", "skip.messages.without.change": "true", "topic.delimiter": "_", "message.prefix.exclude.list": "in.*",
-                "schema.name.adjustment.mode": "avro_unicode", "field.name.adjustment.mode": "avro_unicode", "extended.headers.enabled": "false"},
-    "masks": {**UNTYPED, "column.mask.with.3.chars": "public.people.secret", "column.truncate.to.1.chars": "public.people.name",
-              "snapshot.select.statement.overrides": "public.people", "snapshot.include.collection.list": "public.people,public.whole",
-              "snapshot.select.statement.overrides.public.people": "SELECT * FROM people WHERE id > 1", "skipped.operations": "u,t"},
+    "micros": {"time.precision.mode": "microseconds", "binary.handling.mode": "base64-url-safe", "money.fraction.digits": "3"},
+    "nanos": {"time.precision.mode": "nanoseconds", "include.unknown.datatypes": "true"},
 }  # fmt: skip

@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 """Runs the Postgres source beside Debezium in Apache Kafka's worker. Arguments select parts:
 
-  events     the same changes give the same records, for every column type and many settings
   takeover   Milena continues a connector that Debezium ran, in the middle of a transaction, and hands it back
   speed      rows per second, CPU time and memory; ROWS sets the size
   record     writes Debezium's schemas and values for the unit tests of the types (not run by default)
@@ -18,90 +17,16 @@ from support import HERE, Broker, Debezium, Postgres, Worker, expect, milena, sc
 
 KEEP_NULLS = {"value.converter": "org.apache.kafka.connect.json.JsonConverter", "value.converter.replace.null.with.default": "false"}
 NO_SCHEMAS = {"key_converter_schemas_enable": "false", "value_converter_schemas_enable": "false"}
-NAME_COLUMN = f"c{[kind for kind, *_ in changes.TYPES].index('name')}"
-
-
-def run_changes(stack, kinds):
-    """Applies all changes while each kind of worker runs every variant. Returns the server and their records by topic."""
-    postgres = Postgres(stack)
-    postgres.sql(changes.TABLES + "CREATE PUBLICATION dbz_publication FOR ALL TABLES")
-    brokers = [Broker(stack) for _ in kinds]
-    workers = [kind(stack, broker) for kind, broker in zip(kinds, brokers)]
-    slots = [(worker, name, f"{name}_{worker.port}") for worker in workers for name in changes.VARIANTS]
-    for worker, name, slot in slots:
-        worker.put(name, {**postgres.source(name), **changes.VARIANTS[name], **KEEP_NULLS, "slot.name": slot})
-    for worker, name, slot in slots:
-        until(f"{name} streams in {worker.name}", lambda: worker.check(name) and postgres.is_streaming(slot))
-    for number, step in enumerate(changes.STEPS):
-        postgres.sql(f"{step}INSERT INTO zz_end VALUES ({number}); DELETE FROM zz_end;")
-        for worker, broker in zip(workers, brokers):
-            for name, variant in changes.VARIANTS.items():
-                topic = variant.get("topic.delimiter", ".").join([name, "public", "zz_end"])
-                deletes = lambda: sum(bool(r["value"]) and r["value"]["payload"]["op"] == "d" for r in broker.read(topic))
-                until(f"{name} has step {number} in {worker.name}", lambda: worker.check(name) and deletes() > number)
-    time.sleep(2)
-    is_own = lambda topic: topic.startswith(("connect-", "__consumer", "__transaction"))
-    return postgres, [{topic: broker.read(topic) for topic in broker.topics() if not is_own(topic)} for broker in brokers]
-
-
-def comparable(topic, records):
-    """Without what depends on the moment at which a connector ran, and without the header that only Milena has."""
-    records = records[:1] if "heartbeat" in topic else records
-    for record in records:
-        if record["headers"][-2:-1] == ["__debezium.context.runId"]:
-            record["headers"][-1] = len(record["headers"][-1])
-        pairs = zip(record["headers"][::2], record["headers"][1::2])
-        record["headers"] = [part for pair in pairs if not pair[0].startswith("__milena.unavailable.") for part in pair]
-        payload = record["value"]["payload"] if record["value"] else {}
-        if "status" not in payload:
-            payload.update({key: type(payload[key]).__name__ for key in ("ts_ms", "ts_us", "ts_ns") if key in payload})
-        if payload.get("op") == "r":
-            payload["source"].update({key: type(payload["source"][key]).__name__ for key in ("ts_ms", "ts_us", "ts_ns", "lsn", "txId", "sequence")})
-        # Debezium has the order of a hash table
-        (payload.get("data_collections") or []).sort(key=lambda entry: entry["data_collection"])
-    return records
-
-
-def differences(path, theirs, ours):
-    """Yields every pair of leaves with its path."""
-    if isinstance(theirs, dict) and isinstance(ours, dict) and theirs.keys() == ours.keys():
-        for key in theirs:
-            yield from differences(f"{path}/{key}", theirs[key], ours[key])
-    elif isinstance(theirs, list) and isinstance(ours, list) and len(theirs) == len(ours):
-        for index, pair in enumerate(zip(theirs, ours)):
-            yield from differences(f"{path}/{index}", *pair)
-    else:
-        yield path, theirs, ours
-
-
-def intended(path, theirs, ours):
-    """The reason for a difference that the documentation lists."""
-    if path.endswith(f"/after/{NAME_COLUMN}") and theirs in (None, "") and ours == "a name":
-        return "Debezium loses values of the type `name` in the stream"
-    if ".toast/" in path and path.endswith("/after/b") and theirs is None and ours in ("gone", "__debezium_unavailable_value"):
-        return "Debezium has null for an unchanged large bytea in base64"
-    if "$LogicalDecodingMessageId@" in str(theirs) and ours == "LOGICAL_DECODING_MESSAGE":
-        return "Debezium names the collection of logical messages by the address of a Java object"
-    return None
-
-
-def events(stack):
-    _, (theirs, ours) = run_changes(stack, [Debezium, Worker])
-    expect("topics of only one", sorted(set(theirs) ^ set(ours)), [])
-    leaves = [leaf for topic in theirs for leaf in differences(topic, comparable(topic, theirs[topic]), comparable(topic, ours[topic]))]
-    unequal = [leaf for leaf in leaves if leaf[1] != leaf[2] or type(leaf[1]) is not type(leaf[2])]
-    unexpected = [leaf for leaf in unequal if not intended(*leaf)]
-    for path, their, our in unexpected[:40]:
-        print(f"{path}\n  Debezium: {json.dumps(their)[:400]}\n  Milena:   {json.dumps(our)[:400]}")
-    expect("unexpected differences", len(unexpected), 0)
-    print(f"events: {sum(map(len, ours.values()))} records in {len(ours)} topics, {len(changes.TYPES)} types, {len(changes.VARIANTS)} configurations")
-    reasons = [intended(*leaf) for leaf in unequal]
-    print(f"  {len(leaves) - len(unequal)} fields are equal", *(f"{reasons.count(reason)} differ: {reason}" for reason in sorted(set(reasons))), sep="\n  ")
 
 
 def record(stack):
-    postgres, [topics] = run_changes(stack, [Debezium])
-    write_cases(postgres, topics)
+    postgres, broker = Postgres(stack), Broker(stack)
+    postgres.sql(changes.TABLES)
+    worker = Debezium(stack, broker)
+    for name, variant in changes.VARIANTS.items():
+        worker.put(name, {**postgres.source(name), **variant, **KEEP_NULLS, "snapshot.mode": "initial_only"})
+        until(f"{name} has its snapshot", lambda: worker.check(name) and broker.end_offset(f"{name}.public.types") >= changes.ROWS)
+    write_cases(postgres, {f"{name}.public.types": broker.read(f"{name}.public.types") for name in changes.VARIANTS})
 
 
 def write_cases(postgres, topics):
@@ -109,7 +34,7 @@ def write_cases(postgres, topics):
     lines = []
     for number, (kind, *values) in enumerate(changes.TYPES):
         case = json.loads(postgres.sql(f"""SET TimeZone = UTC;
-            SELECT json_build_object('modifier', atttypmod, 'texts', ARRAY(SELECT format('%s', c{number}) FROM types WHERE id >= 100 ORDER BY id LIMIT {len(values)}),
+            SELECT json_build_object('modifier', atttypmod, 'texts', ARRAY(SELECT format('%s', c{number}) FROM types ORDER BY id LIMIT {len(values)}),
               'types', ARRAY(SELECT json_build_array(t.oid::int, typname, typbasetype::int, typtypmod, CASE WHEN typcategory = 'A' THEN typelem::int END)
                 FROM pg_type t, (SELECT typbasetype, typelem FROM pg_type WHERE oid = atttypid) own(base, item)
                 WHERE t.oid IN (atttypid, base, item) ORDER BY t.oid <> atttypid))
@@ -121,7 +46,7 @@ def write_cases(postgres, topics):
             result = schema and [schema.get("name"), schema.get("parameters"), [row["payload"]["after"][f"c{number}"] for row in rows]]
             results.update({name: result} if name == "plain" or result != results["plain"] else {})
         lines.append({"type": kind, **case, **results})
-    with open(os.path.join(HERE, "..", "..", "src", "connect-postgres", "src", "source", "types", "recorded.jsonl"), "w", encoding="utf-8") as file:
+    with open(os.path.join(HERE, "..", "..", "src", "connect", "connect-postgres", "src", "source", "types", "recorded.jsonl"), "w", encoding="utf-8") as file:
         file.writelines(json.dumps(line, ensure_ascii=False, separators=(",", ":")) + "\n" for line in lines)
 
 
@@ -221,6 +146,6 @@ def speed(stack):
 
 
 if __name__ == "__main__":
-    for part in sys.argv[1:] or ["events", "takeover", "speed"]:
+    for part in sys.argv[1:] or ["takeover", "speed"]:
         with scratch() as processes:
-            {"events": events, "takeover": takeover, "speed": speed, "record": record}[part](processes)
+            {"takeover": takeover, "speed": speed, "record": record}[part](processes)

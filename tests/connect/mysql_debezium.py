@@ -1,16 +1,7 @@
 #!/usr/bin/env python3
-"""Runs the MySQL source beside Debezium in Apache Kafka's worker. Arguments select parts:
+"""Measures the rows per CPU second and the memory of the MySQL source beside Debezium. ROWS sets the size."""
 
-events   the same changes give the same records, for every column type and several settings
-speed    rows per CPU second and memory; ROWS sets the size
-"""
-
-import collections
-import glob
-import json
 import os
-import re
-import subprocess
 import sys
 import time
 from pathlib import Path
@@ -18,30 +9,10 @@ from typing import Any
 
 sys.path.append(str(Path(__file__).resolve().parents[1]))
 
-import mysql_changes as changes
-from debezium import KEEP_NULLS, NO_SCHEMAS, PATIENT, differences
+from debezium import NO_SCHEMAS, PATIENT
 from harness.lab import Lab
 from harness.mysql import MySql
-from support import HERE, PEER, Broker, Debezium, Worker, expect, scratch, until
-
-Records = list[dict[str, Any]]
-
-# What Debezium and Milena have for the defaults it's and ab, the second in base64 and in hex.
-ESCAPED_DEFAULTS = [("it''s", "it's"), ("YWJcMFww", "YWIAAA=="), ("61625c305c30", "61620000")]
-
-
-def fetch_connector(stack: Any) -> None:
-    """Puts Debezium's MySQL connector beside the one for Postgres."""
-    libs = subprocess.check_output([f"{PEER}/fetch"], text=True).strip()
-    plugin = os.path.join(libs, "..", "..", "debezium-3.7.1.Final", "mysql")
-    if glob.glob(f"{plugin}/debezium-connector-mysql-*.jar"):
-        return
-
-    pom = os.path.join(stack.folder, "mysql-pom.xml")
-    with open(os.path.join(HERE, "debezium", "pom.xml"), encoding="utf-8") as postgres, open(pom, "w") as mysql:
-        mysql.write(postgres.read().replace("connector-postgres", "connector-mysql"))
-    goal = ["dependency:copy-dependencies", f"-DoutputDirectory={plugin}", "-DincludeScope=runtime"]
-    subprocess.run(["mvn", "-B", "-q", "-f", pom, *goal], check=True)
+from support import Broker, Debezium, Worker, expect, scratch, until
 
 
 def source(mysql: MySql, broker: Broker, name: str, server_id: int) -> dict[str, str]:
@@ -50,106 +21,6 @@ def source(mysql: MySql, broker: Broker, name: str, server_id: int) -> dict[str,
         "schema.history.internal.kafka.bootstrap.servers": broker.address,
         "schema.history.internal.kafka.topic": f"connect-history-{name}",
     }
-
-
-def run_changes(stack: Any, kinds: list[type[Worker]]) -> list[dict[str, Records]]:
-    """Applies all changes while each kind of worker runs every variant. Returns their records by topic."""
-    mysql = MySql(stack.enter_context(Lab()), "--gtid-mode=ON", "--enforce-gtid-consistency=ON", "--binlog-rows-query-log-events=ON")
-    mysql.sql(changes.TABLES)
-    brokers = [Broker(stack) for _ in kinds]
-    workers = [kind(stack, broker) for kind, broker in zip(kinds, brokers, strict=True)]
-    runs = [(worker, broker, name) for worker, broker in zip(workers, brokers, strict=True) for name in changes.VARIANTS]
-
-    for number, (worker, broker, name) in enumerate(runs):
-        worker.put(name, {**source(mysql, broker, name, 100 + number), **changes.VARIANTS[name], **KEEP_NULLS})
-    until("all stream", lambda: all(worker.check(name) for worker, _, name in runs) and mysql.readers() == len(runs))
-
-    until("all have their snapshots", lambda: all(broker.end_offset(f"{name}.shop.required") for _, broker, name in runs))
-
-    def have_ends(count: int) -> bool:
-        return all(worker.check(name) and broker.end_offset(f"{name}.shop.zz_end") >= count for worker, broker, name in runs)
-
-    for number, step in enumerate(changes.STEPS, 1):
-        mysql.sql(f"{changes.SESSION} {step} INSERT INTO zz_end VALUES ({number});")
-        until(f"all have step {number}", lambda number=number: have_ends(number))
-
-    time.sleep(2)
-    own = ("connect-", "__consumer", "__transaction")
-    return [{topic: broker.read(topic) for topic in broker.topics() if not topic.startswith(own)} for broker in brokers]
-
-
-def comparable(topic: str, records: Records) -> Records:
-    """Without what depends on the moment at which a connector ran."""
-    if "heartbeat" in topic:
-        records = records[:1]
-    if topic in changes.VARIANTS:
-        # In a snapshot Debezium also writes SET, USE, DROP and CREATE DATABASE.
-        payloads = [(record, record["value"]["payload"]) for record in records]
-        records = [record for record, it in payloads if not it["source"]["snapshot"] or "CREATE TABLE" in it["ddl"]]
-
-    times = ("ts_ms", "ts_us", "ts_ns")
-    for record in records:
-        if record["headers"][-2:-1] == ["__debezium.context.runId"]:
-            record["headers"][-1] = len(record["headers"][-1])
-
-        payload = record["value"]["payload"] if record["value"] else {}
-        if "status" not in payload:
-            payload.update({key: type(payload[key]).__name__ for key in times if key in payload})
-        if payload.get("source", {}).get("snapshot"):
-            payload["source"].update({key: type(payload["source"][key]).__name__ for key in times})
-
-        # Debezium has the order of a hash table.
-        (payload.get("data_collections") or []).sort(key=lambda entry: entry["data_collection"])
-    return records
-
-
-def intended(path: str, theirs: Any, ours: Any) -> str | None:
-    """The reason for a difference that the documentation lists."""
-    column = re.search(r"/c(\d+)$", path)
-    kind = changes.TYPES[int(column[1])][0] if column else ""
-
-    if kind == "float" and (theirs, ours) == (16777200.0, 16777216.0):
-        return "Debezium rounds a FLOAT to six digits in a snapshot"
-    if kind == "year" and theirs in (1900, 2000) and ours == 0:
-        return "Debezium has 1900 or 2000 for the YEAR 0"
-    if kind == "json" and json.loads(theirs, parse_int=float) == json.loads(ours, parse_int=float):
-        return "Debezium writes very large and very small numbers in JSON without an exponent"
-    if path.endswith("/default") and (theirs, ours) in ESCAPED_DEFAULTS:
-        return "Debezium keeps the escapes of SQL in a default"
-    if path.endswith("/tableChanges") and ours == []:
-        return "Milena leaves tableChanges empty"
-    if path.endswith("/ddl") and ours.endswith("/* generated by server */"):
-        return "Debezium rewrites DROP TABLE"
-    return None
-
-
-def compare(theirs: dict[str, Records], ours: dict[str, Records]) -> None:
-    expect("topics of only one", sorted(set(theirs) ^ set(ours)), [])
-
-    equal = 0
-    reasons: collections.Counter[str | None] = collections.Counter()
-    for topic, records in theirs.items():
-        for path, their, our in differences(topic, comparable(topic, records), comparable(topic, ours[topic])):
-            if their == our and type(their) is type(our):
-                equal += 1
-                continue
-
-            reason = intended(path, their, our)
-            reasons[reason] += 1
-            if reason is None and reasons[None] <= 40:
-                print(f"{path}\n  Debezium: {json.dumps(their)[:400]}\n  Milena:   {json.dumps(our)[:400]}")
-
-    expect("unexpected differences", reasons[None], 0)
-    count = sum(map(len, ours.values()))
-    print(f"events: {count} records, {len(changes.TYPES)} types, {len(changes.VARIANTS)} configurations")
-    print(f"  {equal} fields are equal")
-    for reason, count in reasons.items():
-        print(f"  {count} differ: {reason}")
-
-
-def events(stack: Any) -> None:
-    theirs, ours = run_changes(stack, [Debezium, Worker])
-    compare(theirs, ours)
 
 
 def create_orders(mysql: MySql, table: str) -> None:
@@ -224,7 +95,5 @@ def speed(stack: Any) -> None:
 
 
 if __name__ == "__main__":
-    for part in sys.argv[1:] or ["events", "speed"]:
-        with scratch() as processes:
-            fetch_connector(processes)
-            {"events": events, "speed": speed}[part](processes)
+    with scratch() as processes:
+        speed(processes)

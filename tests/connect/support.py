@@ -282,11 +282,7 @@ class Debezium(Worker):
     def __init__(self, stack, broker, java=QUICK_START, **settings):
         install("maven", shutil.which("mvn"))
         self.java, self.libs = java, subprocess.check_output([f"{PEER}/fetch"], text=True).strip()
-        plugins = os.path.join(self.libs, "..", "..", "debezium-3.7.1.Final")
-        if not glob.glob(f"{plugins}/postgres/debezium-connector-postgres-*.jar"):
-            pom = shutil.copy(os.path.join(HERE, "debezium", "pom.xml"), stack.folder)
-            goal = ["dependency:copy-dependencies", f"-DoutputDirectory={plugins}/postgres", "-DincludeScope=runtime"]
-            subprocess.run(["mvn", "-B", "-q", "-f", pom, *goal], check=True)
+        plugins = subprocess.check_output([f"{PEER}/debezium/fetch"], text=True).strip()
         super().__init__(stack, broker, plugin_path=os.path.realpath(plugins), plugin_discovery="service_load", **settings)
 
     def command(self, file):

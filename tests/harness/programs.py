@@ -39,6 +39,12 @@ def kafka_jars() -> Path:
     return _download("Apache Kafka", ROOT / "tests/peer-kafka/fetch")
 
 
+def debezium() -> Path:
+    """The `plugin.path` with Debezium's connectors for Postgres and MySQL."""
+    _in_path("mvn", "apt-get install maven")
+    return _download("Debezium", ROOT / "tests/peer-kafka/debezium/fetch")
+
+
 def postgres() -> Path:
     """The folder of postgres, initdb and psql."""
     if folder := os.environ.get("POSTGRES_BIN"):

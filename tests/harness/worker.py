@@ -3,11 +3,12 @@
 import json
 from collections.abc import Callable
 from http import HTTPStatus
+from pathlib import Path
 from typing import Any
 
 from . import programs
 from .cluster import Cluster
-from .lab import Process, Settings, free_port
+from .lab import Command, Process, Settings, free_port
 from .web import send
 
 JSON_CONVERTER = "org.apache.kafka.connect.json.JsonConverter"
@@ -44,11 +45,13 @@ class Worker(Process):
             "status.storage.replication.factor": len(cluster.ids),
         }
         file = cluster.lab.properties(name, {**defaults, **(settings or {})})
-        super().__init__(cluster.lab, name, [programs.milena(), "connect", "--config", file])
+        super().__init__(cluster.lab, name, self.command_for(file))
+
+    def command_for(self, properties: Path) -> Command:
+        return [programs.milena(), "connect", "--config", properties]
 
     def is_ready(self) -> bool:
-        status, _ = self.call("GET", "/connectors")
-        return status == HTTPStatus.OK
+        return send(self.port, "GET", "/connectors", {}).status == HTTPStatus.OK
 
     def call(self, method: str, path: str, body: object = None) -> tuple[int, Any]:
         """The status and the parsed body of a request to the REST API."""

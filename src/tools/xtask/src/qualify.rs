@@ -198,8 +198,8 @@ const SECTIONS: &[Section] = &[
     },
     Section {
         name: "debezium",
-        shows: "the Postgres source gives Debezium's events and continues from its offsets; their \
-                speed and memory",
+        shows: "the Postgres source and Debezium continue from each other's offsets; their speed \
+                and memory",
         command: &["tests/connect/debezium.py"],
     },
     Section {
@@ -210,8 +210,24 @@ const SECTIONS: &[Section] = &[
     },
     Section {
         name: "mysql-debezium",
-        shows: "the MySQL source gives Debezium's events for every type; their speed and memory",
+        shows: "the speed and memory of the MySQL source beside Debezium",
         command: &["tests/connect/mysql_debezium.py"],
+    },
+    Section {
+        name: "postgres-events",
+        shows: "the Postgres source gives Debezium's records for generated tables and changes",
+        command: &["tests/connect/beside_debezium/run", "events", "postgres"],
+    },
+    Section {
+        name: "mysql-events",
+        shows: "the MySQL source gives Debezium's records for generated tables and changes",
+        command: &["tests/connect/beside_debezium/run", "events", "mysql"],
+    },
+    Section {
+        name: "debezium-takeover",
+        shows: "no row is missing after Milena has replaced a running Debezium, on Postgres and on \
+                MySQL with and without GTIDs",
+        command: &["tests/connect/beside_debezium/run", "takeover"],
     },
     Section {
         name: "search",

@@ -1,0 +1,1 @@
+"""Debezium and Milena read the same databases. See ./run."""
