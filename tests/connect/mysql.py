@@ -120,10 +120,10 @@ def logins(stack: Any) -> None:
         problems = setup.problems({**mysql.source("v"), **settings})
         expect(f"{settings} gives {problems!r}", words in problems and bool(words) == bool(problems), True)
 
-    mysql.sql("SET GLOBAL binlog_row_metadata = 'MINIMAL'")
+    mysql.sql("SET GLOBAL binlog_row_image = 'MINIMAL'")
     problems = setup.problems(mysql.source("v"))
-    expect(problems, "SET PERSIST binlog_row_metadata = 'FULL'" in problems, True)
-    mysql.sql("SET GLOBAL binlog_row_metadata = 'FULL'; INSERT INTO shop.t VALUES (1, 'a')")
+    expect(problems, "SET PERSIST binlog_row_image = 'FULL'" in problems, True)
+    mysql.sql("SET GLOBAL binlog_row_image = 'FULL'; INSERT INTO shop.t VALUES (1, 'a')")
 
     # Hosted servers grant no global lock.
     mysql.sql("GRANT REPLICATION SLAVE ON *.* TO weak")
@@ -200,10 +200,6 @@ def log(stack: Any) -> None:
         "json": (
             "SET binlog_row_value_options = PARTIAL_JSON; UPDATE documents SET body = JSON_SET(body, '$.numbers', 1)",
             "binlog_row_value_options = ''",
-        ),
-        "names": (
-            "SET GLOBAL binlog_row_metadata = MINIMAL; DELETE FROM t WHERE id = 4; SET GLOBAL binlog_row_metadata = FULL",
-            "binlog_row_metadata = 'FULL'",
         ),
     }
     for name, (sql, words) in partial.items():

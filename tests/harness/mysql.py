@@ -25,7 +25,7 @@ class MySql(Process):
         run([*server, "--initialize-insecure"])
 
         network = ["--bind-address=127.0.0.1", f"--port={self.port}", f"--socket={self.data}.sock", "--mysqlx=OFF"]
-        super().__init__(lab, self.data.name, [*server, *network, "--binlog-row-metadata=FULL", *flags])
+        super().__init__(lab, self.data.name, [*server, *network, *flags])
         self.add_user("cdc", PASSWORD)
 
     def is_ready(self) -> bool:

@@ -34,6 +34,8 @@ fn chosen_target() -> fn(&[u8]) {
         "journal" => journal::run,
         "json" => json::run,
         "key_stores" => key_stores::run,
+        "mysql_log" => milena_connect_mysql::fuzz::read_log,
+        "mysql_statements" => milena_connect_mysql::fuzz::read_statements,
         "patterns" => patterns::run,
         "postgres" => milena_connect_postgres::decode_untrusted,
         "sql" => sql::run,

@@ -28,6 +28,13 @@ pub struct Batch {
 
 /// A task that reads from another system. It is dropped when it stops, and after any error.
 pub trait Source: Send {
+    /// Lets the task read state that another program has left in topics. The runtime calls it once,
+    /// before the first poll.
+    fn restore<'a>(&'a mut self, topics: &'a dyn Topics) -> BoxFuture<'a, Result<()>> {
+        let _ = topics;
+        Box::pin(async { Ok(()) })
+    }
+
     /// Returns the next records, or an empty batch after about a second without any. The runtime
     /// may poll again before the last batch is committed. It drops the future only together with
     /// the source.
@@ -45,6 +52,17 @@ pub trait Source: Send {
     fn monitor(&self) -> Option<Box<dyn Monitor>> {
         None
     }
+}
+
+/// The topics of the worker's cluster, as the consumer of a connector may read them.
+pub trait Topics: Sync {
+    /// Passes each committed value of `topic` to `visit`, one partition after another. A topic that
+    /// does not exist has none.
+    fn read<'a>(
+        &'a self,
+        topic: &'a str,
+        visit: &'a mut (dyn FnMut(&[u8]) + Send),
+    ) -> BoxFuture<'a, Result<()>>;
 }
 
 /// A task that writes to another system. It is dropped when it stops, and after any error but

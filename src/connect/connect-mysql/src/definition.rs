@@ -1,6 +1,41 @@
 //! A table and its columns, as the catalog or the binary log describes them. Pure.
 
-use crate::connection::Value as Cell;
+use serde::{Deserialize, Serialize};
+
+use crate::connection::{Value as Cell, quote_name};
+
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+pub struct TableName {
+    pub database: String,
+    pub name: String,
+}
+
+impl TableName {
+    pub fn new(database: &str, name: &str) -> TableName {
+        TableName {
+            database: database.to_owned(),
+            name: name.to_owned(),
+        }
+    }
+
+    /// As a server with or without `lower_case_table_names` compares it.
+    pub fn folded(self, folds_names: bool) -> TableName {
+        if folds_names {
+            TableName::new(&self.database.to_lowercase(), &self.name.to_lowercase())
+        } else {
+            self
+        }
+    }
+
+    /// `database.table`, as patterns see it.
+    pub fn id(&self) -> String {
+        format!("{}.{}", self.database, self.name)
+    }
+
+    pub fn quoted(&self) -> String {
+        format!("{}.{}", quote_name(&self.database), quote_name(&self.name))
+    }
+}
 
 /// The type of a column. `places` are those of the seconds.
 #[derive(Clone, PartialEq, Debug)]
@@ -41,7 +76,9 @@ pub struct Column {
     pub name: String,
     pub kind: Kind,
     pub is_optional: bool,
-    /// Only the catalog knows it.
+    /// The character set of its text.
+    pub charset: String,
+    /// The log does not have it.
     pub default: Option<Cell>,
 }
 
@@ -56,8 +93,7 @@ pub struct Definition {
 }
 
 impl Definition {
-    /// Adds what the log does not tell. The catalog may be newer than the log, so only columns
-    /// that have kept their name and type count.
+    /// Adds what the log does not tell. `catalog` must be of the same time.
     pub fn complete_from(&mut self, catalog: &Definition) {
         for column in &mut self.columns {
             let Some(known) = catalog.columns.iter().find(|it| it.name == column.name) else {

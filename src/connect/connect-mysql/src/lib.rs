@@ -6,7 +6,10 @@
 mod binlog;
 pub mod connection;
 mod definition;
+#[doc(hidden)]
+pub mod fuzz;
 mod source;
+mod sql;
 
 use std::sync::Arc;
 

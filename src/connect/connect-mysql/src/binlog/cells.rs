@@ -123,10 +123,14 @@ impl Storage {
             Storage::Enum { bytes, labels } => match fields.unsigned(*bytes)? as usize {
                 // What a server that is not strict stores for an unknown label.
                 0 => Cell::Bytes(Vec::new()),
-                number => Cell::from(labels.get(number - 1).ok_or_else(Failure::malformed)?),
+                number => Cell::from(labels.get(number - 1).ok_or_else(unknown_label)?),
             },
             Storage::Set { bytes, labels } => {
                 let bits = fields.unsigned(*bytes)?;
+                if (u64::BITS - bits.leading_zeros()) as usize > labels.len() {
+                    return Err(unknown_label());
+                }
+
                 let members: Vec<&str> = (0..u64::BITS)
                     .zip(labels)
                     .filter(|(bit, _)| bits >> bit & 1 == 1)
@@ -137,6 +141,11 @@ impl Storage {
             Storage::Json { prefix } => Cell::Bytes(json::to_text(prefixed(fields, *prefix)?)?),
         })
     }
+}
+
+fn unknown_label() -> Failure {
+    let text = "A row has a label that was added to its ENUM or SET without the binary log; reset the offsets of the connector";
+    Failure::Unusable(text.to_owned())
 }
 
 fn prefixed<'a>(fields: &mut Fields<'a>, prefix: usize) -> Result<&'a [u8]> {

@@ -31,6 +31,8 @@ pub struct Dump {
     packets: Packets,
     decoder: Decoder,
     silence: Duration,
+    /// Whether the server has ended the dump without an error.
+    has_ended: bool,
 }
 
 impl Dump {
@@ -72,13 +74,23 @@ impl Dump {
             packets: connection.packets,
             decoder: Decoder::default(),
             silence: Duration::ZERO,
+            has_ended: false,
         };
+        match dump.next().await?.map(|event| event.body) {
+            Some(Body::File(file)) => Ok((dump, file)),
+            Some(_) => Err(Failure::malformed()),
+            None => Err(ended()),
+        }
+    }
+
+    /// Waits for the next event. A visitor gets `None` at the end of the log.
+    pub async fn next(&mut self) -> Result<Option<Event>> {
         loop {
-            match dump.buffered()?.map(|event| event.body) {
-                Some(Body::File(file)) => return Ok((dump, file)),
-                Some(_) => return Err(Failure::malformed()),
-                None => dump.fill(HEARTBEAT).await?,
-            };
+            let event = self.buffered()?;
+            if event.is_some() || self.has_ended {
+                return Ok(event);
+            }
+            self.fill(HEARTBEAT).await?;
         }
     }
 
@@ -92,8 +104,8 @@ impl Dump {
                 return Ok(None);
             };
             if message.first() != Some(&EVENT) {
-                let text = "MySQL has stopped sending its binary log";
-                return Err(Failure::Unreachable(text.to_owned()));
+                self.has_ended = true;
+                return Ok(None);
             }
 
             if let Some(event) = self.decoder.decode(message.slice(1..))? {
@@ -104,6 +116,9 @@ impl Dump {
 
     /// Reads once. Returns whether anything came within `wait`.
     pub async fn fill(&mut self, wait: Duration) -> Result<bool> {
+        if self.has_ended {
+            return Err(ended());
+        }
         if self.packets.fill(wait).await? {
             self.silence = Duration::ZERO;
             return Ok(true);
@@ -115,6 +130,10 @@ impl Dump {
         }
         Ok(false)
     }
+}
+
+fn ended() -> Failure {
+    Failure::Unreachable("MySQL has stopped sending its binary log".to_owned())
 }
 
 /// A former task that connects late pushes the current one out. The server reports that with the

@@ -11,22 +11,29 @@ use mysql_common::proto::MyDeserialize;
 
 use milena_connect_tables::value::to_hex;
 
+use super::query::Query;
 use super::table_map::has_bit;
 use crate::connection::{Failure, Fields, MAX_MESSAGE_BYTES, Result};
 
 const HEADER_BYTES: usize = 19;
 const CHECKSUM_BYTES: usize = 4;
 const CHECKSUM_CRC32: u8 = 1;
+/// What the event of a `LOAD DATA` has about its file.
+const LOAD_FIELDS_BYTES: usize = 13;
 
 // The types of events.
 const QUERY: u8 = 2;
 const STOP: u8 = 3;
 const ROTATE: u8 = 4;
 const INTVAR: u8 = 5;
+const APPEND_BLOCK: u8 = 9;
+const DELETE_FILE: u8 = 11;
 const RAND: u8 = 13;
 const USER_VAR: u8 = 14;
 const FORMAT_DESCRIPTION: u8 = 15;
 const XID: u8 = 16;
+const BEGIN_LOAD_QUERY: u8 = 17;
+const EXECUTE_LOAD_QUERY: u8 = 18;
 const TABLE_MAP: u8 = 19;
 const INCIDENT: u8 = 26;
 const HEARTBEAT: u8 = 27;
@@ -77,11 +84,7 @@ pub enum Body {
         gtid: Option<String>,
         micros: i64,
     },
-    Statement {
-        thread: u32,
-        database: String,
-        text: String,
-    },
+    Statement(Query),
     /// The statement that has caused the next rows.
     Cause(String),
     TableMap(Bytes),
@@ -229,7 +232,9 @@ impl Decoder {
     fn body(&self, header: &Header, body: Bytes) -> Result<Option<Body>> {
         Ok(Some(match header.kind {
             GTID | ANONYMOUS_GTID | TAGGED_GTID => start(header.kind, &body)?,
-            QUERY => statement(&body)?,
+            QUERY => Body::Statement(Query::parse(&body, 0)?),
+            EXECUTE_LOAD_QUERY => Body::Statement(Query::parse(&body, LOAD_FIELDS_BYTES)?),
+            BEGIN_LOAD_QUERY | APPEND_BLOCK | DELETE_FILE => return Ok(None),
             ROWS_QUERY => {
                 // The length in the first byte is wrong for a long statement.
                 let text = body.get(1..).unwrap_or_default();
@@ -284,24 +289,6 @@ fn start(kind: u8, body: &[u8]) -> Result<Body> {
     Ok(Body::Start {
         gtid,
         micros: micros.try_into().map_err(|_| Failure::malformed())?,
-    })
-}
-
-fn statement(body: &[u8]) -> Result<Body> {
-    let mut fields = Fields(body);
-    let thread = fields.u32()?;
-    let _duration = fields.u32()?;
-    let database_length = fields.u8()?;
-    let _error_code = fields.u16()?;
-    let variables_length = fields.u16()?;
-    let _variables = fields.bytes(variables_length.into())?;
-    let database = fields.bytes(database_length.into())?;
-    let _zero = fields.u8()?;
-
-    Ok(Body::Statement {
-        thread,
-        database: String::from_utf8_lossy(database).into_owned(),
-        text: String::from_utf8_lossy(fields.0).into_owned(),
     })
 }
 

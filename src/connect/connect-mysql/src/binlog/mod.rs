@@ -6,12 +6,13 @@ mod dump;
 mod event;
 mod json;
 mod packed;
-mod statement;
+mod query;
 mod table_map;
 #[cfg(test)]
 pub mod tests;
 
+pub use self::charset::{Charset, Charsets};
 pub use self::dump::{Dump, Reader};
-pub use self::event::{Body, Event, LogFile, Operation, Rows};
-pub use self::statement::{Name, Statement};
+pub use self::event::{Body, Decoder, Event, LogFile, Operation, Rows};
+pub use self::query::Query;
 pub use self::table_map::{RowFormat, TableMap};

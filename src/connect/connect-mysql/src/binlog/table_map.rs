@@ -1,12 +1,13 @@
-//! The event that describes a table before its rows. With `binlog_row_metadata=FULL` it has the
-//! names and the key, so no history of schemas is needed. Pure.
+//! The event that describes a table before its rows. It always has the types, signs and character
+//! sets of the columns. Names, labels and the key need `binlog_row_metadata=FULL`. Pure.
 
 use std::collections::BTreeMap;
 
 use super::cells::{Fraction, Storage};
-use super::charset::Charset;
+use super::charset::{Charset, Charsets};
 use crate::connection::{ColumnType, Failure, Fields, Result, Value as Cell};
 use crate::definition::{Column, Definition, Kind};
+use crate::sql::Declaration;
 
 // The sections of the optional metadata.
 const SIGNEDNESS: u8 = 1;
@@ -37,6 +38,39 @@ pub struct TableMap<'a> {
 /// How the rows of a table are stored.
 pub struct RowFormat(Vec<Storage>);
 
+/// What the event tells about its table.
+pub struct Description {
+    pub definition: Definition,
+    pub format: RowFormat,
+    /// Without names it has no labels and no key either.
+    pub has_names: bool,
+}
+
+/// The rest of the event.
+struct Parts<'a> {
+    types: &'a [u8],
+    sizes: Fields<'a>,
+    nulls: &'a [u8],
+    sections: BTreeMap<u8, Fields<'a>>,
+}
+
+impl<'a> Parts<'a> {
+    fn section(&self, kind: u8) -> Fields<'a> {
+        self.sections.get(&kind).copied().unwrap_or(Fields(&[]))
+    }
+
+    fn text_collations(&self) -> Result<Collations> {
+        Collations::new(self.section(DEFAULT_CHARSET), self.section(COLUMN_CHARSET))
+    }
+
+    fn label_collations(&self) -> Result<Collations> {
+        Collations::new(
+            self.section(LABEL_DEFAULT_CHARSET),
+            self.section(LABEL_COLUMN_CHARSET),
+        )
+    }
+}
+
 impl<'a> TableMap<'a> {
     pub fn parse(body: &'a [u8]) -> Result<TableMap<'a>> {
         let mut fields = Fields(body);
@@ -56,8 +90,7 @@ impl<'a> TableMap<'a> {
         })
     }
 
-    pub fn describe(&self) -> Result<(Definition, RowFormat)> {
-        let table = format!("{}.{}", self.database, self.name);
+    fn parts(&self) -> Result<Parts<'a>> {
         let mut fields = self.rest;
         let types = fields.packed_bytes()?;
         let sizes = Fields(fields.packed_bytes()?);
@@ -67,26 +100,43 @@ impl<'a> TableMap<'a> {
         while !fields.is_empty() {
             sections.insert(fields.u8()?, Fields(fields.packed_bytes()?));
         }
-        let section = |kind: u8| sections.get(&kind).copied().unwrap_or(Fields(&[]));
+        Ok(Parts {
+            types,
+            sizes,
+            nulls,
+            sections,
+        })
+    }
 
-        let mut names = section(COLUMN_NAME);
-        if names.is_empty() {
-            return Err(Failure::Unusable(format!(
-                "The binary log has a change of {table} without the names of its columns. Run SET \
-                 PERSIST binlog_row_metadata = 'FULL', and then reset the offsets of the connector"
-            )));
+    pub fn has_names(&self) -> Result<bool> {
+        Ok(!self.parts()?.section(COLUMN_NAME).is_empty())
+    }
+
+    /// The collations whose character sets `describe` needs.
+    pub fn collations(&self) -> Result<Vec<u64>> {
+        let parts = self.parts()?;
+        let mut all = Vec::new();
+        for collations in [parts.text_collations()?, parts.label_collations()?] {
+            all.extend(collations.default);
+            all.extend(collations.by_position.into_values());
         }
+        Ok(all)
+    }
+
+    pub fn describe(&self, charsets: &Charsets) -> Result<Description> {
+        let parts = self.parts()?;
+        let section = |kind: u8| parts.section(kind);
+        let mut names = section(COLUMN_NAME);
+        let has_names = !names.is_empty();
 
         let mut details = Details {
-            table,
-            sizes,
+            table: format!("{}.{}", self.database, self.name),
+            sizes: parts.sizes,
             signs: section(SIGNEDNESS).0,
             numbers_seen: 0,
-            charsets: Collations::new(section(DEFAULT_CHARSET), section(COLUMN_CHARSET))?,
-            label_charsets: Collations::new(
-                section(LABEL_DEFAULT_CHARSET),
-                section(LABEL_COLUMN_CHARSET),
-            )?,
+            charsets,
+            text_collations: parts.text_collations()?,
+            label_collations: parts.label_collations()?,
             enum_labels: section(ENUM_LABELS),
             set_labels: section(SET_LABELS),
             shapes: section(GEOMETRY_TYPE),
@@ -94,15 +144,24 @@ impl<'a> TableMap<'a> {
 
         let mut columns = Vec::new();
         let mut format = Vec::new();
-        for (index, &code) in types.iter().enumerate() {
+        for (index, &code) in parts.types.iter().enumerate() {
             let (kind, storage) = details.next_column(code)?;
-            format.push(storage);
+            let charset = match &storage {
+                Storage::String { charset, .. } => charset,
+                _ => &Charset::Utf8,
+            };
             columns.push(Column {
-                name: names.packed_text()?,
+                name: if has_names {
+                    names.packed_text()?
+                } else {
+                    String::new()
+                },
                 kind,
-                is_optional: has_bit(nulls, index),
+                is_optional: has_bit(parts.nulls, index),
+                charset: charset.name().to_owned(),
                 default: None,
             });
+            format.push(storage);
         }
 
         let mut key = numbers(section(PRIMARY_KEY))?;
@@ -115,7 +174,53 @@ impl<'a> TableMap<'a> {
             columns,
             key: key.into_iter().map(|index| index as usize).collect(),
         };
-        Ok((definition, RowFormat(format)))
+        Ok(Description {
+            definition,
+            format: RowFormat(format),
+            has_names,
+        })
+    }
+}
+
+impl Description {
+    /// Whether `declaration` can be that of this table.
+    pub fn fits(&self, declaration: &Declaration) -> bool {
+        let columns = &self.definition.columns;
+        columns.len() == declaration.columns.len()
+            && columns
+                .iter()
+                .zip(&declaration.columns)
+                .all(|(column, declared)| {
+                    declared.family.includes(&column.kind)
+                        && (!self.has_names || column.name == declared.name)
+                })
+    }
+
+    /// Adds what the event lacks, apart from defaults.
+    pub fn complete(&mut self, declaration: &Declaration) {
+        assert!(self.fits(declaration));
+        if !self.has_names {
+            self.definition.key = declaration.key();
+        }
+
+        for (position, declared) in declaration.columns.iter().enumerate() {
+            let column = &mut self.definition.columns[position];
+            column.name.clone_from(&declared.name);
+
+            // The log has FLOAT for a FLOAT(7,3), which Debezium treats as a DOUBLE.
+            if column.kind == Kind::Float && declared.sizes.len() == 2 {
+                column.kind = Kind::Double;
+            }
+
+            if !self.has_names
+                && let Kind::Enum(allowed) | Kind::Set(allowed) = &mut column.kind
+                && let Storage::Enum { labels, .. } | Storage::Set { labels, .. } =
+                    &mut self.format.0[position]
+            {
+                allowed.clone_from(&declared.labels);
+                labels.clone_from(&declared.labels);
+            }
+        }
     }
 }
 
@@ -192,8 +297,9 @@ struct Details<'a> {
     sizes: Fields<'a>,
     signs: &'a [u8],
     numbers_seen: usize,
-    charsets: Collations,
-    label_charsets: Collations,
+    charsets: &'a Charsets,
+    text_collations: Collations,
+    label_collations: Collations,
     enum_labels: Fields<'a>,
     set_labels: Fields<'a>,
     shapes: Fields<'a>,
@@ -311,11 +417,12 @@ impl Details<'_> {
     }
 
     fn string(&mut self, prefix: usize) -> Result<(Kind, Storage)> {
-        Ok(match Charset::of_collation(self.charsets.take()?) {
-            Ok(Charset::Binary) => (Kind::Binary, raw(prefix)),
-            Ok(charset) => (Kind::Text, Storage::String { prefix, charset }),
-            Err(what) => (Kind::Unsupported(what), raw(prefix)),
-        })
+        Ok(
+            match self.charsets.get(self.text_collations.take()?)?.clone() {
+                Charset::Binary => (Kind::Binary, raw(prefix)),
+                charset => (Kind::Text, Storage::String { prefix, charset }),
+            },
+        )
     }
 
     /// `CHAR`, `BINARY`, `ENUM` and `SET` share one type, and their size tells them apart.
@@ -336,22 +443,21 @@ impl Details<'_> {
     }
 
     fn with_labels(&mut self, real_type: u8, bytes: usize) -> Result<(Kind, Storage)> {
-        let charset = Charset::of_collation(self.label_charsets.take()?);
         let list = match real_type {
             ENUM => &mut self.enum_labels,
             _ => &mut self.set_labels,
         };
 
         let mut labels = Vec::new();
-        for _ in 0..list.packed()? {
-            let charset = charset.as_ref().unwrap_or(&Charset::Binary);
-            let label = charset.convert(list.packed_bytes()?);
-            labels.push(String::from_utf8_lossy(&label).into_owned());
+        if !list.is_empty() {
+            let charset = self.charsets.get(self.label_collations.take()?)?;
+            for _ in 0..list.packed()? {
+                labels.push(charset.text(list.packed_bytes()?));
+            }
         }
 
-        Ok(match (charset, real_type) {
-            (Err(what), _) => (Kind::Unsupported(what), Storage::Bits { bytes }),
-            (_, ENUM) => (Kind::Enum(labels.clone()), Storage::Enum { bytes, labels }),
+        Ok(match real_type {
+            ENUM => (Kind::Enum(labels.clone()), Storage::Enum { bytes, labels }),
             _ => (Kind::Set(labels.clone()), Storage::Set { bytes, labels }),
         })
     }

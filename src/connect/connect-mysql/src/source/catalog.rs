@@ -1,38 +1,33 @@
-//! What `information_schema` says about the tables now.
+//! What the server says about the tables now.
 
 use std::collections::BTreeMap;
 
-use milena_connect_api::Result;
+use milena_connect_api::{Error, Result};
 
-use super::declared;
-use super::settings::Settings;
-use crate::connection::{Connection, Failure, Value as Cell, quote_name};
-use crate::definition::{Column, Definition};
+use super::settings::{BUILTIN_DATABASES, Settings};
+use super::{declared, defaults};
+use crate::connection::{Connection, Failure, Value as Cell};
+use crate::definition::{Column, Definition, TableName};
+use crate::sql::{Declaration, Session, Statement};
 
-#[derive(Clone, PartialEq, Debug)]
-pub struct TableName {
-    pub database: String,
-    pub name: String,
-}
-
-impl TableName {
-    /// `database.table`, as patterns see it.
-    pub fn id(&self) -> String {
-        format!("{}.{}", self.database, self.name)
+/// The tables that the user may see, without the server's own.
+pub async fn all_tables(connection: &mut Connection) -> Result<Vec<TableName>> {
+    let sql = "SELECT table_schema, table_name FROM information_schema.tables WHERE table_type = 'BASE TABLE'";
+    let mut tables = Vec::new();
+    for [database, name] in connection.rows(sql).await? {
+        if !BUILTIN_DATABASES.contains(&database.as_str()) {
+            tables.push(TableName { database, name });
+        }
     }
-
-    pub fn quoted(&self) -> String {
-        format!("{}.{}", quote_name(&self.database), quote_name(&self.name))
-    }
+    Ok(tables)
 }
 
 /// The captured tables: in the order of the include list, then by name.
 pub async fn tables(connection: &mut Connection, settings: &Settings) -> Result<Vec<TableName>> {
-    let sql = "SELECT table_schema, table_name FROM information_schema.tables WHERE table_type = 'BASE TABLE'";
     let mut tables = Vec::new();
-    for [database, name] in connection.rows(sql).await? {
-        if settings.captures(&database, &name)? {
-            tables.push(TableName { database, name });
+    for table in all_tables(connection).await? {
+        if settings.captures(&table.database, &table.name)? {
+            tables.push(table);
         }
     }
 
@@ -40,16 +35,37 @@ pub async fn tables(connection: &mut Connection, settings: &Settings) -> Result<
     Ok(tables)
 }
 
-/// A table that does not exist has no columns.
-pub async fn definition(
+/// `None` if the server does not show the table. Unlike `information_schema`, this waits for a
+/// statement that is in the log already, but not yet committed.
+pub async fn declaration(
     connection: &mut Connection,
-    database: &str,
-    name: &str,
-) -> Result<Definition> {
-    let table = [Cell::from(database), Cell::from(name)];
+    table: &TableName,
+) -> Result<Option<Declaration>> {
+    let sql = format!("SHOW CREATE TABLE {}", table.quoted());
+    let rows = match connection.query(&sql).await {
+        Ok(rows) => rows,
+        Err(refusal @ Failure::Refused { .. }) => match Error::from(refusal) {
+            Error::Fatal(_) => return Ok(None),
+            temporary => return Err(temporary),
+        },
+        Err(failure) => return Err(failure.into()),
+    };
+
+    let create = rows
+        .first()
+        .and_then(|row| row.get(1))
+        .ok_or_else(Failure::malformed)?;
+    Ok(Statement::parse(create, &Session::default())
+        .declaration()
+        .cloned())
+}
+
+/// The columns that the user may see. A table that does not exist has none.
+pub async fn definition(connection: &mut Connection, name: &TableName) -> Result<Definition> {
+    let table = [Cell::from(&name.database), Cell::from(&name.name)];
 
     let sql = "SELECT column_name, column_type, is_nullable, column_default IS NULL, \
-               column_default, extra, column_key FROM information_schema.columns \
+               column_default, extra, column_key, character_set_name FROM information_schema.columns \
                WHERE table_schema = ? AND table_name = ? ORDER BY ordinal_position";
     let mut columns = Vec::new();
     let mut key = Vec::new();
@@ -62,6 +78,7 @@ pub async fn definition(
             default,
             extra,
             role,
+            charset,
         ] = row.try_into().map_err(|_| Failure::malformed())?;
         if role == "PRI" {
             key.push(columns.len());
@@ -76,6 +93,7 @@ pub async fn definition(
             name,
             kind,
             is_optional: nullable == "YES",
+            charset,
             default,
         });
     }
@@ -83,12 +101,18 @@ pub async fn definition(
     if key.len() > 1 {
         key = in_index_order(connection, &table, &columns, key).await?;
     }
-    Ok(Definition {
-        database: database.to_owned(),
-        name: name.to_owned(),
+    let mut definition = Definition {
+        database: name.database.clone(),
+        name: name.name.clone(),
         columns,
         key,
-    })
+    };
+
+    // `information_schema` cuts a default at a zero byte, and has question marks for emojis.
+    if let Some(declaration) = declaration(connection, name).await? {
+        defaults::evaluate(connection, &mut definition, &declaration).await?;
+    }
+    Ok(definition)
 }
 
 /// The key is the primary key, or the unique index that the server uses instead.

@@ -7,11 +7,12 @@ use milena_connect_api::{Error, Record, Result, Value};
 use milena_connect_changes::events::{Counts, Event, RowChange};
 
 use super::events::{Events, Place};
-use super::position::{FILE_START, Loss, Position};
-use super::settings::{BUILTIN_DATABASES, Settings};
+use super::position::{FILE_START, Loss, Point, Position};
+use super::settings::Settings;
 use super::table::Table;
-use crate::binlog::{self, Body, LogFile, Name, Operation, RowFormat, Rows, Statement, TableMap};
+use crate::binlog::{self, Body, LogFile, Operation, RowFormat, Rows, TableMap};
 use crate::connection::{Failure, Fields};
+use crate::sql::{Name, Statement, Tables};
 
 /// The most tables that are remembered from one transaction to the next.
 const MAX_TABLES: usize = 4096;
@@ -23,9 +24,21 @@ struct Mapped {
     captured: Option<(Table, RowFormat)>,
 }
 
+/// A statement of the log, with its text in UTF-8.
+pub struct Parsed {
+    pub text: String,
+    pub statement: Statement,
+}
+
 pub struct Changes {
+    /// The tables at `position`.
+    pub tables: Tables,
+    /// Whether `tables` has changed since it was stored.
+    pub has_new_tables: bool,
     /// By the number that the log gives them.
-    tables: BTreeMap<u64, Mapped>,
+    mapped: BTreeMap<u64, Mapped>,
+    /// The statement of the next event, which the caller sets: it may need a character set.
+    pub parsed: Option<Parsed>,
     /// The table of the TRUNCATE that comes next, if that gets an event. The log does not describe it.
     pub truncated: Option<Table>,
     /// The position after `output.records`.
@@ -47,18 +60,27 @@ pub struct Output {
     /// The id of the open transaction.
     transaction: Option<String>,
     counts: Counts,
+    has_warned_of_statements: bool,
 }
 
 impl Changes {
     /// For a stream that starts at `position.pos`.
-    pub fn new(settings: Arc<Settings>, events: Events, position: Position) -> Changes {
+    pub fn new(
+        settings: Arc<Settings>,
+        events: Events,
+        position: Position,
+        tables: Tables,
+    ) -> Changes {
         let place = Place {
             file: position.file.clone(),
             ..Place::default()
         };
 
         Changes {
-            tables: BTreeMap::new(),
+            tables,
+            has_new_tables: false,
+            mapped: BTreeMap::new(),
+            parsed: None,
             truncated: None,
             read: 0,
             end: Some(position.pos),
@@ -70,20 +92,26 @@ impl Changes {
                 records: Vec::new(),
                 transaction: None,
                 counts: Counts::default(),
+                has_warned_of_statements: false,
             },
         }
     }
 
+    /// Where the last event ends.
+    pub fn point(&self) -> Point {
+        Point::new(&self.position.file, self.end.unwrap_or(self.position.pos))
+    }
+
     /// Whether this body of a `Body::TableMap` needs no call of `define`.
     pub fn knows(&self, map: &TableMap<'_>, description: &[u8]) -> bool {
-        self.tables
+        self.mapped
             .get(&map.id)
             .is_some_and(|known| known.description == description)
     }
 
     pub fn define(&mut self, id: u64, description: &[u8], captured: Option<(Table, RowFormat)>) {
         let description = description.to_vec();
-        self.tables.insert(
+        self.mapped.insert(
             id,
             Mapped {
                 description,
@@ -121,11 +149,7 @@ impl Changes {
                 changes.output.commit();
                 Ok(())
             }),
-            Body::Statement {
-                thread,
-                database,
-                text,
-            } => self.step(|changes| changes.statement(thread, &database, &text)),
+            Body::Statement(query) => self.step(|changes| changes.statement(query.thread)),
         }
     }
 
@@ -148,8 +172,8 @@ impl Changes {
         self.position.delivered = 0;
         self.read = 0;
 
-        if self.tables.len() > MAX_TABLES {
-            self.tables.clear();
+        if self.mapped.len() > MAX_TABLES {
+            self.mapped.clear();
         }
     }
 
@@ -178,7 +202,7 @@ impl Changes {
     }
 
     fn rows(&mut self, rows: &Rows) -> Result<()> {
-        let mapped = self.tables.get_mut(&rows.table);
+        let mapped = self.mapped.get_mut(&rows.table);
         let (Some(mapped), Some(_)) = (mapped, &self.output.transaction) else {
             return Err(Error::Fatal(format!(
                 "The position {} in {} is not between two transactions",
@@ -192,12 +216,26 @@ impl Changes {
         }
     }
 
-    fn statement(&mut self, thread: u32, database: &str, text: &str) -> Result<()> {
+    fn statement(&mut self, thread: u32) -> Result<()> {
+        let Parsed { text, statement } = self
+            .parsed
+            .take()
+            .expect("the caller has parsed the statement");
+
+        // The stored tables already have the changes of the delivered events.
+        if self.read >= self.position.delivered {
+            for change in statement.changes() {
+                if self.tables.apply(change) {
+                    self.has_new_tables = true;
+                    self.mapped.clear();
+                }
+            }
+        }
+
         let output = &mut self.output;
-        let statement = Statement::classify(text, database);
 
         // Debezium has only milliseconds for these.
-        if matches!(statement, Statement::Truncate(_) | Statement::Schema(_)) {
+        if matches!(statement, Statement::Truncate(_) | Statement::Schema { .. }) {
             output.place.micros -= output.place.micros % 1000;
         }
 
@@ -214,17 +252,17 @@ impl Changes {
                     output.commit();
                 }
             }
-            Statement::Write(name) => output.write_without_rows(&name)?,
+            Statement::Write { targets, .. } => {
+                for target in &targets {
+                    output.write_without_rows(target, &self.tables)?;
+                }
+            }
             Statement::Truncate(_) => {
                 if let Some(table) = self.truncated.take() {
                     output.event(&table, Event::truncate());
                 }
             }
-            Statement::Schema(name) => {
-                // A default may have changed, which the descriptions do not show.
-                self.tables.clear();
-                output.schema_change(&name, text)?;
-            }
+            Statement::Schema { name, .. } => output.schema_change(&name, &text)?,
             Statement::Other => {}
         }
         Ok(())
@@ -264,6 +302,11 @@ impl Output {
     fn rows(&mut self, table: &mut Table, format: &RowFormat, rows: &Rows) -> Result<()> {
         if rows.columns != format.columns() {
             return Err(Failure::malformed().into());
+        }
+
+        // As in Debezium, this also skips the delete and the insert for an update of the key.
+        if rows.operation == Operation::Update && self.settings.capture.skipped.contains('u') {
+            return Ok(());
         }
         if !rows.has_all_columns {
             return Err(self.incomplete(&table.layout.id, "binlog_row_image = 'FULL'"));
@@ -319,14 +362,30 @@ impl Output {
         ))
     }
 
-    /// Through joins and triggers, such a statement may change any table. Only those on the
-    /// server's own tables pass, which hosted servers run all the time.
-    fn write_without_rows(&self, name: &Name) -> Result<()> {
-        if BUILTIN_DATABASES.contains(&name.database.as_str()) {
+    fn write_without_rows(&mut self, target: &Name, tables: &Tables) -> Result<()> {
+        let database = &target.database;
+        let mut is_captured = false;
+        match &target.table {
+            Some(table) => is_captured = self.settings.captures(database, table)?,
+            None => {
+                for table in tables.0.keys().filter(|table| table.database == *database) {
+                    is_captured |= self.settings.captures(database, &table.name)?;
+                }
+            }
+        }
+
+        let table = format!("{database}.{}", target.table.as_deref().unwrap_or("*"));
+        if !is_captured {
+            if !self.has_warned_of_statements {
+                self.has_warned_of_statements = true;
+                tracing::warn!(
+                    "The binary log has a change of {table} only as SQL. If such a statement reaches a \
+                     captured table through a trigger, a view or a function, those rows get no events."
+                );
+            }
             return Ok(());
         }
 
-        let table = format!("{}.{}", name.database, name.table.as_deref().unwrap_or(""));
         let error = self.incomplete(&table, "binlog_format = 'ROW'");
         if !self.settings.skips_statements {
             return Err(error);

@@ -3,6 +3,8 @@
 use crate::connection::Value as Cell;
 use crate::definition::Kind;
 
+pub const EPOCH: Cell = Cell::Date(1970, 1, 1, 0, 0, 0, 0);
+
 /// From a `COLUMN_TYPE` such as `decimal(10,2) unsigned`.
 pub fn kind(declared: &str) -> Kind {
     let (name, rest) = declared.split_at(declared.find(['(', ' ']).unwrap_or(declared.len()));
@@ -82,10 +84,24 @@ fn unescaped(letter: char) -> char {
 pub fn default(declared: &str, text: &str, is_expression: bool) -> Option<Cell> {
     if is_expression {
         let is_now = text.starts_with("CURRENT_TIMESTAMP");
-        return is_now.then_some(Cell::Date(1970, 1, 1, 0, 0, 0, 0));
+        return is_now.then_some(EPOCH);
     }
 
-    match kind(declared) {
+    let mut cell = value(&kind(declared), text)?;
+
+    // The catalog leaves out the zeros that fill a BINARY.
+    if let Some(size) = declared.strip_prefix("binary(")
+        && let Cell::Bytes(bytes) = &mut cell
+    {
+        let length: u8 = size.trim_end_matches(')').parse().ok()?;
+        bytes.resize(length.into(), 0);
+    }
+    Some(cell)
+}
+
+/// From the server's text for a value. Bits have binary digits, and bytes hexadecimal ones.
+pub fn value(kind: &Kind, text: &str) -> Option<Cell> {
+    match kind {
         Kind::Integer { .. } | Kind::Year => text
             .parse()
             .map(Cell::Int)
@@ -126,14 +142,7 @@ pub fn default(declared: &str, text: &str, is_expression: bool) -> Option<Cell> 
         Kind::Binary => {
             let pairs = text.trim_start_matches("0x").as_bytes().chunks(2);
             let bytes = pairs.map(|pair| u8::from_str_radix(str::from_utf8(pair).ok()?, 16).ok());
-            let mut bytes: Vec<u8> = bytes.collect::<Option<_>>()?;
-
-            // The catalog leaves out the zeros that fill a BINARY.
-            if let Some(size) = declared.strip_prefix("binary(") {
-                let length: u8 = size.trim_end_matches(')').parse().ok()?;
-                bytes.resize(length.into(), 0);
-            }
-            Some(Cell::Bytes(bytes))
+            bytes.collect::<Option<_>>().map(Cell::Bytes)
         }
         _ => Some(Cell::from(text)),
     }

@@ -112,7 +112,30 @@ const OWN_KEYS: &[Key] = &[
     Key::optional(
         "schema.history.internal.store.only.captured.tables.ddl",
         Boolean,
-        "Leaves out the schema changes of tables that are not captured.",
+        "Leaves out the schema changes of tables that are not captured. The default is false.",
+    ),
+    Key::optional(
+        "schema.history.internal.store.only.captured.databases.ddl",
+        Boolean,
+        "Reads no definitions from databases that are not captured.",
+    )
+    .or("false"),
+    Key::optional(
+        "schema.history.internal.kafka.topic",
+        Text,
+        "Debezium's history, to continue from its offset. Nothing is written there.",
+    ),
+    Key::optional(
+        "inconsistent.schema.handling.mode",
+        Text,
+        "A row whose columns are not known fails the task, or is skipped with a warning.",
+    )
+    .one_of(&["fail", "warn", "skip", "ignore"])
+    .or("fail"),
+    Key::optional(
+        "enable.time.adjuster",
+        Boolean,
+        "Turns a year below 100 into one from 1970 to 2069.",
     )
     .or("false"),
     Key::optional(
@@ -177,19 +200,23 @@ const RENAMED: &[(&str, &str)] = &[
     ("column.whitelist", "column.include.list"),
     ("column.blacklist", "column.exclude.list"),
     ("database.server.name", "topic.prefix"),
-];
-
-/// Keys that have nothing to do here: the log describes its own tables, and has times in UTC.
-const UNNEEDED_PREFIXES: &[&str] = &[
-    "schema.history.internal",
-    "database.history",
-    "database.connectionTimeZone",
-    "database.serverTimezone",
+    (
+        "database.history.kafka.topic",
+        "schema.history.internal.kafka.topic",
+    ),
+    (
+        "database.history.store.only.captured.tables.ddl",
+        "schema.history.internal.store.only.captured.tables.ddl",
+    ),
+    (
+        "database.history.store.only.monitored.tables.ddl",
+        "schema.history.internal.store.only.captured.tables.ddl",
+    ),
 ];
 
 /// The configuration with its defaults. A key of Debezium 1 counts if today's key is missing.
 pub fn complete(config: &Config) -> Config {
-    let mut complete = config.clone().with_defaults(&all());
+    let mut complete = config.clone();
     for (old, new) in RENAMED {
         if let Some(value) = config.get(old) {
             complete
@@ -198,7 +225,7 @@ pub fn complete(config: &Config) -> Config {
                 .or_insert_with(|| value.to_owned());
         }
     }
-    complete
+    complete.with_defaults(&all())
 }
 
 /// Whether the source reads `key`, which is not among those of `all`.
@@ -209,9 +236,6 @@ pub fn is_also_read(key: &str, config: &Config) -> bool {
 
     parameter.is_some_and(|name| TLS_PARAMETERS.contains(&name))
         || common::is_also_read(key, config)
-        || UNNEEDED_PREFIXES
-            .iter()
-            .any(|prefix| key.starts_with(prefix))
         || RENAMED
             .iter()
             .chain(UNSUPPORTED)

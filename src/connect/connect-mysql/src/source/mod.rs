@@ -3,14 +3,20 @@
 mod catalog;
 mod changes;
 mod declared;
+mod defaults;
 mod events;
 mod keys;
+mod lookahead;
 mod position;
+mod recovery;
+mod resolver;
 mod server;
 mod settings;
 mod snapshot;
+mod store;
 mod stream;
 mod table;
+mod takeover;
 mod task;
 #[cfg(test)]
 mod tests;

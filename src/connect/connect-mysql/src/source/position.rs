@@ -1,5 +1,7 @@
 //! How far the source has read, and whether a server can continue from there. Pure.
 
+use std::fmt;
+
 use milena_connect_api::{Error, Result};
 use serde_json::{Value as Json, json};
 
@@ -24,6 +26,31 @@ pub struct Position {
     pub file_created: Option<u32>,
 }
 
+/// A place in the log. Later ones are greater.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
+pub struct Point {
+    /// The number in a name gets a seventh digit after 999999.
+    name_length: usize,
+    pub file: String,
+    pub pos: u32,
+}
+
+impl Point {
+    pub fn new(file: &str, pos: u32) -> Point {
+        Point {
+            name_length: file.len(),
+            file: file.to_owned(),
+            pos,
+        }
+    }
+}
+
+impl fmt::Display for Point {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{} in {}", self.pos, self.file)
+    }
+}
+
 /// Why a server cannot continue from a position.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub enum Loss {
@@ -43,6 +70,10 @@ impl Position {
             server_uuid: None,
             file_created: None,
         }
+    }
+
+    pub fn point(&self) -> Point {
+        Point::new(&self.file, self.pos)
     }
 
     pub fn from_offset(offset: &Json) -> Result<Position> {

@@ -5,16 +5,18 @@ use std::collections::BTreeMap;
 use milena_connect_api::{Error, Result};
 use milena_runtime::Runtime;
 
+use super::changes::Parsed;
 use super::position::{FILE_START, Loss, Position};
 use super::settings::Settings;
-use crate::binlog::{Dump, LogFile, Reader};
+use crate::binlog::{Charset, Charsets, Dump, LogFile, Query, Reader, TableMap};
 use crate::connection::{Connection, Failure, Value as Cell};
+use crate::definition::TableName;
+use crate::sql::{Session, Statement};
 
 /// The variables that the stream needs, with their values.
-const NEEDED: [(&str, &str); 4] = [
+const NEEDED: [(&str, &str); 3] = [
     ("binlog_format", "ROW"),
     ("binlog_row_image", "FULL"),
-    ("binlog_row_metadata", "FULL"),
     ("binlog_row_value_options", ""),
 ];
 
@@ -28,22 +30,27 @@ const SYNTAX_ERROR: u16 = 1064;
 pub struct Server {
     pub connection: Connection,
     pub uuid: String,
+    /// Whether it has `lower_case_table_names`.
+    pub folds_names: bool,
+    /// Whether new rows in its log come with the names of their columns.
+    pub logs_names: bool,
+    pub charsets: Charsets,
 }
 
 impl Server {
     pub async fn open(runtime: &Runtime, settings: &Settings) -> Result<Server> {
         let mut connection = Connection::open(runtime, &settings.login).await?;
         let sql = "SHOW GLOBAL VARIABLES WHERE variable_name LIKE 'binlog%' \
-                   OR variable_name IN ('log_bin', 'server_uuid')";
+                   OR variable_name IN ('log_bin', 'server_uuid', 'lower_case_table_names')";
         let rows = connection.rows(sql).await?;
         let variables: BTreeMap<String, String> = rows
             .into_iter()
             .map(|[name, value]| (name, value))
             .collect();
 
-        let (Some(uuid), true) = (
+        let (Some(uuid), Some(metadata)) = (
             variables.get("server_uuid"),
-            variables.contains_key("binlog_row_metadata"),
+            variables.get("binlog_row_metadata"),
         ) else {
             return Err(Error::Fatal(format!(
                 "The source needs MySQL 8.0 or later, but the server is {}",
@@ -56,7 +63,33 @@ impl Server {
         Ok(Server {
             connection,
             uuid: uuid.clone(),
+            folds_names: variables
+                .get("lower_case_table_names")
+                .is_some_and(|value| value != "0"),
+            logs_names: metadata == "FULL",
+            charsets: Charsets::default(),
         })
+    }
+
+    /// Reads a statement of the log as this server has read it.
+    pub async fn parse(&mut self, query: &Query) -> Result<Parsed> {
+        let charset = match query.collation {
+            Some(collation) => self.charsets.load(&mut self.connection, collation).await?,
+            None => &Charset::Utf8,
+        };
+        let text = charset.text(&query.text);
+
+        let session = Session {
+            folds_names: self.folds_names,
+            ..query.session.clone()
+        };
+        let statement = Statement::parse(&text, &session);
+        Ok(Parsed { text, statement })
+    }
+
+    /// The name that statements have for this table.
+    pub fn name_of(&self, map: &TableMap<'_>) -> TableName {
+        TableName::new(map.database, map.name).folded(self.folds_names)
     }
 
     /// The names and sizes of the files of the log, from the oldest on.
@@ -116,6 +149,16 @@ impl Server {
     pub async fn has_gtids(&mut self, gtids: &str) -> Result<bool> {
         let sql = "SELECT GTID_SUBSET(?, @@GLOBAL.gtid_executed)";
         Ok(self.connection.select(sql, &[Cell::from(gtids)]).await? == [["1"]])
+    }
+
+    /// Whether all of `gtids` are among `others`.
+    pub async fn is_subset(&mut self, gtids: &str, others: &str) -> Result<bool> {
+        let sets = [Cell::from(gtids), Cell::from(others)];
+        Ok(self
+            .connection
+            .select("SELECT GTID_SUBSET(?, ?)", &sets)
+            .await?
+            == [["1"]])
     }
 
     /// Checks that the log still has `position`, and notes in it which log that is.

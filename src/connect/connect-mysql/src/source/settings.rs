@@ -9,6 +9,7 @@ use milena_connect_changes::settings::{Capture, Reader};
 use super::keys;
 use super::types::Modes;
 use crate::connection::{Login, Tls};
+use crate::definition::TableName;
 
 pub const BUILTIN_DATABASES: [&str; 4] =
     ["mysql", "sys", "information_schema", "performance_schema"];
@@ -34,6 +35,12 @@ pub struct Settings {
     pub has_schema_changes: bool,
     /// Whether schema changes of tables that are not captured are left out.
     pub hides_other_tables: bool,
+    /// Whether the tables of databases that are not captured stay unknown.
+    pub hides_other_databases: bool,
+    /// Where Debezium has kept its schemas.
+    pub history_topic: Option<String>,
+    /// Whether rows whose columns are not known are skipped.
+    pub skips_unknown_tables: bool,
     pub has_queries: bool,
     /// Whether a change that the log has only as SQL is skipped.
     pub skips_statements: bool,
@@ -63,6 +70,11 @@ impl Settings {
             hides_other_tables: reader
                 .config
                 .flag("schema.history.internal.store.only.captured.tables.ddl"),
+            hides_other_databases: reader
+                .config
+                .flag("schema.history.internal.store.only.captured.databases.ddl"),
+            history_topic: reader.given("schema.history.internal.kafka.topic"),
+            skips_unknown_tables: reader.choice("inconsistent.schema.handling.mode") != "fail",
             has_queries: reader.config.flag("include.query"),
             skips_statements: reader.choice("event.processing.failure.handling.mode") != "fail",
         };
@@ -72,6 +84,17 @@ impl Settings {
     pub fn captures_database(&self, database: &str) -> Result<bool> {
         let databases = &self.capture.selection.namespaces;
         Ok(!BUILTIN_DATABASES.contains(&database) && databases.accepts(database)?)
+    }
+
+    /// Whether the definition of `table` is read at the first start.
+    pub fn follows(&self, table: &TableName) -> Result<bool> {
+        if self.hides_other_tables {
+            self.captures(&table.database, &table.name)
+        } else if self.hides_other_databases {
+            self.captures_database(&table.database)
+        } else {
+            Ok(true)
+        }
     }
 
     pub fn captures(&self, database: &str, table: &str) -> Result<bool> {
@@ -143,6 +166,7 @@ fn modes(reader: &Reader) -> Modes {
         time: time.unwrap_or(Unit::Micros),
         timestamp,
         is_bigint_precise: reader.choice("bigint.unsigned.handling.mode") == "precise",
+        adjusts_years: reader.config.flag("enable.time.adjuster"),
     }
 }
 

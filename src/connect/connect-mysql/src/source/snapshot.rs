@@ -10,14 +10,14 @@ use milena_connect_changes::marks::Marks;
 use milena_connect_changes::names::matches_any;
 use milena_runtime::Runtime;
 
-use super::catalog::{self, TableName};
+use super::catalog;
 use super::events::{Events, Place};
 use super::position::Position;
 use super::server::Server;
 use super::settings::{Locking, Settings};
 use super::table::Table;
 use crate::connection::{Connection, Failure, Statement, Value as Cell, quote_name};
-use crate::definition::Kind;
+use crate::definition::{Kind, TableName};
 
 /// A batch ends when this much was read for it.
 const BATCH_BYTES: usize = 1 << 20;
@@ -229,7 +229,7 @@ impl Reading {
         let sql = format!("SELECT 1 FROM {quoted} LIMIT 1");
         connection.execute(&sql).await.map_err(outdated)?;
 
-        let definition = catalog::definition(connection, &name.database, &name.name).await?;
+        let definition = catalog::definition(connection, name).await?;
         let mut table = Table::new(definition, settings)?;
 
         let mut selected = Vec::new();

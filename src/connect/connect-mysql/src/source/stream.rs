@@ -11,11 +11,14 @@ use milena_types::Instant;
 use super::catalog;
 use super::changes::Changes;
 use super::events::Events;
+use super::lookahead::Lookahead;
 use super::position::Position;
+use super::resolver::resolve;
+use super::server::Server;
 use super::settings::Settings;
 use super::table::Table;
-use crate::binlog::{Body, Dump, Name, Reader, Statement, TableMap};
-use crate::connection::Connection;
+use crate::binlog::{Body, Dump, Query, Reader, TableMap};
+use crate::sql::{Statement, Tables};
 
 pub const POLL_TIME: Duration = Duration::from_secs(1);
 /// How long a batch that has records waits for more.
@@ -31,6 +34,7 @@ pub struct Stream {
     settings: Arc<Settings>,
     dump: Dump,
     changes: Changes,
+    lookahead: Lookahead,
     /// The position of the last batch that had one, and when it was returned.
     reported: Option<(Position, Instant)>,
     next_heartbeat: Instant,
@@ -42,6 +46,7 @@ impl Stream {
         settings: &Arc<Settings>,
         events: Events,
         position: Position,
+        tables: Tables,
     ) -> Result<Stream> {
         let reader = Reader::Replica(settings.server_id);
         let (dump, file) = Dump::open(
@@ -62,18 +67,16 @@ impl Stream {
             runtime: runtime.clone(),
             settings: settings.clone(),
             dump,
-            changes: Changes::new(settings.clone(), events, position),
+            changes: Changes::new(settings.clone(), events, position, tables),
+            lookahead: Lookahead::default(),
             reported: None,
             next_heartbeat: runtime.clock.now(),
         })
     }
 
-    /// The next records, and the position after them if it is worth storing.
-    pub async fn read(
-        &mut self,
-        catalog: &mut Connection,
-    ) -> Result<(Vec<Record>, Option<Position>)> {
-        self.collect(catalog).await?;
+    /// The next records and the position after them, if that is worth storing.
+    pub async fn read(&mut self, server: &mut Server) -> Result<Option<(Vec<Record>, Position)>> {
+        self.collect(server).await?;
 
         let now = self.runtime.clock.now();
         let capture = &self.settings.capture;
@@ -83,7 +86,7 @@ impl Stream {
         {
             self.next_heartbeat = now.after(interval);
             if let Some(sql) = &capture.heartbeat_query {
-                catalog.execute(sql).await?;
+                server.connection.execute(sql).await?;
             }
             output
                 .records
@@ -97,15 +100,20 @@ impl Stream {
                 || (last != position && now.since(*reported_at) >= QUIET_INTERVAL)
         });
         if records.is_empty() && !is_due {
-            return Ok((records, None));
+            return Ok(None);
         }
 
         self.reported = Some((position.clone(), now));
-        Ok((records, Some(position.clone())))
+        Ok(Some((records, position.clone())))
+    }
+
+    /// The tables at the position of the last batch, if they differ from those of the last call.
+    pub fn take_new_tables(&mut self) -> Option<&Tables> {
+        std::mem::take(&mut self.changes.has_new_tables).then_some(&self.changes.tables)
     }
 
     /// Handles events until the batch is full or its time is up.
-    async fn collect(&mut self, catalog: &mut Connection) -> Result<()> {
+    async fn collect(&mut self, server: &mut Server) -> Result<()> {
         let heartbeat = self.settings.capture.heartbeat.unwrap_or(POLL_TIME);
         let mut end = self.runtime.clock.now().after(heartbeat.min(POLL_TIME));
         let mut bytes = 0;
@@ -114,10 +122,10 @@ impl Stream {
             while let Some(event) = self.dump.buffered()? {
                 match &event.body {
                     Body::Rows(rows) => bytes += rows.data.len(),
-                    Body::TableMap(description) => self.define(catalog, description).await?,
-                    Body::Statement { database, text, .. } => {
-                        bytes += text.len();
-                        self.find_truncated(catalog, database, text).await?;
+                    Body::TableMap(description) => self.define(server, description).await?,
+                    Body::Statement(query) => {
+                        bytes += query.text.len();
+                        self.parse(server, query).await?;
                     }
                     _ => {}
                 }
@@ -139,39 +147,43 @@ impl Stream {
         }
     }
 
-    async fn define(&mut self, catalog: &mut Connection, description: &[u8]) -> Result<()> {
+    async fn define(&mut self, server: &mut Server, description: &[u8]) -> Result<()> {
         let map = TableMap::parse(description)?;
         if self.changes.knows(&map, description) {
             return Ok(());
         }
 
         let mut captured = None;
-        if self.settings.captures(map.database, map.name)? {
-            let (mut definition, format) = map.describe()?;
-            definition.complete_from(&catalog::definition(catalog, map.database, map.name).await?);
+        if self.settings.captures(map.database, map.name)?
+            && let Some((definition, format)) = resolve(
+                &self.runtime,
+                server,
+                &self.settings,
+                &mut self.lookahead,
+                &mut self.changes,
+                &map,
+            )
+            .await?
+        {
             captured = Some((Table::new(definition, &self.settings)?, format));
         }
         self.changes.define(map.id, description, captured);
         Ok(())
     }
 
-    async fn find_truncated(
-        &mut self,
-        catalog: &mut Connection,
-        database: &str,
-        text: &str,
-    ) -> Result<()> {
+    async fn parse(&mut self, server: &mut Server, query: &Query) -> Result<()> {
+        let parsed = server.parse(query).await?;
+
+        // The event of a TRUNCATE has no row, so today's columns do no harm in its schema.
         if !self.settings.capture.skipped.contains('t')
-            && let Statement::Truncate(name) = Statement::classify(text, database)
-            && let Name {
-                database,
-                table: Some(table),
-            } = name
-            && self.settings.captures(&database, &table)?
+            && let Statement::Truncate(table) = &parsed.statement
+            && self.settings.captures(&table.database, &table.name)?
         {
-            let definition = catalog::definition(catalog, &database, &table).await?;
+            let definition = catalog::definition(&mut server.connection, table).await?;
             self.changes.truncated = Some(Table::new(definition, &self.settings)?);
         }
+
+        self.changes.parsed = Some(parsed);
         Ok(())
     }
 }

@@ -1,20 +1,27 @@
 //! A task of the source: where it starts, and how it goes from the snapshot to the stream.
 
 use std::sync::Arc;
+use std::time::Duration;
 
-use milena_connect_api::{Batch, BoxFuture, Context, Result, Source, SourceOffset};
+use milena_connect_api::{Batch, BoxFuture, Context, Offsets, Record, Result, Source, Topics};
 use milena_connect_changes::events::{now_micros, run_id};
 use milena_connect_tables::keys::invalid;
 use milena_runtime::Runtime;
-use serde_json::{Value as Json, json};
+use serde_json::Value as Json;
 
-use super::catalog;
 use super::events::{Events, Place};
 use super::position::{Loss, Position};
+use super::recovery::{self, Origin};
 use super::server::Server;
 use super::settings::Settings;
 use super::snapshot::Snapshot;
+use super::store::{Store, position_partition};
 use super::stream::{POLL_TIME, Stream};
+use super::{catalog, takeover};
+use crate::sql::Tables;
+
+/// How often a task that waits for a commit lets the runtime report it.
+const COMMIT_POLL_TIME: Duration = Duration::from_millis(10);
 
 enum Stage {
     Snapshot(Box<Snapshot>, Box<Events>, Place),
@@ -28,11 +35,18 @@ pub struct Task {
     runtime: Runtime,
     settings: Arc<Settings>,
     run: String,
-    partition: Json,
+    store: Store,
     /// For the catalog and the snapshot.
     server: Server,
     /// Where the stream starts.
     position: Position,
+    origin: Origin,
+    /// The tables at `position`, until the stream takes them.
+    tables: Option<Tables>,
+    /// A new version of the tables, for the next batch.
+    unsent: Offsets,
+    /// Records and the position after them, until the tables at that position are committed.
+    held: Option<(Vec<Record>, Position)>,
     stage: Stage,
 }
 
@@ -40,7 +54,7 @@ impl Task {
     pub async fn open(context: Context) -> Result<Task> {
         let settings = Arc::new(Settings::read(&context.config).map_err(invalid)?);
         let runtime = &context.runtime;
-        let partition = json!({ "server": settings.capture.naming.prefix });
+        let prefix = &settings.capture.naming.prefix;
 
         let mut server = Server::open(runtime, &settings).await?;
         for sql in &settings.initial_statements {
@@ -55,7 +69,8 @@ impl Task {
             tracing::warn!("MySQL has no table that the lists of databases and tables capture");
         }
 
-        let stored = match context.offset(&partition) {
+        let offset = context.offset(&position_partition(prefix));
+        let stored = match offset {
             Some(offset) if !offset.is_null() => {
                 resume(runtime, &mut server, &settings, offset).await?
             }
@@ -67,6 +82,13 @@ impl Task {
             Resume::Nothing => mode.at_first,
             Resume::Lost => true,
             Resume::At(position) => mode.always || (mode.at_first && position.is_in_snapshot),
+        };
+
+        // Of all offsets, only Debezium's have a time. Its history does not reach to any other.
+        let origin = match (&stored, offset) {
+            (Resume::At(_), Some(offset)) if offset.get("ts_sec").is_some() => Origin::Debezium,
+            (Resume::Nothing | Resume::Lost, _) if takes_snapshot => Origin::Snapshot,
+            _ => Origin::Other,
         };
 
         let mut snapshot = None;
@@ -93,6 +115,12 @@ impl Task {
         }
 
         let run = run_id(runtime);
+        let mut store = Store::new(prefix, &run, &context.offsets);
+        let tables = match origin {
+            Origin::Other => store.load(&context.offsets, &position),
+            Origin::Snapshot | Origin::Debezium => None,
+        };
+
         let stage = match snapshot {
             Some(snapshot) => {
                 let place = Place {
@@ -112,16 +140,61 @@ impl Task {
             runtime: runtime.clone(),
             settings,
             run,
-            partition,
+            store,
             server,
             position,
+            origin,
+            tables,
+            unsent: Offsets::new(),
+            held: None,
             stage,
         })
     }
 
+    async fn recover_tables(&mut self, topics: &dyn Topics) -> Result<()> {
+        if self.tables.is_some() || !self.settings.capture.snapshot.then_streams {
+            return Ok(());
+        }
+
+        let point = self.position.point();
+        let tables = recovery::tables_at(
+            &self.runtime,
+            &mut self.server,
+            &self.settings,
+            topics,
+            &point,
+            self.origin,
+        )
+        .await?;
+        self.unsent = self.store.save(&tables);
+        self.tables = Some(tables);
+        Ok(())
+    }
+
     async fn next(&mut self) -> Result<Batch> {
+        if self.held.is_none() && self.store.is_ready() {
+            self.held = self.read().await?;
+        }
+
+        let mut batch = Batch {
+            records: Vec::new(),
+            offsets: self.store.removals(),
+        };
+        if !self.unsent.is_empty() {
+            batch.offsets.append(&mut self.unsent);
+        } else if !self.store.is_ready() {
+            self.runtime.sleep(COMMIT_POLL_TIME).await;
+        } else if let Some((records, position)) = self.held.take() {
+            batch.records = records;
+            batch.offsets.push(self.store.offset(&position));
+        }
+        Ok(batch)
+    }
+
+    /// The next records and the position after them, if there is anything to store.
+    async fn read(&mut self) -> Result<Option<(Vec<Record>, Position)>> {
         let connection = &mut self.server.connection;
-        let (records, position) = match &mut self.stage {
+        Ok(match &mut self.stage {
             Stage::Snapshot(snapshot, events, place) => {
                 place.now = now_micros(&self.runtime);
                 let records = snapshot.read(connection, events, place).await?;
@@ -134,35 +207,49 @@ impl Task {
                     self.position.is_in_snapshot = false;
                     self.stage = Stage::BeforeStream;
                 }
-                (records, Some(self.position.clone()))
+                Some((records, self.position.clone()))
             }
             Stage::BeforeStream if self.settings.capture.snapshot.then_streams => {
                 let events = Events::new(&self.settings, &self.run);
-                let stream =
-                    Stream::start(&self.runtime, &self.settings, events, self.position.clone())
-                        .await?;
+                let tables = self.tables.take().unwrap_or_default();
+                let stream = Stream::start(
+                    &self.runtime,
+                    &self.settings,
+                    events,
+                    self.position.clone(),
+                    tables,
+                )
+                .await?;
                 self.stage = Stage::Stream(Box::new(stream));
-                (Vec::new(), Some(self.position.clone()))
+                Some((Vec::new(), self.position.clone()))
             }
             Stage::BeforeStream => {
                 self.runtime.sleep(POLL_TIME).await;
-                (Vec::new(), None)
+                None
             }
-            Stage::Stream(stream) => stream.read(connection).await?,
-        };
-
-        let offset = position.map(|position| SourceOffset {
-            partition: self.partition.clone(),
-            offset: position.to_offset(),
-        });
-        Ok(Batch {
-            records,
-            offsets: Vec::from_iter(offset),
+            Stage::Stream(stream) => {
+                let progress = stream.read(&mut self.server).await?;
+                if progress.is_some()
+                    && let Some(tables) = stream.take_new_tables()
+                {
+                    self.unsent = self.store.save(tables);
+                }
+                progress
+            }
         })
     }
 }
 
 impl Source for Task {
+    fn restore<'a>(&'a mut self, topics: &'a dyn Topics) -> BoxFuture<'a, Result<()>> {
+        Box::pin(self.recover_tables(topics))
+    }
+
+    fn committed<'a>(&'a mut self, offsets: &'a Offsets) -> BoxFuture<'a, Result<()>> {
+        self.store.committed(offsets);
+        Box::pin(async { Ok(()) })
+    }
+
     fn poll(&mut self) -> BoxFuture<'_, Result<Batch>> {
         Box::pin(self.next())
     }
@@ -189,10 +276,15 @@ async fn resume(
     }
 
     // An offset from Debezium names its server only through its GTIDs.
-    let loss = match offset["gtids"].as_str() {
+    let is_foreign = position.server_uuid.is_none();
+    let gtids = offset["gtids"].as_str();
+    let mut loss = match gtids {
         Some(gtids) if !server.has_gtids(gtids).await? => Some(Loss::OtherServer),
         _ => server.confirm(runtime, settings, &mut position).await?,
     };
+    if loss.is_none() && is_foreign {
+        loss = takeover::align(runtime, server, settings, &mut position, gtids).await?;
+    }
 
     match loss {
         None => Ok(Resume::At(position)),

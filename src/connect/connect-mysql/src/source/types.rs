@@ -6,6 +6,7 @@ use milena_connect_changes::forms::{Binary, Decimals, Unit, iso};
 use milena_connect_changes::geometry;
 use milena_text::date::Calendar;
 
+use super::declared::EPOCH;
 use crate::connection::{Value as Cell, to_text};
 use crate::definition::Kind;
 
@@ -13,7 +14,6 @@ use crate::definition::Kind;
 const BIGINT_DIGITS: i32 = 20;
 /// In the well-known binary form of a point, the byte order and the type come before x and y.
 const WKB_HEADER_BYTES: usize = 5;
-const EPOCH: Cell = Cell::Date(1970, 1, 1, 0, 0, 0, 0);
 
 /// The settings that decide on the form of values.
 #[derive(Clone, Copy, Debug)]
@@ -24,6 +24,8 @@ pub struct Modes {
     /// `None` chooses by the precision of the column.
     pub timestamp: Option<Unit>,
     pub is_bigint_precise: bool,
+    /// Whether a year below 100 stands for one from 1970 to 2069.
+    pub adjusts_years: bool,
 }
 
 impl Modes {
@@ -66,7 +68,13 @@ impl Modes {
     }
 
     /// `None` if the schema cannot hold the value. A date with a zero month or day is null.
-    pub fn value(&self, kind: &Kind, cell: Cell) -> Option<Value> {
+    pub fn value(&self, kind: &Kind, mut cell: Cell) -> Option<Value> {
+        if self.adjusts_years
+            && let Cell::Date(year @ ..100, ..) = &mut cell
+        {
+            *year += if *year < 70 { 2000 } else { 1900 };
+        }
+
         Some(match (kind, cell) {
             (_, Cell::NULL | Cell::Date(_, 0, ..) | Cell::Date(_, _, 0, ..)) => Value::Null,
             (Kind::Integer { bytes, is_unsigned }, cell) => {

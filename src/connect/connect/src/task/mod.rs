@@ -8,6 +8,7 @@ mod ownership;
 mod sink;
 mod source;
 mod stages;
+mod topics;
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -22,6 +22,7 @@ use milena_runtime::{Shared, select};
 use super::Task;
 use super::codec::{Codec, Encoded, Rejection};
 use super::commits::{Converted, Outgoing, Output, Writer};
+use super::topics::TaskTopics;
 use crate::change::Change;
 use crate::failure::{Failure, unavailable};
 use crate::security::Role;
@@ -114,7 +115,13 @@ async fn prepare<'t>(
     } else {
         None
     };
-    let source = open(task.context(config, latest(offsets))).await?;
+    let mut source = open(task.context(config, latest(offsets))).await?;
+    let topics = TaskTopics {
+        task,
+        config,
+        client_config: &settings.consumer_client,
+    };
+    source.restore(&topics).await?;
     task.monitoring.replace(source.monitor());
 
     let committed = task.runtime().shared(Offsets::new());
