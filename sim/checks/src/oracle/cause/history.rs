@@ -32,6 +32,7 @@ use milena_wire::messages::produce_response::{
     PartitionProduceResponse, ProduceResponse, TopicProduceResponse,
 };
 use milena_wire::messages::topic_record::TopicRecord;
+use milena_wire::messages::update_features_request::UpdateFeaturesRequest;
 use milena_wire::metadata_record::MetadataRecord;
 use milena_wire::{Records, Request, Str, encode};
 
@@ -82,6 +83,23 @@ impl Wire {
             ..Default::default()
         };
         self.exchange(4, &request, &response, OK)
+    }
+
+    /// The producer asks for the epoch after `epoch`.
+    pub(super) fn init_again(self, epoch: i16, code: ErrorCode) -> Wire {
+        let request = InitProducerIdRequest {
+            transactional_id: Some(ID.into()),
+            transaction_timeout_ms: TIMEOUT.as_millis() as i32,
+            producer_id: PRODUCER,
+            producer_epoch: epoch,
+            ..Default::default()
+        };
+        self.exchange(4, &request, &Default::default(), code)
+    }
+
+    pub(super) fn change_features(self) -> Wire {
+        let request = UpdateFeaturesRequest::default();
+        self.exchange(1, &request, &Default::default(), OK)
     }
 
     pub(super) fn add(self, epoch: i16, code: ErrorCode) -> Wire {

@@ -226,11 +226,11 @@ impl History<'_> {
         let own = || self.of_producer(refused.producer);
 
         // With `transaction.version` 1, an InitProducerId that has to abort a transaction fences
-        // its own sender, as in Kafka.
+        // its own sender. Kafka 4.3 says so to the retry; a request that waits for the abort learns
+        // it itself. An AddPartitionsToTxn that came late may have opened that transaction.
         let init_may_fence = self.conditions.may_have_version_1 && own().any(Step::adds);
 
         own().any(|step| match step.action {
-            _ if step.asked == refused.asked => false,
             Action::Init(_) => step.action != refused.action || init_may_fence,
             Action::End { raises_epoch, .. } => raises_epoch && step.action != refused.action,
             Action::Add(_) | Action::Write(_) => false,
@@ -355,6 +355,17 @@ mod tests {
 
         let after_a_predecessor = Wire::default().init(0).init(1).add(1, ProducerFenced);
         assert_eq!(after_a_predecessor.fires(), FIRES);
+    }
+
+    #[test]
+    fn a_producer_fences_itself_only_with_version_1_and_a_transaction() {
+        let then_fenced = |wire: Wire| wire.init_again(0, ProducerFenced).fires();
+        assert_eq!(then_fenced(begun()), FIRES);
+        assert_eq!(
+            then_fenced(Wire::default().init(0).change_features()),
+            FIRES
+        );
+        assert!(then_fenced(begun().change_features()).is_empty());
     }
 
     #[test]
