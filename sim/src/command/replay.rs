@@ -347,7 +347,7 @@ fn why(view: &View, wanted: u64, out: &mut impl Write) -> std::io::Result<()> {
     };
 
     writeln!(out, "{LINE_HEADER}")?;
-    for index in view.why(event) {
+    for index in view.follow(event) {
         writeln!(out, "{}", line(&moments[index]))?;
     }
     Ok(())

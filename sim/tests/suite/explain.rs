@@ -3,8 +3,9 @@
 use std::process::Command;
 use std::time::Duration;
 
+use milena_sim::run::{How, execute};
 use milena_sim::scenario::{Scenario, play};
-use milena_sim::view::{Explanation, View};
+use milena_sim::view::{Explanation, Moment, View};
 use milena_world::Failure;
 
 /// A plan that fails without a bug: no record fits into a batch.
@@ -88,4 +89,49 @@ fn replay_shows_the_promise_the_refusal_and_its_own_command() {
 
     let command = format!("# cargo sim replay {}\n", file.display());
     assert!(text.contains(&command), "{text}");
+}
+
+/// A record is written, harmless faults follow, and then its node loses power.
+const POWER_LOSS: &str = "\
+milena-plan form=2
+world seed=1 safety_ms=3000
+topic
+producer records=3
+reader
+fault at_us=1000000 kind=pause us=1000
+fault at_us=1100000 kind=pause us=1000
+fault at_us=1200000 kind=pause us=1000
+fault at_us=2000000 kind=power down_us=1000
+";
+
+#[test]
+fn a_record_is_followed_to_its_send_and_to_the_power_loss() {
+    let how = How {
+        record: true,
+        ..How::default()
+    };
+    let outcome = execute(POWER_LOSS.parse().unwrap(), &how);
+    let view = View::of(&outcome.result.trace);
+    let kinds = |events: &[usize]| -> Vec<&str> {
+        let moments = events.iter().map(|index| &view.moments[*index]);
+        moments.map(|moment| moment.kind.as_str()).collect()
+    };
+
+    let failure = Failure::Oracle {
+        oracle: "acknowledged-lost",
+        message: "p0#0 was acknowledged at t0-0@0, and is missing".to_owned(),
+        at: Duration::from_secs(6),
+    };
+    let explanation = Explanation::of(&view, &failure);
+    let text = explanation.text(&view);
+    assert!(kinds(&explanation.events).contains(&"power-loss"), "{text}");
+    assert!(text.contains("down_us=1000"), "{text}");
+
+    let is_read = |moment: &Moment| moment.kind == "fetched" && moment.offsets == Some((0, 0));
+    let last_read = view.moments.iter().rposition(is_read).unwrap();
+    let chain = kinds(&view.follow(last_read));
+    assert!(
+        chain.ends_with(&["write", "request-in", "send"]),
+        "{chain:?}"
+    );
 }

@@ -73,6 +73,7 @@ impl Hook for Probe {
         *state.marks.passed.entry(name).or_default() += 1;
         let node = state.turn_of;
         state.marks.reached(name, node);
+        state.hold_if_wanted(name);
         state.note(DRIVER, "mark", &[digest(name.as_bytes())], || {
             name.to_owned()
         });

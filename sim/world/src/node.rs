@@ -85,7 +85,7 @@ impl World {
 /// A node of the world. Clones stand for the same node.
 #[derive(Clone)]
 pub struct Node {
-    world: World,
+    pub(crate) world: World,
     index: usize,
 }
 

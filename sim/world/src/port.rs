@@ -114,6 +114,11 @@ impl Entropy for Port {
 impl Interleave for Port {
     fn before_entry(&self) -> Option<BoxFuture<'static, ()>> {
         let mut state = self.world.lock();
+        let (task, _) = state.running_task;
+        if state.hold_of(task).is_some() {
+            return Some(Box::pin(yield_now(1)));
+        }
+
         let often = state.options.interleave;
         if !state.draw_chance(Salt::Interleave, DRIVER, often) {
             return None;

@@ -52,6 +52,10 @@ impl Polled {
             state.nodes[self.node].parked.push(cx.waker().clone());
             return Turn::Wait;
         }
+        if let Some(parked) = state.hold_of(self.number) {
+            *parked = Some(cx.waker().clone());
+            return Turn::Wait;
+        }
 
         let name = state.nodes[self.node].name.clone();
         let woken_by = self.wake_source.as_ref().and_then(|source| source.take());
@@ -69,6 +73,7 @@ impl Polled {
 
         state.last_turn_ns = now_ns();
         state.turn_of = self.node;
+        state.running_task = (self.number, self.name);
         Turn::Run
     }
 

@@ -83,6 +83,7 @@ pub(super) const SUBJECT: Subject = Subject {
         "power",
         "stop",
         "pause",
+        "hold-task",
         "cut",
         "reset",
         "hold",

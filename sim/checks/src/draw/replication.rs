@@ -17,6 +17,7 @@ pub(super) const SUBJECT: Subject = Subject {
         "power",
         "stop",
         "pause",
+        "hold-task",
         "hang-power",
         "slow-disk",
         "between",

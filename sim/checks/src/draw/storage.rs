@@ -35,6 +35,7 @@ pub(super) const SUBJECT: Subject = Subject {
         "short-reads",
         "full-disk",
         "slow-disk",
+        "hold-task",
         "one-file",
         "few-descriptors",
         "journal",

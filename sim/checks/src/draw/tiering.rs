@@ -37,6 +37,7 @@ pub(super) const SUBJECT: Subject = Subject {
         "power",
         "stop",
         "pause",
+        "hold-task",
         "between",
         "absent",
         "maintenance",

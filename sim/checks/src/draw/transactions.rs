@@ -62,6 +62,7 @@ pub(super) const SUBJECT: Subject = Subject {
         "power",
         "stop",
         "pause",
+        "hold-task",
         "cut",
         "reset",
         "hold",

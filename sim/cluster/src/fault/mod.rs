@@ -92,6 +92,7 @@ pub const FAMILIES: &[&Family] = &[
     &network::late_isr_change::FAMILY,
     &process::few_descriptors::FAMILY,
     &process::maintenance::FAMILY,
+    &process::hold_task::FAMILY,
     &disk::journal::FAMILY,
     &disk::lost_journal::FAMILY,
     &disk::side_file::DERIVED,
@@ -109,7 +110,7 @@ fn kinds() -> impl Iterator<Item = &'static Kind> {
     FAMILIES.iter().flat_map(|family| family.kinds)
 }
 
-fn kind_named(name: &str) -> Option<&'static Kind> {
+pub(crate) fn kind_named(name: &str) -> Option<&'static Kind> {
     kinds().find(|kind| kind.name == name)
 }
 

@@ -2,10 +2,12 @@
 //! noticed, so this follows what the failure's message names instead. An oracle needs to do nothing
 //! for it but name records, places, groups and errors as the observations do.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::names::{Mentions, error_in};
 use super::{Layer, Moment, View};
+use crate::fault::kind_named;
 
 /// The most events that are shown because they mention what the message names.
 const MENTIONING_MAX: usize = 6;
@@ -41,13 +43,16 @@ impl View {
             }
         }
 
+        events.extend(self.refused_request(message, end));
+
         let places = self.places(&mentions, &mentioning);
         for (partition, offset) in &places {
             events.extend(self.writes(partition, *offset, end));
         }
 
         let first = events.first().copied().unwrap_or(end);
-        if let Some((partition, _)) = places.first() {
+        if let Some((partition, offset)) = places.first() {
+            events.extend(self.harms(partition, *offset, end));
             events.extend(self.changes_of_log(partition, first, end));
         }
         if trigger.is_none() || events.is_empty() {
@@ -138,14 +143,8 @@ impl View {
 
     /// The writes of a leader to this place, each with its request. If there are none, the first
     /// write of any node.
-    fn writes(&self, partition: &str, offset: i64, end: usize) -> Vec<usize> {
-        let mut writes = (0..end).filter(|index| {
-            let moment = &self.moments[*index];
-            let covers = |(first, last): (i64, i64)| (first..=last).contains(&offset);
-            moment.kind == "write"
-                && moment.subject == partition
-                && moment.offsets.is_some_and(covers)
-        });
+    pub(super) fn writes(&self, partition: &str, offset: i64, end: usize) -> Vec<usize> {
+        let mut writes = (0..end).filter(|index| self.moments[*index].writes(partition, offset));
 
         let requested = writes
             .clone()
@@ -183,6 +182,15 @@ impl View {
         }
     }
 
+    /// The last request of the API and version that `message` names. A check of replies fails the
+    /// run before the reply is an event.
+    fn refused_request(&self, message: &str, end: usize) -> Option<usize> {
+        let header = |moment: &Moment| Vec::from_iter(moment.detail.split(' ').take(2)).join(" ");
+        self.moments[..end]
+            .iter()
+            .rposition(|moment| moment.kind == "request-in" && message.starts_with(&header(moment)))
+    }
+
     /// The first and the last time that the request `index` had arrived before, if `message` is
     /// about its API. The answer to a retry depends on what those have done.
     fn earlier_copies(&self, index: usize, message: &str) -> Vec<usize> {
@@ -206,7 +214,7 @@ impl View {
     }
 
     /// The first new leaders and truncations of a partition between two events.
-    fn changes_of_log(&self, partition: &str, from: usize, end: usize) -> Vec<usize> {
+    pub(super) fn changes_of_log(&self, partition: &str, from: usize, end: usize) -> Vec<usize> {
         let is_change = |index: &usize| {
             let moment = &self.moments[*index];
             let truncates = moment.kind == "set-length" && moment.detail.ends_with(".log");
@@ -216,11 +224,18 @@ impl View {
         changes.take(CIRCUMSTANCES_MAX).collect()
     }
 
-    /// The faults nearest to the event `first`, from which on things went wrong.
+    /// The most harmful faults since the event `first`, from which on things went wrong, and the
+    /// nearest ones before it.
     fn faults_around(&self, first: usize, end: usize) -> Vec<usize> {
         let is_fault = |index: &usize| self.moments[*index].kind == "fault";
-        let later = (first..end).filter(is_fault);
-        let mut faults: Vec<usize> = later.take(CIRCUMSTANCES_MAX - 1).collect();
+        let harm_of = |index: &usize| {
+            let kind = kind_named(&self.moments[*index].subject);
+            kind.map(|kind| kind.data_loss)
+        };
+
+        let mut faults: Vec<usize> = (first..end).filter(is_fault).collect();
+        faults.sort_by_key(|index| Reverse(harm_of(index)));
+        faults.truncate(CIRCUMSTANCES_MAX - 1);
 
         let earlier = (0..first).rev().filter(is_fault);
         faults.extend(earlier.take(CIRCUMSTANCES_MAX - faults.len()));

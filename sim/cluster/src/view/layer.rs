@@ -68,7 +68,8 @@ pub(super) fn layer_of(kind: &str) -> Layer {
         | "crash" | "exit" | "pause" | "resume" | "drift" | "wall-jump" | "link" | "disk-fault"
         | "disk-heal" | "disk-stall" | "disk-go" | "disk-size" | "disk-speed" | "disk-rot"
         | "disk-evict" | "disk-new" | "disk-plant" | "disk-remove" | "abandoned" | "failure"
-        | "reset-both" | "descriptor-limit" | "no-descriptor" | "scenario" => Layer::Story,
+        | "reset-both" | "descriptor-limit" | "no-descriptor" | "scenario" | "task-held"
+        | "task-released" => Layer::Story,
         "connect" | "syn" | "accept" | "refused" | "unanswered" | "fin" | "reset"
         | "recv-error" | "recv-end" | "listen" | "unlisten" => Layer::Wire,
         "error" | "warn" | "info" | "debug" | "trace" => Layer::Log,

@@ -14,6 +14,7 @@ mod names;
 mod outline;
 mod page;
 mod read;
+mod record;
 mod replica;
 mod step;
 mod text;

@@ -88,7 +88,7 @@ fn go(current: usize, forward: bool, count: usize) -> usize {
 }
 
 fn why(view: &View, index: usize, out: &mut impl Write) -> io::Result<()> {
-    for index in view.why(index).iter().skip(1) {
+    for index in view.follow(index).iter().skip(1) {
         writeln!(out, "  because {}", line(&view.moments[*index]))?;
     }
     Ok(())

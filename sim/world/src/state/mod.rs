@@ -2,6 +2,7 @@
 //! buckets, marks, random streams and the trace.
 
 pub(crate) mod buckets;
+pub(crate) mod holds;
 pub(crate) mod machine;
 pub(crate) mod marks;
 pub(crate) mod network;
@@ -11,6 +12,7 @@ use std::collections::BTreeMap;
 use std::task::Waker;
 
 use buckets::BucketState;
+use holds::Holds;
 use machine::NodeState;
 use marks::Marks;
 use network::Net;
@@ -44,6 +46,9 @@ pub(crate) struct State {
     pub(crate) last_turn_ns: u64,
     /// The node on which a task last ran.
     pub(crate) turn_of: usize,
+    /// The number and the name of that task.
+    pub(crate) running_task: (u64, &'static str),
+    pub(crate) holds: Holds,
     /// By node and salt.
     streams: Vec<[Option<Stream>; Salt::COUNT]>,
 }
@@ -66,6 +71,8 @@ impl State {
             next_serial: 0,
             last_turn_ns: 0,
             turn_of: DRIVER,
+            running_task: (0, ""),
+            holds: Holds::new(),
             streams: Vec::new(),
         }
     }

@@ -370,3 +370,35 @@ fn what_a_start_owns_may_outlive_its_process() {
     });
     assert_eq!(result.expect(), 2);
 }
+
+#[test]
+fn a_held_task_stands_before_its_next_entry_while_another_goes_on() {
+    let options = Options {
+        interleave: Ratio::new(0, 1),
+        ..Options::new(1, LIMIT)
+    };
+    let result = run_with(options, |world| async move {
+        let node = world.node("n");
+        node.boot_idle();
+        let runtime = node.runtime().unwrap();
+        let acts = runtime.shared(Vec::new());
+
+        for number in [1, 2] {
+            let acts = acts.clone();
+            let world = world.clone();
+            runtime.spawn(Lane::Data, "checks and acts", async move {
+                reachable!("begun");
+                world.sleep(SECOND * number).await;
+                reachable!("checked");
+                acts.with(|acts| acts.push(number)).await;
+            });
+        }
+
+        let hold = node.hold_at_mark(|mark| mark == "checked").await;
+        world.sleep(SECOND * 5).await;
+        drop(hold);
+        world.sleep(SECOND).await;
+        acts.with_now(|acts| acts.clone())
+    });
+    assert_eq!(result.expect(), [2, 1]);
+}

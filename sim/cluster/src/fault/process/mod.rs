@@ -2,6 +2,7 @@
 
 pub(super) mod few_descriptors;
 pub(super) mod hang_power;
+pub mod hold_task;
 pub(super) mod kill;
 pub(super) mod long_outage;
 pub mod maintenance;
