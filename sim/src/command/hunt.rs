@@ -1,5 +1,7 @@
-//! `sim hunt`: runs new seeds on all cores for a given time and reports the results.
+//! `sim hunt`: runs new seeds, and variations of the plans that reached rare marks, on all cores for
+//! a given time, and reports the results.
 
+use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use clap::Args;
@@ -9,7 +11,7 @@ use super::drawing::Drawing;
 use super::failures::Failures;
 use super::output::ProgressBar;
 use super::{Problem, commit, jobs, root};
-use crate::campaign::{Pool, Tally};
+use crate::campaign::{Pool, Search, Tally};
 
 /// Run new seeds for a given time
 #[derive(Args)]
@@ -69,14 +71,17 @@ pub(super) fn hunt(hunt: &Hunt) -> Result<bool, Problem> {
     let progress = ProgressBar::new(hunt.time.as_secs(), "seconds", hunt.json);
     let mut problem = None;
 
+    let search = Mutex::new(Search::new(from));
+    let search = || search.lock().unwrap_or_else(PoisonError::into_inner);
+    let fresh = |number| hunt.drawing.request(from.wrapping_add(number));
+
     // the pool stops asking for seeds when the time is up
     let begun = std::time::Instant::now();
-    let time = hunt.time;
-    let work = (0..)
-        .take_while(move |_| begun.elapsed() < time)
-        .map(move |number| hunt.drawing.request(from.wrapping_add(number)));
+    let work =
+        std::iter::from_fn(|| (begun.elapsed() < hunt.time).then(|| search().next_run(fresh)));
 
-    pool.run(work, |_, report| {
+    pool.run(work, |number, report| {
+        search().take_in(number, &report);
         tally.take_in(&report);
         let kept = failures.take_in(&report);
         if matches!(kept, Ok(true)) && !hunt.json {
@@ -94,11 +99,19 @@ pub(super) fn hunt(hunt: &Hunt) -> Result<bool, Problem> {
         return Err(format!("a failure cannot be saved: {error}").into());
     }
 
-    print_summary(hunt, from, &tally, &failures, progress.elapsed());
+    let varied = search().varied();
+    print_summary(hunt, from, varied, &tally, &failures, progress.elapsed());
     Ok(failures.is_empty())
 }
 
-fn print_summary(hunt: &Hunt, from: u64, tally: &Tally, failures: &Failures, elapsed: Duration) {
+fn print_summary(
+    hunt: &Hunt,
+    from: u64,
+    varied: u64,
+    tally: &Tally,
+    failures: &Failures,
+    elapsed: Duration,
+) {
     let seconds = elapsed.as_secs_f64().max(0.001);
     let (virtual_seconds, _) = tally.get("virtual seconds");
     let per_second = tally.runs as f64 / seconds;
@@ -111,6 +124,7 @@ fn print_summary(hunt: &Hunt, from: u64, tally: &Tally, failures: &Failures, ela
         let summary = json!({
             "from": from,
             "runs": tally.runs,
+            "varied": varied,
             "seconds": seconds,
             "seeds_per_second": per_second,
             "simulated_hours_per_hour": hours_an_hour,
@@ -134,6 +148,7 @@ fn print_summary(hunt: &Hunt, from: u64, tally: &Tally, failures: &Failures, ela
     }
     failures.explain_first();
 
+    say!("{varied} runs varied a plan that had reached a rare mark");
     say!(
         "{} seeds from {from}, {} failed; {seconds:.0} s, {per_second:.1} seeds a second, \
          {hours_an_hour:.0} simulated hours an hour",
