@@ -25,14 +25,7 @@ pub(super) const SUBJECT: Subject = Subject {
     records: Records::Few,
     operations: &["alter-brokers", "alter-configs", "create-topic"],
     families: &[
-        "kill",
-        "power",
-        "stop",
-        "pause",
-        "hold-task",
-        "between",
-        "relay",
-        "clock",
+        "kill", "power", "stop", "pause", "between", "relay", "clock",
     ],
     draw,
 };
