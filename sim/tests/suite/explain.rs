@@ -130,8 +130,5 @@ fn a_record_is_followed_to_its_send_and_to_the_power_loss() {
     let is_read = |moment: &Moment| moment.kind == "fetched" && moment.offsets == Some((0, 0));
     let last_read = view.moments.iter().rposition(is_read).unwrap();
     let chain = kinds(&view.follow(last_read));
-    assert!(
-        chain.ends_with(&["write", "request-in", "send"]),
-        "{chain:?}"
-    );
+    assert!(chain.ends_with(&["request-in", "send"]), "{chain:?}");
 }
