@@ -12,6 +12,8 @@ pub mod campaign;
 pub mod command;
 pub mod guarantees;
 pub mod museum;
+#[cfg(feature = "command-line")]
+mod mutants;
 pub mod plan_file;
 pub mod scenario;
 pub mod shrink;

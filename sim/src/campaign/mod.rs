@@ -15,7 +15,7 @@ mod worker;
 pub use failure::{failure_file, save_failure};
 pub use milena_sim_cluster::fingerprint::{fingerprint, normal};
 pub use milena_sim_cluster::run::DOUBLE_RUN;
-pub use pool::Pool;
+pub use pool::{Pool, run_alone};
 pub use report::{Broken, Report, Request};
 pub(crate) use search::Search;
 pub use settings::Settings;

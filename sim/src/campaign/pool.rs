@@ -17,6 +17,8 @@ use super::{Report, Request};
 /// number of polls, which is the same on every machine. This limit is for a poll that never
 /// returns.
 const TIMEOUT: Duration = Duration::from_secs(300);
+/// How often the CPU time of a run is compared with its limit.
+const CPU_POLL: Duration = Duration::from_millis(250);
 /// Settings that keep a worker's memory from run to run. Each run is a new thread, and returning
 /// its pages to the system took an eighth of the time.
 const MALLOC: [(&str, &str); 4] = [
@@ -169,7 +171,7 @@ fn run_in(
 ) -> io::Result<Report> {
     let mut lane = match slot.take() {
         Some(lane) => lane,
-        None => Lane::start(program)?,
+        None => Lane::start(Command::new(program))?,
     };
 
     // a worker that is gone does not answer either
@@ -190,9 +192,47 @@ fn run_in(
     }
 }
 
+/// Runs `request` in a new worker of the simulator `command`, and returns the CPU time that it took.
+/// Its limit is CPU time too, so a busy machine does not make it hang. It needs Linux.
+pub fn run_alone(
+    command: Command,
+    request: &Request,
+    cpu_limit: Duration,
+) -> io::Result<(Report, Duration)> {
+    let mut lane = Lane::start(command)?;
+    // a worker that is gone does not answer either
+    let _ = writeln!(lane.requests, "{}", serde_json::to_string(request)?);
+
+    let mut cpu = Duration::ZERO;
+    let mut idle = Duration::ZERO;
+    let report = loop {
+        let answer = lane.answers.recv_timeout(CPU_POLL);
+        let cpu_before = std::mem::replace(&mut cpu, lane.cpu_time()?);
+        idle = if cpu == cpu_before {
+            idle + CPU_POLL
+        } else {
+            Duration::ZERO
+        };
+
+        let message = match answer {
+            Ok(line) => break serde_json::from_str(&line)?,
+            Err(RecvTimeoutError::Disconnected) => return Ok((lane.died(request)?, cpu)),
+            Err(_) if cpu > cpu_limit => {
+                format!("the run was ended after {cpu_limit:?} of CPU time")
+            }
+            Err(_) if idle > TIMEOUT => format!("the run was blocked for {TIMEOUT:?}"),
+            Err(_) => continue,
+        };
+        break Report::of_dead(request, "hang", message);
+    };
+
+    lane.child.kill()?;
+    lane.child.wait()?;
+    Ok((report, cpu))
+}
+
 impl Lane {
-    fn start(program: &Path) -> io::Result<Lane> {
-        let mut command = Command::new(program);
+    fn start(mut command: Command) -> io::Result<Lane> {
         command
             .arg("worker")
             .envs(MALLOC)
@@ -230,6 +270,19 @@ impl Lane {
             answers,
             stderr,
         })
+    }
+
+    /// The worker's CPU time, rounded up. Linux keeps it until a dead worker has been waited for.
+    fn cpu_time(&self) -> io::Result<Duration> {
+        let stat = std::fs::read_to_string(format!("/proc/{}/stat", self.child.id()))?;
+
+        // User and system time are the 12th and 13th field after the name, in hundredths of a second.
+        let after_name = stat.rsplit(')').next().unwrap_or_default();
+        let mut ticks = 1;
+        for field in after_name.split_whitespace().skip(11).take(2) {
+            ticks += field.parse::<u64>().map_err(io::Error::other)?;
+        }
+        Ok(Duration::from_millis(ticks * 10))
     }
 
     /// The report of a run whose worker died.

@@ -38,7 +38,7 @@ pub(super) struct Hunt {
     json: bool,
 }
 
-fn span(text: &str) -> Result<Duration, String> {
+pub(super) fn span(text: &str) -> Result<Duration, String> {
     let wrong = || format!("`{text}` is not a time; expected a number with s, m or h, such as 10m");
     let unit = text.chars().last().ok_or_else(wrong)?;
     let seconds = match unit {

@@ -1,5 +1,5 @@
-//! The command line: `run`, `hunt`, `replay`, `shrink`, `scenario`, `museum`, `oracles`, `serve`,
-//! `ctl`. It only parses and prints.
+//! The command line: `run`, `hunt`, `replay`, `shrink`, `scenario`, `museum`, `mutants`, `oracles`,
+//! `serve`, `ctl`. It only parses and prints.
 
 /// `println!` for commands. A closed pipe is no error; a full disk is.
 macro_rules! say {
@@ -12,6 +12,7 @@ mod failures;
 mod hunt;
 mod input;
 mod museum;
+mod mutants;
 mod oracles;
 mod output;
 mod replay;
@@ -69,6 +70,7 @@ enum Command {
     Shrink(shrink::Shrink),
     /// Plant known bugs and check that each is found
     Museum(museum::Museum),
+    Mutants(mutants::Mutants),
     Scenario(scenario::Play),
     /// List the checks of every run, or write the pages generated from them
     Oracles(oracles::Oracles),
@@ -112,6 +114,7 @@ fn execute(command: Command) -> Result<bool, Problem> {
             .map_err(Problem::from),
         Command::Replay(replay) => replay::replay(&replay),
         Command::Museum(museum) => museum::museum(&museum),
+        Command::Mutants(options) => mutants::mutants(&options),
         Command::Scenario(play) => scenario::play(&play),
         Command::Oracles(oracles) => oracles::oracles(&oracles),
         Command::Serve(serve) => serve::serve(serve),

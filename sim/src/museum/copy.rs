@@ -1,7 +1,7 @@
 //! A copy of the sources with a planted bug: patched, built, its unit tests run. The sources
 //! themselves are never changed, and the copy never keeps a bug.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsStr;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -16,14 +16,27 @@ use super::{PlantedBug, git};
 const FOLDER: &str = "museum";
 
 pub(super) fn folder(root: &Path) -> PathBuf {
+    target_directory(root).join(FOLDER)
+}
+
+pub(crate) fn target_directory(root: &Path) -> PathBuf {
     let target = std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into());
-    root.join(target).join(FOLDER)
+    root.join(target)
+}
+
+/// Cargo for the copy in `folder/tree`, with the target directory `folder/build`.
+pub(crate) fn cargo_in(folder: &Path) -> Command {
+    let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+    command
+        .current_dir(folder.join("tree"))
+        .env("CARGO_TARGET_DIR", folder.join("build"))
+        .env("CARGO_BUILD_BUILD_DIR", folder.join("build"));
+    command
 }
 
 /// A copy of the sources with a bug in it.
 pub struct PatchedCopy {
     folder: PathBuf,
-    tree: PathBuf,
 }
 
 /// Plants `bug` in the copy. There is one copy, so one bug at a time.
@@ -34,7 +47,7 @@ pub fn plant(root: &Path, bug: &PlantedBug) -> Result<PatchedCopy, String> {
     for (file, text) in bug.patch.apply(&tree)? {
         fs::write(&file, text).map_err(|error| format!("{}: {error}", file.display()))?;
     }
-    Ok(PatchedCopy { folder, tree })
+    Ok(PatchedCopy { folder })
 }
 
 /// The simulator with `bug` in it, built from the sources at `commit`, or kept from an earlier
@@ -74,10 +87,7 @@ pub fn remove(root: &Path) -> Result<(), String> {
 impl PatchedCopy {
     /// Cargo in the copy.
     fn cargo(&self) -> Command {
-        let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-        command
-            .current_dir(&self.tree)
-            .env("CARGO_TARGET_DIR", self.folder.join("build"));
+        let mut command = cargo_in(&self.folder);
 
         // third-party crates are built once for the sources and the copy
         if let Some(target) = self.folder.parent() {
@@ -124,7 +134,8 @@ impl PatchedCopy {
         for package in &packages {
             command.args(["--package", package]);
         }
-        run(&mut command, "the crate's unit tests")
+        run(&mut command, "the crate's unit tests")?;
+        Ok(())
     }
 }
 
@@ -141,6 +152,15 @@ fn package_of(folder: &str) -> Option<String> {
 /// Makes `tree` equal to the sources, except for ignored files. Files that are equal are not
 /// written, so that cargo builds only what a patch changed.
 fn copy_sources(root: &Path, tree: &Path) -> Result<(), String> {
+    copy_with_changes(root, tree, &BTreeMap::new())
+}
+
+/// Like [`copy_sources`], but the files in `changes` get the text that is given there.
+pub(crate) fn copy_with_changes(
+    root: &Path,
+    tree: &Path,
+    changes: &BTreeMap<&str, String>,
+) -> Result<(), String> {
     let options = [
         "ls-files",
         "--cached",
@@ -156,9 +176,10 @@ fn copy_sources(root: &Path, tree: &Path) -> Result<(), String> {
         let to = tree.join(file);
 
         // a file that was deleted without a commit is still listed
-        let Ok(content) = fs::read(&from) else {
+        let Ok(original) = fs::read(&from) else {
             continue;
         };
+        let content = changes.get(file).map_or(&original[..], String::as_bytes);
         if fs::read(&to).is_ok_and(|current| current == content) {
             continue;
         }
@@ -196,16 +217,17 @@ fn remove_others(
     Ok(())
 }
 
-fn run(command: &mut Command, what: &str) -> Result<(), String> {
+/// Returns the standard output of `command`.
+pub(crate) fn run(command: &mut Command, what: &str) -> Result<String, String> {
     let output = command
         .stdin(Stdio::null())
         .output()
         .map_err(|error| format!("{what}: {error}"))?;
+    let stdout = String::from_utf8_lossy(&output.stdout);
     if output.status.success() {
-        return Ok(());
+        return Ok(stdout.into_owned());
     }
 
-    let stdout = String::from_utf8_lossy(&output.stdout);
     let stderr = String::from_utf8_lossy(&output.stderr);
     Err(format!("{what} failed:\n{stderr}{stdout}"))
 }

@@ -2,7 +2,7 @@
 //! Patches are applied to a copy of the sources, never to the sources.
 
 mod baseline;
-mod copy;
+pub(crate) mod copy;
 mod families;
 mod measure;
 mod patch;

@@ -402,6 +402,11 @@ const SECTIONS: &[Section] = &[
         command: &["cargo", "campaign", "museum"],
     },
     Section {
+        name: "mutants",
+        shows: "how many of 100 random small bugs the simulator finds, and which marks it reaches",
+        command: &["cargo", "sim", "mutants"],
+    },
+    Section {
         name: "start",
         shows: "time to the first acknowledged record and idle memory, compared with Apache Kafka",
         command: &["tests/bench/start", "--runs", "9"],

@@ -1,0 +1,5 @@
+//! A module that gets no mutants.
+
+fn count(total: &mut u32) {
+    *total += 1;
+}

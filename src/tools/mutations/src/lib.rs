@@ -1,0 +1,91 @@
+//! Lists the sites at which `cargo sim mutants` can change the sources, and the marks in them.
+//! It is a program of its own, so that the simulator builds without a parser of Rust.
+
+mod exempt;
+mod marks;
+mod sites;
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use serde_json::{Value, json};
+use syn::Item;
+
+/// The layers that get mutants.
+const MUTATED: [&str; 4] = ["src/rules", "src/storage", "src/server", "src/streams"];
+/// No seed runs this code, so its marks do not count.
+const NOT_SIMULATED: [&str; 3] = ["src/base/host", "src/cli", "src/tools"];
+
+/// The `sites` of the repository at `root`, and the file of each of its `marks`. A site comes
+/// before the sites within it.
+pub fn list(root: &Path) -> Result<Value, String> {
+    let mut sites = Vec::new();
+    let mut marks = BTreeMap::new();
+
+    // Only its declaration tells whether a file is a test, so follow the declarations.
+    let mut pending = libraries(root)?;
+    while let Some(path) = pending.pop() {
+        let file = path.strip_prefix(root).unwrap_or(&path);
+        if NOT_SIMULATED.iter().any(|folder| file.starts_with(folder)) {
+            continue;
+        }
+
+        let name = file.display().to_string();
+        let source = fs::read_to_string(&path).map_err(|error| format!("{name}: {error}"))?;
+        let syntax = syn::parse_file(&source).map_err(|error| format!("{name}: {error}"))?;
+        pending.extend(submodules(&path, &syntax));
+
+        for mark in marks::find(&syntax) {
+            marks.insert(mark, name.clone());
+        }
+        if MUTATED.iter().any(|layer| file.starts_with(layer)) && !exempt::file(file) {
+            sites.extend(sites::find(&name, &source, &syntax));
+        }
+    }
+
+    Ok(json!({ "sites": sites, "marks": marks }))
+}
+
+/// The `lib.rs` of each crate under `src`.
+fn libraries(root: &Path) -> Result<Vec<PathBuf>, String> {
+    let mut libraries = Vec::new();
+    for layer in folders(&root.join("src"))? {
+        for member in folders(&layer)? {
+            libraries.push(member.join("src/lib.rs"));
+        }
+    }
+
+    libraries.retain(|library| library.is_file());
+    libraries.sort();
+    Ok(libraries)
+}
+
+fn folders(parent: &Path) -> Result<Vec<PathBuf>, String> {
+    let entries = fs::read_dir(parent).map_err(|error| format!("{}: {error}", parent.display()))?;
+    let paths = entries.flatten().map(|entry| entry.path());
+    Ok(paths.filter(|path| path.is_dir()).collect())
+}
+
+/// The files of the modules that the file at `path` declares, without tests and generated code.
+fn submodules(path: &Path, syntax: &syn::File) -> Vec<PathBuf> {
+    let folder = if path.ends_with("lib.rs") || path.ends_with("mod.rs") {
+        path.with_file_name("")
+    } else {
+        path.with_extension("")
+    };
+
+    let mut files = Vec::new();
+    for item in &syntax.items {
+        if let Item::Mod(module) = item
+            && module.ident != "generated"
+            && !exempt::is_test(&module.attrs)
+        {
+            files.push(folder.join(format!("{}.rs", module.ident)));
+            files.push(folder.join(format!("{}/mod.rs", module.ident)));
+        }
+    }
+
+    files.retain(|file| file.is_file());
+    files
+}
