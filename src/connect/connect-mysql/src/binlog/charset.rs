@@ -5,6 +5,7 @@
 //! itself tells us the characters of each set that is not Unicode.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
@@ -52,7 +53,7 @@ impl Charsets {
     }
 
     pub async fn load(&mut self, connection: &mut Connection, collation: u64) -> Result<&Charset> {
-        if !self.0.contains_key(&collation) {
+        if let Entry::Vacant(entry) = self.0.entry(collation) {
             let sql = format!(
                 "SELECT character_set_name, maxlen FROM information_schema.collations \
                  JOIN information_schema.character_sets USING (character_set_name) WHERE id = {collation}"
@@ -72,7 +73,7 @@ impl Charsets {
                 "utf32" => Charset::Utf32,
                 _ => Charset::listed(&name, characters(connection, &name, width).await?),
             };
-            self.0.insert(collation, charset);
+            entry.insert(charset);
         }
         self.get(collation)
     }
@@ -113,7 +114,14 @@ async fn characters(
 
 impl Charset {
     pub fn listed(name: &str, mut characters: BTreeMap<u32, char>) -> Charset {
-        let short = (0..=0xff).map(|code| characters.remove(&code)).collect();
+        let mut short: Vec<_> = (0..=0xff).map(|code| characters.remove(&code)).collect();
+
+        // In `eucjpms`, the server also takes the first byte of a longer code for a character.
+        for code in characters.keys() {
+            let first_byte = code >> (code.ilog2() / 8 * 8);
+            short[first_byte as usize] = None;
+        }
+
         Charset::Listed(Arc::new(CodeList {
             name: name.to_owned(),
             short,

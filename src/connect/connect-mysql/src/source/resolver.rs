@@ -31,7 +31,6 @@ pub async fn resolve(
     let point = changes.point();
 
     // The table was not followed, or a session has altered it without the log.
-    let mut is_unchanged = false;
     let mut in_catalog = None;
     if !changes
         .tables
@@ -44,8 +43,8 @@ pub async fn resolve(
             .read(runtime, server, settings, &changes.position.point())
             .await?;
 
-        is_unchanged = !lookahead.changes_after(&table, &point);
-        in_catalog = Some(listed);
+        let is_unchanged = !lookahead.changes_after(&table, &point);
+        in_catalog = is_unchanged.then_some(listed);
         let usable = current.filter(|current| is_unchanged && description.fits(current));
         changes.has_new_tables |= changes.tables.set(&table, usable);
     }
@@ -61,7 +60,7 @@ pub async fn resolve(
             .await?;
         }
         // A user with rights to single columns sees those in the catalog, but no declaration.
-        (None, Some(listed)) if description.has_names && is_unchanged => {
+        (None, Some(listed)) if description.has_names => {
             description.definition.complete_from(&listed)
         }
         _ if description.has_names => {

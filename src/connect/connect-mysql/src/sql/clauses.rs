@@ -107,6 +107,7 @@ impl Alteration {
         let mut is_primary = false;
         let mut is_unique = false;
         let mut placement = None;
+        let mut own_charset = None;
         while !words.is_empty() {
             match words.keyword().as_str() {
                 "NOT" if words.take(&["NULL"]) => column.is_required = true,
@@ -119,6 +120,8 @@ impl Alteration {
                     is_unique = true;
                 }
                 "KEY" => is_primary = true,
+                "CHARSET" => own_charset = words.name(),
+                "CHARACTER" | "CHAR" if words.take(&["SET"]) => own_charset = words.name(),
                 "AS" => column.is_virtual = true,
                 "STORED" => column.is_virtual = false,
                 "FIRST" => placement = Some(Placement::First),
@@ -130,6 +133,15 @@ impl Alteration {
                 "PARTITION" => break,
                 _ => {}
             }
+        }
+
+        // These bytes keep their meaning when a later statement converts the column.
+        if let Some(Literal::Bytes {
+            charset: charset @ None,
+            ..
+        }) = &mut column.default
+        {
+            *charset = own_charset;
         }
 
         let index = |name: &str| Index {
