@@ -177,7 +177,7 @@ class InTheShop(ConsoleTest):
         with self.page.expect_download() as download:
             self.page.get_by_role("link", name="Download").click()
         lines = Path(download.value.path()).read_text().splitlines()
-        self.assertEqual({json.loads(line)["value"]["text"] for line in lines}, {"old", "first", "second"})
+        self.assertEqual({json.loads(line)["value"] for line in lines}, {"old", "first", "second"})
 
     def test_the_tail_of_a_fast_topic_skips_to_the_newest_records(self) -> None:
         self.cluster.milena("topic", "create", "flood")

@@ -4,9 +4,9 @@ export function get(route, parameters, signal) {
   return call(address(route, parameters), { signal });
 }
 
-export function post(route, parameters, body, signal) {
+export function post(route, parameters, body, signal, reviver) {
   const headers = { "Content-Type": "application/json" };
-  return call(address(route, parameters), { method: "POST", headers, body: JSON.stringify(body), signal });
+  return call(address(route, parameters), { method: "POST", headers, body: JSON.stringify(body), signal }, reviver);
 }
 
 /** Relative to the page, so that a proxy can serve the console under any path. */
@@ -21,7 +21,7 @@ export function query(parameters) {
   return text === "" ? "" : `?${text}`;
 }
 
-async function call(url, options) {
+async function call(url, options, reviver = keepLargeIntegers) {
   let response;
   let text;
   try {
@@ -34,7 +34,7 @@ async function call(url, options) {
   if (!response.ok) {
     throw new Error(reasonOf(text) ?? `The console's server answered with status ${response.status}.`);
   }
-  return JSON.parse(text, keepLargeIntegers);
+  return JSON.parse(text, reviver);
 }
 
 function reasonOf(text) {

@@ -51,6 +51,7 @@ function details(place, record) {
   const headers = record.headers.map(({ name, value }) => [code(name), value === null ? faint("null") : code(value.text)]);
   const omitted = record.header_count - headers.length;
   return [
+    record.warning && notice(record.warning, "warn"),
     facts([
       ["Topic", place.name],
       ["Time", [time(record.timestamp), " ", faint(record.timestamp)]],

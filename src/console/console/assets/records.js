@@ -116,7 +116,7 @@ class RecordBrowser {
   }
 
   #linkDownload() {
-    this.#download.href = api.address("download", this.#query());
+    this.#download.href = api.address("download", { ...this.#query(), form: "record" });
   }
 
   /** Empties the table for the query in the form. */

@@ -76,7 +76,7 @@ export async function sqlPage(page) {
 
     const began = Date.now();
     try {
-      const answer = await api.post("sql", {}, { statement, from_beginning: isFromBeginning }, signal);
+      const answer = await api.post("sql", {}, { statement, from_beginning: isFromBeginning }, signal, keepDigits);
       replace(result, answer.results ? answer.results.map(entityOf) : rowsOf(answer, Date.now() - began));
     } catch (error) {
       if (!signal.aborted) {
@@ -118,7 +118,18 @@ function confirmStatement(statement, onConfirm) {
   ]);
 }
 
-function rowsOf({ columns, rows, is_cut }, milliseconds) {
+/** A number that JavaScript would round or respell stays as it was sent. */
+function keepDigits(_key, value, context) {
+  const isChanged = typeof value === "number" && context && String(value) !== context.source;
+  return isChanged ? JSON.rawJSON(context.source) : value;
+}
+
+/** A plot needs no exact digits. */
+function rounded(value) {
+  return JSON.isRawJSON?.(value) ? Number(value.rawJSON) : value;
+}
+
+function rowsOf({ columns, rows, is_cut, warnings }, milliseconds) {
   const described = columns.map((column, at) => ({ ...column, at, isNumber: isNumeric(rows, at) }));
   const table = new Table(
     described.map(({ name, type, at, isNumber }) => ({
@@ -131,13 +142,14 @@ function rowsOf({ columns, rows, is_cut }, milliseconds) {
   return [
     el("p", { class: "progress" }, `${plural(rows.length, "row")} in ${duration(milliseconds)}`),
     is_cut && notice("The query was stopped before its end. The command milena sql has no such limit.", "warn"),
+    warnings.map((warning) => notice(warning, "warn")),
     rows.length > 1 && plotChooser(described, rows),
     table.show(rows, "The query returned no rows.").node,
   ];
 }
 
 function isNumeric(rows, at) {
-  const values = rows.map((row) => row[at]).filter((value) => value !== null);
+  const values = rows.map((row) => rounded(row[at])).filter((value) => value !== null);
   return values.length > 0 && values.every((value) => typeof value === "number");
 }
 
@@ -169,7 +181,7 @@ function plotChooser(columns, rows) {
 
 function plotOf(x, y, rows) {
   const title = `${y.name} by ${x.name}`;
-  const pairs = rows.map((row) => [row[x.at], row[y.at]]).filter(([, value]) => value !== null);
+  const pairs = rows.map((row) => [rounded(row[x.at]), rounded(row[y.at])]).filter(([, value]) => value !== null);
   const points = pairs.filter(([position]) => position !== null);
 
   if (x.isNumber && points.length > 1) {

@@ -113,7 +113,14 @@ impl Console {
             ("GET", ["connectors"]) => connectors::list(call).await?,
             ("GET", ["connector"]) => connectors::describe(call).await?,
             ("GET", ["explain"]) => explain::explain(call).await?,
-            ("POST", ["sql"]) => sql::run(call).await?,
+            ("POST", ["sql"]) => {
+                let answer = sql::run(call).await?;
+                return Ok(milena_http::response(
+                    StatusCode::OK,
+                    "application/json",
+                    answer,
+                ));
+            }
             ("POST", ["changes", kind]) => changes::run(call, kind).await?,
             _ => return Err(no_route()),
         };

@@ -1,4 +1,4 @@
-//! Avro, JSON Schema and Protobuf schemas: parse, print, compare, and decode records. Pure.
+//! Avro, JSON Schema and Protobuf schemas: parse, print, compare; records to and from JSON. Pure.
 //!
 //! The stored text and the compatibility rules are those of Confluent's Schema Registry.
 //!
@@ -16,6 +16,7 @@
 
 pub mod avro;
 mod comparison;
+mod decoded;
 mod document;
 mod error;
 mod id;
@@ -30,6 +31,7 @@ pub mod varint;
 
 #[cfg(feature = "avro-serde")]
 pub use avro::AvroCodec;
+pub use decoded::{Decoded, Form};
 pub use error::Error;
 pub use id::SchemaId;
 pub use incompatibility::{Direction, Incompatibility};

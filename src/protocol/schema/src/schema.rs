@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use crate::avro::{Avro, AvroRules, Style};
 use crate::comparison::compare;
+use crate::decoded::{Decoded, Form};
 use crate::document::Json;
 use crate::error::{Error, refuse};
 use crate::json::{JsonRules, JsonSchema};
@@ -238,16 +239,44 @@ impl Schema {
     /// Turns the bytes after a record's schema id into one line of JSON. Fails if they do not fit
     /// the schema's encoding.
     ///
-    /// An Avro union is shown as its value and a decimal as a number. Protobuf follows its JSON
-    /// mapping, with the field names of the schema and with 64-bit integers as numbers.
+    /// An Avro decimal is shown as a number. A union is shown as its value, or as `{"NAME": …}` if
+    /// the value does not tell the branch. Protobuf follows its JSON mapping, with the field names
+    /// of the schema and with 64-bit integers as numbers. A part that cannot be decoded is shown as
+    /// `"@bytes"`, in base64.
     pub fn decode(&self, payload: &[u8]) -> Result<String, Error> {
+        Ok(self.decode_as(payload, Form::Lossless)?.json)
+    }
+
+    /// Like [`Schema::decode`], with what the JSON does not say.
+    pub fn decode_as(&self, payload: &[u8], form: Form) -> Result<Decoded, Error> {
         match &self.model {
-            Model::Avro(avro) => avro.decode(payload),
+            Model::Avro(avro) => avro.decode(payload, form),
             Model::Json(_) => {
                 let text = str::from_utf8(payload).map_err(Error::new)?;
-                Ok(Json::parse(text)?.to_string())
+                Ok(Decoded {
+                    json: Json::parse(text)?.to_string(),
+                    ..Decoded::default()
+                })
             }
-            Model::Protobuf(protobuf) => protobuf.decode(payload),
+            Model::Protobuf(protobuf) => protobuf.decode(payload, form),
+        }
+    }
+
+    /// The reverse of [`Schema::decode`]. `message` is the full name of a Protobuf message, by
+    /// default the first. Fails if `json` does not fit, or has two readings.
+    pub fn encode(
+        &self,
+        json: &milena_text::json::Json,
+        message: Option<&str>,
+    ) -> Result<Vec<u8>, Error> {
+        match &self.model {
+            Model::Avro(avro) => avro.encode(json),
+            Model::Json(schema) => {
+                let text = json.to_string();
+                schema.check(&text)?;
+                Ok(text.into_bytes())
+            }
+            Model::Protobuf(protobuf) => protobuf.encode(json, message),
         }
     }
 
@@ -260,7 +289,7 @@ impl Schema {
         }
     }
 
-    /// The top-level Protobuf message with the full name `name`, or the first one, and the indexes
+    /// The Protobuf message with the full name `name`, or the first one, and the indexes
     /// that select it in a record. `None` if there is no such message.
     pub fn find_message(
         &self,

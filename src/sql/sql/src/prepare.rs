@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use milena_client::NewTopic;
+use milena_schema::avro::Kind;
 use milena_schema::{Schema, SchemaId};
 use milena_sql_core::ast::{
     ColumnDefinition, ColumnRole, CreateSource, Name, SourceKind, Statement,
@@ -152,11 +153,37 @@ fn check_fields(part: &Part, (id, schema): &(i32, Schema)) -> Result<()> {
         let is_in_schema = fields.iter().any(|field| {
             field.name.eq_ignore_ascii_case(name) && field.ty.base_name() == ty.base_name()
         });
-        if !is_in_schema {
+        if !is_in_schema && !is_time_in_another_unit(schema, name, ty) {
             refuse!("The schema {id} has no field {name} of the type {ty}.");
         }
     }
     Ok(())
+}
+
+/// Whether the field `name` of an Avro record takes the times of a column of type `ty`. A field that
+/// is finer than milliseconds is inferred as `BIGINT`, but the writer converts to its unit.
+fn is_time_in_another_unit(schema: &Schema, name: &str, ty: &SqlType) -> bool {
+    let Some(avro) = schema.avro() else {
+        return false;
+    };
+    let mut fields = avro[avro.root()].fields().iter();
+    let Some(field) = fields.find(|field| field.name.eq_ignore_ascii_case(name)) else {
+        return false;
+    };
+
+    let field_type = match &avro[field.of].kind {
+        Kind::Union(branches) => avro.only_branch(branches).unwrap_or(field.of),
+        _ => field.of,
+    };
+    let field_type = &avro[field_type];
+    match (field_type.time_type(), ty) {
+        (Some(time), SqlType::Time) => time.is_time_of_day,
+        (Some(time), SqlType::Date) => !time.is_time_of_day,
+        (Some(time), SqlType::Timestamp) => {
+            !time.is_time_of_day && matches!(field_type.kind, Kind::Long)
+        }
+        _ => false,
+    }
 }
 
 /// Writes with the registered schema if that has the same columns. Otherwise it registers one for

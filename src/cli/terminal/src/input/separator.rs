@@ -50,7 +50,7 @@ impl FromStr for Separator {
 }
 
 /// The byte that two hexadecimal digits stand for.
-pub fn hex_byte(high: u8, low: u8) -> Option<u8> {
+fn hex_byte(high: u8, low: u8) -> Option<u8> {
     let high = char::from(high).to_digit(16)?;
     let low = char::from(low).to_digit(16)?;
     u8::try_from(high * 16 + low).ok()

@@ -309,6 +309,7 @@ impl Client {
             topic: topic.clone(),
             partition,
             next_offset: offset,
+            has_met_abort: false,
         }
     }
 }
@@ -319,15 +320,23 @@ pub struct PartitionReader {
     topic: TopicName,
     partition: PartitionIndex,
     next_offset: Offset,
+    has_met_abort: bool,
 }
 
 impl PartitionReader {
     /// Fetches the next records and advances the position past them.
     pub async fn next(&mut self, options: &FetchOptions) -> Result<Fetched, ClientError> {
-        let fetched = self
+        let (fetched, has_abort) = self
             .client
-            .fetch(&self.topic, self.partition, self.next_offset, options)
+            .fetch_with(
+                &self.topic,
+                self.partition,
+                self.next_offset,
+                options,
+                read_and_find_abort,
+            )
             .await?;
+        self.has_met_abort |= has_abort;
         always!(
             fetched.next_offset >= self.next_offset,
             "the position never falls"
@@ -340,6 +349,35 @@ impl PartitionReader {
     pub fn position(&self) -> Offset {
         self.next_offset
     }
+
+    /// Whether it has passed the end of an aborted transaction. Without `read_committed`, it has
+    /// returned the records of that transaction like any other.
+    pub fn has_met_abort(&self) -> bool {
+        self.has_met_abort
+    }
+}
+
+/// Like [`read`], and whether a batch is the marker of an abort.
+fn read_and_find_abort(
+    data: PartitionData,
+    offset: Offset,
+    isolation: Isolation,
+) -> Result<(Fetched, bool), ClientError> {
+    let records = data.records.clone();
+    let mut bytes = records
+        .and_then(|records| records.into_bytes())
+        .unwrap_or_default();
+    let fetched = read(data, offset, isolation)?;
+
+    let mut has_abort = false;
+    while let Some(stored) = StoredBatch::split_first(&mut bytes)? {
+        if let StoredBatch::V2(batch) = stored
+            && batch.header.attributes.is_control()
+        {
+            has_abort |= is_abort(&batch)?;
+        }
+    }
+    Ok((fetched, has_abort))
 }
 
 /// Decodes the records of a fetched partition from `offset` on.

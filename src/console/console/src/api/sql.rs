@@ -5,6 +5,7 @@ use std::time::Duration;
 use milena_http::{HttpClient, Method, StatusCode};
 use milena_sql_core::ast::Statement;
 use milena_sql_core::{Context, parse};
+use milena_text::json::{Json as Exact, Syntax};
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
 
@@ -13,6 +14,8 @@ use crate::companions::{self, Companion, items};
 use crate::error::{Error, Result};
 use crate::{records, secrets};
 
+const QUERY_TARGET: &str = "/query-stream?warnings=true";
+const ROW_DEPTH_MAX: usize = 256;
 const ROWS_MAX: usize = 1000;
 const RESULT_BYTES_MAX: usize = 8 << 20;
 const QUERY_TIME_MAX: Duration = Duration::from_secs(20);
@@ -37,7 +40,8 @@ enum Kind {
     Change,
 }
 
-pub async fn run(call: &Call<'_>) -> Result<Json> {
+/// The answer is JSON text, because a [`Json`] would round the numbers in rows.
+pub async fn run(call: &Call<'_>) -> Result<String> {
     let body: Body = call.body()?;
     let text = trim(&body.statement);
     if text.is_empty() {
@@ -83,7 +87,7 @@ pub async fn run(call: &Call<'_>) -> Result<Json> {
     let request = json!({ "ksql": statement, "streamsProperties": properties });
     let mut results = companions::post(&server, "/ksql", &request).await?;
     withhold_secrets(&mut results);
-    Ok(json!({ "results": results }))
+    Ok(json!({ "results": results }).to_string())
 }
 
 /// Replaces the variables that `script` defines. If the server did that, it could put together a
@@ -153,24 +157,27 @@ async fn query(
     server: &HttpClient,
     request: &Json,
     time_max: Duration,
-) -> Result<Json> {
+) -> Result<String> {
     let mut status = None;
     let mut received = Vec::new();
-    let mut lines = 0;
+    let mut rows = 0;
     let mut is_full = false;
     let mut receive = |piece_status: StatusCode, piece: &[u8]| {
         status = Some(piece_status);
+        let seen = received.len().saturating_sub(1);
         received.extend_from_slice(piece);
-        lines += piece.iter().filter(|byte| **byte == b'\n').count();
+        rows += received[seen..]
+            .windows(2)
+            .filter(|pair| pair == b"]\n")
+            .count();
 
-        // The first line names the columns.
-        is_full = lines > ROWS_MAX + 1 || received.len() > RESULT_BYTES_MAX;
+        is_full = rows > ROWS_MAX || received.len() > RESULT_BYTES_MAX;
         !is_full
     };
 
     // The server ends the query when the connection closes.
     let body = ("application/json", request.to_string().into());
-    let stream = server.stream(Method::POST, "/query-stream", Some(body), &mut receive);
+    let stream = server.stream(Method::POST, QUERY_TARGET, Some(body), &mut receive);
     let ended = call.client().runtime().timeout(time_max, stream).await;
     let is_cut = is_full || ended.is_err();
 
@@ -179,7 +186,7 @@ async fn query(
         Err(_) => status.ok_or_else(|| Error::unavailable("The SQL server does not answer."))?,
     };
     if !status.is_success() {
-        return companions::answer(status, &received);
+        return companions::answer(status, &received).map(|json| json.to_string());
     }
 
     if is_cut {
@@ -189,48 +196,56 @@ async fn query(
     table(&received, is_cut)
 }
 
-/// Reads the lines of `/query-stream`: a header, arrays as rows, and perhaps an error.
-fn table(lines: &[u8], is_cut: bool) -> Result<Json> {
+/// Reads the lines of `/query-stream`: a header, arrays as rows, warnings, and perhaps an error.
+fn table(lines: &[u8], is_cut: bool) -> Result<String> {
     let mut columns = Vec::new();
     let mut rows = Vec::new();
-    for line in serde_json::Deserializer::from_slice(lines).into_iter::<Json>() {
-        let line = line.map_err(|error| {
+    let mut warnings = Vec::new();
+    let lines = String::from_utf8_lossy(lines);
+    for line in lines.lines().filter(|line| !line.is_empty()) {
+        let parsed = Exact::parse(line, Syntax::Standard, ROW_DEPTH_MAX).map_err(|error| {
             Error::unavailable(format!("The SQL server sent a broken row: {error}."))
         })?;
 
-        match line {
-            Json::Array(cells) => rows.push(Json::from_iter(cells.into_iter().map(shown))),
-            header => {
-                if let Some(message) = header["message"].as_str() {
-                    return Err(Error::invalid(message));
-                }
-
-                let types = items(&header["columnTypes"]);
-                for (name, ty) in items(&header["columnNames"]).iter().zip(types) {
-                    columns.push(json!({ "name": name, "type": ty }));
-                }
+        if let Exact::Array(cells) = parsed {
+            rows.push(Exact::Array(cells.into_iter().map(shown).collect()));
+        } else if let Some(message) = parsed.text("message") {
+            return Err(Error::invalid(message));
+        } else if let Some(warning) = parsed.get("warning") {
+            warnings.push(shown(warning.clone()));
+        } else {
+            let header: Json = serde_json::from_str(line).unwrap_or_default();
+            let types = items(&header["columnTypes"]);
+            for (name, ty) in items(&header["columnNames"]).iter().zip(types) {
+                columns.push(json!({ "name": name, "type": ty }));
             }
         }
     }
 
     let is_cut = is_cut || rows.len() > ROWS_MAX;
     rows.truncate(ROWS_MAX);
-    Ok(json!({ "columns": columns, "rows": rows, "is_cut": is_cut }))
+    Ok(format!(
+        r#"{{"columns":{},"is_cut":{is_cut},"rows":{},"warnings":{}}}"#,
+        Json::Array(columns),
+        Exact::Array(rows),
+        Exact::Array(warnings)
+    ))
 }
 
-fn shown(cell: Json) -> Json {
+fn shown(cell: Exact) -> Exact {
     // A persistent query may have copied the topic in which Connect stores configurations.
     let has_config = match &cell {
-        Json::String(text) => secrets::has_connector_config(text),
-        Json::Object(_) => secrets::has_connector_config(&cell.to_string()),
+        Exact::String(text) => secrets::has_connector_config(text),
+        Exact::Object(_) => secrets::has_connector_config(&cell.to_string()),
         _ => false,
     };
     if has_config {
         return secrets::WITHHELD.into();
     }
 
-    match cell.as_i64() {
-        Some(number) if number.unsigned_abs() > EXACT_INTEGER_MAX => number.to_string().into(),
+    let is_large = |number: i64| number.unsigned_abs() > EXACT_INTEGER_MAX;
+    match cell {
+        Exact::Number(digits) if digits.parse().is_ok_and(is_large) => Exact::String(digits),
         _ => cell,
     }
 }

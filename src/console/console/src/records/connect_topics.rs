@@ -9,7 +9,7 @@ use milena_http::{HttpClient, StatusCode};
 use milena_sql_core::ast::Statement;
 use milena_sql_core::{Context, parse};
 use milena_text::pattern::{Pattern, matches_any};
-use milena_types::{NodeId, TopicName, TopicPartition};
+use milena_types::{Isolation, NodeId, TopicName, TopicPartition};
 use serde_json::json;
 
 use super::log_reader::{Direction, LogReader};
@@ -130,7 +130,13 @@ async fn is_of_connect(client: &Client, name: &TopicName, topic: &TopicInfo) -> 
 
     for (partition, log) in Position::Oldest.locate(client, &online).await? {
         let log = log?;
-        let mut reader = LogReader::new(partition, Direction::Forward, log.start, log.end);
+        let mut reader = LogReader::new(
+            partition,
+            Direction::Forward,
+            log.start,
+            log.end,
+            Isolation::ReadUncommitted,
+        );
         let mut count = 0;
         while count < RECORDS_READ && !reader.is_done() {
             for record in reader.next(client).await? {

@@ -1,14 +1,15 @@
 //! Turns keys and values into text: JSON if they name a schema, else UTF-8 or hexadecimal digits.
 
-use std::borrow::Cow;
-use std::collections::BTreeSet;
-
 use milena_client::Record;
-use milena_client::registry::{RecordPart, Registry, RegistryError, SchemaId};
+use milena_client::registry::{RecordPart, Registry, RegistryError};
+use milena_records::to_hex;
+use milena_text::json::{Json, Syntax};
+use milena_types::TopicPartition;
 
-/// Binary data can look like any id. After this many that the registry lacks, only those that it
-/// has had are used.
-const UNUSABLE_MAX: usize = 100;
+const UNUSABLE_IDS_MAX: usize = 100;
+const WARNINGS_MAX: usize = 20;
+/// How deep a search looks into JSON that is itself in a JSON string.
+const QUOTING_LEVELS_MAX: usize = 3;
 
 pub struct Decoded<'a> {
     pub record: &'a Record,
@@ -18,135 +19,151 @@ pub struct Decoded<'a> {
 
 pub struct Data<'a> {
     pub bytes: &'a [u8],
-    pub format: Format,
-    pub text: Cow<'a, str>,
+    pub shown: Shown<'a>,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Format {
-    Text,
-    Hex,
-    Schema(SchemaId),
+pub enum Shown<'a> {
+    Text(&'a str),
+    Hex(String),
+    Schema(milena_records::Decoded),
 }
 
 impl Data<'_> {
     /// `bytes` without a schema.
     pub fn plain(bytes: &[u8]) -> Data<'_> {
         let is_binary = |byte: &u8| *byte < b' ' && !b"\t\n\r".contains(byte);
-        let (format, text) = match std::str::from_utf8(bytes) {
-            Ok(text) if !bytes.iter().any(is_binary) => (Format::Text, Cow::Borrowed(text)),
-            _ => (Format::Hex, Cow::Owned(hex(bytes))),
+        let shown = match std::str::from_utf8(bytes) {
+            Ok(text) if !bytes.iter().any(is_binary) => Shown::Text(text),
+            _ => Shown::Hex(to_hex(bytes)),
         };
-        Data {
-            bytes,
-            format,
-            text,
+        Data { bytes, shown }
+    }
+
+    pub fn text(&self) -> &str {
+        match &self.shown {
+            Shown::Text(text) => text,
+            Shown::Hex(digits) => digits,
+            Shown::Schema(decoded) => &decoded.json,
+        }
+    }
+
+    pub fn with_schema(&self) -> Option<&milena_records::Decoded> {
+        match &self.shown {
+            Shown::Schema(decoded) => Some(decoded),
+            _ => None,
         }
     }
 
     /// A string with a schema is shown in quotes, which a user may leave out.
     pub fn is(&self, wanted: &str) -> bool {
-        let unquoted = self
-            .text
-            .strip_prefix('"')
-            .and_then(|it| it.strip_suffix('"'));
-        self.text == wanted
-            || (matches!(self.format, Format::Schema(_)) && unquoted == Some(wanted))
+        any_spelling(self.text(), |text| {
+            let unquoted = text.strip_prefix('"').and_then(|it| it.strip_suffix('"'));
+            text == wanted || (self.with_schema().is_some() && unquoted == Some(wanted))
+        })
     }
 
     /// Binary data matches by its digits, and by the words in it.
     pub fn contains(&self, wanted: &str) -> bool {
-        self.text.contains(wanted)
-            || (self.format == Format::Hex && String::from_utf8_lossy(self.bytes).contains(wanted))
+        let has_wanted = |text: &str| text.contains(wanted);
+        let is_binary = matches!(self.shown, Shown::Hex(_));
+        any_spelling(self.text(), has_wanted)
+            || (is_binary && any_spelling(&String::from_utf8_lossy(self.bytes), has_wanted))
     }
 }
 
-fn hex(bytes: &[u8]) -> String {
-    const DIGITS: &[u8; 16] = b"0123456789abcdef";
-
-    let mut text = String::with_capacity(2 * bytes.len());
-    for byte in bytes {
-        text.push(DIGITS[usize::from(byte >> 4)].into());
-        text.push(DIGITS[usize::from(byte & 15)].into());
-    }
-    text
+/// Whether `text` matches as it is, or without JSON's escapes: many writers spell `ü` as `\u00fc`.
+pub fn any_spelling(text: &str, matches: impl Fn(&str) -> bool) -> bool {
+    let matches_unescaped = |levels| matches(&unescaped(text, levels));
+    matches(text) || (text.contains('\\') && (1..=QUOTING_LEVELS_MAX).any(matches_unescaped))
 }
 
+/// `text` with the content of each JSON string in place of its spelling.
+fn unescaped(mut text: &str, levels: usize) -> String {
+    let mut plain = String::with_capacity(text.len());
+    while levels > 0
+        && let Some(start) = text.find('"')
+        && let Ok((Json::String(content), rest)) =
+            Json::parse_first(&text[start..], Syntax::Lenient, 1)
+    {
+        plain += &text[..=start];
+        plain += &unescaped(&content, levels - 1);
+        plain.push('"');
+        text = rest;
+    }
+    plain + text
+}
+
+/// Shows every record, also while the registry fails.
 pub struct Decoder {
-    registry: Option<Registry>,
-    usable: BTreeSet<SchemaId>,
-    unusable: BTreeSet<SchemaId>,
-    /// Why some data was not decoded.
-    pub warning: Option<String>,
+    schemas: Option<milena_records::Decoder>,
+    /// As sentences.
+    pub warnings: Vec<String>,
 }
 
 impl Decoder {
     pub fn new(registry: Option<Registry>) -> Decoder {
         Decoder {
-            registry,
-            usable: BTreeSet::new(),
-            unusable: BTreeSet::new(),
-            warning: None,
+            schemas: registry
+                .map(|registry| milena_records::Decoder::new(registry, UNUSABLE_IDS_MAX)),
+            warnings: Vec::new(),
         }
     }
 
-    pub async fn decode<'a>(&mut self, record: &'a Record) -> Decoded<'a> {
+    pub async fn decode<'a>(
+        &mut self,
+        partition: &TopicPartition,
+        record: &'a Record,
+    ) -> Decoded<'a> {
         Decoded {
             record,
-            key: self.decode_part(record, RecordPart::Key).await,
-            value: self.decode_part(record, RecordPart::Value).await,
+            key: self.decode_part(partition, record, RecordPart::Key).await,
+            value: self.decode_part(partition, record, RecordPart::Value).await,
         }
     }
 
-    async fn decode_part<'a>(&mut self, record: &'a Record, part: RecordPart) -> Option<Data<'a>> {
+    async fn decode_part<'a>(
+        &mut self,
+        partition: &TopicPartition,
+        record: &'a Record,
+        part: RecordPart,
+    ) -> Option<Data<'a>> {
         let bytes = match part {
             RecordPart::Key => record.key.as_deref()?,
             RecordPart::Value => record.value.as_deref()?,
         };
+        let Some(schemas) = &mut self.schemas else {
+            return Some(Data::plain(bytes));
+        };
 
-        if let Some((id, payload)) = part.split(bytes, &record.headers)
-            && let Some(json) = self.decode_as_json(id, &payload).await
-        {
-            return Some(Data {
-                bytes,
-                format: Format::Schema(id),
-                text: Cow::Owned(json),
-            });
+        let decoded = schemas.decode(partition, record, part).await;
+        for warning in schemas.take_warnings() {
+            self.warn(warning);
+        }
+
+        match decoded {
+            Ok(Some(decoded)) => {
+                return Some(Data {
+                    bytes,
+                    shown: Shown::Schema(decoded),
+                });
+            }
+            Ok(None) => {}
+            Err(error) => {
+                if matches!(error, RegistryError::Unavailable(_)) {
+                    self.schemas = None;
+                }
+                self.warn(format!("data with a schema is not decoded: {error}"));
+            }
         }
         Some(Data::plain(bytes))
     }
 
-    async fn decode_as_json(&mut self, id: SchemaId, payload: &[u8]) -> Option<String> {
-        let may_ask = self.unusable.len() < UNUSABLE_MAX && !self.unusable.contains(&id);
-        if !may_ask && !self.usable.contains(&id) {
-            return None;
+    fn warn(&mut self, mut clause: String) {
+        if let Some(first_letter) = clause.get_mut(..1) {
+            first_letter.make_ascii_uppercase();
         }
-
-        let found = self.registry.as_ref()?.schema(id).await;
-        let reason = match found {
-            Ok(schema) => {
-                self.usable.insert(id);
-                match schema.decode(payload) {
-                    Ok(json) => return Some(json),
-                    Err(error) => error.to_string(),
-                }
-            }
-            // The data only starts like an id, as most small integers do.
-            Err(RegistryError::Refused { status: 404, .. }) => {
-                self.unusable.insert(id);
-                return None;
-            }
-            Err(error @ RegistryError::Unavailable(_)) => {
-                self.registry = None;
-                error.to_string()
-            }
-            Err(error) => {
-                self.unusable.insert(id);
-                error.to_string()
-            }
-        };
-
-        self.warning = Some(format!("Data with schema {id} is not decoded: {reason}."));
-        None
+        if self.warnings.len() < WARNINGS_MAX {
+            self.warnings.push(clause + ".");
+        }
     }
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use milena_client::{Client, ClientError, FetchOptions, Fetched, Record};
-use milena_types::{Offset, TopicPartition};
+use milena_types::{Isolation, Offset, TopicPartition};
 
 use crate::secrets;
 
@@ -37,6 +37,9 @@ pub struct LogReader {
     pub position: Offset,
     /// The position at which everything is read.
     pub goal: Offset,
+    /// Whether `read_committed` has hidden records that are not aborted.
+    pub has_met_open_transaction: bool,
+    isolation: Isolation,
     direction: Direction,
     span: i64,
 }
@@ -47,11 +50,14 @@ impl LogReader {
         direction: Direction,
         position: Offset,
         goal: Offset,
+        isolation: Isolation,
     ) -> LogReader {
         LogReader {
             partition,
             position,
             goal,
+            has_met_open_transaction: false,
+            isolation,
             direction,
             span: SPAN_FIRST,
         }
@@ -106,20 +112,23 @@ impl LogReader {
 
     /// The records of one fetch at `from` that are below `until`, and the offset after them.
     async fn read(
-        &self,
+        &mut self,
         client: &Client,
         from: Offset,
         until: Offset,
     ) -> Result<(Vec<Record>, Offset), ClientError> {
-        let mut fetched = fetch(client, &self.partition, from).await?;
+        let mut fetched = fetch(client, &self.partition, from, self.isolation).await?;
         fetched.records.retain(|record| record.offset < until);
 
-        // Below the high watermark, a fetch is empty only if compaction has left nothing after it.
+        // Below the high watermark, a fetch is empty only if compaction has left nothing after it,
+        // or if an open transaction hides the rest.
         if fetched.next_offset <= from {
             if fetched.high_watermark.offset() < until {
                 let what = format!("fetching {}", self.partition);
                 return Err(ClientError::Incomplete(what));
             }
+            self.has_met_open_transaction |=
+                self.isolation == Isolation::ReadCommitted && fetched.last_stable_offset.0 < until;
             return Ok((Vec::new(), until));
         }
         Ok((fetched.records, fetched.next_offset.min(until)))
@@ -132,10 +141,12 @@ pub async fn fetch(
     client: &Client,
     partition: &TopicPartition,
     offset: Offset,
+    isolation: Isolation,
 ) -> Result<Fetched, ClientError> {
     let options = FetchOptions {
         max_wait: Duration::ZERO,
         max_bytes: FETCH_BYTES,
+        isolation,
         ..FetchOptions::default()
     };
     let TopicPartition { topic, partition } = partition;

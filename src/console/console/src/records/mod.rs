@@ -15,7 +15,9 @@ use milena_access::{Need, Operation};
 use milena_client::registry::Registry;
 use milena_http::header::{CONTENT_DISPOSITION, HeaderValue};
 use milena_http::{Response, StatusCode, response};
-use milena_types::{ErrorCode, NodeId, Offset, PartitionIndex, TopicName, TopicPartition};
+use milena_types::{
+    ErrorCode, Isolation, NodeId, Offset, PartitionIndex, TopicName, TopicPartition,
+};
 use serde_json::json;
 
 use crate::call::Call;
@@ -26,7 +28,7 @@ use cursor::Cursor;
 use decode::Decoder;
 use log_reader::Direction;
 use scan::{Limits, Scan};
-use view::{Detail, Filter};
+use view::{Detail, Filter, Form};
 
 pub use connect_topics::{refuse_connect_patterns, refuse_connect_sources, refuse_connect_topics};
 
@@ -55,7 +57,7 @@ pub async fn search(call: &Call<'_>) -> Result<Response> {
     };
 
     let _turn = call.context.scans.acquire().await;
-    let mut scan = start(call, Detail::LIST).await?;
+    let mut scan = start(call, Form::Page(Detail::LIST)).await?;
     let found = scan.step(limits).await;
 
     // The records are JSON already.
@@ -77,9 +79,14 @@ pub async fn download(call: &Call<'_>) -> Result<Response> {
         records: call.limit(DOWNLOAD_RECORDS_DEFAULT, DOWNLOAD.records)?,
         ..DOWNLOAD
     };
+    let form = match call.text("form") {
+        None => Form::Page(Detail::ALL),
+        Some("record") => Form::Record,
+        Some(_) => return Err(Error::invalid("`form` must be record, or be left out.")),
+    };
 
     let _turn = call.context.scans.acquire().await;
-    let mut scan = start(call, Detail::ALL).await?;
+    let mut scan = start(call, form).await?;
     let clock = &call.client().runtime().clock;
     let deadline = clock.now().after(left.time);
 
@@ -128,7 +135,9 @@ pub async fn one(call: &Call<'_>) -> Result<Response> {
     }
 
     let _turn = call.context.scans.acquire().await;
-    let first = match log_reader::fetch(call.client(), &partition, Offset(offset)).await {
+    let isolation = Isolation::ReadUncommitted;
+    let first = match log_reader::fetch(call.client(), &partition, Offset(offset), isolation).await
+    {
         Ok(fetched) => fetched.records.into_iter().next(),
         Err(error) if error.code() == Some(ErrorCode::OffsetOutOfRange) => None,
         Err(error) => return Err(error.into()),
@@ -142,9 +151,17 @@ pub async fn one(call: &Call<'_>) -> Result<Response> {
         Some("value") => ("value", record.value),
         Some(_) => return Err(Error::invalid("`raw` must be key or value.")),
         None => {
-            let decoded = decoder(call).decode(&record).await;
-            let json = view::json(partition.partition, &decoded, Detail::PAGE);
-            return Ok(response(StatusCode::OK, "application/json", json));
+            let mut decoder = decoder(call);
+            let decoded = decoder.decode(&partition, &record).await;
+            let mut json = view::page_json(partition.partition, &decoded, Detail::PAGE);
+            if !decoder.warnings.is_empty() {
+                json["warning"] = decoder.warnings.join(" ").into();
+            }
+            return Ok(response(
+                StatusCode::OK,
+                "application/json",
+                json.to_string(),
+            ));
         }
     };
     let data = data.ok_or_else(|| Error::not_found(format!("The {part} is null.")))?;
@@ -168,7 +185,7 @@ fn decoder(call: &Call<'_>) -> Decoder {
 }
 
 /// The scan that the parameters describe.
-async fn start(call: &Call<'_>, detail: Detail) -> Result<Scan> {
+async fn start(call: &Call<'_>, form: Form) -> Result<Scan> {
     let (direction, from) = match call.text("from") {
         None | Some("newest") => (Direction::Backward, Position::End),
         Some(text) => (Direction::Forward, Position::parse(text)?),
@@ -200,7 +217,7 @@ async fn start(call: &Call<'_>, detail: Detail) -> Result<Scan> {
     }
 
     let client = call.client().clone();
-    let mut scan = Scan::new(client, direction, cursor, decoder(call), filter, detail);
+    let mut scan = Scan::new(client, direction, cursor, decoder(call), filter, form);
     let mut online = BTreeSet::new();
     for (partition, state) in partitions {
         if state.leader == NodeId::NONE {

@@ -8,12 +8,12 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use milena_client::Client;
-use milena_types::{Instant, Offset, PartitionIndex, Timestamp, TopicPartition};
+use milena_types::{Instant, Isolation, Offset, PartitionIndex, Timestamp, TopicPartition};
 
 use super::cursor::Cursor;
 use super::decode::Decoder;
 use super::log_reader::{Direction, LogReader};
-use super::view::{self, Detail, Filter};
+use super::view::{self, Filter, Form};
 use crate::position::Located;
 
 /// A step ends at the first of these. It may pass `bytes` by one record.
@@ -45,7 +45,7 @@ pub struct Scan {
     cursor: Cursor,
     decoder: Decoder,
     filter: Filter,
-    detail: Detail,
+    form: Form,
     readers: Vec<LogReader>,
     /// The partitions that cannot be read, with the reason.
     left_out: BTreeMap<PartitionIndex, String>,
@@ -60,7 +60,7 @@ impl Scan {
         cursor: Cursor,
         decoder: Decoder,
         filter: Filter,
-        detail: Detail,
+        form: Form,
     ) -> Scan {
         Scan {
             client,
@@ -68,7 +68,7 @@ impl Scan {
             cursor,
             decoder,
             filter,
-            detail,
+            form,
             readers: Vec::new(),
             left_out: BTreeMap::new(),
             scanned: 0,
@@ -86,7 +86,12 @@ impl Scan {
             Direction::Backward => log.start,
         };
 
-        let reader = LogReader::new(partition, self.direction, position, goal);
+        // Records that can be produced again must not bring aborted ones back.
+        let isolation = match self.form {
+            Form::Page(_) => Isolation::ReadUncommitted,
+            Form::Record => Isolation::ReadCommitted,
+        };
+        let reader = LogReader::new(partition, self.direction, position, goal, isolation);
         self.readers.push(reader);
     }
 
@@ -113,14 +118,25 @@ impl Scan {
 
     /// What the records lack.
     pub fn warning(&self) -> Option<String> {
-        let Some((partition, reason)) = self.left_out.first_key_value() else {
-            return self.decoder.warning.clone();
-        };
+        let mut warnings = Vec::new();
+        if let Some((partition, reason)) = self.left_out.first_key_value() {
+            warnings.push(match self.left_out.len() - 1 {
+                0 => format!("Partition {partition} is left out: {reason}."),
+                more => format!("Partition {partition} and {more} more are left out: {reason}."),
+            });
+        }
+        if self
+            .readers
+            .iter()
+            .any(|reader| reader.has_met_open_transaction)
+        {
+            warnings.push(
+                "The records from the start of an open transaction on are left out.".to_owned(),
+            );
+        }
 
-        Some(match self.left_out.len() - 1 {
-            0 => format!("Partition {partition} is left out: {reason}."),
-            more => format!("Partition {partition} and {more} more are left out: {reason}."),
-        })
+        warnings.extend_from_slice(&self.decoder.warnings);
+        (!warnings.is_empty()).then(|| warnings.join(" "))
     }
 
     pub async fn step(&mut self, limits: Limits) -> Vec<Found> {
@@ -175,9 +191,9 @@ impl Scan {
                 }
 
                 self.scanned += 1;
-                let decoded = self.decoder.decode(record).await;
+                let decoded = self.decoder.decode(&reader.partition, record).await;
                 if self.filter.matches(&decoded) {
-                    let json = view::json(partition, &decoded, self.detail);
+                    let json = view::json(partition, &decoded, self.form);
                     bytes += json.len();
                     found.push_back(Found {
                         reader: index,

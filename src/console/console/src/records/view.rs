@@ -1,11 +1,11 @@
 //! Whether a search shows a record, and how. Pure.
 
 use milena_client::Header;
-use milena_client::registry::SchemaId;
+use milena_records::{Origin, to_line};
 use milena_types::PartitionIndex;
 use serde_json::{Value as Json, json};
 
-use super::decode::{Data, Decoded, Format};
+use super::decode::{Data, Decoded, Shown, any_spelling};
 
 /// The texts that a record must contain.
 pub struct Filter {
@@ -26,7 +26,7 @@ impl Filter {
         let in_value = |text: &str| record.value.as_ref().is_some_and(|it| it.contains(text));
         let in_header = |text: &str| {
             let mut headers = record.record.headers.iter();
-            headers.any(|header| header_text(header).contains(text))
+            headers.any(|header| any_spelling(&header_text(header), |it| it.contains(text)))
         };
         let in_any = |text: &str| in_key(text) || in_value(text) || in_header(text);
 
@@ -41,7 +41,7 @@ impl Filter {
 fn header_text(header: &Header) -> String {
     let name = String::from_utf8_lossy(&header.key);
     let value = Data::plain(header.value.as_deref().unwrap_or_default());
-    format!("{name}={}", value.text)
+    format!("{name}={}", value.text())
 }
 
 /// How much of a record is shown.
@@ -70,7 +70,32 @@ impl Detail {
     };
 }
 
-pub fn json(partition: PartitionIndex, decoded: &Decoded<'_>, detail: Detail) -> String {
+/// The JSON of a record.
+#[derive(Clone, Copy)]
+pub enum Form {
+    /// For the pages: texts that may be cut, with their formats and sizes.
+    Page(Detail),
+    /// As `milena consume --json` prints it.
+    Record,
+}
+
+pub fn json(partition: PartitionIndex, decoded: &Decoded<'_>, form: Form) -> String {
+    match form {
+        Form::Page(detail) => page_json(partition, decoded, detail).to_string(),
+        Form::Record => {
+            let origin = Origin {
+                topic: None,
+                partition,
+                delivery_count: None,
+            };
+            let key = decoded.key.as_ref().and_then(Data::with_schema);
+            let value = decoded.value.as_ref().and_then(Data::with_schema);
+            to_line(&origin, decoded.record, key, value)
+        }
+    }
+}
+
+pub fn page_json(partition: PartitionIndex, decoded: &Decoded<'_>, detail: Detail) -> Json {
     let record = decoded.record;
 
     let mut headers = Vec::new();
@@ -83,7 +108,7 @@ pub fn json(partition: PartitionIndex, decoded: &Decoded<'_>, detail: Detail) ->
         }));
     }
 
-    let json = json!({
+    json!({
         "partition": partition.get(),
         "offset": record.offset.get(),
         "timestamp": record.timestamp.get(),
@@ -91,8 +116,7 @@ pub fn json(partition: PartitionIndex, decoded: &Decoded<'_>, detail: Detail) ->
         "value": data_json(&decoded.value, detail.data_bytes),
         "headers": headers,
         "header_count": record.headers.len(),
-    });
-    json.to_string()
+    })
 }
 
 fn data_json(data: &Option<Data<'_>>, bytes_max: usize) -> Json {
@@ -100,19 +124,22 @@ fn data_json(data: &Option<Data<'_>>, bytes_max: usize) -> Json {
         return Json::Null;
     };
 
-    let (format, schema_id) = match data.format {
-        Format::Text => ("text", Json::Null),
-        Format::Hex => ("hex", Json::Null),
-        Format::Schema(SchemaId::Id(number)) => ("schema", number.into()),
-        Format::Schema(guid) => ("schema", guid.to_string().into()),
+    let (format, schema_id) = match &data.shown {
+        Shown::Text(_) => ("text", Json::Null),
+        Shown::Hex(_) => ("hex", Json::Null),
+        Shown::Schema(decoded) => ("schema", decoded.schema.to_json()),
     };
-    json!({
-        "text": cut(&data.text, bytes_max),
+    let mut json = json!({
+        "text": cut(data.text(), bytes_max),
         "format": format,
         "bytes": data.bytes.len(),
-        "is_cut": data.text.len() > bytes_max,
+        "is_cut": data.text().len() > bytes_max,
         "schema_id": schema_id,
-    })
+    });
+    if let Some(message) = data.with_schema().and_then(|it| it.message.as_deref()) {
+        json["message"] = message.into();
+    }
+    json
 }
 
 fn cut(text: &str, bytes_max: usize) -> &str {

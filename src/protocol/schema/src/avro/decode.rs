@@ -1,30 +1,30 @@
 //! Turns Avro's binary encoding into JSON.
 
-use std::fmt::{Debug, Display, Write};
+use milena_text::json::Quoted;
 
-use milena_text::decimal::Decimal;
-
+use super::encode::Encoder;
 use super::input::Input;
 use super::model::{Avro, Kind, Type, TypeId};
-use crate::MAX_DECODED_BYTES;
-use crate::document::Quoted;
+use crate::decoded::{Decoded, Form};
 use crate::error::{Error, Result, deeper, refuse};
-
-/// Longer decimals are shown as bytes, because conversion takes quadratic time.
-const MAX_DECIMAL_BYTES: usize = 512;
 
 struct Decoder<'a> {
     avro: &'a Avro,
+    form: Form,
     input: Input<'a>,
-    out: String,
+    /// Says how the value of a union would be read back.
+    encoder: Encoder<'a>,
+    out: Decoded,
 }
 
 impl Avro {
-    pub(crate) fn decode(&self, payload: &[u8]) -> Result<String> {
+    pub(crate) fn decode(&self, payload: &[u8], form: Form) -> Result<Decoded> {
         let mut decoder = Decoder {
             avro: self,
+            form,
             input: Input(payload),
-            out: String::new(),
+            encoder: Encoder::new(self),
+            out: Decoded::default(),
         };
 
         let root = &self.types[self.root];
@@ -47,39 +47,26 @@ impl Avro {
 }
 
 impl Decoder<'_> {
-    fn put(&mut self, text: impl Display) -> Result<()> {
-        write!(self.out, "{text}").map_err(Error::new)?;
-        if self.out.len() > MAX_DECODED_BYTES {
-            refuse!("the decoded record exceeds the limit of {MAX_DECODED_BYTES} bytes");
-        }
-        Ok(())
-    }
-
     fn string(&mut self) -> Result<()> {
-        let text = self.input.string()?;
-        self.put(Quoted(text))
-    }
-
-    fn float(&mut self, number: impl Into<f64> + Debug + Copy) -> Result<()> {
-        match number.into() {
-            f64::INFINITY => self.put("\"Infinity\""),
-            f64::NEG_INFINITY => self.put("\"-Infinity\""),
-            wide if wide.is_nan() => self.put("\"NaN\""),
-            _ => self.put(format_args!("{number:?}")),
+        let bytes = self.input.bytes()?;
+        match str::from_utf8(bytes) {
+            Ok(text) => self.out.put(Quoted(text)),
+            Err(error) if self.form == Form::Columns => Err(Error::new(error)),
+            Err(_) => {
+                self.out.put('{')?;
+                self.out.put_undecoded(bytes, "a string is not in UTF-8")?;
+                self.out.put('}')
+            }
         }
     }
 
     fn bytes(&mut self, of: &Type, size: usize) -> Result<()> {
         let bytes = self.input.take(size)?;
-        match of.decimal() {
-            Some((_, scale)) if size <= MAX_DECIMAL_BYTES => {
-                // Zero has no decimals. Java's spelling would be `0E-8`.
-                if bytes.iter().all(|byte| *byte == 0) {
-                    return self.put(0);
-                }
-                self.put(Decimal::from_be_bytes_unlimited(bytes, scale.into()).to_java_string())
-            }
-            _ => self.put(Quoted(
+        match of.decimal_in(bytes) {
+            // Zero has no decimals. Java's spelling would be `0E-8`.
+            Some(_) if bytes.iter().all(|byte| *byte == 0) => self.out.put(0),
+            Some(number) => self.out.put(number.to_java_string()),
+            _ => self.out.put(Quoted(
                 &bytes.iter().copied().map(char::from).collect::<String>(),
             )),
         }
@@ -90,22 +77,28 @@ impl Decoder<'_> {
         let depth = deeper(depth)?;
 
         match &of.kind {
-            Kind::Null | Kind::Undefined => self.put("null"),
+            Kind::Null | Kind::Undefined => self.out.put("null"),
             Kind::Boolean => {
                 let [byte] = self.input.array()?;
-                self.put(byte != 0)
+                self.out.put(byte != 0)
             }
             Kind::Int | Kind::Long => {
                 let number = self.input.long()?;
-                self.put(number)
+                if self.form == Form::Columns
+                    && let Some(time) = of.time_type()
+                {
+                    self.out.times.push((self.out.json.len(), time));
+                }
+                self.out.put(number)
             }
             Kind::Float => {
                 let number = f32::from_le_bytes(self.input.array()?);
-                self.float(number)
+                self.out
+                    .put_float(number.into(), format_args!("{number:?}"))
             }
             Kind::Double => {
                 let number = f64::from_le_bytes(self.input.array()?);
-                self.float(number)
+                self.out.put_float(number, format_args!("{number:?}"))
             }
             Kind::String => self.string(),
             Kind::Bytes => {
@@ -115,30 +108,47 @@ impl Decoder<'_> {
             Kind::Fixed(size) => self.bytes(of, *size),
             Kind::Enum { symbols, .. } => {
                 let symbol = self.input.choice(symbols)?;
-                self.put(Quoted(symbol))
+                self.out.put(Quoted(symbol))
             }
-            Kind::Union(branches) => {
-                let branch = self.input.choice(branches)?;
-                self.value(*branch, depth)
-            }
+            Kind::Union(branches) => self.union(branches, depth),
             Kind::Array(items) => self.blocks(['[', ']'], |decoder| decoder.value(*items, depth)),
             Kind::Map(values) => self.blocks(['{', '}'], |decoder| {
-                decoder.string()?;
-                decoder.put(':')?;
+                let key = decoder.input.string()?;
+                decoder.out.put(format_args!("{}:", Quoted(key)))?;
                 decoder.value(*values, depth)
             }),
             Kind::Record { fields, .. } => {
-                self.put('{')?;
+                self.out.put('{')?;
                 for (index, field) in fields.iter().enumerate() {
                     let separator = if index == 0 { "" } else { "," };
-                    self.put(format_args!("{separator}\"{}\":", field.name))?;
+                    self.out
+                        .put(format_args!("{separator}\"{}\":", field.name))?;
                     self.value(field.of, depth)
                         .map_err(|error| error.within(&field.name))?;
                 }
 
-                self.put('}')
+                self.out.put('}')
             }
         }
+    }
+
+    /// Names the branch only if the value alone would not be encoded as that branch again.
+    fn union(&mut self, branches: &[TypeId], depth: usize) -> Result<()> {
+        let branch = *self.input.choice(branches)?;
+        let start = self.out.json.len();
+        self.value(branch, depth)?;
+
+        let text = &self.out.json[start..];
+        if self.form == Form::Columns || !has_rival(self.avro, branches, branch, text) {
+            return Ok(());
+        }
+        if self.encoder.reads_as(branches, text, depth) == Some(branch) {
+            return Ok(());
+        }
+
+        let opening = format!("{{{}:", Quoted(self.avro[branch].label()));
+        self.out.json.insert_str(start, &opening);
+        self.out.put('}')
     }
 
     fn blocks(
@@ -146,15 +156,26 @@ impl Decoder<'_> {
         [open, close]: [char; 2],
         item: impl Fn(&mut Self) -> Result<()>,
     ) -> Result<()> {
-        self.put(open)?;
+        self.out.put(open)?;
         let mut separator = "";
         while let count @ 1.. = self.input.limited_block()? {
             for _ in 0..count {
-                self.put(separator)?;
+                self.out.put(separator)?;
                 separator = ",";
                 item(self)?;
             }
         }
-        self.put(close)
+        self.out.put(close)
     }
+}
+
+/// Whether `text`, a value of `branch`, could have another reading. This only saves time, for the
+/// usual union of `null` and one type.
+fn has_rival(avro: &Avro, branches: &[TypeId], branch: TypeId, text: &str) -> bool {
+    let starts_with_label = |id: &TypeId| {
+        text.strip_prefix("{\"")
+            .is_some_and(|key| key.starts_with(avro[*id].label()))
+    };
+    let is_alone = text == "null" || avro.only_branch(branches) == Some(branch);
+    !is_alone || branches.iter().any(starts_with_label)
 }

@@ -18,11 +18,14 @@
 mod codec;
 mod compatibility;
 mod decode;
+mod encode;
 mod input;
+mod logical;
 mod model;
 mod output;
 mod parse;
 mod print;
+mod readings;
 mod resolve;
 mod validate;
 
@@ -30,6 +33,7 @@ mod validate;
 pub use codec::AvroCodec;
 pub(crate) use compatibility::AvroRules;
 pub use input::{Input, Malformed};
+pub use logical::TimeType;
 pub use model::{Avro, Field, Kind, Type, TypeId};
 pub use output::{put_block, put_bytes, put_long};
 pub(crate) use print::Style;

@@ -10,19 +10,29 @@ use crate::error::{Error, Result, refuse};
 use crate::varint::put_signed;
 
 impl Protobuf {
-    /// The top-level message with the full name `name`, or the first one, and the indexes that
-    /// select it.
+    /// The message with the full name `name`, or the first one, and the indexes that select it.
     pub fn find_message(&self, name: Option<&str>) -> Option<(MessageDescriptor, Vec<u8>)> {
-        let mut messages = self.file.messages().enumerate();
-        let (index, message) =
-            messages.find(|(_, message)| name.is_none_or(|name| name == message.full_name()))?;
+        let message = match name {
+            Some(name) => self.file.parent_pool().get_message_by_name(name)?,
+            None => self.file.messages().next()?,
+        };
+
+        // Innermost first.
+        let mut path = Vec::new();
+        let mut inner = message.clone();
+        while let Some(outer) = inner.parent_message() {
+            path.push(self.declared_in(&outer).position(|other| other == inner)?);
+            inner = outer;
+        }
+        path.push(self.file.messages().position(|other| other == inner)?);
 
         // The length of the list comes first. The first message has the empty list.
+        if path == [0] {
+            path.clear();
+        }
         let mut indexes = Vec::new();
-        if index == 0 {
-            put_signed(0, &mut indexes);
-        } else {
-            put_signed(1, &mut indexes);
+        put_signed(path.len() as i64, &mut indexes);
+        for index in path.into_iter().rev() {
             put_signed(index as i64, &mut indexes);
         }
         Some((message, indexes))
@@ -42,17 +52,21 @@ impl Protobuf {
         let mut message = self.file.messages().nth(first).ok_or_else(missing)?;
 
         for _ in 1..count {
-            // Serialisers count the messages that the text declares, which `map<…>` does not.
-            let declared = |nested: &MessageDescriptor| !self.is_implied(nested);
-            let nested = message
-                .child_messages()
-                .filter(declared)
+            let nested = self
+                .declared_in(&message)
                 .nth(number()?)
                 .ok_or_else(missing)?;
             message = nested;
         }
 
         Ok(message)
+    }
+
+    /// Serialisers count the messages that the text declares, which `map<…>` does not.
+    fn declared_in(&self, outer: &MessageDescriptor) -> impl Iterator<Item = MessageDescriptor> {
+        outer
+            .child_messages()
+            .filter(|nested| !self.is_implied(nested))
     }
 
     /// Whether `message` is the entry of a `map<…>` in the text.

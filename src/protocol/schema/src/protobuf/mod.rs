@@ -4,11 +4,13 @@ mod builtin;
 mod compatibility;
 mod decode;
 mod descriptor;
+mod encode;
 mod indexes;
 mod link;
 mod meta;
 mod options;
 mod print;
+mod well_known;
 
 use std::collections::BTreeSet;
 

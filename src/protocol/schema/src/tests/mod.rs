@@ -1,11 +1,15 @@
 //! Tests through the public API.
 
 mod avro;
+mod encode;
 mod json;
 mod limits;
 mod protobuf;
+mod round_trip;
 
 use std::collections::BTreeSet;
+
+use milena_text::json::{Json, Syntax};
 
 use crate::{Dependency, Format, Level, Policy, Schema};
 
@@ -22,6 +26,13 @@ fn parse_with(format: Format, text: &str, dependencies: &[(&str, &str)]) -> Resu
 
 fn parse(format: Format, text: &str) -> Schema {
     parse_with(format, text, &[]).unwrap_or_else(|error| panic!("{error}: {text}"))
+}
+
+fn encode(schema: &Schema, text: &str, message: Option<&str>) -> Result<Vec<u8>, String> {
+    let json = Json::parse(text, Syntax::Standard, crate::MAX_DEPTH).expect(text);
+    schema
+        .encode(&json, message)
+        .map_err(|error| error.to_string())
 }
 
 #[track_caller]

@@ -1,7 +1,8 @@
 //! Avro: schemas for SQL types, SQL types for schemas, and the binary encoding of values.
 
 use milena_schema::avro::{Avro, Field, Kind, Type, TypeId, put_block, put_bytes, put_long};
-use milena_sql_core::{Rounding, SqlType, Value};
+use milena_sql_core::{Decimal, MAX_PRECISION, Rounding, SqlType, Value};
+use milena_text::date::DAY_MS;
 use serde_json::{Value as Json, json};
 
 use super::inference::{Inference, NameCase, decimal};
@@ -123,7 +124,10 @@ pub fn encode(avro: &Avro, value: &Value, ty: &SqlType, out: &mut Vec<u8>) -> Pa
     match (&avro[avro.root()].kind, value) {
         // Confluent's serialisers write top-level bytes without their length.
         (Kind::Bytes, Value::Bytes(bytes)) => out.extend_from_slice(bytes),
-        (Kind::Bytes, Value::Decimal(number)) => out.extend(number.to_be_bytes()),
+        (Kind::Bytes, Value::Decimal(number)) => {
+            let bytes = decimal_bytes(&avro[avro.root()], number);
+            out.extend(bytes.ok_or("the value does not fit the Avro type bytes")?);
+        }
         _ => put(avro, avro.root(), value, ty, out)?,
     }
     Ok(())
@@ -172,9 +176,22 @@ fn put_union(
     ty: &SqlType,
     out: &mut Vec<u8>,
 ) -> Parsed<()> {
+    // Every number fits a float, but may lose digits there.
+    let rounding = |branch: TypeId| match avro[branch].kind {
+        Kind::Float => 2,
+        Kind::Double => 1,
+        _ => 0,
+    };
+    let exact_first = (0..=2).flat_map(|rank| {
+        branches
+            .iter()
+            .enumerate()
+            .filter(move |(_, branch)| rounding(**branch) == rank)
+    });
+
     let start = out.len();
     let mut problem = None;
-    for (index, branch) in branches.iter().enumerate() {
+    for (index, branch) in exact_first {
         put_long(index as i64, out);
         match put(avro, *branch, value, ty, out) {
             Ok(()) => return Ok(()),
@@ -240,13 +257,10 @@ fn put_simple(node: &Type, value: &Value, out: &mut Vec<u8>) -> Option<()> {
     match (&node.kind, value) {
         (Kind::Null, Value::Null) => {}
         (Kind::Boolean, Value::Boolean(truth)) => out.push(u8::from(*truth)),
-        (
-            Kind::Int | Kind::Long,
-            Value::Int(number) | Value::Date(number) | Value::Time(number),
-        ) => {
-            put_long(i64::from(*number), out);
+        (Kind::Int, Value::Int(_) | Value::Date(_) | Value::Time(_)) => {
+            put_long(i32::try_from(integer(node, value)?).ok()?.into(), out);
         }
-        (Kind::Long, Value::BigInt(number) | Value::Timestamp(number)) => put_long(*number, out),
+        (Kind::Long, _) => put_long(integer(node, value)?, out),
         (Kind::Float, _) => out.extend((value.as_f64()? as f32).to_le_bytes()),
         (Kind::Double, _) => out.extend(value.as_f64()?.to_le_bytes()),
         (Kind::String, Value::String(text)) => put_bytes(text.as_bytes(), out),
@@ -258,12 +272,34 @@ fn put_simple(node: &Type, value: &Value, out: &mut Vec<u8>) -> Option<()> {
         (Kind::Fixed(size), Value::Bytes(bytes)) if *size == bytes.len() => {
             out.extend_from_slice(bytes)
         }
-        (Kind::Bytes, Value::Decimal(number)) => {
-            let scale = node.number::<u64>("scale").unwrap_or(0).min(1000) as u32;
-            put_bytes(&number.rescale(scale, Rounding::HalfUp).to_be_bytes(), out);
-        }
+        (Kind::Bytes, Value::Decimal(number)) => put_bytes(&decimal_bytes(node, number)?, out),
+        (Kind::Fixed(_), Value::Decimal(number)) => out.extend(decimal_bytes(node, number)?),
         _ => return None,
     }
 
     Some(())
+}
+
+/// An integer as it is, and a date or time in the unit of the type.
+fn integer(node: &Type, value: &Value) -> Option<i64> {
+    let (number, unit_ms) = match *value {
+        Value::Int(number) => return Some(number.into()),
+        Value::BigInt(number) => return Some(number),
+        Value::Date(days) => (days.into(), DAY_MS),
+        Value::Time(millis) => (millis.into(), 1),
+        Value::Timestamp(millis) => (millis, 1),
+        _ => return None,
+    };
+
+    match node.time_type() {
+        Some(time) if time.is_time_of_day != matches!(value, Value::Time(_)) => None,
+        Some(time) => time.count_of(number * unit_ms),
+        None => Some(number),
+    }
+}
+
+/// Rounds as a cast does.
+fn decimal_bytes(node: &Type, number: &Decimal) -> Option<Vec<u8>> {
+    let scale = node.number::<u32>("scale").unwrap_or(0).min(MAX_PRECISION);
+    node.decimal_bytes(&number.rescale(scale, Rounding::HalfUp))
 }

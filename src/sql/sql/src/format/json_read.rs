@@ -2,14 +2,14 @@
 //! without being copied.
 
 use base64::prelude::{BASE64_STANDARD, Engine};
-use milena_sql_core::{Decimal, SqlType, Value, cast};
+use milena_schema::avro::TimeType;
+use milena_sql_core::{Decimal, Rounding, SqlType, Value, cast};
+use milena_text::date::DAY_MS;
 use milena_text::json::{self, Problem, Reader, Syntax};
 
 use super::Format;
 
 const DEPTH_MAX: usize = 100;
-/// Up to about this size, a double holds every whole number exactly.
-const EXACT_DOUBLE_MAX: f64 = 9e15;
 
 /// A field that is read, and its place in the row.
 #[derive(Clone, Debug)]
@@ -41,9 +41,12 @@ impl BytesAs {
 }
 
 /// A position in one JSON text.
+#[derive(Clone)]
 pub struct Parser<'a> {
     reader: Reader<'a>,
     bytes_as: BytesAs,
+    /// The positions of the numbers to which a schema gives a unit of time.
+    times: &'a [(usize, TimeType)],
 }
 
 impl<'a> Parser<'a> {
@@ -56,7 +59,14 @@ impl<'a> Parser<'a> {
         Parser {
             reader: Reader::new(bytes, Syntax::Unchecked, DEPTH_MAX),
             bytes_as,
+            times: &[],
         }
+    }
+
+    /// Takes the [`times`](milena_schema::Decoded::times) of the text.
+    #[inline]
+    pub fn with_times(self, times: &'a [(usize, TimeType)]) -> Parser<'a> {
+        Parser { times, ..self }
     }
 
     /// The next byte that is not white space; 0 at the end.
@@ -114,6 +124,16 @@ impl<'a> Parser<'a> {
         Ok(())
     }
 
+    /// Like [`Parser::fields`], but a value that does not fit its type stays NULL.
+    pub fn fitting_fields(&mut self, wanted: &[Wanted], row: &mut [Value]) -> Parsed<()> {
+        self.object(|parser, name| {
+            if let Some(field) = find(wanted, name, row) {
+                row[field.slot] = parser.clone().value(&field.ty).unwrap_or(Value::Null);
+            }
+            parser.skip()
+        })
+    }
+
     /// Like [`Parser::value`], with shortcuts for the most frequent values.
     #[inline]
     fn value_into(&mut self, ty: &SqlType, slot: &mut Value) -> Parsed<()> {
@@ -147,6 +167,11 @@ impl<'a> Parser<'a> {
             (b'{' | b'[', SqlType::String) => Ok(Value::string(compact(self.raw()?))),
             (b'{', _) => self.object_value(ty),
             (b'[', _) => self.array_value(ty),
+            _ if ty.is_time()
+                && let Some(unit) = self.next_unit() =>
+            {
+                self.time(unit, ty)
+            }
             _ => match (self.reader.word().map_err(explain)?, ty) {
                 (b"null", _) => Ok(Value::Null),
                 (word, SqlType::String) => Ok(Value::string(String::from_utf8_lossy(word))),
@@ -158,6 +183,26 @@ impl<'a> Parser<'a> {
                 }
             },
         }
+    }
+
+    fn next_unit(&self) -> Option<TimeType> {
+        let found = self
+            .times
+            .binary_search_by_key(&self.reader.position(), |(start, _)| *start);
+        Some(self.times[found.ok()?].1)
+    }
+
+    /// Converts the next number as a cast would: SQL's times end at milliseconds.
+    fn time(&mut self, unit: TimeType, ty: &SqlType) -> Parsed<Value> {
+        let count = self.value(&SqlType::BigInt)?;
+        let millis = count.as_i64().and_then(|count| unit.millis_of(count));
+        let value = millis.and_then(|millis| match (ty, unit.is_time_of_day) {
+            (SqlType::Time, true) | (SqlType::Timestamp, false) => whole(millis, ty),
+            (SqlType::Date, false) => whole(millis.div_euclid(DAY_MS), ty),
+            (SqlType::Time, false) => whole(millis.rem_euclid(DAY_MS), ty),
+            _ => None,
+        });
+        value.ok_or_else(|| mismatch(&format!("the time {count}"), ty))
     }
 
     fn elements(&mut self, ty: &SqlType) -> Parsed<Vec<Value>> {
@@ -378,12 +423,8 @@ fn number(word: &[u8], ty: &SqlType) -> Option<Value> {
         (_, SqlType::Decimal { .. }) => decimal(&Decimal::parse(text)?, ty),
         // As in ksqlDB, a fraction is cut off.
         _ => {
-            let number: f64 = text.parse().ok()?;
-            if number.abs() < EXACT_DOUBLE_MAX {
-                whole(number as i64, ty)
-            } else {
-                None
-            }
+            let number = Decimal::parse(text)?.rescale(0, Rounding::Down);
+            whole(number.unscaled().try_into().ok()?, ty)
         }
     }
 }

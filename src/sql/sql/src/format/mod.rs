@@ -14,7 +14,7 @@ mod writer;
 pub use inference::NameCase;
 use milena_schema::Schema;
 use milena_sql_core::{Field, SqlType};
-pub use reader::{KnownSchemas, Reader, Unread, as_text};
+pub use reader::{KnownSchemas, Reader, Unread, as_text, decode};
 pub use topic_reader::{TopicReader, schema_id};
 pub use writer::Writer;
 

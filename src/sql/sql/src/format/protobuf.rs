@@ -279,6 +279,12 @@ fn put(field: &FieldDescriptor, value: &Value, ty: &SqlType, out: &mut Vec<u8>) 
     let mut payload = Vec::new();
     let kind = field.kind();
     match (&kind, value) {
+        _ if value
+            .as_i64()
+            .is_some_and(|number| !is_in_range(&kind, number)) =>
+        {
+            return None;
+        }
         (Kind::Message(message), _) => put_message(message, value, ty, &mut payload)?,
         (Kind::String, Value::String(text)) => payload.extend(text.bytes()),
         (Kind::Bytes, Value::Bytes(bytes)) => payload.extend(bytes),
@@ -309,6 +315,16 @@ fn put(field: &FieldDescriptor, value: &Value, ty: &SqlType, out: &mut Vec<u8>) 
 
     out.append(&mut payload);
     Some(())
+}
+
+/// A reader would take a number outside the range for another one.
+fn is_in_range(kind: &Kind, number: i64) -> bool {
+    match kind {
+        Kind::Int32 | Kind::Sint32 | Kind::Sfixed32 => i32::try_from(number).is_ok(),
+        Kind::Uint32 | Kind::Fixed32 => u32::try_from(number).is_ok(),
+        Kind::Uint64 | Kind::Fixed64 => number >= 0,
+        _ => true,
+    }
 }
 
 /// Writes a struct, or a time, a decimal or a scalar as the message that stands for it.

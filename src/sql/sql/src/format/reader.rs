@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use milena_client::Header;
 use milena_client::registry::RecordPart;
-use milena_schema::{Schema, SchemaId};
-use milena_sql_core::Value;
+use milena_schema::{Decoded, Form, Schema, SchemaId};
+use milena_sql_core::{SqlType, Value};
 
 use super::json_read::{BytesAs, Parser, Wanted, from_text};
 use super::{Format, Part, plain};
@@ -32,45 +32,39 @@ fn invalid(why: impl ToString) -> Unread {
     Unread::Invalid(why.to_string().into())
 }
 
-/// The payload as JSON, and how that shows bytes.
-fn decode(known: &KnownSchemas, id: SchemaId, payload: &[u8]) -> Result<(String, BytesAs), Unread> {
+/// The payload as JSON, and the format of its schema.
+pub fn decode(
+    known: &KnownSchemas,
+    id: SchemaId,
+    payload: &[u8],
+    form: Form,
+) -> Result<(Decoded, Format), Unread> {
     let schema = known
         .get(&id)
         .ok_or(Unread::NeedsSchema(id))?
         .as_ref()
         .map_err(invalid)?;
-    let json = schema.decode(payload).map_err(invalid)?;
-    Ok((json, BytesAs::of(Format::of_schema(schema))))
+    let decoded = schema.decode_as(payload, form).map_err(invalid)?;
+    Ok((decoded, Format::of_schema(schema)))
 }
 
-/// Any key or value as text for people, with the name of its format.
-pub fn as_text(bytes: &[u8], known: &KnownSchemas) -> Result<(&'static str, String), Unread> {
-    if let Some((id @ SchemaId::Id(1..), payload)) = SchemaId::split(bytes) {
-        let format = known
-            .get(&id)
-            .ok_or(Unread::NeedsSchema(id))?
-            .as_ref()
-            .map(Format::of_schema);
-        if let (Ok(format), Ok((text, _))) = (format, decode(known, id, payload)) {
-            return Ok((format.name(), text));
-        }
-    }
-
+/// A key or value without a schema as text for people, with the name of its format.
+pub fn as_text(bytes: &[u8]) -> (&'static str, String) {
     let is_binary = |character: char| character.is_control() && !character.is_whitespace();
     if let Ok(text) = str::from_utf8(bytes)
         && !text.contains(is_binary)
     {
         let is_json = text.starts_with(['{', '[']) && Parser::new(bytes).skip().is_ok();
         let format = if is_json { "JSON" } else { "KAFKA_STRING" };
-        return Ok((format, text.to_owned()));
+        return (format, text.to_owned());
     }
 
     if let Ok(four) = bytes.try_into() {
-        Ok(("KAFKA_INT", i32::from_be_bytes(four).to_string()))
+        ("KAFKA_INT", i32::from_be_bytes(four).to_string())
     } else if let Ok(eight) = bytes.try_into() {
-        Ok(("KAFKA_BIGINT", i64::from_be_bytes(eight).to_string()))
+        ("KAFKA_BIGINT", i64::from_be_bytes(eight).to_string())
     } else {
-        Ok(("BYTES", bytes.escape_ascii().to_string()))
+        ("BYTES", bytes.escape_ascii().to_string())
     }
 }
 
@@ -130,7 +124,7 @@ impl Reader {
             // As in ksqlDB, both formats read JSON with and without a schema id.
             Format::Json | Format::JsonSr => {
                 let json = SchemaId::split(bytes).map_or(bytes, |(_, payload)| payload);
-                self.read_json(json, BytesAs::Base64, row)
+                self.read_json(Parser::new(json), row)
             }
             _ => self.read_other(bytes, headers, known, row),
         }
@@ -145,8 +139,10 @@ impl Reader {
     ) -> Result<bool, Unread> {
         if let Some(schema) = &self.schema {
             // The 0 stands for the message indexes, and selects the first message.
-            let json = schema.decode(&[&[0], bytes].concat()).map_err(invalid)?;
-            return self.read_json(json.as_bytes(), BytesAs::Base64, row);
+            let decoded = schema
+                .decode_as(&[&[0], bytes].concat(), Form::Columns)
+                .map_err(invalid)?;
+            return self.read_json(Parser::new(decoded.json.as_bytes()), row);
         }
 
         match self.part.encoding.format {
@@ -185,8 +181,9 @@ impl Reader {
                 let (id, payload) = part
                     .split(bytes, headers)
                     .ok_or_else(|| invalid("it has no schema id"))?;
-                let (json, bytes_as) = decode(known, id, &payload)?;
-                return self.read_json(json.as_bytes(), bytes_as, row);
+                let (decoded, format) = decode(known, id, &payload, Form::Columns)?;
+                let parser = Parser::with_bytes_as(decoded.json.as_bytes(), BytesAs::of(format));
+                return self.read_json(parser.with_times(&decoded.times), row);
             }
         }
 
@@ -194,8 +191,7 @@ impl Reader {
     }
 
     #[inline]
-    fn read_json(&self, json: &[u8], bytes_as: BytesAs, row: &mut [Value]) -> Result<bool, Unread> {
-        let mut parser = Parser::with_bytes_as(json, bytes_as);
+    fn read_json(&self, mut parser: Parser, row: &mut [Value]) -> Result<bool, Unread> {
         let is_null = parser.peek() == b'n';
         if is_null {
             parser.skip()?;
@@ -213,8 +209,18 @@ impl Reader {
 
 /// Text as it is; numbers and records with a schema as what they hold.
 pub(super) fn untyped(bytes: &[u8], known: &KnownSchemas) -> Result<Value, Unread> {
-    Ok(match as_text(bytes, known)? {
+    if let Some((id @ SchemaId::Id(1..), payload)) = SchemaId::split(bytes) {
+        match decode(known, id, payload, Form::Columns) {
+            Ok((decoded, _)) => {
+                return Ok(Parser::new(decoded.json.as_bytes()).value(&SqlType::Any)?);
+            }
+            Err(Unread::Invalid(_)) => {}
+            Err(unknown_schema) => return Err(unknown_schema),
+        }
+    }
+
+    Ok(match as_text(bytes) {
         ("KAFKA_STRING" | "JSON" | "BYTES", text) => Value::string(text),
-        (_, json) => Parser::new(json.as_bytes()).value(&milena_sql_core::SqlType::Any)?,
+        (_, json) => Parser::new(json.as_bytes()).value(&SqlType::Any)?,
     })
 }

@@ -8,10 +8,11 @@ use std::borrow::Cow;
 
 use milena_client::registry::RecordPart;
 use milena_client::{Header, TopicName};
-use milena_schema::SchemaId;
+use milena_schema::avro::TimeType;
+use milena_schema::{Form, SchemaId};
 use milena_sql_core::Value;
 
-use super::json_read::{BytesAs, Parsed, Parser, Wanted};
+use super::json_read::{BytesAs, Parser, Wanted};
 use super::reader::untyped;
 use super::{Format, KnownSchemas, Unread};
 
@@ -46,11 +47,30 @@ pub struct TopicReader {
 struct Decoded<'a> {
     json: Cow<'a, [u8]>,
     bytes_as: BytesAs,
+    times: Vec<(usize, TimeType)>,
+    /// Why a part is shown as bytes.
+    warning: Option<String>,
+}
+
+impl<'a> Decoded<'a> {
+    fn plain(json: Cow<'a, [u8]>) -> Decoded<'a> {
+        Decoded {
+            json,
+            bytes_as: BytesAs::Base64,
+            times: Vec::new(),
+            warning: None,
+        }
+    }
+
+    #[inline]
+    fn parser(&self) -> Parser<'_> {
+        Parser::with_bytes_as(&self.json, self.bytes_as).with_times(&self.times)
+    }
 }
 
 impl TopicReader {
-    /// Fills slots that are NULL. If the record does not parse, it leaves the fields NULL and
-    /// returns the reason. It fails only for a schema that is not known yet.
+    /// Fills slots that are NULL. What does not parse stays NULL, and the result says so in a clause
+    /// about the record. It fails only for a schema that is not known yet.
     #[inline]
     pub fn read(
         &self,
@@ -64,7 +84,7 @@ impl TopicReader {
         if let Some((slot, key)) = self.key.zip(key) {
             match self.read_key(key, known) {
                 Ok(key) => row[slot] = key,
-                Err(Unread::Invalid(why)) => problem = Some(why),
+                Err(Unread::Invalid(why)) => problem = Some(unparsed(&why)),
                 Err(unknown_schema) => return Err(unknown_schema),
             }
         }
@@ -84,24 +104,27 @@ impl TopicReader {
             return Ok(problem);
         }
 
-        let decoded = match self.decode(value, headers, known) {
-            Ok(decoded) => Ok(decoded),
-            Err(Unread::Invalid(why)) => Err(why),
-            Err(unknown_schema) => return Err(unknown_schema),
-        };
-
         if let Some(slot) = self.whole_value {
-            row[slot] = as_string(decoded.as_ref().map_or(value, |decoded| &*decoded.json));
+            row[slot] = match self.decode(value, headers, known, Form::Lossless) {
+                Ok(decoded) => as_string(&decoded.json),
+                Err(Unread::Invalid(_)) => as_string(value),
+                Err(unknown_schema) => return Err(unknown_schema),
+            };
         }
 
-        if !self.fields.is_empty()
-            && let Err(why) = decoded.and_then(|decoded| self.read_fields(&decoded, row))
-        {
-            // The first fields of a truncated record have been read by now.
-            for field in &self.fields {
-                row[field.slot] = Value::Null;
-            }
-            problem = Some(why);
+        if !self.fields.is_empty() {
+            let of_fields = match self.decode(value, headers, known, Form::Columns) {
+                Ok(decoded) => self.read_fields(&decoded, row),
+                // The other form shows a malformed field as bytes.
+                Err(Unread::Invalid(why)) => {
+                    match self.decode(value, headers, known, Form::Lossless) {
+                        Ok(decoded) => self.read_fields(&decoded, row),
+                        Err(_) => Some(unparsed(&why)),
+                    }
+                }
+                Err(unknown_schema) => return Err(unknown_schema),
+            };
+            problem = of_fields.or(problem);
         }
 
         Ok(problem)
@@ -126,20 +149,15 @@ impl TopicReader {
         value: &'a [u8],
         headers: &[Header],
         known: &KnownSchemas,
+        form: Form,
     ) -> Result<Decoded<'a>, Unread> {
         let Some((id, payload)) = schema_id(value, headers) else {
-            return Ok(Decoded {
-                json: Cow::Borrowed(value),
-                bytes_as: BytesAs::Base64,
-            });
+            return Ok(Decoded::plain(Cow::Borrowed(value)));
         };
 
         // A JSON topic needs no registry, even if some of its values start as a schema id does.
         if self.format == Format::Json {
-            return Ok(Decoded {
-                json: payload,
-                bytes_as: BytesAs::Base64,
-            });
+            return Ok(Decoded::plain(payload));
         }
 
         let schema = known.get(&id).ok_or(Unread::NeedsSchema(id))?;
@@ -148,27 +166,46 @@ impl TopicReader {
             .map_err(|why| Unread::Invalid(why.clone()))?;
         let format = Format::of_schema(schema);
         if format == Format::JsonSr {
-            return Ok(Decoded {
-                json: payload,
-                bytes_as: BytesAs::Base64,
-            });
+            return Ok(Decoded::plain(payload));
         }
 
-        let json = schema
-            .decode(&payload)
+        let decoded = schema
+            .decode_as(&payload, form)
             .map_err(|error| Unread::Invalid(error.to_string().into()))?;
         Ok(Decoded {
-            json: Cow::Owned(json.into_bytes()),
+            json: Cow::Owned(decoded.json.into_bytes()),
             bytes_as: BytesAs::of(format),
+            times: decoded.times,
+            warning: decoded.warning,
         })
     }
 
     #[inline]
-    fn read_fields(&self, decoded: &Decoded<'_>, row: &mut [Value]) -> Parsed<()> {
-        let mut parser = Parser::with_bytes_as(&decoded.json, decoded.bytes_as);
-        parser.fields(&self.fields, row)?;
-        parser.end()
+    fn read_fields(&self, decoded: &Decoded<'_>, row: &mut [Value]) -> Option<Box<str>> {
+        let mut parser = decoded.parser();
+        let read = parser.fields(&self.fields, row).and_then(|()| parser.end());
+        let Err(why) = read else {
+            return decoded.warning.as_deref().map(partly_parsed);
+        };
+
+        // A value that does not fit its column hides no other. A truncated record has no fields.
+        let mut parser = decoded.parser();
+        if parser.fitting_fields(&self.fields, row).is_err() || parser.end().is_err() {
+            for field in &self.fields {
+                row[field.slot] = Value::Null;
+            }
+            return Some(unparsed(&why));
+        }
+        Some(partly_parsed(&why))
     }
+}
+
+fn unparsed(why: &str) -> Box<str> {
+    format!("does not parse, so its fields are NULL (ROWVAL shows it): {why}").into()
+}
+
+fn partly_parsed(why: &str) -> Box<str> {
+    format!("has a field that does not parse (ROWVAL shows it): {why}").into()
 }
 
 /// Text as it is. Other bytes are written with escapes such as `\xff`.

@@ -182,8 +182,7 @@ impl RowReader {
 
             if let Some(why) = topic.read(record.key, value, record.headers, known, row)? {
                 note(format_args!(
-                    "{}-{} offset {} does not parse, so its fields are NULL (ROWVAL shows it): \
-                     {why}",
+                    "{}-{} offset {} {why}",
                     topic.name, record.partition, record.offset
                 ));
             }

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use milena_client::Record;
-use milena_schema::{Schema, SchemaId};
+use milena_schema::{Form, Schema, SchemaId};
 use milena_sql_core::{SqlType, common_type};
 
 use crate::error::{Error, Result};
@@ -148,10 +148,10 @@ impl Columns {
             // A recursive schema, or a union of record types, gives no columns. Its values show
             // their fields.
             for payload in payloads {
-                let Ok(json) = schema.decode(payload) else {
+                let Ok(decoded) = schema.decode_as(payload, Form::Columns) else {
                     continue;
                 };
-                with_fields += usize::from(self.add_json(json.as_bytes()));
+                with_fields += usize::from(self.add_json(decoded.json.as_bytes()));
             }
         }
         with_fields

@@ -1,9 +1,11 @@
 //! Push queries and `PRINT`: both follow topics until their limit, or until their client leaves.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use milena_client::{Configured, TopicName};
+use milena_client::registry::RecordPart;
+use milena_client::{Configured, Record, TopicName};
+use milena_schema::{Form, SchemaId};
 use milena_sql_core::Value;
 use milena_sql_core::ast::SourceKind;
 use milena_streams::{LimitsByTopic, TopicLimits};
@@ -12,7 +14,7 @@ use super::tail::{Start, Tail};
 use super::tasks::{OUTPUT_BYTES, Tasks};
 use super::{Event, RECORDS_PER_TURN, Run, next_turn};
 use crate::error::Result;
-use crate::format::{KnownSchemas, Unread, as_text};
+use crate::format::{KnownSchemas, Unread, as_text, decode};
 use crate::plan::{InputOrder, Plan, Problems, Target, topology};
 use crate::prepare::{check_inputs, likely_schemas};
 use crate::services::learn_schema;
@@ -26,6 +28,16 @@ pub fn starts_at_end(source: &Source, properties: &Properties) -> bool {
         Some(reset) => reset.eq_ignore_ascii_case("latest"),
         None => source.kind == SourceKind::Stream,
     }
+}
+
+const WARNED_SCHEMAS_MAX: usize = 10;
+
+/// The schemas that `PRINT` has met.
+#[derive(Default)]
+struct PrintedSchemas {
+    known: KnownSchemas,
+    /// Those whose first failure was reported.
+    warned: BTreeSet<SchemaId>,
 }
 
 impl Run<'_> {
@@ -169,21 +181,42 @@ impl Run<'_> {
     /// The name of the format of a key or value, and its text. `None` for a null.
     async fn format_and_text(
         &self,
-        bytes: Option<&[u8]>,
-        known: &mut KnownSchemas,
+        topic: &TopicName,
+        record: &Record,
+        part: RecordPart,
+        schemas: &mut PrintedSchemas,
     ) -> Option<(&'static str, String)> {
-        loop {
-            match as_text(bytes?, known) {
-                Ok(text) => return Some(text),
-                Err(Unread::Invalid(why)) => return Some(("BYTES", why.into())),
+        let bytes = match part {
+            RecordPart::Key => record.key.as_deref()?,
+            RecordPart::Value => record.value.as_deref()?,
+        };
+        let framed = part.split(bytes, &record.headers);
+        let Some((id, payload)) = framed.filter(|(id, _)| !matches!(id, SchemaId::Id(..=0))) else {
+            return Some(as_text(bytes));
+        };
+
+        let known = &mut schemas.known;
+        let (text, problem) = loop {
+            match decode(known, id, &payload, Form::Lossless) {
+                Ok((decoded, format)) => break ((format.name(), decoded.json), decoded.warning),
+                Err(Unread::Invalid(why)) => break (as_text(bytes), Some(why.into())),
                 Err(Unread::NeedsSchema(id)) => {
                     if let Err(error) = learn_schema(&**self.cluster, id, known).await {
-                        self.send(Event::Warning(error.to_string())).await;
                         known.insert(id, Err(error.to_string().into()));
                     }
+                    self.warn_if_foreign(topic, id, known).await;
                 }
             }
+        };
+
+        if let Some(why) = problem
+            && schemas.warned.len() < WARNED_SCHEMAS_MAX
+            && schemas.warned.insert(id)
+        {
+            let warning = format!("Data with schema {id} is shown as bytes: {why}");
+            self.send(Event::Warning(warning)).await;
         }
+        Some(text)
     }
 
     /// Prints every `interval`th record.
@@ -203,7 +236,7 @@ impl Run<'_> {
         tail.add(topic, start).await?;
 
         self.send(Event::Columns(Vec::new())).await;
-        let mut known = KnownSchemas::new();
+        let mut schemas = PrintedSchemas::default();
         // The formats of key and value are announced whenever they change.
         let mut formats = ["", ""];
         let mut count = 0u64;
@@ -219,10 +252,10 @@ impl Run<'_> {
             }
 
             let mut texts = Vec::new();
-            let parts = [("Key", &record.key), ("Value", &record.value)];
-            for ((title, bytes), shown) in parts.into_iter().zip(&mut formats) {
+            let parts = [("Key", RecordPart::Key), ("Value", RecordPart::Value)];
+            for ((title, part), shown) in parts.into_iter().zip(&mut formats) {
                 let (format, text) = self
-                    .format_and_text(bytes.as_deref(), &mut known)
+                    .format_and_text(topic, &record, part, &mut schemas)
                     .await
                     .unwrap_or((*shown, "<null>".to_owned()));
 

@@ -26,8 +26,11 @@ use std::task::Poll;
 pub use bounds::Bounds;
 pub use follow::starts_at_end;
 use milena_access::{Need, Operation};
+use milena_client::TopicName;
+use milena_records::foreign_schema;
 use milena_runtime::select;
 use milena_runtime::sync::mpsc;
+use milena_schema::SchemaId;
 use milena_sql_core::SqlType;
 use milena_sql_core::ast::{Name, Query, Statement};
 pub use read::offsets;
@@ -38,6 +41,7 @@ pub use tasks::Tasks;
 use crate::catalogue::{Catalogue, inputs};
 use crate::cluster::Cluster;
 use crate::error::{Result, refuse};
+use crate::format::KnownSchemas;
 use crate::format::json_write::{Times, to_json};
 use crate::permissions;
 use crate::plan::{Plan, Problems, Purpose, Row};
@@ -238,6 +242,17 @@ impl Run<'_> {
                 Event::Rows(rows)
             };
             self.send(event).await;
+        }
+    }
+
+    async fn warn_if_foreign(&self, topic: &TopicName, id: SchemaId, known: &KnownSchemas) {
+        // The warning names a subject, which a user with limited rights may not be allowed to see.
+        if !self.cluster.caller.is_limited()
+            && let Some(Ok(_)) = known.get(&id)
+            && let Some(registry) = &self.cluster.registry
+            && let Some(warning) = foreign_schema(registry, topic, id).await
+        {
+            self.send(Event::Warning(format!("The {warning}."))).await;
         }
     }
 

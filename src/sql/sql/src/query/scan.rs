@@ -202,6 +202,9 @@ impl Run<'_> {
                 Fed::NeedsSchema(missing) => {
                     let known = Arc::make_mut(&mut scanner.known);
                     learn_schema(&**self.cluster, missing.id, known).await?;
+                    if source.is_topic {
+                        self.warn_if_foreign(&source.topic, missing.id, known).await;
+                    }
 
                     // A schema that the sample did not have may have further fields.
                     if selects_all_fields

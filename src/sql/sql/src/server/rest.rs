@@ -139,9 +139,12 @@ impl Server {
         Ok(reply(StatusCode::OK, &entities.into()))
     }
 
-    async fn query(&self, body: &[u8], caller: Caller, shape: Shape) -> Result<Response> {
+    async fn query(&self, request: &Request, caller: Caller, shape: Shape) -> Result<Response> {
+        let target = Target::parse(&request.uri().to_string());
+        let streams_warnings = target.is_some_and(|target| target.flag("warnings"));
+
         let catalogue = self.log.catch_up().await?;
-        let (mut statements, session) = statements(body, &catalogue)?;
+        let (mut statements, session) = statements(request.body(), &catalogue)?;
         let only = if statements.len() == 1 {
             statements.pop()
         } else {
@@ -153,7 +156,7 @@ impl Server {
 
         let text = shown(&parsed);
         Ok(this
-            .stream(parsed, catalogue, session, caller, shape)
+            .stream(parsed, catalogue, session, caller, shape, streams_warnings)
             .await
             .unwrap_or_else(|error| statement_error(&error, &text, Vec::new())))
     }
@@ -276,7 +279,7 @@ impl Server {
                  clients.",
             )),
             ("POST", ["ksql"]) => self.ksql(request.body(), caller).await,
-            ("POST", ["query"]) => self.query(request.body(), caller, Shape::Entities).await,
+            ("POST", ["query"]) => self.query(request, caller, Shape::Entities).await,
             ("POST", ["query-stream"]) => {
                 let shape = if accepted.starts_with("application/json") {
                     Shape::Array
@@ -285,7 +288,7 @@ impl Server {
                 } else {
                     Shape::Delimited
                 };
-                self.query(request.body(), caller, shape).await
+                self.query(request, caller, shape).await
             }
             ("POST", ["inserts-stream"]) => self.inserts(request, caller).await,
             ("POST", ["close-query"]) => match json_of(request.body())?["queryId"].as_str() {

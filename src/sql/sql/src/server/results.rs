@@ -49,8 +49,10 @@ struct Encoder {
     shape: Shape,
     id: String,
     is_pull: bool,
-    /// For the final message: each warning, after a line break.
-    warnings: String,
+    /// Whether the client has asked for each warning at once. ksqlDB's clients know no such entry.
+    streams_warnings: bool,
+    /// Those that were not sent yet.
+    warnings: Vec<String>,
 }
 
 impl Encoder {
@@ -104,17 +106,34 @@ impl Encoder {
             (Event::Text(line), _) => line + "\n",
             (Event::Warning(warning), _) => {
                 tracing::warn!("query {}: {}", self.id, warning.escape_debug());
-                self.warnings = format!("{}\n{warning}", self.warnings);
+                self.warnings.push(warning);
                 String::new()
             }
             _ => String::new(),
         }
     }
 
+    /// The entries for the warnings that wait, if the client wants them.
+    fn take_warnings(&mut self) -> String {
+        let mut text = String::new();
+        if self.streams_warnings {
+            for warning in self.warnings.drain(..) {
+                let entry = json!({ "warning": warning });
+                text += &match self.shape {
+                    Shape::Entities => format!("{entry},\n"),
+                    Shape::Delimited => format!("{entry}\n"),
+                    Shape::Array => format!(",{entry}"),
+                };
+            }
+        }
+        text
+    }
+
     fn end(&self, outcome: Result<&str>) -> String {
         match (outcome.map_err(|error| error_entity(&error).1), self.shape) {
             (Ok(message), Shape::Entities) => {
-                let message = format!("{message}{}", self.warnings);
+                let mut message = message.to_owned();
+                message.extend(self.warnings.iter().map(|warning| format!("\n{warning}")));
                 format!("{}]\n", json!({ "finalMessage": message }))
             }
             (Err(error), Shape::Entities) => format!("{}]\n", json!({ "errorMessage": error })),
@@ -171,6 +190,7 @@ impl Server {
         mut session: Session,
         caller: Caller,
         shape: Shape,
+        streams_warnings: bool,
     ) -> Result<Response> {
         // The lines of `PRINT` are plain text, which no JSON array may enclose.
         let (is_pull, shape) = match &parsed.statement {
@@ -199,16 +219,12 @@ impl Server {
 
         let (events, mut received) = mpsc::channel(2);
         let (finished, outcome) = oneshot::channel();
-        let warnings = session
-            .take_warnings()
-            .iter()
-            .map(|warning| format!("\n{warning}"))
-            .collect();
         let mut encoder = Encoder {
             shape,
             id: id.clone(),
             is_pull,
-            warnings,
+            streams_warnings,
+            warnings: session.take_warnings(),
         };
 
         // One task runs the query.
@@ -258,7 +274,8 @@ impl Server {
         runtime.spawn(Lane::Data, "sql results", async move {
             let mut next = Some(first);
             while let Some(event) = next {
-                if body.send(encoder.encode(event).into()).await.is_err() {
+                let text = encoder.encode(event) + &encoder.take_warnings();
+                if body.send(text.into()).await.is_err() {
                     return;
                 }
                 next = select! { () = body.closed() => return, event = received.recv() => event };

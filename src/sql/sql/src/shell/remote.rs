@@ -13,6 +13,7 @@ use crate::query::{Event, ResultColumn};
 use crate::settings::Session;
 
 const MEDIA_TYPE: &str = "application/vnd.ksql.v1+json";
+const QUERY_TARGET: &str = "/query?warnings=true";
 const LINE_BYTES_MAX: usize = 256 << 20;
 
 fn body(text: &str, session: &Session) -> Option<(&'static str, Bytes)> {
@@ -142,7 +143,11 @@ fn line_events(line: &[u8]) -> Result<Vec<Event>> {
         events.push(Event::Columns(names.iter().map(column).collect()));
     }
 
-    // The lines after the first of the final message are warnings.
+    if let Some(warning) = json["warning"].as_str() {
+        events.push(Event::Warning(warning.to_owned()));
+    }
+
+    // An older server has its warnings in the lines after the first of the final message.
     let final_message = json["finalMessage"].as_str().unwrap_or_default();
     for warning in final_message.lines().skip(1) {
         events.push(Event::Warning(warning.to_owned()));
@@ -175,7 +180,12 @@ pub async fn query(
         };
 
         let status = server
-            .stream(Method::POST, "/query", body(text, session), &mut receive)
+            .stream(
+                Method::POST,
+                QUERY_TARGET,
+                body(text, session),
+                &mut receive,
+            )
             .await
             .map_err(unreachable)?;
 

@@ -2,7 +2,6 @@
 
 #[cfg(feature = "registry")]
 mod decode;
-mod decoded;
 mod group;
 mod print;
 mod range;
@@ -14,7 +13,7 @@ use std::time::Duration;
 
 use clap::{Args, value_parser};
 use milena_client::{
-    Client, ClientError, FetchOptions, Fetched, Isolation, OffsetSpec, PartitionReader,
+    Client, ClientError, FetchOptions, Fetched, Isolation, OffsetSpec, PartitionReader, Record,
 };
 use milena_host::Host;
 use milena_runtime::sync::mpsc;
@@ -180,7 +179,13 @@ impl Consume {
     }
 }
 
-type Chunk = Result<(TopicPartition, Fetched), ClientError>;
+/// The records of one fetch.
+struct Chunk {
+    partition: TopicPartition,
+    records: Vec<Record>,
+    /// Whether these or earlier records may belong to an aborted or open transaction.
+    may_be_aborted: bool,
+}
 
 /// A partition that is being read.
 struct Source {
@@ -280,14 +285,25 @@ async fn run_alone(
         output::problem("waiting for new records; --from beginning or --last N shows older ones");
     }
 
+    let mut warns_of_aborts = !consume.read_committed;
     let mut left = consume.count.unwrap_or(u64::MAX);
     while let Some(chunk) = chunks.recv().await {
-        let (partition, fetched) = chunk.map_err(|error| error.to_string())?;
-        for record in &fetched.records {
+        let chunk = chunk.map_err(|error| error.to_string())?;
+        // A copy would turn such records into committed ones.
+        if chunk.may_be_aborted && warns_of_aborts {
+            warns_of_aborts = false;
+            output::problem(format_args!(
+                "warning: {} has aborted or open transactions; --read-committed leaves out their \
+                 records",
+                chunk.partition.topic
+            ));
+        }
+
+        for record in &chunk.records {
             if left == 0 {
                 break;
             }
-            if !printer.print(&partition, record).await? {
+            if !printer.print(&chunk.partition, record).await? {
                 return Ok(());
             }
             left -= 1;
@@ -306,7 +322,7 @@ async fn read(
     mut source: Source,
     end: Option<Offset>,
     options: FetchOptions,
-    sender: mpsc::Sender<Chunk>,
+    sender: mpsc::Sender<Result<Chunk, ClientError>>,
 ) {
     while end.is_none_or(|end| source.reader.position() < end) {
         let fetched = source.next(&options).await;
@@ -315,7 +331,16 @@ async fn read(
             fetched
                 .records
                 .retain(|record| end.is_none_or(|end| record.offset < end));
-            (source.partition.clone(), fetched)
+            let first_open = fetched.last_stable_offset.0;
+            let has_open = fetched
+                .records
+                .last()
+                .is_some_and(|last| (Offset(0)..=last.offset).contains(&first_open));
+            Chunk {
+                partition: source.partition.clone(),
+                records: fetched.records,
+                may_be_aborted: has_open || source.reader.has_met_abort(),
+            }
         });
         if sender.send(chunk).await.is_err() || failed {
             return;

@@ -4,16 +4,15 @@
 use std::io::{self, IsTerminal};
 
 use milena_client::{Record, ShareRecord};
+use milena_records::{Decoded, Origin, to_hex, to_line};
 use milena_runtime::Runtime;
 use milena_terminal::input::time::show_time;
 use milena_terminal::{Problem, output};
 use milena_types::TopicPartition;
-use serde_json::{Value, json};
 
 use super::Consume;
 #[cfg(feature = "registry")]
-use super::decode::Decoder;
-use super::decoded::Decoded;
+use super::decode;
 use super::template::{Piece, Template};
 
 /// Prints records as the options say.
@@ -23,7 +22,7 @@ pub struct Printer {
     has_several_topics: bool,
     is_terminal: bool,
     #[cfg(feature = "registry")]
-    decoder: Option<Decoder>,
+    decoder: Option<milena_records::Decoder>,
 }
 
 impl Printer {
@@ -54,7 +53,7 @@ impl Printer {
             #[cfg(feature = "registry")]
             decoder: consume
                 .decodes()
-                .then(|| Decoder::new(runtime, consume))
+                .then(|| decode::decoder(runtime, consume))
                 .transpose()?,
         })
     }
@@ -95,7 +94,7 @@ impl Printer {
                     Some(Template(pieces)) => pieces.contains(&Piece::Key),
                     None => true,
                 };
-                decoder.key_and_value(partition, record, shows_key).await?
+                decode::key_and_value(decoder, partition, record, shows_key).await?
             }
             None => [None, None],
         };
@@ -118,11 +117,16 @@ impl Printer {
                 Piece::Milliseconds => put(&record.timestamp.get().to_string(), &mut out),
                 Piece::Date => put(&show_time(record.timestamp), &mut out),
                 Piece::Key => self.put_data(key, &mut out),
-                Piece::KeyInHex => put(&hex(record.key.as_deref().unwrap_or_default()), &mut out),
+                Piece::KeyInHex => {
+                    put(&to_hex(record.key.as_deref().unwrap_or_default()), &mut out)
+                }
                 Piece::KeyLength => put(&length(record.key.as_deref()), &mut out),
                 Piece::Value => self.put_data(value, &mut out),
                 Piece::ValueInHex => {
-                    put(&hex(record.value.as_deref().unwrap_or_default()), &mut out);
+                    put(
+                        &to_hex(record.value.as_deref().unwrap_or_default()),
+                        &mut out,
+                    );
                 }
                 Piece::ValueLength => put(&length(record.value.as_deref()), &mut out),
                 Piece::Headers => self.put_headers(record, &mut out),
@@ -139,15 +143,13 @@ impl Printer {
         key: Option<Decoded>,
         value: Option<Decoded>,
     ) -> Result<bool, Problem> {
-        let mut object = describe(partition, record);
-        if self.has_several_topics {
-            object["topic"] = json!(partition.topic.as_str());
-        }
-        if let Some(count) = delivery_count {
-            object["delivery_count"] = json!(count);
-        }
+        let origin = Origin {
+            topic: self.has_several_topics.then_some(&partition.topic),
+            partition: partition.partition,
+            delivery_count,
+        };
 
-        let mut line = with_decoded(object, key, value);
+        let mut line = to_line(&origin, record, key.as_ref(), value.as_ref());
         if self.is_terminal {
             line = output::printable_json(&line);
         }
@@ -192,67 +194,9 @@ fn length(data: Option<&[u8]>) -> String {
     data.map_or("-1".to_owned(), |data| data.len().to_string())
 }
 
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
 fn bytes_to_print<'a>(decoded: Option<&'a Decoded>, raw: Option<&'a [u8]>) -> &'a [u8] {
     match decoded {
         Some(decoded) => decoded.json.as_bytes(),
         None => raw.unwrap_or_default(),
-    }
-}
-
-/// Inserts the decoded parts as text, because a `Value` would round their decimals and sort their
-/// fields.
-fn with_decoded(mut record: Value, key: Option<Decoded>, value: Option<Decoded>) -> String {
-    let mut more = String::new();
-    for (name, decoded) in [("key", key), ("value", value)] {
-        if let Some(Decoded { json, id_kind, id }) = decoded
-            && let Value::Object(fields) = &mut record
-        {
-            fields.remove(name);
-            more += &format!(r#","{name}":{json},"{name}_schema_{id_kind}":{id}"#);
-        }
-    }
-
-    let mut text = record.to_string();
-    text.insert_str(text.len() - 1, &more);
-    text
-}
-
-/// Text as a string, other data in hexadecimal.
-fn shown(bytes: &[u8]) -> Value {
-    match std::str::from_utf8(bytes) {
-        Ok(text) => json!(text),
-        Err(_) => json!({ "hex": hex(bytes) }),
-    }
-}
-
-fn describe(partition: &TopicPartition, record: &Record) -> Value {
-    let text = |bytes: &Option<bytes::Bytes>| bytes.as_deref().map(shown);
-    let headers = record
-        .headers
-        .iter()
-        .map(|header| json!({ "key": shown(&header.key), "value": text(&header.value) }));
-
-    json!({
-        "partition": partition.partition.get(),
-        "offset": record.offset.get(),
-        "timestamp": record.timestamp.get(),
-        "key": text(&record.key),
-        "value": text(&record.value),
-        "headers": headers.collect::<Vec<_>>(),
-    })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn binary_data_is_shown_in_hexadecimal() {
-        assert_eq!(shown("Dürst".as_bytes()), json!("Dürst"));
-        assert_eq!(shown(&[0xc3, 0x28]), json!({ "hex": "c328" }));
     }
 }

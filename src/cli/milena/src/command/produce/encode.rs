@@ -5,10 +5,7 @@ use milena_client::registry::{Format, Registry, RegistryError, Schema, SchemaId,
 use milena_runtime::Runtime;
 use milena_terminal::Problem;
 use milena_text::json::Json;
-use prost_reflect::prost::Message;
-use prost_reflect::{DynamicMessage, MessageDescriptor};
 
-use super::avro;
 use super::options::Produce;
 use crate::command::schema;
 
@@ -16,8 +13,8 @@ use crate::command::schema;
 pub struct Encoder {
     id: SchemaId,
     schema: Schema,
-    /// For Protobuf: the message, and the indexes that select it.
-    message: Option<(MessageDescriptor, Vec<u8>)>,
+    /// The Protobuf message that the options name.
+    message: Option<String>,
 }
 
 /// The encoders of keys and of values, as far as the options ask for them.
@@ -63,46 +60,26 @@ impl Encoder {
         let message = schema.find_message(message_name);
         if message.is_none() && (schema.format() == Format::Protobuf || message_name.is_some()) {
             return Err(format!(
-                "the schema {name} has no such Protobuf message; --message takes one at the top \
-                 level, with its package, as in shop.Order"
+                "the schema {name} has no such Protobuf message; --message takes its name with \
+                 its package, as in shop.Order"
             ));
         }
 
         Ok(Encoder {
             id,
             schema,
-            message,
+            message: message_name.map(str::to_owned),
         })
     }
 
-    /// The schema's id, and then `json` in its encoding.
-    pub fn encode(&self, json: &Json) -> Result<Bytes, Problem> {
+    /// The schema's id, and then `json` in its encoding. `message` is the one that its line names.
+    pub fn encode(&self, json: &Json, message: Option<&str>) -> Result<Bytes, Problem> {
+        let message = self.message.as_deref().or(message);
         let payload = self
-            .payload(json)
+            .schema
+            .encode(json, message)
             .map_err(|problem| format!("it does not fit schema {}: {problem}", self.id))?;
         Ok(self.id.frame(&payload).into())
-    }
-
-    fn payload(&self, json: &Json) -> Result<Vec<u8>, Problem> {
-        if let Some(types) = self.schema.avro() {
-            return avro::encode(&types, json);
-        }
-
-        let text = json.to_string();
-        let Some((descriptor, indexes)) = &self.message else {
-            let checked = self.schema.check_json(&text);
-            checked.map_err(|error| error.to_string())?;
-            return Ok(text.into_bytes());
-        };
-
-        let mut reader = serde_json::Deserializer::from_str(&text);
-        let message =
-            DynamicMessage::deserialize(descriptor.clone(), &mut reader).map_err(|error| {
-                // The place is one in `text`, and would be taken for a line of the input.
-                let place = format!(" at line {} column {}", error.line(), error.column());
-                error.to_string().replace(&place, "")
-            })?;
-        Ok([indexes.as_slice(), &message.encode_to_vec()].concat())
     }
 }
 

@@ -2,11 +2,8 @@
 //! and fails if a record was not acknowledged.
 
 #[cfg(feature = "registry")]
-mod avro;
-#[cfg(feature = "registry")]
 mod encode;
 mod input;
-mod json;
 mod options;
 mod record;
 mod target;
@@ -42,7 +39,7 @@ pub async fn run(runtime: &Runtime, produce: Produce) -> Result<(), Problem> {
 
     let client = produce.bootstrap.client(runtime).await?;
     let target = Target::find(&client, &topic, produce.partition).await?;
-    let records = Records::new(runtime, &produce, topic).await?;
+    let mut records = Records::new(runtime, &produce, topic).await?;
     let mut sender = Sender {
         runtime,
         produce: &produce,

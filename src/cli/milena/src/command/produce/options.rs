@@ -19,7 +19,7 @@ use crate::command::Bootstrap;
   milena produce pictures --file a.png b.png                  one record for each file
   echo '{"id": 7}' | milena produce orders --encode           Avro, Protobuf or JSON Schema
   echo '{"key": "ann", "value": {"id": 7}, "headers": {"v": "2"}}' | milena produce orders --json
-  milena consume a --from beginning --exit --json | milena produce b --json      copies a topic"#)]
+  milena consume a --from beginning -e --read-committed --json | milena produce b --json   copies a"#)]
 pub struct Produce {
     /// The topic; created if it does not exist and the broker allows that
     pub topic: String,

@@ -1,15 +1,18 @@
 //! Turns a line or a file into a record, as the options of `milena produce` say.
 
+use std::collections::BTreeSet;
+
 use bytes::Bytes;
 use milena_client::ProducerRecord;
+use milena_records::{Fields, Line, Part, parse_json, parse_line, refuse_repeated_keys};
 use milena_runtime::Runtime;
-use milena_terminal::Problem;
+use milena_terminal::input::time::parse_time;
+use milena_terminal::{Problem, output};
 use milena_text::json::Json;
 use milena_types::{PartitionIndex, TopicName};
 
 #[cfg(feature = "registry")]
 use super::encode::{Encoder, encoders};
-use super::json;
 use super::options::Produce;
 
 /// Makes the records of one command.
@@ -18,6 +21,8 @@ pub struct Records<'a> {
     topic: TopicName,
     key_encoder: Option<Encoder>,
     value_encoder: Option<Encoder>,
+    /// `key` or `value`, once the user knows that it loses its schema.
+    warned_parts: BTreeSet<&'static str>,
 }
 
 impl<'a> Records<'a> {
@@ -33,11 +38,12 @@ impl<'a> Records<'a> {
             topic,
             key_encoder,
             value_encoder,
+            warned_parts: BTreeSet::new(),
         })
     }
 
     /// The record for a line or file; none for a blank line between lines of JSON.
-    pub fn make(&self, item: Vec<u8>) -> Result<Option<ProducerRecord>, Problem> {
+    pub fn make(&mut self, item: Vec<u8>) -> Result<Option<ProducerRecord>, Problem> {
         let produce = self.produce;
         let mut record = ProducerRecord::new(self.topic.clone(), Bytes::new());
 
@@ -46,7 +52,13 @@ impl<'a> Records<'a> {
         }
 
         if produce.json {
-            self.fill_from_json(&item, &mut record)?;
+            match parse_line(&item)? {
+                Line::Record(fields) => self.fill_from_json(*fields, &mut record)?,
+                Line::Incomplete(reason) => {
+                    output::problem(format_args!("warning: the download says: {reason}"));
+                    return Ok(None);
+                }
+            }
         } else {
             self.fill_from_text(item.into(), &mut record)?;
         }
@@ -84,13 +96,35 @@ impl<'a> Records<'a> {
         Ok(())
     }
 
-    fn fill_from_json(&self, text: &[u8], record: &mut ProducerRecord) -> Result<(), Problem> {
-        let line = json::parse_line(text)?;
-        record.key = of_json(&line.key, self.key_encoder.as_ref()).map_err(in_key)?;
-        record.value = of_json(&line.value, self.value_encoder.as_ref())?;
+    fn fill_from_json(&mut self, line: Fields, record: &mut ProducerRecord) -> Result<(), Problem> {
+        let key_encoder = self.key_encoder.as_ref();
+        let value_encoder = self.value_encoder.as_ref();
+        record.key = of_json(&line.key, key_encoder, line.has_offset).map_err(in_key)?;
+        record.value = of_json(&line.value, value_encoder, line.has_offset)?;
         record.headers = line.headers;
         record.partition = line.partition;
-        record.timestamp = line.timestamp;
+        record.timestamp = match line.timestamp {
+            Some(Json::String(time)) => Some(parse_time(&time)?),
+            Some(millis) => Some(parse_time(&format!("@{millis}"))?),
+            None => None,
+        };
+
+        for (name, part, encoder) in [
+            ("key", line.key, key_encoder),
+            ("value", line.value, value_encoder),
+        ] {
+            // Readers trust an id in a header first, and it describes the bytes of the original.
+            if part.is_decoded || encoder.is_some() {
+                let stale = format!("__{name}_schema_id");
+                record.headers.retain(|header| header.key != stale);
+            }
+
+            if part.is_decoded && encoder.is_none() && self.warned_parts.insert(name) {
+                output::problem(format_args!(
+                    "warning: decoded {name}s are sent as text; --{name}-schema encodes them again"
+                ));
+            }
+        }
         Ok(())
     }
 }
@@ -107,14 +141,26 @@ fn of_text(text: Bytes, encoder: Option<&Encoder>) -> Result<Bytes, Problem> {
     // A file comes as its editor has saved it.
     let text =
         milena_text::encoding::decode(&text).map_err(|_| "it is not UTF-8, so save it as UTF-8")?;
-    encoder.encode(&json::parse(text.as_bytes())?)
+    refuse_repeated_keys(text.as_bytes())?;
+    encoder.encode(&parse_json(text.as_bytes())?, None)
 }
 
-fn of_json(json: &Json, encoder: Option<&Encoder>) -> Result<Option<Bytes>, Problem> {
-    match encoder {
-        Some(encoder) if *json != Json::Null => encoder.encode(json).map(Some),
-        _ => json::bytes_of(json),
+fn of_json(
+    part: &Part,
+    encoder: Option<&Encoder>,
+    is_copied: bool,
+) -> Result<Option<Bytes>, Problem> {
+    let Some(encoder) = encoder.filter(|_| !part.is_null()) else {
+        return part.bytes();
+    };
+
+    // A map or an open JSON Schema would take `hex` for a field.
+    if is_copied && part.is_hex() {
+        return Err("it has bytes that were not decoded, so copy it without a schema".to_owned());
     }
+    encoder
+        .encode(&part.json, part.message.as_deref())
+        .map(Some)
 }
 
 /// A build without the registry has no encoders.
@@ -123,7 +169,7 @@ enum Encoder {}
 
 #[cfg(not(feature = "registry"))]
 impl Encoder {
-    fn encode(&self, _json: &Json) -> Result<Bytes, Problem> {
+    fn encode(&self, _json: &Json, _message: Option<&str>) -> Result<Bytes, Problem> {
         match *self {}
     }
 }

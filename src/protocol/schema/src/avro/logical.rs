@@ -1,0 +1,103 @@
+//! Logical types: the unit of a time, and the bytes of a decimal.
+
+use milena_text::date::DAY_MS;
+use milena_text::decimal::{Decimal, MAX_PRECISION, Rounding};
+
+use super::model::{Kind, Type};
+use crate::MAX_DECODED_BYTES;
+
+/// Longer decimals are shown as bytes, because conversion takes quadratic time.
+const MAX_DECIMAL_BYTES: usize = 512;
+
+const MICROSECOND: i64 = 1000;
+const MILLISECOND: i64 = 1000 * MICROSECOND;
+const DAY: i64 = DAY_MS * MILLISECOND;
+
+/// What the number of a date, a time or a timestamp counts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct TimeType {
+    /// Whether it counts from midnight, and not from 1970.
+    pub is_time_of_day: bool,
+    unit_nanos: i64,
+}
+
+impl TimeType {
+    /// `count` units as milliseconds, rounded down; `None` if they are too many.
+    pub fn millis_of(self, count: i64) -> Option<i64> {
+        let nanos = i128::from(count) * i128::from(self.unit_nanos);
+        nanos.div_euclid(MILLISECOND.into()).try_into().ok()
+    }
+
+    /// `millis` as units; `None` if they are too many, or no whole number.
+    pub fn count_of(self, millis: i64) -> Option<i64> {
+        let nanos = i128::from(millis) * i128::from(MILLISECOND);
+        let unit = i128::from(self.unit_nanos);
+        if nanos % unit != 0 {
+            return None;
+        }
+        (nanos / unit).try_into().ok()
+    }
+}
+
+impl Type {
+    /// What an `int` or a `long` counts, by its logical type or by the name that Debezium gives it.
+    pub fn time_type(&self) -> Option<TimeType> {
+        let name = match self.logical_type() {
+            Some(name) => name,
+            None => self
+                .text("connect.name")?
+                .strip_prefix("io.debezium.time.")?,
+        };
+
+        let (is_time_of_day, unit_nanos) = match name {
+            "date" | "Date" => (false, DAY),
+            "time-millis" | "Time" => (true, MILLISECOND),
+            "time-micros" | "MicroTime" => (true, MICROSECOND),
+            "NanoTime" => (true, 1),
+            "timestamp-millis" | "local-timestamp-millis" | "Timestamp" => (false, MILLISECOND),
+            "timestamp-micros" | "local-timestamp-micros" | "MicroTimestamp" => {
+                (false, MICROSECOND)
+            }
+            "timestamp-nanos" | "local-timestamp-nanos" | "NanoTimestamp" => (false, 1),
+            _ => return None,
+        };
+        Some(TimeType {
+            is_time_of_day,
+            unit_nanos,
+        })
+    }
+
+    /// The number in the bytes of a decimal.
+    pub(super) fn decimal_in(&self, bytes: &[u8]) -> Option<Decimal> {
+        let (_, scale) = self.decimal()?;
+        let is_short = bytes.len() <= MAX_DECIMAL_BYTES;
+        is_short.then(|| Decimal::from_be_bytes_unlimited(bytes, scale.into()))
+    }
+
+    /// The content of a `bytes` or `fixed` that holds `number`; `None` if a digit would be lost.
+    pub fn decimal_bytes(&self, number: &Decimal) -> Option<Vec<u8>> {
+        let precision: u32 = self.number("precision").unwrap_or(MAX_PRECISION);
+        let scale: u32 = self.number("scale").unwrap_or(0);
+        if scale > MAX_PRECISION {
+            return None;
+        }
+
+        let scaled = number.rescale(scale, Rounding::Down);
+        if scaled != *number || scaled.precision() > precision {
+            return None;
+        }
+
+        let bytes = scaled.to_be_bytes();
+        let Kind::Fixed(size) = self.kind else {
+            return Some(bytes);
+        };
+        if !(bytes.len()..=MAX_DECODED_BYTES).contains(&size) {
+            return None;
+        }
+
+        let is_negative = bytes.first().is_some_and(|byte| *byte >= 0x80);
+        let mut padded = vec![if is_negative { 0xff } else { 0 }; size - bytes.len()];
+        padded.extend(bytes);
+        Some(padded)
+    }
+}
