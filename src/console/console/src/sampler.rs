@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use milena_client::{Client, ClientError, Cluster, GroupFilter, Lag, OffsetSpec};
+use milena_client::{Client, ClientError, Cluster, GroupFilter, OffsetSpec};
 use milena_runtime::{Lane, Runtime, Shared, Signal, Task};
 use milena_types::{Instant, Isolation, NodeId, Offset, TopicName, TopicPartition};
 
@@ -258,7 +258,7 @@ impl Sample {
             let mut lags = BTreeMap::<TopicName, Option<u64>>::new();
             for (partition, state) in found.partitions {
                 let sum = lags.entry(partition.topic).or_default();
-                if let Lag::Records(lag) = state.lag {
+                if let Some(lag) = state.records() {
                     *sum = Some(sum.unwrap_or(0).saturating_add(lag));
                 }
             }

@@ -9,6 +9,7 @@ pub mod consume;
 mod contact;
 pub mod dev;
 pub mod diagnose;
+mod dry_run;
 pub mod format;
 pub mod group;
 mod loggers;

@@ -11,6 +11,7 @@ use milena_terminal::input::{password, sources};
 use milena_terminal::{Problem, output};
 use serde_json::json;
 
+use super::dry_run::DryRun;
 use super::settings;
 
 const BROKERS: &str = "bootstrap.servers";
@@ -74,6 +75,8 @@ enum Action {
     Delete {
         /// The profile
         name: String,
+        #[command(flatten)]
+        dry_run: DryRun,
     },
 }
 
@@ -154,9 +157,13 @@ pub fn run(profile: Profile) -> Result<(), Problem> {
             let rows = Vec::from_iter(values.into_iter().map(|(key, value)| vec![key, value]));
             output::table(&["SETTING", "VALUE"], &rows);
         }
-        Action::Delete { name } => {
-            profiles.delete(&name)?;
-            output::line(format_args!("deleted the profile {name}"));
+        Action::Delete { name, dry_run } => {
+            if !dry_run.is_on {
+                profiles.delete(&name)?;
+            } else if !profiles.path(&name)?.exists() {
+                return Err(format!("there is no profile {name}"));
+            }
+            output::line(format_args!("{} the profile {name}", dry_run.deleted()));
         }
     }
     Ok(())

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use clap::{Args, Subcommand};
 use milena_client::Client;
 use milena_runtime::Runtime;
+use milena_terminal::input::ambiguity::check_bytes;
 use milena_terminal::{Problem, output};
 use milena_wire::Str;
 use milena_wire::messages::alter_client_quotas_request::{
@@ -14,6 +15,7 @@ use milena_wire::messages::describe_client_quotas_request::DescribeClientQuotasR
 use serde_json::{Value, json};
 
 use super::Bootstrap;
+use super::dry_run::DryRun;
 use super::request::{ask_any, check};
 
 const QUOTAS: [&str; 5] = [
@@ -77,6 +79,8 @@ Quotas:
         /// The quotas [default: all of this user, client id or address]
         #[arg(value_name = "QUOTA", value_parser = QUOTAS)]
         quotas: Vec<String>,
+        #[command(flatten)]
+        dry_run: DryRun,
         #[command(flatten)]
         who: Who,
         #[command(flatten)]
@@ -147,6 +151,9 @@ fn parse_limit(text: &str) -> Result<(String, f64), String> {
         return Err(format!("the quotas are {}", QUOTAS.join(", ")));
     }
 
+    if quota.ends_with("_byte_rate") {
+        check_bytes(number)?;
+    }
     match number.parse::<f64>() {
         Ok(limit) if limit.is_finite() && limit > 0.0 => Ok((quota.to_owned(), limit)),
         _ => Err(format!(
@@ -175,11 +182,12 @@ pub async fn run(runtime: &Runtime, quota: Quota) -> Result<(), Problem> {
         } => list(&bootstrap.client(runtime).await?, &who.entity(), json).await,
         Action::Delete {
             quotas,
+            dry_run,
             who,
             bootstrap,
         } => {
             let entity = who.required()?;
-            delete(&bootstrap.client(runtime).await?, &entity, &quotas).await
+            delete(&bootstrap.client(runtime).await?, &entity, &quotas, dry_run).await
         }
     }
 }
@@ -219,10 +227,17 @@ async fn alter(
     Ok(())
 }
 
-async fn delete(client: &Client, entity: &Entity, quotas: &[String]) -> Result<(), Problem> {
+async fn delete(
+    client: &Client,
+    entity: &Entity,
+    quotas: &[String],
+    dry_run: DryRun,
+) -> Result<(), Problem> {
     let mut changes = Vec::new();
-    for (owner, quota, _) in describe(client).await? {
+    let mut limits = Vec::new();
+    for (owner, quota, limit) in describe(client).await? {
         if owner == *entity && (quotas.is_empty() || quotas.contains(&quota)) {
+            limits.push(format!("{quota}={limit}"));
             changes.push((quota, None));
         }
     }
@@ -233,7 +248,17 @@ async fn delete(client: &Client, entity: &Entity, quotas: &[String]) -> Result<(
             label(entity)
         ));
     }
-    alter(client, entity, changes).await
+
+    let what = format!("{} of {}", limits.join(", "), label(entity));
+    let what = output::printable(&what);
+    if dry_run.is_on {
+        output::line(format_args!("would delete {what}"));
+        return Ok(());
+    }
+
+    alter(client, entity, changes).await?;
+    output::progress(format_args!("deleted {what}"));
+    Ok(())
 }
 
 async fn list(client: &Client, filter: &Entity, as_json: bool) -> Result<(), Problem> {

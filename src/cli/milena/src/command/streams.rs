@@ -26,6 +26,9 @@ enum Action {
         /// Delete the internal topics and commit the offsets. Without this, they are only shown
         #[arg(long)]
         execute: bool,
+        /// Change nothing, as without --execute
+        #[arg(long, conflicts_with = "execute")]
+        dry_run: bool,
         #[command(flatten)]
         bootstrap: Bootstrap,
     },
@@ -37,6 +40,7 @@ pub async fn run(runtime: &Runtime, streams: Streams) -> Result<(), Problem> {
         application,
         execute,
         bootstrap,
+        ..
     } = streams.action;
     let client = bootstrap.client(runtime).await?;
     let reset = Reset::plan(&client, &application)

@@ -14,6 +14,7 @@ use milena_types::{ErrorCode, Offset, TopicPartition};
 use serde_json::{Value, json};
 
 use super::Bootstrap;
+use super::dry_run::DryRun;
 use super::group::partition_json;
 use super::group::scope::{self, Scope};
 
@@ -78,6 +79,8 @@ enum Action {
         #[arg(long, value_name = "OFFSET", requires = "topic")]
         start_offset: Option<i64>,
         #[command(flatten)]
+        dry_run: DryRun,
+        #[command(flatten)]
         common: Common,
     },
     /// Find transactions that are open in a partition, although no coordinator will end them
@@ -132,13 +135,16 @@ pub async fn run(runtime: &Runtime, txn: Txn) -> Result<(), Problem> {
             print_descriptions(&all, json);
         }
         Action::Abort {
+            dry_run,
             topic: Some(topic),
             start_offset: Some(start),
             ..
         } => {
-            abort_hanging(client, topic, Offset(start), json).await?;
+            abort_hanging(client, topic, Offset(start), dry_run, json).await?;
         }
-        Action::Abort { id, .. } => abort(client, &id.unwrap_or_default(), json).await?,
+        Action::Abort { dry_run, id, .. } => {
+            abort(client, &id.unwrap_or_default(), dry_run, json).await?
+        }
         Action::FindHanging {
             topic, older_than, ..
         } => {
@@ -162,7 +168,7 @@ async fn describe(client: &Client, id: &str) -> Result<TransactionDescription, P
         })
 }
 
-async fn abort(client: &Client, id: &str, json: bool) -> Result<(), Problem> {
+async fn abort(client: &Client, id: &str, dry_run: DryRun, json: bool) -> Result<(), Problem> {
     let open = describe(client, id).await?;
     if open.state != TransactionState::Ongoing {
         return Err(format!(
@@ -171,13 +177,20 @@ async fn abort(client: &Client, id: &str, json: bool) -> Result<(), Problem> {
         ));
     }
 
-    client
-        .fence_producer(id)
-        .await
-        .map_err(|error| error.to_string())?;
+    if !dry_run.is_on {
+        client
+            .fence_producer(id)
+            .await
+            .map_err(|error| error.to_string())?;
+    }
 
     if json {
         output::line(json!({ "transactional_id": id, "producer_id": open.producer_id.get() }))
+    } else if dry_run.is_on {
+        let partitions = scope::show(&open.partitions);
+        output::line(format!(
+            "would abort the transaction of {id:?} in {partitions}"
+        ))
     } else {
         // the producer may have committed in the meantime
         output::line(format!(
@@ -217,6 +230,7 @@ async fn abort_hanging(
     client: &Client,
     scope: Scope,
     start: Offset,
+    dry_run: DryRun,
     json: bool,
 ) -> Result<(), Problem> {
     let scopes = [scope];
@@ -235,16 +249,23 @@ async fn abort_hanging(
              coordinator knows, give its transactional id"
         ));
     };
-    client
-        .abort_hanging_transaction(hanging)
-        .await
-        .map_err(|error| error.to_string())?;
+    if !dry_run.is_on {
+        client
+            .abort_hanging_transaction(hanging)
+            .await
+            .map_err(|error| error.to_string())?;
+    }
 
     if json {
         output::line(hanging_json(hanging))
     } else {
+        let aborted = if dry_run.is_on {
+            "would abort"
+        } else {
+            "aborted"
+        };
         output::line(format!(
-            "aborted the transaction at offset {start} of {shown}"
+            "{aborted} the transaction at offset {start} of {shown}"
         ))
     };
 

@@ -8,6 +8,7 @@ use milena_terminal::{Problem, output};
 use serde_json::json;
 
 use super::Bootstrap;
+use super::dry_run::DryRun;
 
 /// Manage SCRAM users.
 #[derive(Args)]
@@ -61,6 +62,8 @@ enum Action {
         /// The users
         #[arg(required = true)]
         names: Vec<String>,
+        #[command(flatten)]
+        dry_run: DryRun,
         #[command(flatten)]
         bootstrap: Bootstrap,
     },
@@ -135,9 +138,11 @@ pub async fn run(runtime: &Runtime, user: User) -> Result<(), Problem> {
             Ok(())
         }
         Action::List { json, bootstrap } => list(&bootstrap.client(runtime).await?, json).await,
-        Action::Delete { names, bootstrap } => {
-            delete(&bootstrap.client(runtime).await?, &names).await
-        }
+        Action::Delete {
+            names,
+            dry_run,
+            bootstrap,
+        } => delete(&bootstrap.client(runtime).await?, &names, dry_run).await,
     }
 }
 
@@ -169,7 +174,7 @@ async fn list(client: &Client, as_json: bool) -> Result<(), Problem> {
 }
 
 /// Deletes nothing if one of the users does not exist.
-async fn delete(client: &Client, names: &[String]) -> Result<(), Problem> {
+async fn delete(client: &Client, names: &[String], dry_run: DryRun) -> Result<(), Problem> {
     let users = client
         .scram_users()
         .await
@@ -179,13 +184,19 @@ async fn delete(client: &Client, names: &[String]) -> Result<(), Problem> {
     }
 
     for (name, user) in users.iter().filter(|(name, _)| names.contains(name)) {
-        for mechanism in user.keys() {
-            client
-                .delete_scram_password(name, *mechanism)
-                .await
-                .map_err(|error| error.to_string())?;
+        if !dry_run.is_on {
+            for mechanism in user.keys() {
+                client
+                    .delete_scram_password(name, *mechanism)
+                    .await
+                    .map_err(|error| error.to_string())?;
+            }
         }
-        output::line(format_args!("deleted user {}", output::printable(name)));
+        output::line(format_args!(
+            "{} user {}",
+            dry_run.deleted(),
+            output::printable(name)
+        ));
     }
 
     Ok(())

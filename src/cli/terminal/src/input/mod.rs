@@ -1,5 +1,6 @@
 //! What commands read: files, the environment, passwords, and values as people write them.
 
+pub mod ambiguity;
 pub mod arguments;
 pub mod client_file;
 pub mod configuration;

@@ -5,6 +5,7 @@ use std::time::Duration;
 use milena_offsets::Target;
 use milena_types::{Offset, Timestamp};
 
+use super::ambiguity::{check_duration, check_time};
 use super::time::{parse_duration, parse_time};
 
 /// A place in a partition.
@@ -47,13 +48,28 @@ const MOMENTS: &str =
 
 /// Parses a time, or an age such as `15m` or `-15m`.
 pub fn parse_moment(text: &str) -> Result<Moment, String> {
+    moment_among(text, "")
+}
+
+/// The error lists `alternatives` before the forms of a moment.
+fn moment_among(text: &str, alternatives: &str) -> Result<Moment, String> {
+    if let Ok(number) = text.parse::<u64>() {
+        return Err(format!(
+            "`{number}` may be a time or an age: write @{number} for milliseconds since 1970, or \
+             add a unit as in {number}s"
+        ));
+    }
+
+    check_time(text)?;
     if let Ok(time) = parse_time(text) {
         return Ok(Moment::At(time));
     }
 
-    parse_duration(text.strip_prefix('-').unwrap_or(text))
+    let age = text.strip_prefix('-').unwrap_or(text);
+    check_duration(age)?;
+    parse_duration(age)
         .map(Moment::Ago)
-        .map_err(|_| format!("expected {MOMENTS}"))
+        .map_err(|_| format!("expected {alternatives}{MOMENTS}"))
 }
 
 /// Parses the name of an end, an offset, or a moment.
@@ -66,9 +82,7 @@ pub fn parse_position(text: &str) -> Result<Position, String> {
             "an offset cannot be negative; milena consume --last N prints the last records"
                 .to_owned(),
         ),
-        _ => parse_moment(text)
-            .map(Position::Time)
-            .map_err(|_| format!("expected beginning, end, an offset, {MOMENTS}")),
+        _ => moment_among(text, "beginning, end, an offset, ").map(Position::Time),
     }
 }
 
@@ -88,6 +102,7 @@ pub fn parse_target(text: &str) -> Result<Target, String> {
         return Ok(Target::Offset(Offset(offset)));
     }
 
+    check_time(text)?;
     parse_time(text).map(Target::Time).map_err(|_| {
         "expected earliest, latest, current, an offset, a time like 2026-11-05T14:30:00+01:00, \
          or @milliseconds since 1970"
@@ -108,6 +123,7 @@ mod tests {
             ("latest", Position::End),
             ("17", Position::At(Offset(17))),
             ("@17", at(17)),
+            ("@1763712000000", at(1_763_712_000_000)),
             ("1970-01-02", at(86_400_000)),
             ("1m", a_minute_ago),
             ("-1m", a_minute_ago),
@@ -117,6 +133,22 @@ mod tests {
 
         for bad in ["", "-1", "@", "@-2", "first", "2026-02-30", "05/11/2026"] {
             assert!(parse_position(bad).is_err(), "{bad}");
+        }
+    }
+
+    #[test]
+    fn both_readings_are_named() {
+        for (text, readings) in [
+            ("6M", "6 minutes or 6 months"),
+            ("-6M", "6 minutes or 6 months"),
+            ("P6M", "6 minutes or 6 months"),
+            ("05/11/2026", "2026-11-05 or 2026-05-11"),
+            ("@1763712000", "milliseconds or seconds"),
+            ("@1763712000000000", "milliseconds or microseconds"),
+            ("@1763712000000000000", "milliseconds or nanoseconds"),
+        ] {
+            let message = parse_position(text).unwrap_err();
+            assert!(message.contains(readings), "{message}");
         }
     }
 

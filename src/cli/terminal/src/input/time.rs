@@ -5,6 +5,8 @@ use std::time::Duration;
 use milena_text::date::{DAY_MS, iso};
 use milena_types::Timestamp;
 
+use super::ambiguity::check_duration;
+
 const SECOND_MS: i64 = 1_000;
 const MINUTE_MS: i64 = 60 * SECOND_MS;
 const HOUR_MS: i64 = 60 * MINUTE_MS;
@@ -81,6 +83,7 @@ pub fn show_time(Timestamp(time): Timestamp) -> String {
 /// Parses a duration: `P1DT2H30M` as Kafka's tools want it, or `1d2h30m`. Units are d, h, m, s and
 /// ms.
 pub fn parse_duration(text: &str) -> Result<Duration, String> {
+    check_duration(text.trim())?;
     match read_duration(&text.trim().to_ascii_lowercase()) {
         Some(duration) if !duration.is_zero() => Ok(duration),
         _ => Err(format!(
@@ -203,6 +206,9 @@ mod tests {
             ("P1D", 86_400),
             ("P1DT1S", 86_401),
             ("90m", 5_400),
+            ("1H30M", 5_400),
+            ("PT6M", 360),
+            ("2000MS", 2),
             ("1d2h", 93_600),
             ("2s", 2),
         ] {
@@ -217,6 +223,8 @@ mod tests {
             "",
             "P",
             "P1M",
+            "6M",
+            "1d6M",
             "PT",
             "5",
             "h",

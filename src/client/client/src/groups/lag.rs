@@ -34,6 +34,21 @@ pub struct PartitionLag {
     pub lag: Lag,
 }
 
+impl PartitionLag {
+    /// The lag as Kafka's tools count it. A group whose next records were deleted is
+    /// [`Lag::OutOfRange`], but still behind: its lag includes the deleted offsets.
+    pub fn records(&self) -> Option<u64> {
+        match self.lag {
+            Lag::Records(lag) => Some(lag),
+            Lag::OutOfRange => {
+                let committed = self.committed.as_ref()?.offset;
+                u64::try_from(self.log_end?.get().saturating_sub(committed.get())).ok()
+            }
+            Lag::NoCommit | Lag::Unknown(_) => None,
+        }
+    }
+}
+
 /// The number of records between the committed offset and the end of a log.
 #[derive(Clone, Debug)]
 pub enum Lag {

@@ -148,6 +148,13 @@ impl Registry {
             .await
     }
 
+    /// The versions of `subject` that are deleted, but not yet permanently.
+    pub async fn deleted_versions(&self, subject: &str) -> Result<Vec<i32>, RegistryError> {
+        let subject = encode(subject);
+        self.get(&format!("/subjects/{subject}/versions?deletedOnly=true"))
+            .await
+    }
+
     /// One version of `subject`.
     pub async fn version(
         &self,

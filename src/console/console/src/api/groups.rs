@@ -72,10 +72,10 @@ pub async fn describe(call: &Call<'_>) -> Result<Json> {
         }
     }
 
-    let lags = partitions.iter().filter_map(|(_, state)| lag_of(state));
+    let lags = partitions.iter().filter_map(|(_, state)| state.records());
     let lag = lags.reduce(u64::saturating_add);
     partitions.retain(|(partition, _)| page.matches(partition.topic.as_str()));
-    partitions.sort_by_key(|(_, state)| Reverse(lag_of(state)));
+    partitions.sort_by_key(|(_, state)| Reverse(state.records()));
 
     // In a share group a partition has several members.
     let mut owners = BTreeMap::<_, Vec<_>>::new();
@@ -131,13 +131,6 @@ fn lag_history(call: &Call<'_>, group: &str, topics: &BTreeSet<TopicName>) -> Ve
     Vec::from_iter(sums)
 }
 
-fn lag_of(state: &PartitionLag) -> Option<u64> {
-    match state.lag {
-        Lag::Records(lag) => Some(lag),
-        _ => None,
-    }
-}
-
 fn member_json(member: &GroupMember) -> Json {
     json!({
         "id": member.id,
@@ -165,7 +158,7 @@ fn partition_json(
         "partition": partition.partition.get(),
         "committed": state.committed.as_ref().map(|committed| committed.offset.get()),
         "end": state.log_end.map(|end| end.get()),
-        "lag": lag_of(state),
+        "lag": state.records(),
         "note": note,
         "members": owners.len(),
         "client_id": owners.first().map(|member| &member.client_id),

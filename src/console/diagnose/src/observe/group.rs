@@ -93,10 +93,10 @@ pub(crate) async fn all(observer: &Observer, older_than: Duration) -> Vec<GroupF
 
 /// The lag of a group. A partition whose lag is not a number counts as one record.
 fn backlog(group: &GroupLag) -> u64 {
-    let lags = group.partitions.values().map(|state| match state.lag {
-        Lag::Records(lag) => lag,
-        _ => 1,
-    });
+    let lags = group
+        .partitions
+        .values()
+        .map(|state| state.records().unwrap_or(1));
     lags.fold(0, u64::saturating_add)
 }
 
@@ -120,12 +120,13 @@ async fn look_closely(
     let visible = observer.allowed(Right::DescribeTopic, topics).await;
     partitions.retain(|partition, _| visible.contains(partition.topic.as_str()));
 
+    let lags = partitions.values().filter_map(PartitionLag::records);
+    let lag = lags.fold(0, u64::saturating_add);
     let Positions {
         mut behind,
         out_of_range,
         leaderless,
     } = positions(observer, id, partitions);
-    let lag = behind.values().map(|behind| behind.lag).sum();
 
     // Where the group has read all that is stable, an open transaction is to blame, and no member.
     let lagging: BTreeSet<TopicPartition> = behind.keys().cloned().collect();

@@ -25,6 +25,7 @@ use milena_wire::messages::unregister_broker_request::UnregisterBrokerRequest;
 use milena_wire::messages::unregister_controller_request::UnregisterControllerRequest;
 use serde_json::{Value, json};
 
+use super::dry_run::DryRun;
 use super::moves::Pace;
 use super::request::{ask_any, check, metadata_version};
 use super::{Bootstrap, settings};
@@ -75,6 +76,8 @@ enum Action {
     Remove {
         /// The controller's node id
         id: i32,
+        #[command(flatten)]
+        dry_run: DryRun,
         #[command(flatten)]
         bootstrap: Bootstrap,
     },
@@ -144,6 +147,8 @@ enum Action {
         /// Its node id
         id: i32,
         #[command(flatten)]
+        dry_run: DryRun,
+        #[command(flatten)]
         bootstrap: Bootstrap,
     },
 }
@@ -164,7 +169,11 @@ pub async fn run(host: &Host, cluster: Cluster) -> Result<(), Problem> {
             controller,
             bootstrap,
         } => add(runtime, &bootstrap, &controller).await,
-        Action::Remove { id, bootstrap } => remove(runtime, &bootstrap, id).await,
+        Action::Remove {
+            id,
+            dry_run,
+            bootstrap,
+        } => remove(runtime, &bootstrap, id, dry_run).await,
         Action::UpgradeQuorum { bootstrap } => {
             quorum::upgrade(&bootstrap.client(runtime).await?).await
         }
@@ -196,7 +205,11 @@ pub async fn run(host: &Host, cluster: Cluster) -> Result<(), Problem> {
             settings::show(&client, config_resource(broker), all, json).await
         }
         Action::Loggers(options) => super::loggers::run(runtime, options).await,
-        Action::Forget { id, bootstrap } => forget(runtime, &bootstrap, id).await,
+        Action::Forget {
+            id,
+            dry_run,
+            bootstrap,
+        } => forget(runtime, &bootstrap, id, dry_run).await,
     }
 }
 
@@ -398,11 +411,21 @@ fn find_voter(quorum: &Quorum, id: i32) -> Option<&ReplicaState> {
         .find(|voter| voter.replica_id == id)
 }
 
-async fn remove(runtime: &Runtime, bootstrap: &Bootstrap, voter_id: i32) -> Result<(), Problem> {
+async fn remove(
+    runtime: &Runtime,
+    bootstrap: &Bootstrap,
+    voter_id: i32,
+    dry_run: DryRun,
+) -> Result<(), Problem> {
     let (_, quorum) = quorum::describe(&bootstrap.client(runtime).await?).await?;
     let Some(voter) = find_voter(&quorum, voter_id) else {
         return Err(format!("node {voter_id} is not a voter"));
     };
+
+    if dry_run.is_on {
+        output::line(format_args!("would remove node {voter_id} from the voters"));
+        return Ok(());
+    }
 
     let request = RemoveRaftVoterRequest {
         cluster_id: None,
@@ -419,7 +442,12 @@ async fn remove(runtime: &Runtime, bootstrap: &Bootstrap, voter_id: i32) -> Resu
 
 /// Unregisters the node as broker and as controller. A registered controller limits the features of
 /// the cluster, even if it no longer runs (KIP-1312).
-async fn forget(runtime: &Runtime, bootstrap: &Bootstrap, id: i32) -> Result<(), Problem> {
+async fn forget(
+    runtime: &Runtime,
+    bootstrap: &Bootstrap,
+    id: i32,
+    dry_run: DryRun,
+) -> Result<(), Problem> {
     let cluster = bootstrap
         .client(runtime)
         .await?
@@ -441,6 +469,13 @@ async fn forget(runtime: &Runtime, bootstrap: &Bootstrap, id: i32) -> Result<(),
         return Err(format!(
             "node {id} is a voter: run `milena cluster remove {id}` first"
         ));
+    }
+
+    if dry_run.is_on {
+        output::line(format_args!(
+            "would unregister node {id}, if it is registered"
+        ));
+        return Ok(());
     }
 
     // remove the cordon that draining has set, or the next broker with this id would get no

@@ -15,6 +15,7 @@ use milena_terminal::{Problem, output};
 use serde_json::{Value, json};
 
 use self::file::{Definition, Described};
+use super::dry_run::DryRun;
 
 const DEFAULT_URL: &str = "http://127.0.0.1:8083";
 
@@ -79,7 +80,12 @@ enum Action {
         only_failed: bool,
     },
     /// Delete a connector; its offsets are kept
-    Delete(Named),
+    Delete {
+        #[command(flatten)]
+        named: Named,
+        #[command(flatten)]
+        dry_run: DryRun,
+    },
     /// Print the latest events of the tasks
     Logs {
         #[command(flatten)]
@@ -95,6 +101,9 @@ enum Action {
         /// Remove all offsets
         #[arg(long)]
         reset: bool,
+        /// Only show the offsets that --reset would remove
+        #[arg(long, requires = "reset", conflicts_with = "alter")]
+        dry_run: bool,
         /// Store the offsets in this file, which has the form that --json prints
         #[arg(long, value_name = "FILE", conflicts_with = "reset")]
         alter: Option<PathBuf>,
@@ -155,7 +164,14 @@ pub async fn run(runtime: &Runtime, connector: Connector) -> Result<(), Problem>
         Action::Pause(named) => api.order(Method::PUT, &named, "/pause", "paused").await,
         Action::Resume(named) => api.order(Method::PUT, &named, "/resume", "resumed").await,
         Action::Stop(named) => api.order(Method::PUT, &named, "/stop", "stopped").await,
-        Action::Delete(named) => api.order(Method::DELETE, &named, "", "deleted").await,
+        Action::Delete { named, dry_run } => {
+            let method = if dry_run.is_on {
+                Method::GET
+            } else {
+                Method::DELETE
+            };
+            api.order(method, &named, "", dry_run.deleted()).await
+        }
         Action::Restart {
             named,
             task: Some(task),
@@ -179,8 +195,9 @@ pub async fn run(runtime: &Runtime, connector: Connector) -> Result<(), Problem>
         Action::Offsets {
             named,
             reset,
+            dry_run,
             alter,
-        } => api.offsets(&named, reset, alter).await,
+        } => api.offsets(&named, reset, dry_run, alter).await,
     }
 }
 
@@ -344,14 +361,25 @@ impl Api {
         &self,
         named: &Named,
         reset: bool,
+        dry_run: bool,
         alter: Option<PathBuf>,
     ) -> Result<(), Problem> {
         let path = named.path("/offsets");
         if let Some(file) = alter {
             let offsets = file::json(&file::bytes(&file)?, &file.display().to_string())?;
             self.call(Method::PATCH, &path, Some(offsets)).await?;
+        } else if dry_run {
+            output::progress("would delete these offsets");
         } else if reset {
+            // Damaged offsets cannot be read, and a reset is the way to get rid of them.
+            let former = self.get(&path).await.unwrap_or_default();
             self.call(Method::DELETE, &path, None).await?;
+            for entry in show::items(&former["offsets"]) {
+                output::progress(format_args!(
+                    "deleted {} of {}",
+                    entry["offset"], entry["partition"]
+                ));
+            }
         }
 
         let offsets = self.get(&path).await?;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use clap::Args;
-use milena_client::{Client, GroupLag, GroupMember, GroupType, Isolation, Lag};
+use milena_client::{Client, GroupLag, GroupMember, GroupType, Isolation, Lag, PartitionLag};
 use milena_runtime::Runtime;
 use milena_terminal::{Problem, output};
 use milena_types::{Offset, TopicPartition};
@@ -118,8 +118,9 @@ impl Total {
     fn of(group: &GroupLag) -> Total {
         let mut total = Total::default();
         for partition in group.partitions.values() {
+            total.lag = total.lag.saturating_add(partition.records().unwrap_or(0));
             match partition.lag {
-                Lag::Records(lag) => total.lag = total.lag.saturating_add(lag),
+                Lag::Records(_) => {}
                 Lag::NoCommit => total.no_commit += 1,
                 Lag::OutOfRange => total.out_of_range += 1,
                 Lag::Unknown(_) => total.unknown += 1,
@@ -182,13 +183,20 @@ fn partition_rows(id: &str, group: &GroupLag) -> Vec<Vec<String>> {
             partition.partition.to_string(),
             number(committed),
             number(lag.log_end),
-            in_words(&lag.lag),
+            lag_cell(lag),
             or_none(reader.map_or("", |member| &member.id)),
             or_none(reader.map_or("", |member| &member.client_id)),
             or_none(reader.map_or("", |member| &member.host)),
         ]);
     }
     rows
+}
+
+fn lag_cell(state: &PartitionLag) -> String {
+    match (&state.lag, state.records()) {
+        (Lag::OutOfRange, Some(lag)) => format!("{lag} (out of range)"),
+        (lag, _) => in_words(lag),
+    }
 }
 
 fn in_words(lag: &Lag) -> String {
@@ -224,9 +232,9 @@ fn to_json(id: &str, group: &GroupLag, is_detailed: bool) -> Value {
     for (partition, state) in &group.partitions {
         let committed = state.committed.as_ref();
         let leader_epoch = committed.map(|committed| committed.leader_epoch.get());
-        let (lag, problem) = match &state.lag {
-            Lag::Records(lag) => (Some(*lag), None),
-            other => (None, Some(in_words(other))),
+        let problem = match &state.lag {
+            Lag::Records(_) => None,
+            other => Some(in_words(other)),
         };
 
         partitions.push(json!({
@@ -237,7 +245,7 @@ fn to_json(id: &str, group: &GroupLag, is_detailed: bool) -> Value {
             "metadata": committed.map(|committed| &committed.metadata),
             "start": state.log_start.map(Offset::get),
             "end": state.log_end.map(Offset::get),
-            "lag": lag,
+            "lag": state.records(),
             "problem": problem,
             "member": readers.get(partition).map(|member| &member.id),
         }));

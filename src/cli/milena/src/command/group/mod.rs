@@ -1,13 +1,14 @@
 //! `milena group`: lists, describes and deletes groups, shows their lag, resets their offsets, and
 //! changes their settings.
 
+mod delete;
 mod lag;
 mod offsets_file;
 mod reset;
 pub(super) mod scope;
 mod streams;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use clap::{Args, Subcommand};
 use milena_client::{
@@ -19,6 +20,7 @@ use milena_terminal::{Problem, output};
 use milena_types::{ErrorCode, TopicPartition};
 use serde_json::{Value, json};
 
+use super::dry_run::DryRun;
 use super::{Bootstrap, settings};
 use scope::Scope;
 
@@ -92,6 +94,8 @@ enum Action {
         #[arg(long, value_name = "TOPIC")]
         topic: Vec<Scope>,
         #[command(flatten)]
+        dry_run: DryRun,
+        #[command(flatten)]
         bootstrap: Bootstrap,
     },
     /// Change a group's settings, also before it has had members
@@ -163,13 +167,16 @@ pub async fn run(runtime: &Runtime, group: Group) -> Result<(), Problem> {
         Action::Delete {
             groups,
             topic,
+            dry_run,
             bootstrap,
         } => {
             let client = bootstrap.client(runtime).await?;
-            if topic.is_empty() {
-                delete(&client, &groups).await
+            if dry_run.is_on {
+                delete::preview(&client, &groups, &topic).await
+            } else if topic.is_empty() {
+                delete::groups(&client, &groups).await
             } else {
-                delete_offsets(&client, &groups, &topic).await
+                delete::offsets(&client, &groups, &topic).await
             }
         }
         Action::Alter {
@@ -425,88 +432,4 @@ fn or_none(text: &str) -> String {
     } else {
         text.to_owned()
     }
-}
-
-async fn delete(client: &Client, groups: &[String]) -> Result<(), Problem> {
-    let deleted = client
-        .delete_groups(groups)
-        .await
-        .map_err(|error| error.to_string())?;
-    let (deleted, problems) = found(client, groups, deleted).await;
-    for group in deleted.keys() {
-        output::line(format_args!("deleted {}", output::printable(group)));
-    }
-    report(problems)
-}
-
-async fn delete_offsets(
-    client: &Client,
-    groups: &[String],
-    scopes: &[Scope],
-) -> Result<(), Problem> {
-    let partitions = scope::partitions(client, scopes).await?;
-    let described = client
-        .describe_groups(groups)
-        .await
-        .map_err(|error| error.to_string())?;
-
-    let mut problems = Vec::new();
-    for group in groups {
-        if let Some(Ok(description)) = described.get(group)
-            && description.group_type == GroupType::Share
-        {
-            problems.extend(delete_share_offsets(client, group, scopes).await);
-            continue;
-        }
-
-        let refused = match client.delete_offsets(group, &partitions).await {
-            Ok(refused) => refused,
-            Err(error) => {
-                problems.push(explain(client, group, &error).await);
-                continue;
-            }
-        };
-
-        for (partition, error) in &refused {
-            let reason = explain(client, group, error).await;
-            problems.push(format!("{partition}: {reason}"));
-        }
-
-        if refused.len() < partitions.len() {
-            let deleted = partitions
-                .iter()
-                .filter(|partition| refused.iter().all(|(other, _)| other != *partition));
-            let deleted = scope::show(deleted);
-            let group = output::printable(group);
-            output::line(format_args!("deleted the offsets of {group} in {deleted}"));
-        }
-    }
-
-    report(problems)
-}
-
-/// Returns what could not be deleted.
-async fn delete_share_offsets(client: &Client, group: &str, scopes: &[Scope]) -> Vec<Problem> {
-    let topics = scopes.iter().map(|scope| scope.whole_topic().cloned());
-    let Some(mut topics) = topics.collect::<Option<BTreeSet<_>>>() else {
-        return vec![format!(
-            "share group {group:?} can forget only whole topics: name no partitions"
-        )];
-    };
-
-    let refused = match client.delete_share_offsets(group, &topics).await {
-        Ok(refused) => refused,
-        Err(error) => return vec![explain(client, group, &error).await],
-    };
-
-    let mut problems = Vec::new();
-    for (topic, error) in refused {
-        problems.push(format!("{topic}: {error}"));
-        topics.remove(&topic);
-    }
-    for topic in topics {
-        let group = output::printable(group);
-        output::line(format_args!("deleted the offsets of {group} in {topic}"));
-    }
-    problems
 }

@@ -9,6 +9,7 @@ use clap::{ArgGroup, Args};
 use milena_client::{Client, GroupFilter, GroupState, GroupType};
 use milena_offsets::{Adjustment, NewOffset, Target, new_offset};
 use milena_runtime::Runtime;
+use milena_terminal::input::ambiguity::check_distant_offset;
 use milena_terminal::input::position::{Moment, parse_target};
 use milena_terminal::input::time::{parse_duration, show_time};
 use milena_terminal::{Problem, output};
@@ -63,6 +64,9 @@ pub struct Reset {
     /// Commit the new offsets. Without this, they are only shown
     #[arg(long)]
     execute: bool,
+    /// Change nothing, as without --execute
+    #[arg(long, conflicts_with = "execute")]
+    dry_run: bool,
     /// Print the new offsets as CSV for --from-file
     #[arg(long, conflicts_with = "json")]
     csv: bool,
@@ -380,6 +384,9 @@ async fn plan(
                 Ok(log) => {
                     let after = new_offset(target, before, *log)
                         .map_err(|error| format!("{group:?}, {partition}: {error}"))?;
+                    if let Some(Adjustment::AfterEnd(offset)) = after.adjustment {
+                        check_distant_offset(offset.get())?;
+                    }
                     changes.insert(partition, Change { before, after });
                 }
                 Err(error)

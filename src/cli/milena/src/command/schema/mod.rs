@@ -17,6 +17,7 @@ use serde_json::json;
 
 use self::file::FileOptions;
 use super::Bootstrap;
+use super::dry_run::DryRun;
 
 type Outcome<T = ()> = Result<T, Box<dyn Error + Send + Sync>>;
 
@@ -82,6 +83,8 @@ enum Action {
         /// Remove what was deleted before for good; its records may become unreadable
         #[arg(long)]
         permanent: bool,
+        #[command(flatten)]
+        dry_run: DryRun,
     },
 }
 
@@ -168,7 +171,8 @@ pub async fn run(runtime: &Runtime, schema: Schema) -> Result<(), Problem> {
             subject,
             version,
             permanent,
-        } => delete(&registry, &subject, version, permanent, json).await,
+            dry_run,
+        } => delete(&registry, &subject, version, permanent, dry_run, json).await,
     };
 
     outcome.map_err(|error| match error.downcast_ref::<RegistryError>() {
@@ -354,9 +358,14 @@ async fn delete(
     subject: &str,
     version: Option<Version>,
     permanent: bool,
+    dry_run: DryRun,
     json: bool,
 ) -> Outcome {
-    let versions = registry.delete(subject, version, permanent).await?;
+    let versions = if dry_run.is_on {
+        deletable(registry, subject, version, permanent).await?
+    } else {
+        registry.delete(subject, version, permanent).await?
+    };
     let numbers = versions
         .iter()
         .map(i32::to_string)
@@ -369,11 +378,44 @@ async fn delete(
         output::line(json!({ "subject": subject, "versions": versions, "permanent": permanent }))
     } else {
         print(&format!(
-            "deleted version{plural} {numbers} of {subject}{how}"
+            "{} version{plural} {numbers} of {subject}{how}",
+            dry_run.deleted()
         ))
     };
 
     Ok(())
+}
+
+/// The versions that [`delete`] would remove.
+async fn deletable(
+    registry: &Registry,
+    subject: &str,
+    version: Option<Version>,
+    permanent: bool,
+) -> Outcome<Vec<i32>> {
+    let live = match registry.versions(subject).await {
+        Err(RegistryError::Refused { status: 404, .. }) if permanent => Vec::new(),
+        found => found?,
+    };
+    let mut versions = live.clone();
+    if permanent {
+        versions.extend(registry.deleted_versions(subject).await?);
+    }
+
+    let latest = versions.iter().max().copied();
+    versions.retain(|number| match version {
+        Some(Version::Number(wanted)) => *number == wanted,
+        Some(_) => Some(*number) == latest,
+        None => true,
+    });
+
+    if versions.is_empty() {
+        return Err(format!("{subject} has no such version").into());
+    }
+    if permanent && versions.iter().any(|number| live.contains(number)) {
+        return Err("only what was deleted before can be deleted permanently".into());
+    }
+    Ok(versions)
 }
 
 /// Prints lines that contain other people's text.

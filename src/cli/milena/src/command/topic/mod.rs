@@ -14,6 +14,7 @@ use milena_types::{NodeId, TopicName, TopicPartition};
 use serde_json::{Value, json};
 
 use self::tiered::tiers::Tiers;
+use super::dry_run::DryRun;
 use super::moves::{self, Pace};
 use super::partitions::{self, topic_names};
 use super::{Bootstrap, settings};
@@ -54,6 +55,8 @@ enum Action {
         /// The topics
         #[arg(required = true)]
         names: Vec<String>,
+        #[command(flatten)]
+        dry_run: DryRun,
         #[command(flatten)]
         bootstrap: Bootstrap,
     },
@@ -190,9 +193,13 @@ pub async fn run(host: &Host, topic: Topic) -> Result<(), Problem> {
             topic.configs = settings::pairs(&settings)?;
             create(&bootstrap.client(runtime).await?, topic).await
         }
-        Action::Delete { names, bootstrap } => {
+        Action::Delete {
+            names,
+            dry_run,
+            bootstrap,
+        } => {
             let names = topic_names(&names)?;
-            delete(&bootstrap.client(runtime).await?, &names).await
+            delete(&bootstrap.client(runtime).await?, &names, dry_run).await
         }
         Action::Alter {
             name,
@@ -276,7 +283,20 @@ async fn create(client: &Client, topic: NewTopic) -> Result<(), Problem> {
     Ok(())
 }
 
-async fn delete(client: &Client, names: &[TopicName]) -> Result<(), Problem> {
+async fn delete(client: &Client, names: &[TopicName], dry_run: DryRun) -> Result<(), Problem> {
+    if dry_run.is_on {
+        // As below, a missing topic does not save the others.
+        let mut outcome = Ok(());
+        for name in names {
+            let found = partitions::describe(client, std::slice::from_ref(name)).await;
+            if found.is_ok() {
+                output::line(format_args!("would delete {name}"));
+            }
+            outcome = outcome.and(found.map(drop));
+        }
+        return outcome;
+    }
+
     let results = client
         .delete_topics(names)
         .await

@@ -1,9 +1,12 @@
 //! `milena topic delete-records`: moves the start of partitions forward.
 
+use std::ops::Range;
+
 use clap::Args;
 use milena_client::{Client, Isolation};
 use milena_runtime::Runtime;
-use milena_terminal::input::position::{Position, parse_position};
+use milena_terminal::input::position::{Moment, Position, parse_position};
+use milena_terminal::input::time::show_time;
 use milena_terminal::{Problem, output};
 use milena_types::{ErrorCode, NodeId, Offset, TopicName, TopicPartition};
 use milena_wire::Str;
@@ -12,15 +15,18 @@ use milena_wire::messages::delete_records_request::{
 };
 
 use super::CHANGE_MS;
+use crate::command::dry_run::DryRun;
 use crate::command::request::check;
 use crate::command::{Bootstrap, contact, partitions};
+
+const PAST_THE_END: &str = "the offset is past the end, which milena topic offsets shows";
 
 /// The options of `milena topic delete-records`.
 #[derive(Args)]
 #[command(after_help = "\
 Examples:
   milena topic delete-records orders --before 1000 --partition 0
-  milena topic delete-records orders --before 2026-11-05
+  milena topic delete-records orders --before 2026-11-05 --dry-run
   milena topic delete-records orders --before end          all records")]
 pub struct DeleteRecords {
     /// The topic
@@ -32,6 +38,8 @@ pub struct DeleteRecords {
     /// Only in this partition
     #[arg(long, short = 'p')]
     partition: Option<i32>,
+    #[command(flatten)]
+    dry_run: DryRun,
     #[command(flatten)]
     bootstrap: Bootstrap,
 }
@@ -50,30 +58,74 @@ pub async fn run(runtime: &Runtime, options: DeleteRecords) -> Result<(), Proble
         ));
     }
 
+    // An age is the same time in all partitions.
+    let mut before = options.before;
+    let mut of_time = String::new();
+    if let Position::Time(moment) = before {
+        let time = moment.as_of(runtime.clock.wall());
+        before = Position::Time(Moment::At(time));
+        of_time = format!(", before {}", show_time(time));
+    }
+
     // Nothing is deleted unless all offsets can be found.
-    let mut starts = Vec::new();
+    let mut planned = Vec::new();
     for partition in selected {
-        let isolation = Isolation::ReadUncommitted;
-        let start = partitions::offset_of(&client, &partition, options.before, isolation);
-        let start =
-            contact::wait_for(runtime, &format!("the leader of {partition}"), start).await?;
-        starts.push((partition, start));
+        let leader = format!("the leader of {partition}");
+        let search = offsets_before(&client, &partition, before, options.dry_run);
+        let offsets = contact::wait_for(runtime, &leader, search).await?;
+        planned.push((partition, offsets));
     }
 
     let cluster = partitions::describe(&client, std::slice::from_ref(&topic)).await?;
-    for (partition, start) in starts {
+    for (partition, offsets) in planned {
+        let what = format!("{} of {partition}{of_time}", in_words(&offsets));
+        if options.dry_run.is_on {
+            output::line(format_args!("would delete {what}"));
+            continue;
+        }
+
         let described = cluster.topics.get(&topic);
         let leader = described
             .and_then(|info| info.partitions.get(&partition.partition))
             .map_or(NodeId::NONE, |info| info.leader);
 
-        let deletion = delete(&client, leader, &partition, start);
+        let deletion = delete(&client, leader, &partition, offsets.end);
         let start = contact::wait_for(runtime, &format!("the replicas of {partition}"), deletion)
             .await
             .map_err(|problem| format!("{partition}: {problem}"))?;
+        output::progress(format_args!("deleted {what}"));
         output::line(format_args!("{partition} starts at offset {start}"));
     }
     Ok(())
+}
+
+async fn offsets_before(
+    client: &Client,
+    partition: &TopicPartition,
+    before: Position,
+    dry_run: DryRun,
+) -> Result<Range<Offset>, Problem> {
+    let find =
+        |position| partitions::offset_of(client, partition, position, Isolation::ReadUncommitted);
+    let start = find(Position::Beginning).await?;
+    let first_kept = find(before).await?;
+
+    // In a real run, the leader checks this.
+    if dry_run.is_on && first_kept > find(Position::End).await? {
+        return Err(format!("{partition}: {PAST_THE_END}"));
+    }
+    Ok(start..first_kept)
+}
+
+/// Compacted records and transaction markers count too, as in a lag.
+fn in_words(offsets: &Range<Offset>) -> String {
+    let first = offsets.start.get();
+    let last = offsets.end.get() - 1;
+    match last - first + 1 {
+        ..=0 => "no records".to_owned(),
+        1 => format!("1 record (offset {first})"),
+        count => format!("{count} records (offsets {first} to {last})"),
+    }
 }
 
 /// Returns the first offset of the partition afterwards.
@@ -109,9 +161,7 @@ async fn delete(
     let result = results.next().ok_or("the response is empty")?;
 
     let explanation = match ErrorCode::from_wire(result.error_code) {
-        Some(ErrorCode::OffsetOutOfRange) => {
-            "the offset is past the end, which milena topic offsets shows"
-        }
+        Some(ErrorCode::OffsetOutOfRange) => PAST_THE_END,
         Some(ErrorCode::PolicyViolation) => {
             "records can be deleted only if the topic's cleanup.policy includes delete"
         }

@@ -26,6 +26,9 @@ pub struct Orphans {
     /// Delete the objects that are listed without this flag
     #[arg(long)]
     delete: bool,
+    /// Change nothing, as without --delete
+    #[arg(long, conflicts_with = "delete")]
+    dry_run: bool,
     /// Leave objects that are younger than this
     #[arg(long, value_name = "DURATION", default_value = "1d", value_parser = parse_duration)]
     min_age: Duration,
