@@ -12,6 +12,7 @@ mod effect;
 mod java;
 mod json;
 mod model;
+mod nulls;
 mod registry;
 mod transform;
 
@@ -27,6 +28,7 @@ pub use milena_connect_api::{
     Config, Data, Error, Key, Origin, Problem, Record, Result, Schema, Value,
 };
 pub use milena_runtime::Runtime;
+pub use nulls::KeptNulls;
 pub use registry::AvroDecoder;
 pub use registry::PlainAvro;
 pub use transform::{TransformError, Transforms};

@@ -42,7 +42,7 @@ pub struct Rotation {
 pub struct Entry {
     pub offset: i64,
     pub time: i64,
-    /// The key of its object, up to the offset.
+    /// The key of its object, without the offset.
     pub stem: String,
     pub shape: Arc<Shape>,
     pub row: Row,
@@ -103,6 +103,19 @@ impl Rotation {
             // A plan has only one time for each group.
             ends_at_new_directory: follows_directory || partitioner.uses_wall_clock(),
             ends_at_new_schema: is(config, "schema.compatibility", "NONE"),
+        }
+    }
+
+    /// Aiven's sink writes whenever the worker commits.
+    pub fn of_aiven(config: &Config, uses_wall_clock: bool) -> Rotation {
+        Rotation {
+            records_max: limit(config, "file.max.records"),
+            objects_max: usize::MAX,
+            interval_ms: None,
+            schedule_ms: positive(config, "offset.flush.interval.ms").or(Some(1)),
+            zone: Zone::utc(),
+            ends_at_new_directory: uses_wall_clock,
+            ends_at_new_schema: true,
         }
     }
 

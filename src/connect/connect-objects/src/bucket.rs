@@ -22,6 +22,37 @@ const PROVIDERS: [&str; 4] = [
 /// A directory that is expected to be empty, so that listing it costs one request.
 const PROBE: &str = "milena-connect-probe";
 
+/// The keys that the two classes name differently.
+pub struct BucketKeys {
+    pub name: &'static str,
+    region: &'static str,
+    url: &'static str,
+    provider: &'static str,
+    encryption: &'static str,
+    part_size: &'static str,
+}
+
+pub const CONFLUENT: BucketKeys = BucketKeys {
+    name: "s3.bucket.name",
+    region: "s3.region",
+    url: "store.url",
+    provider: "s3.credentials.provider.class",
+    encryption: "s3.ssea.name",
+    part_size: "s3.part.size",
+};
+
+pub const AIVEN: BucketKeys = BucketKeys {
+    name: "aws.s3.bucket.name",
+    region: "aws.s3.region",
+    url: "aws.s3.endpoint",
+    provider: "aws.credentials.provider",
+    encryption: "aws.s3.sse.algorithm",
+    part_size: "aws.s3.part.size.bytes",
+};
+
+/// S3 refuses smaller parts.
+const PART_BYTES_MIN: usize = 5 << 20;
+
 /// An open bucket.
 pub struct Bucket {
     store: Arc<dyn ObjectStore>,
@@ -30,16 +61,20 @@ pub struct Bucket {
 
 impl Bucket {
     /// Opens the bucket, and checks that it exists and accepts the login.
-    pub async fn open(runtime: &Runtime, config: &Config) -> Result<Bucket> {
-        let opened = runtime.objects.open(&location(config)?);
+    pub async fn open(runtime: &Runtime, keys: &BucketKeys, config: &Config) -> Result<Bucket> {
+        let opened = runtime.objects.open(&location(keys, config)?);
         let store = opened.map_err(task_error)?;
 
-        let listed = store.directories(PROBE).await;
-        listed.map_err(task_error)?;
+        // Writing needs no permission to list. A wrong key or a missing bucket has another code.
+        if let Err(error) = store.directories(PROBE).await
+            && !error.message.contains(": AccessDenied")
+        {
+            return Err(task_error(error));
+        }
 
         Ok(Bucket {
             store,
-            part_size: limit(config, "s3.part.size"),
+            part_size: limit(config, keys.part_size).max(PART_BYTES_MIN),
         })
     }
 
@@ -76,9 +111,9 @@ fn task_error(error: StoreError) -> Error {
 }
 
 /// Always a bucket of S3: no value can turn it into a directory of the worker's machine.
-pub fn location(config: &Config) -> std::result::Result<StoreLocation, Problem> {
-    let bucket = plain_name(config, "s3.bucket.name")?;
-    let region = plain_name(config, "s3.region")?;
+pub fn location(keys: &BucketKeys, config: &Config) -> std::result::Result<StoreLocation, Problem> {
+    let bucket = plain_name(config, keys.name)?;
+    let region = plain_name(config, keys.region)?;
     let is_path_style = config.flag("s3.path.style.access.enabled");
 
     let mut options = BTreeMap::new();
@@ -88,14 +123,14 @@ pub fn location(config: &Config) -> std::result::Result<StoreLocation, Problem> 
         (!is_path_style).to_string(),
     );
 
-    let url = text(config, "store.url").trim_end_matches('/');
+    let url = text(config, keys.url).trim_end_matches('/');
     if !url.is_empty() {
         let (scheme, address) = url.split_once("://").unwrap_or(("https", url));
         let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "-._:/[]".contains(letter);
         if !matches!(scheme, "http" | "https") || !address.chars().all(is_plain) {
             // The value may have a password in it.
-            let message = "store.url must be http://HOST:PORT or https://HOST:PORT";
-            return Err(Problem::new("store.url", message));
+            let message = format!("{} must be http://HOST:PORT or https://HOST:PORT", keys.url);
+            return Err(Problem::new(keys.url, message));
         }
 
         let endpoint = if is_path_style {
@@ -106,8 +141,12 @@ pub fn location(config: &Config) -> std::result::Result<StoreLocation, Problem> 
         options.insert("aws_endpoint", endpoint);
     }
 
-    options.extend(login(config)?);
-    options.extend(encryption(config)?);
+    options.extend(login(keys, config)?);
+    options.extend(encryption(keys, config)?);
+    if config.flag("s3.send.digest") {
+        // S3 takes this in place of the `Content-MD5` that Confluent's sink sends.
+        options.insert("aws_checksum_algorithm", "sha256".to_owned());
+    }
 
     let options = options.into_iter();
     Ok(StoreLocation {
@@ -120,15 +159,14 @@ pub fn location(config: &Config) -> std::result::Result<StoreLocation, Problem> 
 
 type Options = Vec<(&'static str, String)>;
 
-fn login(config: &Config) -> std::result::Result<Options, Problem> {
-    const PROVIDER: &str = "s3.credentials.provider.class";
+fn login(keys: &BucketKeys, config: &Config) -> std::result::Result<Options, Problem> {
     const ID: &str = "aws.access.key.id";
     const SECRET: &str = "aws.secret.access.key";
 
-    let provider = text(config, PROVIDER);
+    let provider = text(config, keys.provider);
     if !provider.is_empty() && !PROVIDERS.contains(&provider) {
         let reason = format!("Leave it out, and set {ID} or the worker's environment");
-        return Err(invalid(config, PROVIDER, reason));
+        return Err(invalid(config, keys.provider, reason));
     }
 
     match (text(config, ID), text(config, SECRET)) {
@@ -147,20 +185,24 @@ fn login(config: &Config) -> std::result::Result<Options, Problem> {
     }
 }
 
-fn encryption(config: &Config) -> std::result::Result<Options, Problem> {
+fn encryption(keys: &BucketKeys, config: &Config) -> std::result::Result<Options, Problem> {
     const KMS_KEY: &str = "s3.sse.kms.key.id";
     const ALGORITHM: &str = "aws_server_side_encryption";
 
-    let uses_kms = is(config, "s3.ssea.name", "aws:kms");
+    let uses_kms = is(config, keys.encryption, "aws:kms");
     match text(config, KMS_KEY) {
         "" if uses_kms => Ok(vec![(ALGORITHM, "aws:kms".to_owned())]),
-        "" if is(config, "s3.ssea.name", "AES256") => Ok(vec![(ALGORITHM, "AES256".to_owned())]),
+        "" if is(config, keys.encryption, "AES256") => Ok(vec![(ALGORITHM, "AES256".to_owned())]),
         "" => Ok(Vec::new()),
         key if uses_kms => Ok(vec![
             (ALGORITHM, "aws:kms".to_owned()),
             ("aws_sse_kms_key_id", key.to_owned()),
         ]),
-        _ => Err(invalid(config, KMS_KEY, "It needs s3.ssea.name=aws:kms")),
+        _ => Err(invalid(
+            config,
+            KMS_KEY,
+            format!("It needs {}=aws:kms", keys.encryption),
+        )),
     }
 }
 

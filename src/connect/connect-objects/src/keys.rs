@@ -2,16 +2,11 @@
 
 use milena_connect_api::KeyType::{Boolean, Class, Int, List, Long, Password, String};
 use milena_connect_api::{Config, Key, Problem};
+use milena_connect_convert::KeptNulls;
+use milena_zone::Zone;
 
-/// The keys that the sink reads.
-pub const KEYS: &[Key] = &[
-    Key::required("s3.bucket.name", String, "The bucket."),
-    Key::optional("s3.region", String, "The region of the bucket.").or("us-west-2"),
-    Key::optional(
-        "store.url",
-        String,
-        "The address of a store other than Amazon's.",
-    ),
+/// The keys that Aiven's class has too.
+pub const COMMON: &[Key] = &[
     Key::optional(
         "aws.access.key.id",
         String,
@@ -21,6 +16,46 @@ pub const KEYS: &[Key] = &[
         "aws.secret.access.key",
         Password,
         "The secret of the access key.",
+    ),
+    Key::optional("avro.codec", String, "The compression of Avro.")
+        .one_of(&["null", "deflate", "snappy"])
+        .or("null"),
+    Key::optional(
+        "connect.meta.data",
+        Boolean,
+        "Whether Avro schemas carry Connect's properties.",
+    )
+    .or("true"),
+    Key::optional(
+        "allow.optional.map.keys",
+        Boolean,
+        "Whether a map with optional string keys is a map in Avro.",
+    )
+    .or("false"),
+    Key::optional(
+        "buffer.max.bytes",
+        Long,
+        "The memory for the records of a task. Above it, objects end early.",
+    )
+    .at_least(1)
+    .or("134217728"),
+    Key::optional(
+        "s3.send.digest",
+        Boolean,
+        "Whether each write has a checksum, which Object Lock demands.",
+    )
+    .or("false"),
+    KeptNulls::KEY,
+];
+
+/// The other keys that the sink reads.
+pub const KEYS: &[Key] = &[
+    Key::required("s3.bucket.name", String, "The bucket."),
+    Key::optional("s3.region", String, "The region of the bucket.").or("us-west-2"),
+    Key::optional(
+        "store.url",
+        String,
+        "The address of a store other than Amazon's.",
     ),
     Key::optional(
         "s3.credentials.provider.class",
@@ -75,33 +110,24 @@ pub const KEYS: &[Key] = &[
         String,
         "What follows the bytes of each record; a line feed by default.",
     ),
-    Key::optional("avro.codec", String, "The compression of Avro.")
-        .one_of(&["null", "deflate", "snappy"])
-        .or("null"),
     Key::optional(
         "enhanced.avro.schema.support",
         Boolean,
         "Whether Avro schemas keep their enums.",
     )
     .or("true"),
-    Key::optional(
-        "connect.meta.data",
-        Boolean,
-        "Whether Avro schemas carry Connect's properties.",
-    )
-    .or("true"),
-    Key::optional(
-        "allow.optional.map.keys",
-        Boolean,
-        "Whether a map with optional string keys is a map in Avro.",
-    )
-    .or("false"),
     Key::optional("parquet.codec", String, "The compression of Parquet.")
         .one_of(&["none", "uncompressed", "snappy", "gzip"])
         .or("snappy"),
     Key::optional("behavior.on.null.values", String, "What a tombstone does.")
         .one_of(&["fail", "ignore"])
         .or("fail"),
+    Key::optional(
+        "report.null.values.to.dlq",
+        Boolean,
+        "Whether ignored tombstones go to the dead letter queue.",
+    )
+    .or("true"),
     // Names
     Key::optional(
         "topics.dir",
@@ -197,17 +223,10 @@ pub const KEYS: &[Key] = &[
     )
     .one_of(&["NONE", "BACKWARD", "FORWARD", "FULL"])
     .or("NONE"),
-    Key::optional(
-        "buffer.max.bytes",
-        Long,
-        "The memory for the records of a task. Above it, objects end early.",
-    )
-    .at_least(1)
-    .or("134217728"),
 ];
 
 /// Keys that ask for something that the sink cannot do, each with the value that asks for nothing.
-const UNSUPPORTED: &[(&str, &str)] = &[
+pub const UNSUPPORTED: &[(&str, &str)] = &[
     ("store.kafka.keys", "false"),
     ("store.kafka.headers", "false"),
     ("s3.object.tagging", "false"),
@@ -216,14 +235,13 @@ const UNSUPPORTED: &[(&str, &str)] = &[
     ("s3.proxy.url", ""),
     ("s3.wan.mode", "false"),
     ("s3.schema.partition.affix.type", "NONE"),
-    ("report.null.values.to.dlq", "false"),
 ];
 
 /// Refuses the keys that the sink cannot follow. The messages leave out values, which may be
 /// secret.
-pub fn unsupported(config: &Config) -> Vec<Problem> {
+pub fn unsupported(config: &Config, keys: &[(&str, &str)]) -> Vec<Problem> {
     let mut problems = Vec::new();
-    for (key, harmless) in UNSUPPORTED {
+    for (key, harmless) in keys {
         let value = config.get(key).unwrap_or_default();
         if !value.is_empty() && !value.eq_ignore_ascii_case(harmless) {
             let message = format!("Milena's S3 sink does not support {key}");
@@ -231,6 +249,21 @@ pub fn unsupported(config: &Config) -> Vec<Problem> {
         }
     }
     problems
+}
+
+/// Names a key that works, but not as in the original.
+pub fn warning(config: &Config) -> Option<&'static str> {
+    let compatibility = config.get("schema.compatibility")?;
+    (!compatibility.eq_ignore_ascii_case("NONE"))
+        .then_some("`schema.compatibility` converts no record: each schema has objects of its own")
+}
+
+/// The time zone that `key` names; UTC by default.
+pub fn zone(config: &Config, key: &str) -> Result<Zone, Problem> {
+    match text(config, key) {
+        "" => Ok(Zone::utc()),
+        id => Zone::parse(id).ok_or_else(|| invalid(config, key, "No time zone has this name")),
+    }
 }
 
 /// The value of `key`, or the empty string.

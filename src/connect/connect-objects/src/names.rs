@@ -66,22 +66,9 @@ impl Names {
         parts.push(&name);
         parts.retain(|part| !part.is_empty());
 
-        // Stores differ in what they do with a slash at the start or two in a row.
-        let mut stem = parts.join(&self.directory_delimiter);
-        while stem.contains("//") {
-            stem = stem.replace("//", "/");
-        }
-        let stem = stem.trim_start_matches('/');
-
-        let longest = self.key(stem, i64::MAX);
-        let has_long_part = longest.split('/').any(|part| part.len() > PART_BYTES_MAX);
-        if has_long_part || longest.len() > KEY_BYTES_MAX {
-            return Err(Error::Data(format!(
-                "the key of the record's object would have more than {KEY_BYTES_MAX} bytes, \
-                 or more than {PART_BYTES_MAX} between two slashes"
-            )));
-        }
-        Ok(stem.to_owned())
+        let stem = without_empty_parts(parts.join(&self.directory_delimiter));
+        check_length(&self.key(&stem, i64::MAX))?;
+        Ok(stem)
     }
 
     /// The key of the object whose first record has `offset`.
@@ -89,6 +76,26 @@ impl Names {
         let width = self.offset_width;
         format!("{stem}{offset:0width$}{}", self.extension)
     }
+}
+
+/// Stores differ in what they do with a slash at the start or two in a row.
+pub fn without_empty_parts(mut path: String) -> String {
+    while path.contains("//") {
+        path = path.replace("//", "/");
+    }
+    path.trim_start_matches('/').to_owned()
+}
+
+/// Checks the longest key that the object of a record may get.
+pub fn check_length(longest: &str) -> Result<()> {
+    let has_long_part = longest.split('/').any(|part| part.len() > PART_BYTES_MAX);
+    if has_long_part || longest.len() > KEY_BYTES_MAX {
+        return Err(Error::Data(format!(
+            "the key of the record's object would have more than {KEY_BYTES_MAX} bytes, \
+                 or more than {PART_BYTES_MAX} between two slashes"
+        )));
+    }
+    Ok(())
 }
 
 /// Text from a record as one part of a path. It is escaped as in Hive, whose readers restore it.

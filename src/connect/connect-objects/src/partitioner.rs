@@ -100,20 +100,13 @@ impl Partitioner {
             return Ok(now);
         };
 
-        let time = match &by_time.source {
-            TimeSource::WallClock => now,
-            TimeSource::Record => {
-                let timestamp = record.record.timestamp;
-                timestamp.ok_or_else(|| Error::Data("the record has no timestamp".to_owned()))?
+        match &by_time.source {
+            TimeSource::WallClock => Ok(now),
+            TimeSource::Record => timestamp_of(record),
+            TimeSource::Field(name) => {
+                within_calendar(time_in(&record.record.value, name, &by_time.zone)?)
             }
-            TimeSource::Field(name) => time_in(&record.record.value, name)?,
-        };
-
-        if time.unsigned_abs() > TIME_MAX {
-            let message = "the record's time is too far from 1970 to be in milliseconds";
-            return Err(Error::Data(message.to_owned()));
         }
-        Ok(time)
     }
 
     /// The directories of `record`, which has `time`, from the outside in.
@@ -134,6 +127,20 @@ impl Partitioner {
             }
         }
     }
+}
+
+/// The timestamp of `record`, if a directory can be named after it.
+pub fn timestamp_of(record: &SinkRecord) -> Result<i64> {
+    let missing = || Error::Data("the record has no timestamp".to_owned());
+    within_calendar(record.record.timestamp.ok_or_else(missing)?)
+}
+
+fn within_calendar(time: i64) -> Result<i64> {
+    if time.unsigned_abs() > TIME_MAX {
+        let message = "the record's time is too far from 1970 to be in milliseconds";
+        return Err(Error::Data(message.to_owned()));
+    }
+    Ok(time)
 }
 
 fn time_source(config: &Config) -> std::result::Result<TimeSource, Problem> {
@@ -175,7 +182,8 @@ fn path_format(config: &Config, pattern: &str) -> std::result::Result<PathFormat
 }
 
 fn field_directory(data: &Data, name: &str) -> Result<String> {
-    let text = match find(data, name)? {
+    let (_, value) = find(data, name)?;
+    let text = match value {
         Value::Null => "null".to_owned(),
         Value::String(text) => escape(text),
         Value::Boolean(flag) => flag.to_string(),
@@ -191,9 +199,17 @@ fn field_directory(data: &Data, name: &str) -> Result<String> {
     Ok(format!("{}={text}", escape(name)))
 }
 
-fn time_in(data: &Data, name: &str) -> Result<i64> {
-    let time = match find(data, name)? {
-        Value::Int64(millis) => Some(*millis),
+/// A logical type has its own unit, and a date begins at midnight in `zone`.
+fn time_in(data: &Data, name: &str, zone: &Zone) -> Result<i64> {
+    let (schema, value) = find(data, name)?;
+    let units = schema.and_then(Schema::timestamp_units).unwrap_or(1000);
+
+    let time = match value {
+        _ if schema.and_then(Schema::time_units).is_some() => None,
+        Value::Int32(days) if schema.is_some_and(Schema::is_date) => {
+            Some(zone.instant_of(within_calendar(i64::from(*days) * DAY_MS)?))
+        }
+        Value::Int64(time) => Some(time.div_euclid(units / 1000)),
         Value::Int32(millis) => Some(i64::from(*millis)),
         Value::Float64(millis) if millis.is_finite() => Some(*millis as i64),
         Value::String(text) => text.parse().ok().or_else(|| parse_timestamp(text)),
@@ -207,8 +223,8 @@ fn time_in(data: &Data, name: &str) -> Result<i64> {
     })
 }
 
-/// The value of the field `path`, in which dots lead into structs and maps.
-fn find<'a>(data: &'a Data, path: &str) -> Result<&'a Value> {
+/// The schema and value of the field `path`, in which dots lead into structs and maps.
+fn find<'a>(data: &'a Data, path: &str) -> Result<(Option<&'a Schema>, &'a Value)> {
     let mut schema = data.schema.as_deref();
     let mut value = &data.value;
     for name in path.split('.') {
@@ -223,8 +239,8 @@ fn find<'a>(data: &'a Data, path: &str) -> Result<&'a Value> {
                 default: Some(default),
                 ..
             }),
-        ) => Ok(default),
-        _ => Ok(value),
+        ) => Ok((schema, default)),
+        _ => Ok((schema, value)),
     }
 }
 

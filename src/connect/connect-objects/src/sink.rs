@@ -8,13 +8,15 @@ use milena_connect_api::{
     BoxFuture, Context, Error, PlannedWrite, Result, Runtime, Sink, SinkPartition, SinkRecord,
     StagedSink, Value,
 };
+use milena_connect_convert::{KeptNulls, PlainJson};
 
+use crate::aiven::Template;
 use crate::backlog::{Backlog, Entry, Object};
 use crate::bucket::Bucket;
 use crate::format::Encoder;
 use crate::keys::positive;
 use crate::partitioner::Partitioner;
-use crate::settings::Settings;
+use crate::settings::{Flavor, Layout, Settings};
 
 /// The objects that a task writes at the same time.
 const UPLOADS_MAX: usize = 8;
@@ -24,17 +26,22 @@ struct ObjectSink {
     settings: Arc<Settings>,
     bucket: Bucket,
     encoder: Encoder,
+    nulls: KeptNulls,
+    /// For the fields of Aiven's JSON.
+    json: PlainJson,
     backlogs: BTreeMap<SinkPartition, Backlog>,
 }
 
 /// Opens a task.
-pub async fn open(context: Context) -> Result<Box<dyn Sink>> {
-    let config = &context.config;
-    let settings = Settings::read(config)?;
-    let bucket = Bucket::open(&context.runtime, config).await?;
+pub async fn open(flavor: Flavor, context: Context) -> Result<Box<dyn Sink>> {
+    let config = &flavor.complete(&context.config);
+    let settings = flavor.settings(config)?;
+    let bucket = Bucket::open(&context.runtime, flavor.bucket_keys(), config).await?;
 
-    let is_by_time = matches!(settings.partitioner, Partitioner::Time(_));
-    if !is_by_time && positive(config, "rotate.interval.ms").is_some() {
+    if let Layout::Confluent { partitioner, .. } = &settings.layout
+        && !matches!(partitioner, Partitioner::Time(_))
+        && positive(config, "rotate.interval.ms").is_some()
+    {
         tracing::warn!(
             "{}: `rotate.interval.ms` has no effect without a partitioner by time; \
              `rotate.schedule.interval.ms` has",
@@ -44,6 +51,8 @@ pub async fn open(context: Context) -> Result<Box<dyn Sink>> {
 
     Ok(Box::new(ObjectSink {
         encoder: Encoder::new(config),
+        nulls: KeptNulls::new(config),
+        json: PlainJson::like_converter(false),
         runtime: context.runtime,
         settings: Arc::new(settings),
         bucket,
@@ -58,18 +67,22 @@ impl ObjectSink {
         // If one record is refused, none may be taken. So all that can fail comes first.
         let mut entries = Vec::with_capacity(records.len());
         for record in records {
-            let is_tombstone = matches!(record.record.value.value, Value::Null);
-            if is_tombstone && self.settings.skips_tombstones {
-                continue;
-            }
-            if is_tombstone {
+            if let Layout::Confluent {
+                skips_tombstones, ..
+            } = self.settings.layout
+                && record.record.value.value == Value::Null
+            {
+                if skips_tombstones {
+                    continue;
+                }
                 let message =
                     "the value is null; behavior.on.null.values=ignore skips such records";
                 return Err(Error::Data(message.to_owned()));
             }
 
             let partition = SinkPartition::from(&record.origin);
-            let entry = self.entry(&partition, record, now)?;
+            let record = self.nulls.apply(record)?;
+            let entry = self.entry(&partition, &record, now)?;
             entries.push((partition, entry));
         }
 
@@ -87,17 +100,25 @@ impl ObjectSink {
 
         let backlog = self.backlogs.get(partition);
         let inherited_time = backlog.and_then(|backlog| backlog.inherited_time(offset));
-        let time = settings
-            .partitioner
-            .time(record, inherited_time.unwrap_or(now))?;
-        let directories = settings.partitioner.directories(record, time)?;
-        let stem = settings
-            .names
-            .stem(&record.record.topic, &directories, &record.origin)?;
+        let now = inherited_time.unwrap_or(now);
 
-        let (shape, row) = self
-            .encoder
-            .encode(&settings.format, &record.record.value)?;
+        let (time, stem, data) = match &settings.layout {
+            Layout::Confluent {
+                names, partitioner, ..
+            } => {
+                let time = partitioner.time(record, now)?;
+                let directories = partitioner.directories(record, time)?;
+                let stem = names.stem(&record.record.topic, &directories, &record.origin)?;
+                (time, stem, &record.record.value)
+            }
+            Layout::Aiven { template, output } => (
+                now,
+                template.stem(record, now)?,
+                &output.data(record, &mut self.json)?,
+            ),
+        };
+
+        let (shape, row) = self.encoder.encode(&settings.format, data)?;
         Ok(Entry {
             offset,
             time,
@@ -148,9 +169,16 @@ async fn upload(
     bucket: &Bucket,
     object: Object,
 ) -> Result<()> {
-    let key = settings.names.key(&object.stem, object.first_offset);
+    let key = match &settings.layout {
+        Layout::Confluent { names, .. } => names.key(&object.stem, object.first_offset),
+        Layout::Aiven { .. } => Template::key(&object.stem, object.first_offset),
+    };
     let settings = settings.clone();
-    let render = move || settings.format.render(&object.shape, &object.rows);
+    let render = move || {
+        settings
+            .format
+            .render(&object.shape, &object.rows, settings.compression)
+    };
     let content = runtime.blocking(render).await?;
     bucket.write(&key, content.into()).await
 }

@@ -1,8 +1,7 @@
 //! What a record does to a document. Pure.
 
-use milena_connect_api::{Error, Record, Result, SinkRecord, Value};
-use milena_connect_convert::{PlainJson, plain_text};
-use milena_machine::{Rng, SplitMix64};
+use milena_connect_api::{Config, Error, Record, Result, SinkRecord, Value};
+use milena_connect_convert::{KeptNulls, PlainJson, plain_text};
 
 use crate::document::{self, Style};
 use crate::settings::{IdSource, OnTombstone, Settings};
@@ -14,6 +13,7 @@ const ID_BYTES_MAX: usize = 512;
 pub struct Action {
     /// The place of its record among those that the sink was given.
     pub record: usize,
+    /// Empty with [`Mode::Unnamed`].
     pub id: String,
     /// `None` deletes the document.
     pub document: Option<Document>,
@@ -33,6 +33,11 @@ pub enum Mode {
     Replace,
     /// The same in a data stream, which refuses an id that it has.
     Append,
+    /// Nothing: the id is a key, which a data stream takes only once. A refusal may mean a repeated
+    /// record, or another record with that key.
+    AppendByKey,
+    /// Nothing: the service makes the id.
+    Unnamed,
     /// The service applies it only if this number is above the version of the document.
     Versioned(i64),
     /// The service has no versions for updates. It applies the action only if the document has not
@@ -59,14 +64,14 @@ impl Action {
 /// Turns records into actions.
 pub struct Converter {
     json: PlainJson,
-    random: SplitMix64,
+    nulls: KeptNulls,
 }
 
 impl Converter {
-    pub fn new(seed: u64) -> Converter {
+    pub fn new(config: &Config) -> Converter {
         Converter {
             json: PlainJson::default(),
-            random: SplitMix64::new(seed),
+            nulls: KeptNulls::new(config),
         }
     }
 
@@ -77,8 +82,11 @@ impl Converter {
         place: usize,
         sink_record: &SinkRecord,
     ) -> Result<Option<Action>> {
-        let SinkRecord { record, origin } = sink_record;
-        let id_source = if settings.ignores_key.holds_for(&record.topic) {
+        let sink_record = self.nulls.apply(sink_record)?;
+        let SinkRecord { record, origin } = &*sink_record;
+        let id_source = if settings.omits_ids && record.value.value != Value::Null {
+            IdSource::Service
+        } else if settings.ignores_key.holds_for(&record.topic) {
             settings.ids_without_key
         } else {
             IdSource::Key
@@ -102,14 +110,15 @@ impl Converter {
                 // Two topics that a transform has renamed to one would get the same ids.
                 format!("{}+{}+{}", origin.topic, origin.partition, origin.offset)
             }
-            // The service could make the id too, but then a retry would double the document.
-            IdSource::Random => {
-                let [high, low] = [self.random.next_u64(), self.random.next_u64()];
-                format!("{high:016x}{low:016x}")
-            }
+            IdSource::Service => String::new(),
         };
 
-        let mode = if settings.targets.data_streams.is_some() {
+        let is_stream = settings.targets.data_streams.is_some();
+        let mode = if id_source == IdSource::Service {
+            Mode::Unnamed
+        } else if is_stream && id_source == IdSource::Key {
+            Mode::AppendByKey
+        } else if is_stream {
             Mode::Append
         } else if id_source != IdSource::Key {
             Mode::Replace
@@ -132,7 +141,7 @@ impl Converter {
     fn document(&mut self, settings: &Settings, record: &Record) -> Result<Document> {
         let mut value = document::plain(&record.value, style(settings, record))?;
         if let (Some(streams), Value::Map(members)) = (&settings.targets.data_streams, &mut value) {
-            document::set_timestamp(members, &streams.timestamp, record.timestamp);
+            document::set_timestamp(members, &streams.timestamp, record);
         }
 
         // In an update, anything but an object would make the service refuse the whole request.

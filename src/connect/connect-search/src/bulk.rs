@@ -47,15 +47,17 @@ pub enum Outcome {
     Unclear,
 }
 
-pub fn request(actions: &[&Action], revisions: &Revisions) -> Vec<u8> {
+/// Without `revisions`, upserts have no condition, like those of the Java connectors.
+pub fn request(actions: &[&Action], revisions: Option<&Revisions>, is_stream: bool) -> Vec<u8> {
     let mut body = Vec::new();
     for action in actions {
-        let revision = revisions.get(&action.id);
+        let revision = revisions.and_then(|all| all.get(&action.id));
         let operation = match (&action.document, action.mode, revision) {
             (None, ..) => "delete",
-            (_, Mode::Conditional, Some(_)) => "update",
-            (_, Mode::Conditional | Mode::Append, _) => "create",
-            (_, Mode::Replace | Mode::Versioned(_), _) => "index",
+            (_, Mode::Conditional, None) if revisions.is_some() => "create",
+            (_, Mode::Conditional, _) => "update",
+            _ if is_stream => "create",
+            _ => "index",
         };
         let condition = match (action.mode, revision) {
             (Mode::Versioned(version), _) => {
@@ -68,8 +70,11 @@ pub fn request(actions: &[&Action], revisions: &Revisions) -> Vec<u8> {
             _ => String::new(),
         };
 
-        let id = Quoted(&action.id);
-        writeln!(body, r#"{{"{operation}":{{"_id":{id}{condition}}}}}"#)
+        let id = match action.mode {
+            Mode::Unnamed => String::new(),
+            _ => format!(r#""_id":{}"#, Quoted(&action.id)),
+        };
+        writeln!(body, r#"{{"{operation}":{{{id}{condition}}}}}"#)
             .expect("a vector takes all bytes");
 
         let Some(document) = &action.document else {
@@ -80,6 +85,9 @@ pub fn request(actions: &[&Action], revisions: &Revisions) -> Vec<u8> {
             // late request with the old number would be applied after it.
             body.extend_from_slice(br#"{"detect_noop":false,"doc":"#);
             body.extend_from_slice(&document.json);
+            if revision.is_none() {
+                body.extend_from_slice(br#","doc_as_upsert":true"#);
+            }
             body.push(b'}');
         } else {
             body.extend_from_slice(&document.json);
@@ -94,7 +102,7 @@ pub fn request(actions: &[&Action], revisions: &Revisions) -> Vec<u8> {
 /// Items should be in the order of the request, but some versions of OpenSearch mix them up when an
 /// ingest pipeline runs. Trusting the order would then skip a good document and count a rejected
 /// one as written. So items are found by their ids.
-pub fn outcomes(ids: &[&str], reply: &Json) -> Option<Vec<Outcome>> {
+pub fn outcomes(ids: &[&str], reply: &Json, is_stream: bool) -> Option<Vec<Outcome>> {
     let items = reply["items"].as_array()?;
     if items.len() != ids.len() {
         return None;
@@ -115,6 +123,11 @@ pub fn outcomes(ids: &[&str], reply: &Json) -> Option<Vec<Outcome>> {
         return Some(all);
     }
 
+    // Without an id there is only the order, and sending an action again would double its document.
+    if ids.contains(&"") {
+        return Some(all);
+    }
+
     let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
     for id in ids {
         *counts.entry(id).or_default() += 1;
@@ -123,24 +136,35 @@ pub fn outcomes(ids: &[&str], reply: &Json) -> Option<Vec<Outcome>> {
     let mut agreed = BTreeMap::new();
     for (id, count) in counts {
         let found = by_id.remove(id).filter(|found| found.len() == count);
-        agreed.insert(id, found.map_or(Outcome::Unclear, common_outcome));
+        let own = found.map(|found| of_one_document(found, is_stream));
+        agreed.insert(id, own.unwrap_or_default().into_iter());
     }
-    Some(ids.iter().map(|id| agreed[id].clone()).collect())
+
+    let mut next = |id| agreed.get_mut(id)?.next();
+    Some(
+        ids.iter()
+            .map(|id| next(id).unwrap_or(Outcome::Unclear))
+            .collect(),
+    )
 }
 
-/// What holds for all actions on one document, whichever item belongs to which.
-fn common_outcome(mut found: Vec<Outcome>) -> Outcome {
+/// The outcomes of the actions on one document in their order, whichever order `found` has.
+fn of_one_document(mut found: Vec<Outcome>, is_stream: bool) -> Vec<Outcome> {
     if found.iter().all(|outcome| *outcome == found[0]) {
-        return found.swap_remove(0);
+        return found;
     }
 
-    // A replay has old and new records of a key. The document now has the newest.
     let is_settled = |outcome: &Outcome| matches!(outcome, Outcome::Written | Outcome::Conflict);
-    if found.iter().all(is_settled) {
-        Outcome::Written
+    if !found.iter().all(is_settled) {
+        found.fill(Outcome::Unclear);
+    } else if is_stream {
+        // The first action has taken the id, and the others are not stored.
+        found.sort_by_key(|outcome| *outcome == Outcome::Conflict);
     } else {
-        Outcome::Unclear
+        // A replay has old and new records of a key. The document now has the newest.
+        found.fill(Outcome::Written);
     }
+    found
 }
 
 fn outcome(item: &Json) -> Option<Outcome> {

@@ -1,8 +1,9 @@
 //! The value of a record as a document, and its schema as a mapping. Pure.
 
 use milena_connect_api::{
-    DATE, DECIMAL, Data, Error, Json, Result, Schema, TIME, TIMESTAMP, Type, Value,
+    DATE, DECIMAL, Data, Error, Json, Record, Result, Schema, TIME, TIMESTAMP, Type, Value,
 };
+use milena_text::date::DAY_MS;
 use milena_text::decimal::Decimal;
 use serde_json::json;
 
@@ -95,19 +96,37 @@ fn decimal(schema: &Schema, bytes: &[u8]) -> Result<f64> {
 }
 
 /// Sets the time field of a document for a data stream. The service rejects one without it.
-pub fn set_timestamp(members: &mut Members, rule: &Timestamp, of_record: Option<i64>) {
-    let of_record = of_record.map(Value::Int64);
+pub fn set_timestamp(members: &mut Members, rule: &Timestamp, record: &Record) {
+    let schema = record.value.schema.as_deref();
+    let of_record = record.timestamp.map(Value::Int64);
     let time = match rule {
         Timestamp::OfRecord => of_record,
         Timestamp::OfRecordIfMissing if get(members, target::TIMESTAMP).is_none() => of_record,
-        Timestamp::FirstOf(fields) => fields.iter().find_map(|name| get(members, name)).cloned(),
-        Timestamp::OfRecordIfMissing | Timestamp::Unchanged => None,
+        Timestamp::FirstOf(fields) => fields
+            .iter()
+            .find_map(|name| time_in(members, schema, name)),
+        Timestamp::OfRecordIfMissing => time_in(members, schema, target::TIMESTAMP),
+        Timestamp::Unchanged => None,
     };
 
     if let Some(time) = time {
         members.retain(|(key, _)| !is_text(key, target::TIMESTAMP));
         members.push(member(target::TIMESTAMP, time));
     }
+}
+
+/// The field `name`. The service takes each number for milliseconds, so other units are converted.
+fn time_in(members: &Members, schema: Option<&Schema>, name: &str) -> Option<Value> {
+    let value = get(members, name)?;
+    let field = schema.and_then(|schema| Some(&*schema.fields()[schema.position(name)?].schema));
+
+    Some(match (value, field.and_then(Schema::timestamp_units)) {
+        (Value::Int64(time), Some(units)) => Value::Int64(time.div_euclid(units / 1000)),
+        (Value::Int32(days), _) if field.is_some_and(Schema::is_date) => {
+            Value::Int64(i64::from(*days) * DAY_MS)
+        }
+        _ => value.clone(),
+    })
 }
 
 /// Whether merging `later` into a document leaves no trace of having merged `earlier` before. The

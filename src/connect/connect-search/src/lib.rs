@@ -11,6 +11,7 @@ mod document;
 mod indices;
 mod keys;
 mod queue;
+mod revisions;
 mod service;
 mod settings;
 mod sink;
@@ -28,8 +29,9 @@ use keys::Flavor;
 use settings::Settings;
 use validate::SearchValidator;
 
-/// Aiven has changed the spelling of its class.
-const CLASSES: [(&str, Flavor); 3] = [
+/// Aiven has changed the spelling of its class for OpenSearch. A short name means the first class
+/// that has it.
+const CLASSES: [(&str, Flavor); 4] = [
     (
         "io.confluent.connect.elasticsearch.ElasticsearchSinkConnector",
         Flavor::Confluent,
@@ -41,6 +43,10 @@ const CLASSES: [(&str, Flavor); 3] = [
     (
         "io.aiven.kafka.connect.opensearch.OpenSearchSinkConnector",
         Flavor::Aiven,
+    ),
+    (
+        "io.aiven.connect.elasticsearch.ElasticsearchSinkConnector",
+        Flavor::AivenElasticsearch,
     ),
 ];
 
@@ -59,12 +65,14 @@ fn plugin(class: &'static str, flavor: Flavor) -> Plugin {
     let open = Open::Sink(match flavor {
         Flavor::Confluent => |context| sink::open(Flavor::Confluent, context),
         Flavor::Aiven => |context| sink::open(Flavor::Aiven, context),
+        Flavor::AivenElasticsearch => |context| sink::open(Flavor::AivenElasticsearch, context),
     });
 
     Plugin {
         check: match flavor {
             Flavor::Confluent => |config| problems(Flavor::Confluent, config),
             Flavor::Aiven => |config| problems(Flavor::Aiven, config),
+            Flavor::AivenElasticsearch => |config| problems(Flavor::AivenElasticsearch, config),
         },
         max_tasks: usize::MAX,
         ..Plugin::new(class, flavor.keys(), open)

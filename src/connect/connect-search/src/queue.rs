@@ -37,6 +37,28 @@ impl Queue {
         self.actions.remove(&record);
     }
 
+    /// Drops the actions whose document a later action deletes. That deletion may have been applied
+    /// by a request without an answer. A smaller retry without it would bring the document back.
+    pub fn drop_deleted(&mut self) {
+        let mut deletions = BTreeMap::new();
+        for action in self.actions.values() {
+            if action.document.is_none() {
+                deletions.insert(action.id.clone(), (action.record, action.mode));
+            }
+        }
+
+        self.actions.retain(|record, action| {
+            let Some((deletion, mode)) = deletions.get(&action.id) else {
+                return true;
+            };
+            match (action.mode, *mode) {
+                // Versions from a header need not rise with the offset.
+                (Mode::Versioned(own), Mode::Versioned(deleted)) if own >= deleted => true,
+                _ => record >= deletion,
+            }
+        });
+    }
+
     /// Covers the first `actions_max` actions, or fewer if they reach `bytes_max`; at least one.
     ///
     /// A request has one conditional action for each document, because each needs the revision that

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use milena_connect_api::{Error, Json, Result};
-use milena_http::{HttpClient, HttpError, Method};
+use milena_http::{HttpClient, HttpError, HttpSession, Method};
 use milena_machine::exponential_backoff;
 use milena_runtime::Runtime;
 
@@ -14,7 +14,7 @@ use crate::settings::Settings;
 const BACKOFF_MAX: Duration = Duration::from_secs(10);
 
 pub struct Service {
-    nodes: Vec<HttpClient>,
+    nodes: Vec<HttpSession>,
     /// The node that gets the next request.
     current: usize,
 }
@@ -28,8 +28,11 @@ pub struct Reply {
 impl Service {
     /// `first_node` spreads the tasks over the nodes.
     pub fn new(runtime: &Runtime, settings: &Settings, first_node: usize) -> Service {
-        let client = |url: &_| HttpClient::new(runtime, Clone::clone(url), settings.timeout);
-        let nodes: Vec<HttpClient> = settings.urls.iter().map(client).collect();
+        let mut nodes = Vec::new();
+        for url in &settings.urls {
+            let client = HttpClient::new(runtime, url.clone(), settings.timeout);
+            nodes.push(client.into_session(settings.idle_max));
+        }
         let current = first_node % nodes.len();
         Service { nodes, current }
     }
@@ -61,7 +64,7 @@ impl Service {
     ) -> Result<Reply> {
         let mut untried = self.nodes.len();
         loop {
-            let node = &self.nodes[self.current];
+            let node = &mut self.nodes[self.current];
             let sent = node.send(method.clone(), path, body.clone()).await;
             untried -= 1;
 
@@ -85,6 +88,10 @@ impl Service {
             }
         }
     }
+}
+
+pub fn unexpected(request: &str) -> Error {
+    Error::Retriable(format!("the reply to {request} has an unexpected form"))
 }
 
 fn json_body(body: &Json) -> (&'static str, Bytes) {

@@ -18,9 +18,10 @@ pub fn open(flavor: Flavor, context: Context) -> Opening<dyn Sink> {
         let settings = Settings::read(flavor, &context.config)?;
         let sink: Box<dyn Sink> = Box::new(SearchSink {
             service: Service::new(&context.runtime, &settings, context.task),
-            converter: Converter::new(context.runtime.entropy.next_u64()),
+            converter: Converter::new(&context.config),
             indices: Indices::default(),
             refused_batch: None,
+            was_unguarded: false,
             settings,
             runtime: context.runtime,
             connector: context.connector,
@@ -37,6 +38,7 @@ struct SearchSink {
     converter: Converter,
     indices: Indices,
     refused_batch: Option<RefusedBatch>,
+    was_unguarded: bool,
 }
 
 /// The last records of which some were reported to the worker.
@@ -173,12 +175,17 @@ impl SearchSink {
                 service: &mut self.service,
                 ownership,
                 index: &index,
+                was_unguarded: &mut self.was_unguarded,
             };
             for (place, rejection) in writer.write(actions).await? {
                 let (reason, handling) = match rejection {
                     Rejection::Malformed(reason) => (
                         format!("`{index}` rejects the document: {reason}"),
                         self.settings.on_malformed,
+                    ),
+                    Rejection::Duplicate => (
+                        format!("`{index}` has a document with this id, and cannot replace it"),
+                        self.settings.on_duplicate,
                     ),
                     Rejection::Outdated => (
                         format!("`{index}` has this or a newer version of the document"),

@@ -15,6 +15,8 @@ const FORBIDDEN: [char; 12] = ['\\', '/', '*', '?', '"', '<', '>', '|', ' ', ','
 pub struct Targets {
     /// If set, nothing is created.
     pub existing: Option<Existing>,
+    /// The indices that are not named after their topics.
+    pub renamed: BTreeMap<String, String>,
     /// Set if the targets are data streams.
     pub data_streams: Option<DataStreams>,
 }
@@ -57,6 +59,10 @@ impl Targets {
         if let Some(Existing { key, names }) = &self.existing {
             let missing = || Error::Fatal(format!("the topic `{topic}` is not listed in {key}"));
             return names.get(topic).cloned().ok_or_else(missing);
+        }
+
+        if let Some(name) = self.renamed.get(topic) {
+            return Ok(name.clone());
         }
 
         let name = match &self.data_streams {

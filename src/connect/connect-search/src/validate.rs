@@ -25,6 +25,24 @@ impl Validator for SearchValidator {
         Box::pin(async move { try_out(flavor, context).await.err().into_iter().collect() })
     }
 
+    fn warnings(&self, config: &Config) -> Vec<String> {
+        let config = config.clone().with_defaults(&self.flavor.keys());
+        let Ok(settings) = Settings::read(self.flavor, &config) else {
+            return Vec::new();
+        };
+
+        let has_key_ids = !settings.omits_ids && !config.flag("key.ignore");
+        let mut warnings = Vec::new();
+        if has_key_ids && settings.targets.data_streams.is_some() {
+            warnings
+                .push("a data stream takes only the first record of each key; see `key.ignore`");
+        }
+        if settings.upserts && settings.version_header.is_some() {
+            warnings.push("`external.version.header` has no effect: upserts have no versions");
+        }
+        warnings.into_iter().map(str::to_owned).collect()
+    }
+
     fn reads(&self, key: &str, _: &Config) -> bool {
         key.strip_prefix(self.flavor.tls_prefix())
             .is_some_and(|rest| rest.starts_with("ssl."))

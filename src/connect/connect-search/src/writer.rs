@@ -1,14 +1,14 @@
 //! Sends the actions for one index until each is written or rejected.
 
-use milena_connect_api::{Error, Json, Ownership, Result};
+use milena_connect_api::{Error, Ownership, Result};
 use milena_http::encode;
 use milena_runtime::Runtime;
-use serde_json::json;
 
 use crate::action::{Action, Mode};
-use crate::bulk::{self, Outcome, Revision, Revisions};
+use crate::bulk::{self, Outcome, Revisions};
 use crate::queue::{Queue, Step};
-use crate::service::{Reply, Retries, Service};
+use crate::revisions;
+use crate::service::{Reply, Retries, Service, unexpected};
 use crate::settings::Settings;
 
 /// Leaves out most of a reply.
@@ -19,6 +19,8 @@ pub enum Rejection {
     Malformed(String),
     /// Its document has the same or a newer version.
     Outdated,
+    /// Its id is taken, and the document cannot be replaced.
+    Duplicate,
 }
 
 pub struct Writer<'a> {
@@ -27,6 +29,8 @@ pub struct Writer<'a> {
     pub service: &'a mut Service,
     pub ownership: Option<&'a dyn Ownership>,
     pub index: &'a str,
+    /// Set once upserts were sent without a condition.
+    pub was_unguarded: &'a mut bool,
 }
 
 impl Writer<'_> {
@@ -48,6 +52,7 @@ impl Writer<'_> {
                 Err(Error::Retriable(reason)) => {
                     // The request may have been too much for the node, or for the timeout.
                     actions_max = half;
+                    queue.drop_deleted();
                     retries.wait(reason).await?;
                     continue;
                 }
@@ -101,6 +106,9 @@ impl Writer<'_> {
             (Outcome::Conflict, Mode::Versioned(_) | Mode::Append) => {
                 rejections.push((step.record, Rejection::Outdated));
             }
+            (Outcome::Conflict, Mode::AppendByKey | Mode::Unnamed) => {
+                rejections.push((step.record, Rejection::Duplicate));
+            }
             (Outcome::Conflict, Mode::Conditional | Mode::Replace) => {
                 return Ok(Some(format!(
                     "others keep changing a document of `{index}`"
@@ -127,12 +135,14 @@ impl Writer<'_> {
         let is_needed = |action: &Action| {
             action.mode != Mode::Conditional
                 || action.document.is_some()
-                || revisions.contains_key(&action.id)
+                || revisions
+                    .as_ref()
+                    .is_none_or(|all| all.contains_key(&action.id))
         };
         let mut needed = actions.to_vec();
         needed.retain(|action| is_needed(action));
 
-        let mut sent = self.post(&needed, &revisions).await?.into_iter();
+        let mut sent = self.post(&needed, revisions.as_ref()).await?.into_iter();
         let outcomes = actions.iter().map(|action| match is_needed(action) {
             true => sent.next().expect("each sent action has an outcome"),
             false => Outcome::Written,
@@ -140,13 +150,18 @@ impl Writer<'_> {
         Ok(outcomes.collect())
     }
 
-    async fn post(&mut self, actions: &[&Action], revisions: &Revisions) -> Result<Vec<Outcome>> {
+    async fn post(
+        &mut self,
+        actions: &[&Action],
+        revisions: Option<&Revisions>,
+    ) -> Result<Vec<Outcome>> {
         if actions.is_empty() {
             return Ok(Vec::new());
         }
 
         let path = format!("/{}/_bulk?filter_path={BULK_FIELDS}", encode(self.index));
-        let body = bulk::request(actions, revisions);
+        let is_stream = self.settings.targets.data_streams.is_some();
+        let body = bulk::request(actions, revisions, is_stream);
         let reply = self.service.post_lines(&path, body).await?;
 
         if let Some(reason) = spoiled_by_document(&reply) {
@@ -158,29 +173,33 @@ impl Writer<'_> {
 
         let body = reply.into_success(&format!("write to `{}`", self.index))?;
         let ids: Vec<&str> = actions.iter().map(|action| action.id.as_str()).collect();
-        bulk::outcomes(&ids, &body).ok_or_else(|| unexpected("a bulk request"))
+        bulk::outcomes(&ids, &body, is_stream).ok_or_else(|| unexpected("a bulk request"))
     }
 
-    /// The revisions that the conditional ones among `actions` depend on.
+    /// The revisions that the conditional ones among `actions` depend on, if they can be read.
     ///
     /// A task may freeze at any point, lose its partition, and send its request much later. So it
     /// first reads the revisions, and then confirms that it still owns the partition. Whatever a
     /// later owner writes comes after that read, changes the revision, and makes the late request
     /// fail. The same holds for a request of this task that has timed out but is still on its way.
-    async fn read_revisions(&mut self, actions: &[&Action]) -> Result<Revisions> {
+    async fn read_revisions(&mut self, actions: &[&Action]) -> Result<Option<Revisions>> {
         let ids: Vec<&str> = actions
             .iter()
             .filter(|action| action.mode == Mode::Conditional)
             .map(|action| action.id.as_str())
             .collect();
         if ids.is_empty() {
-            return Ok(Revisions::new());
+            return Ok(None);
         }
 
-        let path = format!("/{}/_mget?_source=false", encode(self.index));
-        let reply = self.service.post(&path, &json!({ "ids": ids })).await?;
-        let body = reply.into_success(&format!("read from `{}`", self.index))?;
-        let revisions = revisions(&body, ids.len())?;
+        let revisions = revisions::read(self.service, self.index, &ids).await?;
+        if revisions.is_none() && !*self.was_unguarded {
+            *self.was_unguarded = true;
+            tracing::warn!(
+                "the user may not read `{}`, so a late request can overwrite a newer upsert",
+                self.index
+            );
+        }
 
         if let Some(ownership) = self.ownership {
             ownership.confirm().await?;
@@ -198,45 +217,4 @@ fn spoiled_by_document(reply: &Reply) -> Option<String> {
         (400, "x_content_parse_exception") => Some(reply.reason()),
         _ => None,
     }
-}
-
-fn revisions(reply: &Json, count: usize) -> Result<Revisions> {
-    let documents = reply["docs"].as_array().filter(|all| all.len() == count);
-    let documents = documents.ok_or_else(|| unexpected("a request for documents"))?;
-
-    let mut revisions = Revisions::new();
-    for document in documents {
-        let error = &document["error"];
-        let is_missing = document["found"] == false || error["type"] == "index_not_found_exception";
-        if is_missing {
-            continue;
-        }
-
-        // Errors of single documents have no status.
-        if !error.is_null() {
-            let reason = format!("cannot read a document: {}", bulk::describe(error));
-            return Err(match error["type"].as_str() {
-                Some("illegal_argument_exception" | "security_exception") => Error::Fatal(reason),
-                _ => Error::Retriable(reason),
-            });
-        }
-
-        let (Some(id), Some(sequence_number), Some(primary_term)) = (
-            document["_id"].as_str(),
-            document["_seq_no"].as_u64(),
-            document["_primary_term"].as_u64(),
-        ) else {
-            return Err(unexpected("a request for documents"));
-        };
-        let revision = Revision {
-            sequence_number,
-            primary_term,
-        };
-        revisions.insert(id.to_owned(), revision);
-    }
-    Ok(revisions)
-}
-
-fn unexpected(request: &str) -> Error {
-    Error::Retriable(format!("the reply to {request} has an unexpected form"))
 }

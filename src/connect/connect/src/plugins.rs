@@ -13,6 +13,19 @@ use crate::store::configs::{Configs, Connector, Target};
 /// record.
 pub(crate) const TASKS_MAX: usize = 1000;
 
+/// Disabling the first class of a pair also disables the second, which reaches the same systems.
+/// A worker's list may be older than the second class, and an upgrade must not open what it closed.
+const DISABLED_TOGETHER: [(&str, &str); 2] = [
+    (
+        "io.confluent.connect.s3.S3SinkConnector",
+        "io.aiven.kafka.connect.s3.AivenKafkaConnectS3SinkConnector",
+    ),
+    (
+        "io.confluent.connect.elasticsearch.ElasticsearchSinkConnector",
+        "io.aiven.connect.elasticsearch.ElasticsearchSinkConnector",
+    ),
+];
+
 #[derive(Clone)]
 pub(crate) struct Plugins {
     pub all: Vec<Plugin>,
@@ -23,12 +36,19 @@ impl Plugins {
     /// Fails for an unknown name in `disabled`, since a misspelt one would leave its class on.
     pub fn without(mut all: Vec<Plugin>, disabled: &[&str]) -> Result<Plugins, String> {
         for name in disabled {
-            if !all.iter().any(|plugin| is_named(plugin, name)) {
+            if !all.iter().any(|plugin| is_named(plugin.class, name)) {
                 return Err(format!("{DISABLED}: there is no connector class {name}"));
             }
         }
 
-        all.retain(|plugin| !disabled.iter().any(|name| is_named(plugin, name)));
+        let is_disabled = |class: &str| disabled.iter().any(|name| is_named(class, name));
+        all.retain(|plugin| !is_disabled(plugin.class));
+        for (first, second) in DISABLED_TOGETHER {
+            if is_disabled(first) {
+                all.retain(|plugin| plugin.class != second);
+            }
+        }
+
         Ok(Plugins {
             all,
             validators: Vec::new(),
@@ -43,7 +63,7 @@ impl Plugins {
     }
 
     pub fn find(&self, name: &str) -> Option<&Plugin> {
-        self.all.iter().find(|plugin| is_named(plugin, name))
+        self.all.iter().find(|plugin| is_named(plugin.class, name))
     }
 
     /// The plugin of a connector, or why there is none.
@@ -98,9 +118,9 @@ impl Plugins {
 
 /// Whether `name` is the plugin's full class name, the part after the last dot, or that part
 /// without `Connector`.
-fn is_named(plugin: &Plugin, name: &str) -> bool {
-    let simple = plugin.class.rsplit('.').next().unwrap_or_default();
-    plugin.class == name || simple == name || simple.strip_suffix("Connector") == Some(name)
+fn is_named(class: &str, name: &str) -> bool {
+    let simple = class.rsplit('.').next().unwrap_or_default();
+    class == name || simple == name || simple.strip_suffix("Connector") == Some(name)
 }
 
 pub(crate) fn kind(plugin: &Plugin) -> &'static str {

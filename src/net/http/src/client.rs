@@ -1,13 +1,15 @@
-//! The client: one request on one connection, without redirects or retries.
+//! The client: one request at a time on a connection, without redirects or retries.
 
 use std::time::Duration;
 
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full};
 use hyper::body::Incoming;
+use hyper::client::conn::http1;
 use hyper::header::{HeaderName, HeaderValue};
 use milena_runtime::{Connection, Runtime, select};
 use milena_tls::HandshakeError;
+use milena_types::Instant;
 
 use crate::server::read_body;
 use crate::stream::Stream;
@@ -31,13 +33,27 @@ pub enum HttpError {
     Insecure(String, String),
 }
 
-/// A client of one service.
+/// A client of one service. Each request has a connection of its own.
 #[derive(Clone)]
 pub struct HttpClient {
     runtime: Runtime,
     url: Url,
     timeout: Duration,
     headers: Vec<(HeaderName, HeaderValue)>,
+}
+
+/// A client that keeps its connection from one request to the next.
+pub struct HttpSession {
+    client: HttpClient,
+    idle_max: Duration,
+    /// The connection, and the end of its last request.
+    kept: Option<(Link, Instant)>,
+}
+
+/// An open connection. It makes progress only while `driver` is polled.
+struct Link {
+    sender: http1::SendRequest<Full<Bytes>>,
+    driver: Box<http1::Connection<Stream, Full<Bytes>>>,
 }
 
 impl HttpClient {
@@ -71,14 +87,27 @@ impl HttpClient {
         target: &str,
         body: Option<(&str, Bytes)>,
     ) -> Result<Response, HttpError> {
-        let call = self.exchange(method, target, body, |response| async {
-            let (head, body) = response.into_parts();
-            let body = read_body(body, RESPONSE_BYTES_MAX)
-                .await
-                .map_err(|(_, reason)| reason)?;
-            Ok(Response::from_parts(head, body))
-        });
+        let request = self.request(method, target, body, "close")?;
+        let (response, _) = self
+            .in_time(self.exchange(None, request, read_whole))
+            .await?;
+        Ok(response)
+    }
 
+    /// A session that uses a connection again unless it was idle for `idle_max`. Firewalls forget
+    /// idle connections without telling either side.
+    pub fn into_session(self, idle_max: Duration) -> HttpSession {
+        HttpSession {
+            client: self,
+            idle_max,
+            kept: None,
+        }
+    }
+
+    async fn in_time<T>(
+        &self,
+        call: impl Future<Output = Result<T, HttpError>>,
+    ) -> Result<T, HttpError> {
         match self.runtime.timeout(self.timeout, call).await {
             Ok(result) => result,
             Err(_) => {
@@ -108,7 +137,9 @@ impl HttpClient {
 
             Ok(response.status())
         };
-        self.exchange(method, target, body, read).await
+        let request = self.request(method, target, body, "close")?;
+        let (status, _) = self.exchange(None, request, read).await?;
+        Ok(status)
     }
 
     async fn connect(&self) -> Result<Connection, HttpError> {
@@ -128,19 +159,18 @@ impl HttpClient {
         }
     }
 
-    /// Sends one request on a new connection, and passes the response to `read`.
-    async fn exchange<T, F: Future<Output = Result<T, String>>>(
+    fn request(
         &self,
         method: Method,
         target: &str,
         body: Option<(&str, Bytes)>,
-        read: impl FnOnce(hyper::Response<Incoming>) -> F,
-    ) -> Result<T, HttpError> {
+        connection_header: &'static str,
+    ) -> Result<hyper::Request<Full<Bytes>>, HttpError> {
         let mut head = hyper::Request::builder()
             .method(method)
             .uri(format!("{}{target}", self.url.prefix))
             .header(header::HOST, self.url.host_header())
-            .header(header::CONNECTION, "close");
+            .header(header::CONNECTION, connection_header);
         for (name, value) in &self.headers {
             head = head.header(name, value);
         }
@@ -154,23 +184,58 @@ impl HttpClient {
                 .body(Full::new(bytes)),
             None => head.body(Full::default()),
         };
-        let request = request.map_err(|error| self.unsent(error))?;
+        request.map_err(|error| self.unsent(error))
+    }
+
+    /// `kept`, or a new connection if the server has closed that one.
+    async fn link(&self, kept: Option<Link>) -> Result<Link, HttpError> {
+        if let Some(mut link) = kept {
+            let is_open = select! {
+                _ = &mut link.driver => false,
+                ready = link.sender.ready() => ready.is_ok(),
+            };
+            if is_open {
+                return Ok(link);
+            }
+        }
 
         let stream = Stream::new(self.connect().await?);
-        let handshake = hyper::client::conn::http1::handshake(stream).await;
-        let (mut sender, connection) = handshake.map_err(|error| self.unanswered(error))?;
+        let handshake = http1::handshake(stream).await;
+        let (sender, driver) = handshake.map_err(|error| self.unanswered(error))?;
+        Ok(Link {
+            sender,
+            driver: Box::new(driver),
+        })
+    }
 
+    /// Sends `request`, and passes the response to `read`. Also returns the connection, unless it
+    /// has ended.
+    async fn exchange<T, F: Future<Output = Result<T, String>>>(
+        &self,
+        kept: Option<Link>,
+        request: hyper::Request<Full<Bytes>>,
+        read: impl FnOnce(hyper::Response<Incoming>) -> F,
+    ) -> Result<(T, Option<Link>), HttpError> {
+        let mut link = self.link(kept).await?;
+        let sending = link.sender.send_request(request);
         let mut response = std::pin::pin!(async {
-            let sent = sender.send_request(request).await;
-            let response = sent.map_err(|error| explain(&error))?;
-            read(response).await
+            let response = sending
+                .await
+                .map_err(|error| self.unanswered(explain(&error)))?;
+            read(response)
+                .await
+                .map_err(|reason| self.unanswered(reason))
         });
+
         select! {
-        result = &mut response => return result.map_err(|reason| self.unanswered(reason)),
-        // An error of the connection also reaches the response.
-        _ = connection => {}
+            result = &mut response => return Ok((result?, Some(link))),
+            // An error of the connection also reaches the response.
+            _ = &mut link.driver => {}
         }
-        response.await.map_err(|reason| self.unanswered(reason))
+
+        // A request that the connection has not taken yet fails only now.
+        drop(link);
+        Ok((response.await?, None))
     }
 
     fn unsent(&self, reason: impl ToString) -> HttpError {
@@ -180,6 +245,44 @@ impl HttpClient {
     fn unanswered(&self, reason: impl ToString) -> HttpError {
         HttpError::Unanswered(self.url.to_string(), reason.to_string())
     }
+}
+
+impl HttpSession {
+    /// The address of the service.
+    pub fn url(&self) -> &Url {
+        self.client.url()
+    }
+
+    /// Like [`HttpClient::send`]. A failure closes the connection, so that a late response is never
+    /// taken for that of the next request.
+    pub async fn send(
+        &mut self,
+        method: Method,
+        target: &str,
+        body: Option<(&str, Bytes)>,
+    ) -> Result<Response, HttpError> {
+        let client = &self.client;
+        let clock = &client.runtime.clock;
+        let request = client.request(method, target, body, "keep-alive")?;
+
+        let kept = match self.kept.take() {
+            Some((link, used)) if clock.now().since(used) < self.idle_max => Some(link),
+            _ => None,
+        };
+        let (response, link) = client
+            .in_time(client.exchange(kept, request, read_whole))
+            .await?;
+        self.kept = link.map(|link| (link, clock.now()));
+        Ok(response)
+    }
+}
+
+async fn read_whole(response: hyper::Response<Incoming>) -> Result<Response, String> {
+    let (head, body) = response.into_parts();
+    let body = read_body(body, RESPONSE_BYTES_MAX)
+        .await
+        .map_err(|(_, reason)| reason)?;
+    Ok(Response::from_parts(head, body))
 }
 
 /// hyper's message leaves out the cause, such as a client certificate that the server has refused.

@@ -28,7 +28,7 @@ mod usage;
 
 pub use access::Credentials;
 pub use chunks::streamed;
-pub use client::{HttpClient, HttpError};
+pub use client::{HttpClient, HttpError, HttpSession};
 pub use deferred::deferred;
 pub use hyper::{Method, StatusCode, header};
 pub use lines::MoreLines;

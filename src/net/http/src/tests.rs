@@ -2,6 +2,7 @@
 
 mod hosts;
 mod scrapes;
+mod sessions;
 mod stalls;
 
 use std::convert::Infallible;

@@ -3,17 +3,16 @@
 //! A record becomes a [`Row`] when it arrives, so that an unusable one is refused while the worker
 //! can still skip it. Rows become an object when that is written.
 
-mod avro;
-mod parquet;
+pub mod avro;
+mod compression;
+pub mod parquet;
 
-use std::io::Write;
 use std::sync::Arc;
 
-use flate2::Compression;
-use flate2::write::GzEncoder;
 use milena_connect_api::{Config, Data, Error, Problem, Result, Schema, Value};
 use milena_connect_convert::{PlainAvro, PlainJson, SchemaCache, schema_weight, value_weight};
 
+pub use self::compression::Compression;
 use crate::keys::{invalid, is, text};
 
 const PACKAGE: &str = "io.confluent.connect.s3.format.";
@@ -26,11 +25,11 @@ pub enum Format {
     Parquet(parquet::Codec),
 }
 
-/// A format in which a separator follows each record.
+/// The text before, between and after the records of an object.
 pub struct Lines {
-    extension: String,
+    start: &'static str,
     separator: String,
-    gzip: Option<Compression>,
+    end: String,
 }
 
 /// What all rows of an object have in common.
@@ -64,42 +63,29 @@ pub struct Encoder {
 }
 
 impl Format {
-    pub fn read(config: &Config) -> std::result::Result<Format, Problem> {
-        let level = match text(config, "s3.compression.level").parse() {
-            Ok(level @ 0..=9) => Compression::new(level),
-            Ok(_) => {
-                return Err(invalid(
-                    config,
-                    "s3.compression.level",
-                    "Value must be at most 9",
-                ));
-            }
-            Err(_) => Compression::default(),
-        };
-        let gzip = is(config, "s3.compression.type", "gzip").then_some(level);
-        let lines = |extension: &str, separator: &str| Lines {
-            extension: extension.to_owned(),
-            separator: separator.to_owned(),
-            gzip,
-        };
+    /// From Confluent's keys, with the extension of its objects.
+    pub fn read(config: &Config) -> std::result::Result<(Format, &str), Problem> {
+        let is_compressed = is(config, "s3.compression.type", "gzip");
+        let lines = |separator| Lines::new("", separator, separator);
 
         match text(config, "format.class").strip_prefix(PACKAGE) {
-            Some("json.JsonFormat") => Ok(Format::Json(lines(".json", "\n"))),
+            Some("json.JsonFormat") => Ok((Format::Json(lines("\n")), ".json")),
             Some("bytearray.ByteArrayFormat") => {
                 // The separator may be white space, which `get` would remove.
                 let separator = config.0.get("format.bytearray.separator");
                 let extension = text(config, "format.bytearray.extension");
-                Ok(Format::Bytes(lines(
-                    extension,
-                    separator.map_or("\n", String::as_str),
-                )))
+                let separator = separator.map_or("\n", String::as_str);
+                Ok((Format::Bytes(lines(separator)), extension))
             }
-            Some("avro.AvroFormat" | "parquet.ParquetFormat") if gzip.is_some() => {
+            Some("avro.AvroFormat" | "parquet.ParquetFormat") if is_compressed => {
                 let reason = "It is for JSON and bytes; use avro.codec or parquet.codec";
                 Err(invalid(config, "s3.compression.type", reason))
             }
-            Some("avro.AvroFormat") => Ok(Format::Avro(avro::Codec::read(config))),
-            Some("parquet.ParquetFormat") => Ok(Format::Parquet(parquet::Codec::read(config))),
+            Some("avro.AvroFormat") => Ok((Format::Avro(avro::Codec::read(config)), ".avro")),
+            Some("parquet.ParquetFormat") => {
+                let codec = parquet::Codec::read(config);
+                Ok((Format::Parquet(codec), codec.extension()))
+            }
             _ => {
                 let reason = format!(
                     "The classes in {PACKAGE}* are json.JsonFormat, avro.AvroFormat, \
@@ -110,23 +96,11 @@ impl Format {
         }
     }
 
-    /// The end of the names of objects.
-    pub fn extension(&self) -> String {
-        match self {
-            Format::Json(lines) | Format::Bytes(lines) => match lines.gzip {
-                Some(_) => format!("{}.gz", lines.extension),
-                None => lines.extension.clone(),
-            },
-            Format::Avro(_) => ".avro".to_owned(),
-            Format::Parquet(codec) => codec.extension().to_owned(),
-        }
-    }
-
     /// The content of an object. An [`Encoder`] has made `shape` and `rows` for this format.
-    pub fn render(&self, shape: &Shape, rows: &[Row]) -> Result<Vec<u8>> {
+    pub fn render(&self, shape: &Shape, rows: &[Row], compression: Compression) -> Result<Vec<u8>> {
         let encoded = rows.iter().filter_map(Row::as_encoded);
         let rendered = match (self, &shape.layout) {
-            (Format::Json(lines) | Format::Bytes(lines), _) => lines.render(encoded),
+            (Format::Json(lines) | Format::Bytes(lines), _) => Ok(lines.render(encoded)),
             (Format::Avro(codec), Layout::Avro(plain)) => {
                 avro::render(plain.schema_text(), *codec, encoded)
             }
@@ -136,24 +110,34 @@ impl Format {
             }
             _ => unreachable!("a shape has the layout of its format"),
         };
-        rendered.map_err(|error| Error::Fatal(format!("an object cannot be encoded: {error}")))
+        rendered
+            .and_then(|plain| compression.apply(plain))
+            .map_err(|error| Error::Fatal(format!("an object cannot be encoded: {error}")))
     }
 }
 
 impl Lines {
-    fn render<'a>(&self, rows: impl Iterator<Item = &'a [u8]>) -> std::io::Result<Vec<u8>> {
-        let mut plain = Vec::new();
-        for row in rows {
-            plain.extend_from_slice(row);
-            plain.extend_from_slice(self.separator.as_bytes());
+    pub fn new(start: &'static str, separator: &str, end: &str) -> Lines {
+        Lines {
+            start,
+            separator: separator.to_owned(),
+            end: end.to_owned(),
         }
+    }
 
-        let Some(level) = self.gzip else {
-            return Ok(plain);
-        };
-        let mut encoder = GzEncoder::new(Vec::new(), level);
-        encoder.write_all(&plain)?;
-        encoder.finish()
+    fn render<'a>(&self, rows: impl Iterator<Item = &'a [u8]>) -> Vec<u8> {
+        let mut text = Vec::new();
+        for (index, row) in rows.enumerate() {
+            let before = if index == 0 {
+                self.start
+            } else {
+                &self.separator
+            };
+            text.extend_from_slice(before.as_bytes());
+            text.extend_from_slice(row);
+        }
+        text.extend_from_slice(self.end.as_bytes());
+        text
     }
 }
 

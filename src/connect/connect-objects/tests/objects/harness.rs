@@ -105,6 +105,10 @@ pub struct Task<'w> {
 
 impl<'w> Task<'w> {
     pub fn open(world: &'w SteppedWorld, changes: &str) -> Task<'w> {
+        Task::of(world, &plugin(), config(changes))
+    }
+
+    pub fn of(world: &'w SteppedWorld, plugin: &Plugin, config: Config) -> Task<'w> {
         let memory = Memory(Arc::new(world.runtime().shared(Objects::new())));
         let context = Context {
             runtime: Runtime {
@@ -114,11 +118,11 @@ impl<'w> Task<'w> {
             connector: "archive".to_owned(),
             task: 0,
             tasks: 1,
-            config: config(changes),
+            config,
             offsets: Vec::new(),
         };
 
-        let Open::Sink(open) = plugin().open else {
+        let Open::Sink(open) = plugin.open else {
             panic!("the plugin is a sink");
         };
         let sink = world.run(open(context)).unwrap();

@@ -1,6 +1,8 @@
 //! Tests of the S3 sink on a bucket in memory. `tests/connect/objects.py` uses a real one.
 
+mod aiven;
 mod crashes;
+mod fields;
 mod formats;
 mod harness;
 mod keys;

@@ -21,6 +21,8 @@ pub enum Fault {
     Delay,
     /// Its first item gets 429.
     Busy,
+    /// It is applied, but gets 504.
+    LostReply,
 }
 
 #[derive(Default)]
@@ -35,6 +37,10 @@ pub struct State {
     pub reverses_items: bool,
     pub mapping: Option<Json>,
     pub refuses_mappings: bool,
+    pub refuses_reads: bool,
+    /// Whether `orders` is an alias of two indices.
+    pub has_alias: bool,
+    pub last_bulk_path: String,
 }
 
 impl State {
@@ -73,7 +79,9 @@ impl State {
         meta: &Json,
         mut source: Option<Json>,
     ) -> Result<(), (u16, &'static str)> {
-        let id = meta["_id"].as_str().unwrap().to_owned();
+        let id = meta["_id"]
+            .as_str()
+            .map_or(format!("made-{}", self.writes), str::to_owned);
         if operation == "update" {
             let mut merged = self.documents.get(&id).cloned().unwrap_or_default();
             merge(&mut merged, &source.unwrap()["doc"]);
@@ -106,8 +114,16 @@ impl State {
         match (method, path.rsplit('/').next().unwrap()) {
             ("POST", "_bulk") => {
                 self.bulk_requests += 1;
+                self.last_bulk_path = path.to_owned();
                 match self.faults.pop_front() {
                     Some(Fault::Status(status)) => (status, json!({ "error": "not now" })),
+                    Some(Fault::LostReply) => {
+                        self.bulk(body, false);
+                        // By the time of the retry, the service has forgotten its deletions.
+                        self.versions
+                            .retain(|id, _| self.documents.contains_key(id));
+                        (504, Json::Null)
+                    }
                     Some(Fault::Delay) => {
                         self.delayed.push(body.to_owned());
                         (504, Json::Null)
@@ -119,6 +135,16 @@ impl State {
                     }
                     fault => (200, self.bulk(body, fault.is_some())),
                 }
+            }
+            ("POST", "_mget") if self.refuses_reads => (403, json!({ "error": "no" })),
+            ("POST", "_mget") if self.has_alias && path != "/new/_mget" => {
+                let error = json!({ "type": "illegal_argument_exception" });
+                (200, json!({ "docs": [{ "error": error }] }))
+            }
+            ("GET", "orders") => {
+                let index =
+                    |writes| json!({ "aliases": { "orders": { "is_write_index": writes } } });
+                (200, json!({ "former": index(false), "new": index(true) }))
             }
             ("POST", "_mget") => {
                 let request: Json = body.parse().unwrap();
@@ -203,6 +229,10 @@ impl Cluster {
     }
 
     pub async fn task(&self, pairs: &[(&str, &str)]) -> Box<dyn Sink> {
+        self.task_of(Flavor::Confluent, pairs).await
+    }
+
+    pub async fn task_of(&self, flavor: Flavor, pairs: &[(&str, &str)]) -> Box<dyn Sink> {
         let url = format!("http://{}", self.server.address());
         let usual = [
             ("connection.url", url.as_str()),
@@ -217,10 +247,10 @@ impl Cluster {
             connector: "search".to_owned(),
             task: 0,
             tasks: 1,
-            config: config.with_defaults(&Flavor::Confluent.keys()),
+            config: config.with_defaults(&flavor.keys()),
             offsets: Vec::new(),
         };
-        crate::sink::open(Flavor::Confluent, context).await.unwrap()
+        crate::sink::open(flavor, context).await.unwrap()
     }
 }
 

@@ -196,6 +196,23 @@ impl Task {
         &self.worker.runtime
     }
 
+    /// `config` with those keys of the worker that decide what a sink writes, and when.
+    fn with_inherited(&self, config: &Config) -> Config {
+        let mut all = config.clone();
+        let has_own_converter = config.get("value.converter").is_some();
+        let is_inherited = |key: &str| {
+            key == "offset.flush.interval.ms"
+                || (key.starts_with("value.converter.") && !has_own_converter)
+        };
+
+        for (key, value) in &self.worker.config.values.0 {
+            if is_inherited(key) {
+                all.0.entry(key.clone()).or_insert_with(|| value.clone());
+            }
+        }
+        all
+    }
+
     fn context(&self, config: &Config, offsets: Offsets) -> Context {
         Context {
             runtime: self.worker.runtime_for(&self.connector.config).clone(),

@@ -83,7 +83,7 @@ impl<'t> Running<'t> {
         let codec = Codec::new(task, config)?;
         let settings = task.client_settings(config, false);
         let dead_letters = DeadLetters::open(task, config, &settings).await?;
-        let sink = open(task.context(config, Vec::new())).await?;
+        let sink = open(task.context(&task.with_inherited(config), Vec::new())).await?;
         task.monitoring.replace(sink.monitor());
 
         let cluster_id = task.worker.cluster_id().await?.unwrap_or_default();
