@@ -1,13 +1,18 @@
 //! The judge passes every observation to the oracles, fails the run at the first broken rule, and
 //! counts what was checked.
 
+use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 
+use milena_broker::{CoordinatorStep, Leadership};
 use milena_types::Offset;
 use milena_world::{Node, World};
 
+use super::state::written::Written;
+use super::state::{AUDIT, Audit};
 use super::{ORACLES, Oracle, Rule};
+use crate::cluster::{Cluster, CoordinatorAudit};
 use crate::observation::{Observation, Observer, OfCompanion, OfMetadata, Rot, Stall};
 use crate::plan::{Damage, Plan};
 
@@ -65,10 +70,11 @@ pub struct Judge {
 
 /// Rules that do not hold for the files and replies of a corrupted replica. The other replicas
 /// repair it, and all other rules hold.
-const OF_ONE_REPLICA: [&str; 6] = [
+const OF_ONE_REPLICA: [&str; 7] = [
     "clean-stop",
     "cut-in-silence",
     "log-shape",
+    "log-state",
     "replicas-differ",
     "witness-overclaims",
     // the acknowledged record may be corrupted before the acknowledgement arrives
@@ -77,6 +83,8 @@ const OF_ONE_REPLICA: [&str; 6] = [
 
 struct State {
     oracles: Vec<(Rule, Box<dyn Oracle>)>,
+    /// The indexes of those that take audits.
+    auditors: Vec<usize>,
     /// The topics that may lose acknowledged records.
     lossy_topics: BTreeSet<u16>,
     only: Option<String>,
@@ -103,7 +111,9 @@ impl Judge {
 
         let topics = 0..plan.topics.len() as u16;
         let lossy_topics = topics.filter(|topic| plan.may_lose_unsynced(*topic));
+        let takes_audits = |index: &usize| oracles[*index].0.observes.contains(&AUDIT);
         let state = State {
+            auditors: (0..oracles.len()).filter(takes_audits).collect(),
             oracles,
             lossy_topics: lossy_topics.collect(),
             only: only.map(str::to_owned),
@@ -123,6 +133,39 @@ impl Judge {
     /// The number of observations so far, which is the time for oracles.
     pub fn tick(&self) -> u64 {
         self.with(|state| state.tick)
+    }
+
+    /// Takes the states that the components of `cluster` show from now on.
+    pub(crate) fn audit(&self, cluster: &Cluster) {
+        let judge = self.clone();
+        let mut coordinators = CoordinatorAudit::new(cluster);
+        let mut written = Written::default();
+
+        self.world
+            .set_auditor(move |node, state: &dyn Any, step: &dyn Any| {
+                if let Some((log, step)) = state.downcast_ref().zip(step.downcast_ref()) {
+                    written.follow(log, step);
+                }
+                if let Some((leadership, step)) =
+                    step.downcast_ref::<(Leadership, CoordinatorStep)>()
+                {
+                    coordinators.follow(node, leadership, step);
+                }
+
+                let audit = Audit {
+                    node,
+                    state,
+                    step,
+                    written: &written,
+                };
+                let mut counts = judge.counts.lock().unwrap_or_else(PoisonError::into_inner);
+                if let Some((rule, message)) = judge.with(|state| state.audit(&audit, &mut counts))
+                {
+                    judge
+                        .world
+                        .fail(rule.id, format!("on {}, {message}", node.name()));
+                }
+            });
     }
 
     /// Takes an observation made on `node`.
@@ -147,6 +190,17 @@ impl Observer for Judge {
 }
 
 impl State {
+    fn audit(&mut self, audit: &Audit, counts: &mut Counts) -> Option<(Rule, String)> {
+        let mut first = None;
+        for index in &self.auditors {
+            let (rule, oracle) = &mut self.oracles[*index];
+            if let Some(result) = oracle.audit(audit) {
+                first = first.or(counts.count_check(rule, result, self.only.as_deref()));
+            }
+        }
+        first
+    }
+
     fn observe(&mut self, seen: &Observation, counts: &mut Counts) -> Option<(Rule, String)> {
         self.tick += 1;
         let mut first = None;
@@ -161,16 +215,8 @@ impl State {
                 continue;
             }
 
-            *counts.looks.entry(rule.id).or_default() += 1;
-            let Err(message) = oracle.observe(seen, self.tick) else {
-                continue;
-            };
-
-            if self.only.as_ref().is_some_and(|only| only != rule.id) {
-                *counts.passed_over.entry(rule.id).or_default() += 1;
-            } else if first.is_none() {
-                first = Some((*rule, message));
-            }
+            let result = oracle.observe(seen, self.tick);
+            first = first.or(counts.count_check(rule, result, self.only.as_deref()));
         }
 
         first
@@ -178,6 +224,23 @@ impl State {
 }
 
 impl Counts {
+    /// Counts a check of `rule`. Returns its failure, unless `only` another rule is tested.
+    fn count_check(
+        &mut self,
+        rule: &Rule,
+        result: Result<(), String>,
+        only: Option<&str>,
+    ) -> Option<(Rule, String)> {
+        *self.looks.entry(rule.id).or_default() += 1;
+        let message = result.err()?;
+
+        if only.is_some_and(|only| only != rule.id) {
+            *self.passed_over.entry(rule.id).or_default() += 1;
+            return None;
+        }
+        Some((*rule, message))
+    }
+
     fn count(&mut self, seen: &Observation) {
         match seen {
             Observation::Sent { .. } => self.sent += 1,

@@ -1,6 +1,7 @@
 //! Oracles: the checks of every run. Clients and audits report observations ([`Observation`]), and
 //! each oracle checks one promise with them. An oracle is one file with its rule, its state and a
-//! test history that breaks the rule. Oracles use nothing but observations.
+//! test history that breaks the rule. Oracles use nothing but observations, and the states that
+//! components show with `audit!` ([`Audit`]).
 
 pub mod anomaly;
 mod cause;
@@ -19,6 +20,7 @@ mod read;
 mod replication;
 mod rule;
 mod security;
+mod state;
 mod storage;
 mod tier;
 mod topic;
@@ -28,6 +30,7 @@ mod trimmed;
 pub use judge::{Counts, Judge};
 pub use rule::{ALWAYS, Rule, UNLESS_CORRUPTED, UNLESS_DISKS_LOST, WITHIN_PROMISES};
 pub(crate) use security::is_denial;
+pub use state::{Audit, Verdict};
 pub(crate) use tier::is_cleaned_up;
 
 use crate::observation::Observation;
@@ -37,7 +40,14 @@ use crate::plan::Plan;
 pub trait Oracle: Send {
     /// Takes an observation at time `tick`, of the kinds that its rule lists. Returns how the rule
     /// is broken, if it is.
-    fn observe(&mut self, seen: &Observation, tick: u64) -> Result<(), String>;
+    fn observe(&mut self, _seen: &Observation, _tick: u64) -> Result<(), String> {
+        Ok(())
+    }
+
+    /// Takes the state that a component shows, if its rule lists audits.
+    fn audit(&mut self, _audit: &Audit) -> Verdict {
+        None
+    }
 }
 
 /// An oracle in the list below.
@@ -153,6 +163,14 @@ oracles! {
     tier::local_limit,
     tier::memory,
     tier::recalled,
+    state::log_state,
+    state::replica_fences,
+    state::group_state,
+    state::transaction_state,
+    state::share_state,
+    state::tier_metadata,
+    state::registry_state,
+    state::store_state,
 }
 
 /// The rules of all oracles.

@@ -55,6 +55,7 @@ pub(super) async fn run_phases(world: World, plan: Plan, judge: Judge) {
     let cluster = Cluster::new(&world, &plan);
     let context = RunContext::new(cluster.clone(), judge);
     cluster.set_judge(&context.judge);
+    context.judge.audit(&cluster);
     cluster.supervise();
 
     for member in cluster.nodes() {

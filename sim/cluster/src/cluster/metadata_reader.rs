@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use milena_metadata::{Image, Partition};
 use milena_metalog::{MetaEvent, MetaLog, VotersOrigin};
+use milena_probe::audit;
 use milena_runtime::{Lane, Runtime};
 use milena_types::{LeaderEpoch, NodeId, Offset, PartitionIndex};
 use milena_wire::metadata_record::MetadataRecord;
@@ -123,6 +124,7 @@ impl MetadataReader {
                 records,
                 ..
             } => {
+                audit!(records, *base_offset);
                 let batch = OfMetadata::Batch {
                     base: *base_offset,
                     last: *last_offset,
@@ -134,6 +136,7 @@ impl MetadataReader {
             }
             MetaEvent::Snapshot { id, records, .. } => {
                 let restored = Image::restore(records, id.end);
+                audit!(&restored, "snapshot");
 
                 // The snapshot can only be checked if all batches that it replaces were read.
                 let mut observations = Vec::new();

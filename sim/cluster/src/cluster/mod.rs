@@ -41,7 +41,7 @@ use milena_world::{DiskControl, Node, World, start};
 use crate::observation::{Observation, Observer, OfMetadata, Payload};
 use crate::plan::{CONTROLLER_PORT, Machine, Plan, PlanPartition};
 use client_traffic::ClientTraffic;
-use coordinator_audit::WrittenLogs;
+pub use coordinator_audit::CoordinatorAudit;
 use durable_record::check_durable;
 use log_files::{log_end, report_stopped_epochs};
 pub use metadata_reader::{MetadataPart, MetadataReader};
@@ -105,7 +105,6 @@ pub struct Cluster {
 struct State {
     members: BTreeMap<u16, NodeState>,
     judge: Option<Arc<dyn Observer>>,
-    coordinator_logs: WrittenLogs,
     /// The last state of each partition that was reported.
     standings: BTreeMap<PlanPartition, Observation>,
     /// Something other than the records of topics was corrupted.
@@ -555,15 +554,7 @@ impl Cluster {
             }
         }
 
-        // The auditor keeps every record of the coordinators, which only a run that ends can afford.
-        let started = if self.is_served() {
-            milena_node::Node::start(&runtime, config).await
-        } else {
-            let logs = self.lock().coordinator_logs.clone();
-            let auditor = logs.auditor(self.clone(), runtime.clone());
-            milena_node::Node::start_audited(&runtime, config, auditor).await
-        };
-        let node = match started {
+        let node = match milena_node::Node::start(&runtime, config).await {
             Ok(node) => node,
             Err(error) => return self.ended(format!("start: {error}")),
         };

@@ -1,5 +1,6 @@
 //! The shape of the registry's pure cores.
 
+use milena_probe::Digest;
 use milena_types::Timestamp;
 
 use crate::call::{Call, Decision, Entry};
@@ -10,6 +11,11 @@ use crate::rule::Rule;
 pub(crate) trait Core: Send + 'static {
     /// Applies a record of the topic. An error says why the record is skipped.
     fn apply(&mut self, entry: &Entry, time: Timestamp) -> std::result::Result<(), String>;
+    /// The state, if the simulator audits this core.
+    fn digest(&self) -> Option<Digest> {
+        None
+    }
+
     /// The permissions that `call` needs in this state.
     fn rule(&self, call: &Call) -> Rule;
     fn decide(&self, call: &Call) -> Result<Decision>;

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use milena_access::{Caller, Denial};
 use milena_client::{Fetched, OffsetSpec, Record};
-use milena_probe::{always, reachable};
+use milena_probe::{always, audit, reachable};
 use milena_runtime::Runtime;
 use milena_runtime::sync::Mutex;
 use milena_types::{ErrorCode, Offset, TopicId};
@@ -321,6 +321,7 @@ impl<C: Core> Store<C> {
         }
 
         state.position = position.max(fetched.next_offset);
+        audit!(&state.core.digest(), (state.topic_id, state.position));
         Ok(fetched)
     }
 }

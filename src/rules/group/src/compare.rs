@@ -4,14 +4,36 @@
 use std::collections::BTreeSet;
 use std::fmt::Debug;
 
+use milena_probe::Digest;
 use milena_wire::Str;
 use milena_wire::messages::group_metadata_value::GroupMetadataValue;
 
 use crate::Groups;
 use crate::group::Group;
 use crate::group::typed::Typed;
+use crate::recorded::HardState;
 
 impl Groups {
+    /// The offsets, members, epochs and assignments of groups that have only applied records.
+    pub fn digest(&self) -> Digest {
+        let mut digest = Digest::default();
+        for group in self.groups.values() {
+            let id = &group.id;
+            group.offsets.add_to(&mut digest, id);
+
+            match group.typed.as_deref() {
+                Some(Typed::Consumer(typed)) => typed.hard_state().add_to(&mut digest, id),
+                Some(Typed::Streams(typed)) => typed.hard_state().add_to(&mut digest, id),
+                Some(Typed::Share(typed)) => typed.hard_state().add_to(&mut digest, id),
+                None => {}
+            }
+            if let Some(record) = group.classic.settled_record() {
+                digest.set(format_args!("classic group {id}"), record);
+            }
+        }
+        digest
+    }
+
     /// Checks that these groups have the hard state of `replayed`, which has only applied records.
     /// Returns the first difference. Takes time in proportion to the whole state.
     pub fn compare(&self, replayed: &Groups) -> Result<(), String> {

@@ -10,6 +10,8 @@
 
 use std::ops::Deref;
 
+use milena_probe::Digest;
+use milena_wire::Str;
 use milena_wire::group_record::GroupRecord;
 
 use crate::Record;
@@ -20,6 +22,9 @@ pub(crate) trait HardState: Default + PartialEq {
     /// Takes a record of the group. After a compaction, records come in any order, and the states
     /// in between may never have existed.
     fn apply(&mut self, record: &GroupRecord);
+
+    /// Adds the epochs and the members of `group` to `digest`.
+    fn add_to(&self, digest: &mut Digest, group: &Str);
 }
 
 /// A hard state that all rules can read. It hands out no `&mut`, and cannot be made from a state,

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use milena_machine::{Now, React};
-use milena_probe::{always, sometimes};
+use milena_probe::{always, audit, expensive, sometimes};
 use milena_types::{
     ErrorCode, HighWatermark, Instant, LeaderEpoch, LogEndOffset, NodeId, Offset, PartitionEpoch,
 };
@@ -387,11 +387,18 @@ impl React for Replica {
         let now = now.monotonic;
 
         match event {
-            Event::BecomeLeader(leadership) => self.become_leader(leadership, now, actions),
+            Event::BecomeLeader(leadership) => {
+                let leader_epoch = leadership.leader_epoch;
+                self.become_leader(leadership, now, actions);
+                audit!(self, (leader_epoch, self.active.clone()));
+            }
             Event::Follow {
                 leader_epoch,
                 leader,
-            } => self.follow(leader_epoch, leader, actions),
+            } => {
+                self.follow(leader_epoch, leader, actions);
+                audit!(self, (leader_epoch, self.active.clone()));
+            }
             Event::Appended { log_end } => self.appended(log_end, now, actions),
             Event::Durable { log_end } => self.durable(log_end, now, actions),
             Event::Truncated { log_end } => self.truncated(log_end),
@@ -405,7 +412,10 @@ impl React for Replica {
             }
             Event::Fetched(fetch) => self.fetched(fetch, now, actions),
             Event::Altered { asked_on, outcome } => self.altered(asked_on, outcome, now, actions),
-            Event::BrokersChanged(active) => self.brokers_changed(active, now, actions),
+            Event::BrokersChanged(active) => {
+                self.brokers_changed(active.clone(), now, actions);
+                audit!(self, (self.leader_epoch, active));
+            }
             Event::CheckFollowerLag => self.check_follower_lag(now, actions),
             Event::ConfigChanged(config) => self.config_changed(config, now, actions),
         }
@@ -421,6 +431,11 @@ impl React for Replica {
         always!(
             self.leader_epoch >= epoch_before,
             "the leader epoch fell from {epoch_before:?}"
+        );
+        expensive!(
+            self.leadership()
+                .is_none_or(|own| own.leader_epoch == self.leader_epoch),
+            "a leader resigns as soon as it hears of another epoch"
         );
         always!(self.durable_end <= self.log_end);
         always!(self.high_watermark.offset() <= self.log_end.offset());

@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use milena_probe::always;
 use milena_types::{LeaderEpoch, NodeId, Offset, Timestamp, Uuid};
 
 use crate::deleted::Deleted;
@@ -72,7 +73,11 @@ impl Catalogue {
         self.given_up_late.remove(&known.id.id);
         self.segments.remove(&known.id.id);
         if was_finished {
-            self.finished.remove(&(known.end, known.id.id));
+            let listed = self.finished.remove(&(known.end, known.id.id));
+            always!(
+                listed.is_some(),
+                "every finished segment is listed under its end"
+            );
             self.deleted.add(&known);
         }
 
@@ -93,7 +98,11 @@ impl Catalogue {
             self.longest = self.longest.max(segment.end.since(segment.start));
             self.finished.insert((segment.end, id), segment.clone());
         }
-        self.segments.insert(id, segment);
+        let replaced = self.segments.insert(id, segment);
+        always!(
+            replaced.is_none(),
+            "a known segment is removed before it changes"
+        );
     }
 
     /// Whether there is no segment, in any state.
@@ -161,6 +170,11 @@ impl Catalogue {
         let Some(segment) = self.given_up_late.first().and_then(|id| self.get(*id)) else {
             return Vec::new();
         };
+
+        always!(
+            segment.state == SegmentState::CopyFinished,
+            "a segment leaves `given_up_late` with every change of its state"
+        );
 
         let finished = Change {
             id: segment.id.clone(),

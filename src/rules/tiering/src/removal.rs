@@ -9,6 +9,7 @@ use std::sync::Arc;
 use milena_types::{Offset, Timestamp};
 
 use crate::catalogue::Catalogue;
+use crate::record::Record;
 use crate::replica::Replica;
 use crate::retention::{Retention, newest_of};
 use crate::segment::{RemoteSegment, SegmentState};
@@ -83,6 +84,23 @@ impl Replica<'_> {
                 SegmentState::DeleteStarted => Some(Reason::Interrupted),
                 SegmentState::DeleteFinished => None,
             })
+    }
+
+    /// Whether the store has as much of this log after `removals` as before.
+    pub fn keeps_its_records(&self, removals: &[Removal]) -> bool {
+        let is_removed = |segment: &Arc<RemoteSegment>| {
+            removals.iter().any(|removal| removal.segment == *segment)
+        };
+
+        let mut kept = Catalogue::default();
+        for segment in self.catalogue.finished() {
+            if !is_removed(segment) {
+                kept.apply(Record::Segment(RemoteSegment::clone(segment)));
+            }
+        }
+
+        let start = self.history.start;
+        kept.copied_to(&self.history, start) == self.catalogue.copied_to(&self.history, start)
     }
 
     fn why_unneeded(

@@ -4,7 +4,7 @@
 //! applying the record gives the same state again.
 
 use bytes::Bytes;
-use milena_probe::{always, sometimes};
+use milena_probe::{always, expensive, sometimes};
 use milena_types::{ProducerEpoch, ProducerId, Timestamp};
 use milena_wire::messages::transaction_log_value::TransactionLogValue;
 use milena_wire::{TaggedField, UnknownTags};
@@ -182,6 +182,10 @@ impl Transaction {
             ended.started = now;
         }
 
+        expensive!(
+            self.status == Status::Ongoing || !is_committed,
+            "only an open transaction can be committed"
+        );
         ended.completed_if_marked(now)
     }
 

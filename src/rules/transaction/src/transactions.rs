@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use milena_machine::{Decide, EventKind, Note, Now, Outcome, Subject};
-use milena_probe::{always, reachable, sometimes};
+use milena_probe::{Digest, always, reachable, sometimes};
 use milena_types::{ErrorCode, Instant, LeaderEpoch, Offset, TopicPartition};
 use milena_wire::Str;
 use milena_wire::messages::transaction_log_key::TransactionLogKey;
@@ -70,6 +70,14 @@ impl Transactions {
             }
         }
         Ok(())
+    }
+
+    /// The hard state of each transactional id, for the simulator.
+    pub fn digest(&self) -> Digest {
+        let entries = self.entries.iter();
+        entries
+            .map(|(id, entry)| (id, entry.state.to_record(1)))
+            .collect()
     }
 
     /// Begins to serve. Completes the transactions that an earlier coordinator has decided: their

@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use milena_config::{Listener, ServerConfig};
-use milena_coordinator::Auditor;
 use milena_metadata::Loggers;
 use milena_rpc::ClientSecurity;
 use milena_wire::ApiKey;
@@ -22,8 +21,6 @@ pub struct BrokerConfig {
     pub inter_broker: ClientSecurity,
     /// The loggers of the process.
     pub loggers: Arc<dyn Loggers>,
-    /// Compares the state of coordinators with their records. Only the simulator has one.
-    pub auditor: Option<Arc<dyn Auditor>>,
     /// How long a stop waits for the controller to move leadership away.
     pub shutdown_patience: Duration,
     /// How often recovery points are written; Kafka's `log.flush.offset.checkpoint.interval.ms`.

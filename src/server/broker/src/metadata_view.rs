@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use milena_config::{RunningConfig, Settings, TopicConfig};
 use milena_metadata::{Image, Partition as RegisteredPartition};
-use milena_probe::{always, sometimes};
+use milena_probe::{always, audit, sometimes};
 use milena_runtime::{Runtime, Shared, Signal};
 use milena_types::{Offset, TopicIdPartition};
 
@@ -83,6 +83,8 @@ impl MetadataView {
 
     /// Replaces the snapshot.
     pub(crate) async fn publish(&self, next: Snapshot) {
+        audit!(&next.image, "broker");
+
         let next = Arc::new(next);
         let previous = self
             .snapshot

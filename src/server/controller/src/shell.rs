@@ -6,7 +6,7 @@ use std::sync::Arc;
 use milena_history::History;
 use milena_metadata::{DecisionEvents, Image, Request, RequestInput, Settings};
 use milena_metalog::{AppendError, MetaEvent};
-use milena_probe::{always, sometimes};
+use milena_probe::{always, audit, sometimes};
 use milena_runtime::sync::mpsc;
 use milena_runtime::{BoxFuture, Runtime, Shared};
 use milena_types::{Instant, NodeId, Timestamp};
@@ -158,6 +158,7 @@ impl Shell {
                 // Only a node that starts or is far behind gets a snapshot, so it does not lead.
                 self.resign();
                 self.committed = Image::restore(&records, id.end);
+                audit!(&self.committed, "controller");
                 self.events = DecisionEvents::default();
                 self.liveness.update(&self.committed);
                 self.publish_summary().await;
@@ -180,6 +181,7 @@ impl Shell {
                     self.committed.apply(record, base_offset.plus(i as i64));
                 }
                 self.committed.skip_to(last_offset.next());
+                audit!(&self.committed, "controller");
                 milena_probe::expensive!(
                     self.committed.check().is_ok(),
                     "{:?}",

@@ -9,7 +9,7 @@ use milena_probe::{always, sometimes};
 use milena_runtime::sync::oneshot;
 use milena_types::{ErrorCode, Instant, Offset};
 
-use crate::audit::Shadow;
+use crate::audit::{CoordinatorStep, Shadow};
 use crate::batches::{Batches, DECISION_BYTES_MAX, SHARED_BYTES_MAX, check_size, entry_size};
 use crate::inbox::Call;
 use crate::load::Loaded;
@@ -99,7 +99,7 @@ impl<R: Rules> Active<R> {
         &self.core
     }
 
-    /// Compares the state with its records, if the coordinator has an auditor.
+    /// Compares the state with its records, in the simulator.
     pub(crate) fn audit(&mut self) {
         if let Some(shadow) = &mut self.shadow {
             shadow.compare(&self.core);
@@ -201,7 +201,7 @@ impl<R: Rules> Active<R> {
         if base != self.unappended {
             sometimes!("something else wrote to the log of a coordinator");
             if let Some(shadow) = &self.shadow {
-                shadow.displaced();
+                shadow.show(CoordinatorStep::Displaced);
             }
             return Err(LogError::Unavailable(format!(
                 "other records were written to the partition before offset {base}"
@@ -209,11 +209,19 @@ impl<R: Rules> Active<R> {
         }
 
         self.unappended = self.position;
+        if let Some(shadow) = &self.shadow {
+            shadow.show(CoordinatorStep::Appended(self.position));
+        }
         Ok(())
     }
 
     /// Sends the replies and starts the jobs whose records are committed.
     pub(crate) fn release(&mut self, log: &dyn Log, now: Instant) -> Result<(), LogError> {
+        always!(
+            self.unappended == self.position,
+            "all records are appended, so the high watermark counts these and no others"
+        );
+
         let committed = log.committed()?;
         while let Some(first) = self
             .replies

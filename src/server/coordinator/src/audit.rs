@@ -1,15 +1,14 @@
-//! Compares a coordinator's state with its records, for the simulator. Production has no auditor.
+//! Shows the simulator a coordinator's state and its records. None of this runs in production.
 //!
-//! - A state that was just loaded must be what all records ever written add up to, also those that
-//!   compaction has removed. The [`Auditor`] remembers them across crashes and leaders.
-//! - After each round of decisions, the live state must be that of a second core, which only gets
-//!   the records, through their encoded form. So whenever a fault strikes, a successor can load
-//!   what was served.
+//! After each round of decisions, the live state must be that of a second core, which only gets the
+//! records, through their encoded form. So whenever a fault strikes, a successor can load what was
+//! served. The simulator compares that second core with all records ever written, also those that
+//! compaction has removed.
 
-use std::fmt::Debug;
 use std::sync::Arc;
 
 use milena_machine::Decide;
+use milena_probe::audit;
 use milena_types::{LeaderEpoch, Offset};
 
 use crate::load::Loaded;
@@ -24,48 +23,33 @@ pub struct Leadership {
     pub epoch: LeaderEpoch,
 }
 
-/// The state that is compared with the records.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Audited {
-    /// The state that a coordinator has just loaded.
-    Loaded,
-    /// The state that it serves.
-    Live,
-}
+/// Compares a state with what these entries add up to. Fails with the first difference.
+type Comparison = Box<dyn Fn(&[Entry]) -> Result<(), String>>;
 
-/// Watches the coordinators of a whole cluster.
-pub trait Auditor: Debug + Send + Sync {
-    /// A coordinator has loaded a log that ends at `end`, with a record of `last_epoch` if that is
-    /// known. Returns the entries that were written at all offsets below, if they are known.
-    fn loaded(
-        &self,
-        leadership: &Leadership,
+/// A step of a coordinator. `audit!` shows it in a pair with the [`Leadership`].
+pub enum CoordinatorStep {
+    /// It has loaded its log.
+    Loaded {
+        /// The end of the log.
         end: Offset,
+        /// The leader epoch of the last record, if that is known.
         last_epoch: Option<LeaderEpoch>,
-    ) -> Option<Vec<Entry>>;
-
-    /// A coordinator is about to append `entries`.
-    fn writes(&self, leadership: &Leadership, entries: &[Entry]);
-
+        /// Compares the loaded state with the entries at all offsets below the end.
+        compare: Comparison,
+    },
+    /// It is about to append these entries.
+    Writes(Vec<Entry>),
+    /// It has appended all entries, and its log ends at this offset.
+    Appended(Offset),
     /// Something else has written to the log, so the entries are not at the expected offsets.
-    fn displaced(&self, leadership: &Leadership);
-
-    /// The result of a comparison. An error describes the first difference.
-    fn compared(&self, leadership: &Leadership, state: Audited, result: Result<(), String>);
-}
-
-/// The auditor of one coordinator.
-#[derive(Clone, Debug)]
-pub struct Audit {
-    /// The auditor.
-    pub auditor: Arc<dyn Auditor>,
-    /// The coordinator.
-    pub leadership: Leadership,
+    Displaced,
+    /// It serves another state than its entries add up to.
+    Differs(String),
 }
 
 /// The second core of a coordinator that is audited.
 pub(crate) struct Shadow<R: Rules> {
-    audit: Audit,
+    leadership: Leadership,
     rules: Arc<R>,
     core: R::Core,
     /// Whether there were decisions since the last comparison.
@@ -73,54 +57,54 @@ pub(crate) struct Shadow<R: Rules> {
 }
 
 impl<R: Rules> Shadow<R> {
-    /// Checks the `loaded` state, and begins with a copy of it.
-    pub(crate) fn new(audit: Audit, rules: Arc<R>, loaded: &Loaded<R>) -> Shadow<R> {
-        let Audit {
-            auditor,
+    /// Shows the `loaded` state, and begins with a copy of it.
+    pub(crate) fn new(leadership: Leadership, rules: Arc<R>, loaded: &Loaded<R>) -> Shadow<R> {
+        let shadow = Shadow {
             leadership,
-        } = &audit;
-        if let Some(history) = auditor.loaded(leadership, loaded.end, loaded.last_epoch) {
-            let mut replayed = rules.new_core();
-            let result = replay(&*rules, &mut replayed, Offset::ZERO, &history)
-                .and_then(|()| rules.compare(&loaded.core, &replayed));
-            auditor.compared(leadership, Audited::Loaded, result);
-        }
-
-        Shadow {
-            audit,
-            rules,
+            rules: rules.clone(),
             core: loaded.core.clone(),
             is_due: false,
-        }
+        };
+
+        let core = loaded.core.clone();
+        let compare = move |history: &[Entry]| {
+            let mut replayed = rules.new_core();
+            replay(&*rules, &mut replayed, Offset::ZERO, history)?;
+            rules.compare(&core, &replayed)
+        };
+        shadow.show(CoordinatorStep::Loaded {
+            end: loaded.end,
+            last_epoch: loaded.last_epoch,
+            compare: Box::new(compare),
+        });
+        shadow
     }
 
     /// Takes the entries of a decision, which begin at `offset`. There may be none.
     pub(crate) fn follow(&mut self, offset: Offset, entries: &[Entry]) {
         self.is_due = true;
-        self.audit.auditor.writes(&self.audit.leadership, entries);
+        if entries.is_empty() {
+            return;
+        }
+
+        self.show(CoordinatorStep::Writes(entries.to_vec()));
         if let Err(problem) = replay(&*self.rules, &mut self.core, offset, entries) {
-            self.report(Err(problem));
+            self.show(CoordinatorStep::Differs(problem));
         }
     }
 
     /// Compares the `live` state with the records, if it may have changed.
     pub(crate) fn compare(&mut self, live: &R::Core) {
-        if std::mem::take(&mut self.is_due) {
-            self.report(self.rules.compare(live, &self.core));
+        if std::mem::take(&mut self.is_due)
+            && let Err(difference) = self.rules.compare(live, &self.core)
+        {
+            self.show(CoordinatorStep::Differs(difference));
         }
     }
 
-    /// See [`Auditor::displaced`].
-    pub(crate) fn displaced(&self) {
-        self.audit.auditor.displaced(&self.audit.leadership);
-    }
-
-    fn report(&self, result: Result<(), String>) {
-        let Audit {
-            auditor,
-            leadership,
-        } = &self.audit;
-        auditor.compared(leadership, Audited::Live, result);
+    /// Shows the second core after `step`.
+    pub(crate) fn show(&self, step: CoordinatorStep) {
+        audit!(R::shown(&self.core), (self.leadership.clone(), step));
     }
 }
 

@@ -31,7 +31,7 @@ use milena_runtime::sync::oneshot;
 use milena_runtime::{Lane, Runtime};
 use milena_types::ErrorCode;
 
-pub use audit::{Audit, Audited, Auditor, Leadership};
+pub use audit::{CoordinatorStep, Leadership};
 pub use inbox::CALLS_WAITING_MAX;
 use inbox::{Call, Inbox};
 pub use log::{History, Log, LogError};
@@ -65,23 +65,21 @@ impl<R: Rules> Clone for Coordinator<R> {
 }
 
 impl<R: Rules> Coordinator<R> {
-    /// Starts to load the state from `log`. `name` is the partition's name for messages.
+    /// Starts to load the state from `log`.
     pub fn start(
         runtime: &Runtime,
-        name: &str,
+        leadership: Leadership,
         rules: Arc<R>,
         log: Arc<dyn Log>,
         settings: Settings,
-        audit: Option<Audit>,
     ) -> Coordinator<R> {
         let inbox = Arc::new(Inbox::new(runtime));
         let shell = Shell {
             runtime: runtime.clone(),
-            name: name.to_owned(),
+            leadership,
             rules,
             log,
             settings,
-            audit,
             inbox: inbox.clone(),
         };
         runtime.spawn(Lane::Data, "coordinator", shell.run());

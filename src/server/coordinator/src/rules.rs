@@ -1,5 +1,7 @@
 //! The connection with a core: its requests, and the format of its records.
 
+use std::any::Any;
+
 use milena_batch::EndMarker;
 use milena_machine::{Decide, Now};
 use milena_types::{ProducerEpoch, ProducerId};
@@ -47,8 +49,13 @@ pub trait Rules: Sized + Send + Sync + 'static {
     fn decode(&self, entry: Entry) -> Result<Option<Record<Self>>, String>;
 
     /// Checks that `core` has the hard state of `replayed`, which has only applied records. Fails
-    /// with the first difference. Only called for an [`Auditor`](crate::Auditor).
+    /// with the first difference. Only called in the simulator.
     fn compare(&self, core: &Self::Core, replayed: &Self::Core) -> Result<(), String>;
+
+    /// The part of `core` that the simulator audits.
+    fn shown(core: &Self::Core) -> &dyn Any {
+        core
+    }
 
     /// Starts a job. The records of its decision are committed. A job that reports to the core
     /// sends its requests to `coordinator`, and ends when that is stopped.

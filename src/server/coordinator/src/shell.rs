@@ -4,12 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use milena_machine::exponential_backoff;
-use milena_probe::sometimes;
+use milena_probe::{is_audited, sometimes};
 use milena_runtime::{BoxFuture, Runtime, select};
 use milena_types::{ErrorCode, Instant};
 
 use crate::active::Active;
-use crate::audit::{Audit, Shadow};
+use crate::audit::{Leadership, Shadow};
 use crate::inbox::Inbox;
 use crate::load::{Loaded, load};
 use crate::log::{Log, LogError};
@@ -24,12 +24,10 @@ const PAUSE_MAX: Duration = Duration::from_secs(10);
 /// The coordinator's task.
 pub(crate) struct Shell<R: Rules> {
     pub runtime: Runtime,
-    /// The partition's name, for messages.
-    pub name: String,
+    pub leadership: Leadership,
     pub rules: Arc<R>,
     pub log: Arc<dyn Log>,
     pub settings: Settings,
-    pub audit: Option<Audit>,
     pub inbox: Arc<Inbox<R>>,
 }
 
@@ -50,12 +48,13 @@ impl<R: Rules> Shell<R> {
             match &error {
                 LogError::Fenced => break,
                 LogError::NotLeading => {
-                    tracing::debug!(partition = %self.name, %error, "the coordinator waits")
+                    let partition = &self.leadership.partition;
+                    tracing::debug!(%partition, %error, "the coordinator waits")
                 }
                 LogError::Unavailable(_) => {
                     sometimes!("a coordinator started over after an error");
                     tracing::warn!(
-                        partition = %self.name,
+                        partition = %self.leadership.partition,
                         %error,
                         "the state of the coordinator is loaded again"
                     );
@@ -82,7 +81,7 @@ impl<R: Rules> Shell<R> {
         let ms = self.runtime.clock.now().since(begun).as_millis();
         if records > 0 {
             tracing::info!(
-                partition = %self.name,
+                partition = %self.leadership.partition,
                 "the coordinator has loaded {records} records in {ms} ms"
             );
         }
@@ -112,8 +111,8 @@ impl<R: Rules> Shell<R> {
         let coordinator = Coordinator {
             inbox: self.inbox.clone(),
         };
-        let audit = self.audit.clone();
-        let shadow = audit.map(|audit| Shadow::new(audit, self.rules.clone(), &loaded));
+        let shadow =
+            is_audited().then(|| Shadow::new(self.leadership.clone(), self.rules.clone(), &loaded));
         let mut active = Active::new(
             self.rules.clone(),
             coordinator,

@@ -16,7 +16,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use milena_broker::{
-    Auditor, Broker, BrokerConfig, BrokerService, ControllerPort, LogDirectories, LogDirectory,
+    Broker, BrokerConfig, BrokerService, ControllerPort, LogDirectories, LogDirectory,
 };
 use milena_config::{Endpoint, Listener, ServerConfig};
 use milena_controller::ControllerService;
@@ -73,17 +73,6 @@ impl Node {
         Node::start_monitored(runtime, config, monitor, Arc::new(NoLoggers)).await
     }
 
-    /// Like [`Node::start`], for the simulator: `auditor` compares the state of the node's
-    /// coordinators with their records.
-    pub async fn start_audited(
-        runtime: &Runtime,
-        config: ServerConfig,
-        auditor: Arc<dyn Auditor>,
-    ) -> Result<Node, StartError> {
-        let monitor = Monitor::start(runtime, &config, Arc::new(|_| {})).await?;
-        Node::start_with(runtime, config, monitor, Arc::new(NoLoggers), Some(auditor)).await
-    }
-
     /// Like [`Node::start`], with a monitor that was started with the same `config`. Clients can
     /// change the levels of `loggers`.
     pub async fn start_monitored(
@@ -91,16 +80,6 @@ impl Node {
         config: ServerConfig,
         monitor: Monitor,
         loggers: Arc<dyn Loggers>,
-    ) -> Result<Node, StartError> {
-        Node::start_with(runtime, config, monitor, loggers, None).await
-    }
-
-    async fn start_with(
-        runtime: &Runtime,
-        config: ServerConfig,
-        monitor: Monitor,
-        loggers: Arc<dyn Loggers>,
-        auditor: Option<Arc<dyn Auditor>>,
     ) -> Result<Node, StartError> {
         let descriptors = Descriptors::new(runtime, &config);
         let runtime = &descriptors.files.runtime();
@@ -218,7 +197,7 @@ impl Node {
         if !listeners.brokers.is_empty() {
             let directories = LogDirectories::new(runtime, loaded, directories.offline);
             let broker = node
-                .start_broker(runtime, &config, directories, port, loggers, auditor)
+                .start_broker(runtime, &config, directories, port, loggers)
                 .await?;
             broker.offer_node_metrics(node.monitor.node_metrics(runtime, &config));
             node.serve_clients(runtime, &config, broker, listeners.brokers, quotas)
@@ -242,7 +221,6 @@ impl Node {
         directories: LogDirectories,
         controller: Arc<dyn ControllerPort>,
         loggers: Arc<dyn Loggers>,
-        auditor: Option<Arc<dyn Auditor>>,
     ) -> Result<Arc<Broker>, StartError> {
         let config = BrokerConfig {
             cluster_id: self.properties.cluster_id.clone(),
@@ -251,7 +229,6 @@ impl Node {
             checkpoint_interval: config.checkpoint_interval.max(CHECKPOINT_INTERVAL_MIN),
             inter_broker: self.security.inter_broker.clone(),
             loggers,
-            auditor,
             server: config.clone(),
         };
 

@@ -69,6 +69,7 @@
 //! One case stays ambiguous: a synced batch above the recovery point that is corrupted before
 //! recovery reads it. Frequent flushes of the recovery points make this window small.
 
+mod audit;
 pub mod clean;
 mod commit;
 mod commit_gathering;
@@ -91,6 +92,7 @@ pub mod scrub;
 mod segment;
 mod write;
 
+pub use audit::LogStep;
 pub use commit::Committer;
 pub use commit_round::Committed;
 pub use config::LogConfig;

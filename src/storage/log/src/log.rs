@@ -7,7 +7,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use milena_probe::{always, reachable};
+use milena_probe::{always, audit, reachable};
 use milena_runtime::{Disk, File, io};
 use milena_types::{LeaderEpoch, LogEndOffset, Offset, Timestamp, TopicId};
 
@@ -17,7 +17,7 @@ use crate::epochs::LeaderEpochs;
 use crate::journal::format::Place;
 use crate::producers::Producers;
 use crate::segment::Segment;
-use crate::{AppendError, Journal, LogConfig, LogError, LogView};
+use crate::{AppendError, Journal, LogConfig, LogError, LogStep, LogView};
 
 /// The log of one partition, owned by its only writer.
 ///
@@ -202,6 +202,7 @@ impl Log {
         );
         self.cuts = earlier.cuts + 1;
         self.epochs = earlier.epochs.clone();
+        audit!(self, LogStep::Rebuilt);
     }
 
     /// How often the log was truncated since it was opened. Facts about the log from before a
@@ -226,6 +227,7 @@ impl Log {
         // the snapshot of a clean stop must not bring them back
         if self.producers.entries().count() < before {
             self.note_change();
+            audit!(self, LogStep::Expired);
         }
     }
 

@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use milena_probe::{always, expensive};
 use milena_runtime::{BoxFuture, Lane, Runtime, Shared, Signal, select};
 use milena_types::Instant;
 
@@ -222,8 +223,16 @@ impl<K: Ord + Clone, V: Cached> Entries<K, V> {
             expires_at: None,
         };
 
-        self.by_key.insert(key, entry);
+        let replaced = self.by_key.insert(key, entry);
+        always!(
+            replaced.is_none(),
+            "a key is looked up and inserted under one lock"
+        );
         self.bytes += bytes;
+        expensive!(
+            self.bytes == self.by_key.values().map(|entry| entry.bytes).sum::<usize>(),
+            "every change of an entry is counted"
+        );
         outcome
     }
 

@@ -74,4 +74,6 @@ pub use milena_runtime::OffLane;
 pub use milena_streams_core::*;
 pub use query::{Holders, Lookup, StorePartition};
 pub use reset::Reset;
+#[doc(hidden)]
+pub use state::StoreEntries;
 pub use streams::Streams;

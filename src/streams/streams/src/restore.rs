@@ -13,7 +13,7 @@ use milena_client::{
     Client, ClientError, CommittedOffsets, FetchedBatches, Isolation, Offset, OffsetReset,
     OffsetSpec, PartitionIndex, TaskId, Timestamp, TopicName, TopicPartition,
 };
-use milena_probe::reachable;
+use milena_probe::{audit, reachable};
 use milena_runtime::sync::Notify;
 use milena_streams_core::{Progress, Read, Source, Store, StoreError, StoreSpec};
 use milena_types::ErrorCode;
@@ -296,6 +296,7 @@ impl<'a> Follower<'a> {
             return Err(ClientError::Incomplete(format!("describing topic {topic}")).into());
         };
 
+        audit!(spec, info.id);
         let mut follower = Follower {
             instance,
             spec,

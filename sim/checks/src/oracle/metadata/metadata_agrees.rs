@@ -1,11 +1,18 @@
 //! All nodes read the same metadata log: the same batch at the same offset, after any crash (C4),
-//! and a snapshot equals the batches below its end (C5, C11).
+//! and each snapshot, and the image of each broker and controller, equals the batches below its end
+//! (C5, C11).
 
 use std::collections::BTreeMap;
 
+use milena_metadata::Image;
+use milena_probe::Digest;
 use milena_types::{LeaderEpoch, Offset};
+use milena_wire::metadata_record::MetadataRecord;
 
 use crate::observation::{Observation, OfMetadata};
+use crate::oracle::state::metadata_replay::Metadata;
+use crate::oracle::state::replay::{Replays, STEPS_PER_COMPARISON};
+use crate::oracle::state::{AUDIT, Audit, Verdict};
 use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
 use crate::plan::Plan;
 
@@ -14,7 +21,7 @@ pub(crate) const RULE: Rule = Rule {
     id: "metadata-agrees",
     promise: "All nodes read the same metadata, from batches and from snapshots",
     guarantees: &["C4", "C5", "C11"],
-    observes: &["Metadata"],
+    observes: &["Metadata", AUDIT],
     holds: WITHIN_PROMISES,
 };
 
@@ -23,11 +30,46 @@ pub(crate) fn watch(_: &Plan) -> Box<dyn Oracle> {
     Box::new(MetadataAgrees::default())
 }
 
-/// The batch that was read first at each offset, and the process that read it.
 #[derive(Default)]
-struct MetadataAgrees(BTreeMap<Offset, ((Offset, LeaderEpoch, u64), String)>);
+struct MetadataAgrees {
+    /// The batch that was read first at each offset, and the process that read it.
+    batches: BTreeMap<Offset, ((Offset, LeaderEpoch, u64), String)>,
+    /// The records of these batches.
+    records: BTreeMap<Offset, Vec<MetadataRecord>>,
+    /// For brokers, controllers and snapshots.
+    replays: BTreeMap<&'static str, Replays<Metadata>>,
+    /// How many images each of these has shown, by machine and process.
+    images: BTreeMap<(&'static str, usize, u64), u64>,
+}
 
 impl Oracle for MetadataAgrees {
+    fn audit(&mut self, audit: &Audit) -> Verdict {
+        if let Some((records, base)) = audit.of::<Vec<MetadataRecord>, Offset>() {
+            let known = self.records.entry(*base).or_insert_with(|| records.clone());
+            let names = || (base.get()..).map(|offset| format!("the metadata record at {offset}"));
+            let digest = |records: &[MetadataRecord]| Digest::from_iter(names().zip(records));
+            return (known != records).then(|| digest(records).compare(&digest(known)));
+        }
+
+        let (image, &owner) = audit.of::<Image, &str>()?;
+        let process = (owner, audit.node.index(), audit.node.incarnation());
+        let shown = self.images.entry(process).or_default();
+        let is_due = shown.is_multiple_of(STEPS_PER_COMPARISON) || owner == "snapshot";
+        *shown += 1;
+        if !is_due || image.in_transaction() {
+            return None;
+        }
+
+        let history = audit.written.named("__cluster_metadata-0")?;
+        let log = history.read_to(image.next_offset())?;
+        let replays = self.replays.entry(owner).or_default();
+        Some(replays.check(audit, history, log, |model| {
+            model
+                .compare(image)
+                .map_err(|problem| format!("the {owner} has other metadata; {problem}"))
+        }))
+    }
+
     fn observe(&mut self, seen: &Observation, _: u64) -> Result<(), String> {
         let Observation::Metadata { process, what } = seen else {
             return Ok(());
@@ -42,16 +84,17 @@ impl Oracle for MetadataAgrees {
             } => {
                 let read = (*last, *epoch, *digest);
                 let (known, by) = self
-                    .0
+                    .batches
                     .entry(*base)
                     .or_insert_with(|| (read, process.clone()));
                 if *known == read {
                     return Ok(());
                 }
 
+                let (known_last, known_epoch, _) = known;
                 Err(format!(
-                    "at offset {base} of the metadata log {by} read {known:?}, and {process} \
-                     {read:?}"
+                    "at offset {base} of the metadata log {by} read a batch of epoch {known_epoch} \
+                     up to {known_last}, and {process} another one of epoch {epoch} up to {last}"
                 ))
             }
             OfMetadata::Snapshot {

@@ -1,7 +1,14 @@
 //! Replicas have the same batches, byte for byte (L2), once all faults are repaired and replication
 //! has caught up.
 
+use bytes::Bytes;
+use milena_log::{Log, LogStep};
+use milena_types::Offset;
+use milena_world::digest;
+
 use crate::observation::Observation;
+use crate::oracle::state::written::batches_in;
+use crate::oracle::state::{AUDIT, Audit, Verdict};
 use crate::oracle::{ALWAYS, Oracle, Rule};
 use crate::plan::Plan;
 
@@ -10,18 +17,47 @@ pub(crate) const RULE: Rule = Rule {
     id: "replicas-differ",
     promise: "Two replicas that have a batch have the same bytes",
     guarantees: &["L2"],
-    observes: &["Replicas"],
+    observes: &["Replicas", AUDIT],
     holds: ALWAYS,
 };
 
 /// Creates it for a run of a plan.
 pub(crate) fn watch(_: &Plan) -> Box<dyn Oracle> {
-    Box::new(ReplicasDiffer)
+    Box::new(ReplicasDiffer::default())
 }
 
-pub(super) struct ReplicasDiffer;
+#[derive(Default)]
+pub(super) struct ReplicasDiffer {
+    /// All that leaders have appended.
+    pieces: Vec<Bytes>,
+}
+
+impl ReplicasDiffer {
+    /// The batch with this base offset and hash, in words.
+    fn describe(&self, &(base, hash): &(Offset, u64)) -> String {
+        let found = batches_in(&self.pieces).find(|batch| digest(&batch.bytes) == hash);
+        let Some(header) = found.map(|batch| batch.header) else {
+            return format!("a batch at offset {base} that no leader has appended");
+        };
+
+        format!(
+            "offsets {base} to {} of leader epoch {} (producer {}, sequence {})",
+            header.last_offset(),
+            header.partition_leader_epoch,
+            header.producer_id,
+            header.base_sequence
+        )
+    }
+}
 
 impl Oracle for ReplicasDiffer {
+    fn audit(&mut self, audit: &Audit) -> Verdict {
+        if let (_, LogStep::Appends(pieces)) = audit.of::<Log, LogStep>()? {
+            self.pieces.extend_from_slice(pieces);
+        }
+        None
+    }
+
     fn observe(&mut self, seen: &Observation, _: u64) -> Result<(), String> {
         let Observation::Replicas { tp, logs } = seen else {
             return Ok(());
@@ -44,7 +80,9 @@ impl Oracle for ReplicasDiffer {
             for (batch, other_batch) in batches.zip(other_batches) {
                 if batch != other_batch {
                     return Err(format!(
-                        "{tp}: {node} has {batch:?} where {other_node} has {other_batch:?}"
+                        "{tp}: {node} has {} where {other_node} has {}",
+                        self.describe(batch),
+                        self.describe(other_batch)
                     ));
                 }
             }
@@ -56,8 +94,6 @@ impl Oracle for ReplicasDiffer {
 
 #[cfg(test)]
 mod tests {
-    use milena_types::Offset;
-
     use super::*;
     use crate::oracle::history::*;
 

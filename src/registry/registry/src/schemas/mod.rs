@@ -10,6 +10,7 @@ mod rules;
 mod settings;
 mod state;
 
+use milena_probe::Digest;
 use milena_types::Timestamp;
 use serde_json::json;
 
@@ -22,6 +23,19 @@ pub(crate) use state::Schemas;
 impl Core for Schemas {
     fn apply(&mut self, entry: &Entry, time: Timestamp) -> std::result::Result<(), String> {
         self.replay(entry, time)
+    }
+
+    fn digest(&self) -> Option<Digest> {
+        let mut digest = Digest::default();
+        for stored in self.all() {
+            let name = format!("version {} of {}", stored.version, stored.subject);
+            digest.set(name, (stored.id, stored.deleted, &stored.schema));
+        }
+        digest.set(
+            "the highest id",
+            self.max_id(crate::subject::DEFAULT_CONTEXT),
+        );
+        Some(digest)
     }
 
     fn rule(&self, call: &Call) -> Rule {

@@ -3,6 +3,7 @@
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
+use milena_probe::{Digest, expensive};
 use milena_wire::Str;
 use milena_wire::group_record::GroupRecord;
 
@@ -95,6 +96,20 @@ impl HardState for ConsumerState {
                 self.resolved.remove(&key.regular_expression);
             }
             _ => {}
+        }
+    }
+
+    fn add_to(&self, digest: &mut Digest, group: &Str) {
+        let epochs = (self.epoch, self.assignment_epoch);
+        digest.set(format_args!("the epochs of group {group}"), epochs);
+
+        for (id, member) in &self.members {
+            let name = format!("member {id} of group {group}");
+            let epochs = (member.current.previous_epoch, member.current.epoch);
+            digest.set(format_args!("the epochs of {name}"), epochs);
+            digest.set(format_args!("the target of {name}"), &member.target);
+            let owned = BTreeSet::from_iter(member.current.owned());
+            digest.set(format_args!("the assignment of {name}"), owned);
         }
     }
 }
@@ -259,6 +274,10 @@ fn count<K: Ord>(counts: &mut Counts<K>, keys: impl IntoIterator<Item = K>, step
     for key in keys {
         match counts.entry(key) {
             Entry::Vacant(entry) => {
+                expensive!(
+                    step > 0,
+                    "a member is removed from an index only with what it was added with"
+                );
                 entry.insert(1);
             }
             Entry::Occupied(entry) if step < 0 && *entry.get() == 1 => {

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use milena_probe::Digest;
 use milena_wire::Str;
 use milena_wire::group_record::GroupRecord;
 use milena_wire::messages::share_group_member_metadata_value::ShareGroupMemberMetadataValue;
@@ -106,6 +107,22 @@ impl HardState for ShareState {
                 }
             }
             _ => {}
+        }
+    }
+
+    fn add_to(&self, digest: &mut Digest, group: &Str) {
+        let epochs = (self.epoch, self.assignment_epoch);
+        digest.set(format_args!("the epochs of group {group}"), epochs);
+
+        for (id, member) in &self.members {
+            let name = format!("member {id} of group {group}");
+            let epochs = (member.current.previous_epoch, member.current.epoch);
+            digest.set(format_args!("the epochs of {name}"), epochs);
+            digest.set(format_args!("the target of {name}"), &member.target);
+            digest.set(
+                format_args!("the assignment of {name}"),
+                &member.current.assigned,
+            );
         }
     }
 }

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use milena_probe::Digest;
 use milena_wire::group_record::GroupRecord;
 use milena_wire::messages::streams_group_current_member_assignment_value::{
     StreamsGroupCurrentMemberAssignmentValue as CurrentValue, TaskIds as CurrentIds,
@@ -98,6 +99,17 @@ impl HardState for StreamsState {
                 self.set_current(&member_id, current);
             }
             _ => {}
+        }
+    }
+
+    fn add_to(&self, digest: &mut Digest, group: &Str) {
+        let epochs = (self.metadata.epoch, self.target_epoch);
+        digest.set(format_args!("the epochs of group {group}"), epochs);
+
+        for (id, member) in &self.members {
+            let name = format!("member {id} of group {group}");
+            let epochs = (member.current.previous_epoch, member.current.epoch);
+            digest.set(format_args!("the epochs of {name}"), epochs);
         }
     }
 }

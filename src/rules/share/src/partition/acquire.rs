@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use milena_machine::Now;
-use milena_probe::sometimes;
+use milena_probe::{expensive, sometimes};
 use milena_types::{ErrorCode, Offset};
 
 use super::event::Action;
@@ -236,6 +236,13 @@ impl SharePartition {
                 delivery_size,
             };
             let offsets = records.first_offset..records.last_offset.next();
+            expensive!(
+                self.ranges
+                    .within(offsets.clone())
+                    .all(|(_, before)| before.state == State::Available
+                        && before.storage == Storage::Stored),
+                "a record is offered only after the end of its last delivery is stored"
+            );
             self.ranges.set(offsets, status);
             self.expire_at(until);
         }

@@ -112,5 +112,17 @@ impl SharePartition {
         self.last_fetch_offset = fetch_offset;
 
         expensive!(self.ranges.is_consistent());
+        expensive!(
+            self.acquired_count() == 0 || self.next_expiry.is_some(),
+            "every lock sets the timer"
+        );
+        expensive!(
+            !self.is_stored()
+                || self
+                    .ranges
+                    .find(|status| status.storage != Storage::Stored)
+                    .is_empty(),
+            "every change asks for a write"
+        );
     }
 }

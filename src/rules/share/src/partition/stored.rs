@@ -139,6 +139,19 @@ impl SharePartition {
         Ok(())
     }
 
+    /// All records as the share coordinator has them once every change is stored, for the simulator.
+    pub fn stored_form(&self) -> Vec<StateBatch> {
+        let mut batches = Vec::new();
+        for (offsets, mut status) in self.ranges.find(|_| true) {
+            // A delivery is stored only when it ends.
+            if matches!(status.state, State::Acquired { .. }) {
+                status.delivery_count -= 1;
+            }
+            push_batch(&mut batches, &offsets, &status);
+        }
+        batches
+    }
+
     /// The write after which everything that has happened so far is stored.
     pub(super) fn pending_write(&self) -> Option<WriteId> {
         if self.write.is_needed() {

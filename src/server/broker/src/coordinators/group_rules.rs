@@ -1,6 +1,7 @@
 //! The core of group coordinators, and the format of its records: that of Kafka's
 //! `__consumer_offsets`.
 
+use std::any::Any;
 use std::sync::Arc;
 
 use milena_batch::EndMarker;
@@ -125,6 +126,10 @@ impl Rules for GroupRules {
 
     fn compare(&self, core: &GroupCore, replayed: &GroupCore) -> Result<(), String> {
         core.groups.compare(&replayed.groups)
+    }
+
+    fn shown(core: &GroupCore) -> &dyn Any {
+        &core.groups
     }
 
     fn start(&self, job: Job, coordinator: &Coordinator<GroupRules>) {

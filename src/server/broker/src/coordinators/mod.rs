@@ -218,7 +218,6 @@ fn groups(
             compression: groups.compression,
         },
         load_buffer_bytes: groups.load_buffer_bytes,
-        auditor: config.auditor.clone(),
         new_rules: Box::new(move |_| rules.clone()),
         running: runtime.shared(Default::default()),
     }
@@ -270,7 +269,6 @@ fn transactions(
             compression: Compression::None,
         },
         load_buffer_bytes: transactions.load_buffer_bytes,
-        auditor: config.auditor.clone(),
         new_rules: Box::new(new_rules),
         running: runtime.shared(Default::default()),
     }

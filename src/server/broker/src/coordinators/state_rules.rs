@@ -57,7 +57,6 @@ impl TopicCoordinators<StateRules> {
                 compression: server.share.compression,
             },
             load_buffer_bytes: server.share.load_buffer_bytes,
-            auditor: services.config.auditor.clone(),
             new_rules: Box::new(new_rules),
             running: services.runtime.shared(Default::default()),
         }

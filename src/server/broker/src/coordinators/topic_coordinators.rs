@@ -3,9 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use milena_coordinator::{
-    Answer, Audit, Auditor, Coordinator, Leadership, Request, Rules, Settings,
-};
+use milena_coordinator::{Answer, Coordinator, Leadership, Request, Rules, Settings};
 use milena_metadata::Topic;
 use milena_probe::sometimes;
 use milena_runtime::{Runtime, Shared};
@@ -27,7 +25,6 @@ pub(crate) struct TopicCoordinators<R: Rules> {
     pub(crate) settings: Settings,
     /// How many bytes are read at once when a coordinator loads its state.
     pub(crate) load_buffer_bytes: usize,
-    pub(crate) auditor: Option<Arc<dyn Auditor>>,
     pub(crate) new_rules: NewRules<R>,
     pub(crate) running: Shared<Running<R>>,
 }
@@ -124,22 +121,17 @@ impl<R: Rules> TopicCoordinators<R> {
 
     async fn start(&self, led: &Led) -> Coordinator<R> {
         let log = PartitionLog::new(&led.partition, led.leader_epoch, self.load_buffer_bytes).await;
-        let name = led.partition.name.to_string();
         let rules = (self.new_rules)(led);
-        let audit = self.auditor.clone().map(|auditor| Audit {
-            auditor,
-            leadership: Leadership {
-                partition: name.clone(),
-                epoch: led.leader_epoch,
-            },
-        });
+        let leadership = Leadership {
+            partition: led.partition.name.to_string(),
+            epoch: led.leader_epoch,
+        };
         Coordinator::start(
             &self.runtime,
-            &name,
+            leadership,
             rules,
             Arc::new(log),
             self.settings,
-            audit,
         )
     }
 

@@ -6,7 +6,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use milena_machine::{Now, React};
-use milena_probe::{reachable, sometimes};
+use milena_probe::{always, audit, reachable, sometimes};
 use milena_runtime::sync::{Mutex, Notify, oneshot};
 use milena_runtime::{Lane, Shared};
 use milena_share::partition::{
@@ -57,6 +57,17 @@ pub(super) struct Active {
     pub(super) is_writing_letters: bool,
 }
 
+/// The epochs in which a leader delivers a share partition, as `audit!` shows them.
+#[derive(Debug)]
+pub struct DeliveryEpochs {
+    /// The share partition.
+    pub key: ShareKey,
+    /// The epoch of the leader.
+    pub leader_epoch: LeaderEpoch,
+    /// The state epoch that it has read.
+    pub state_epoch: i32,
+}
+
 /// The error of one partition in a response.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct ShareError {
@@ -100,6 +111,10 @@ impl Delivery {
                 .map_err(|refusal| ShareError::because(refusal.code, refusal.message))?;
 
             Ok(PendingWrite(write.map(|id| {
+                always!(
+                    active.waiting.back().is_none_or(|(last, _)| *last <= id),
+                    "the core numbers its writes in the order in which it starts them"
+                );
                 let (sender, receiver) = oneshot::channel();
                 active.waiting.push_back((id, sender));
                 receiver
@@ -150,8 +165,13 @@ impl Delivery {
             is_stale: false,
             is_writing_letters: false,
         };
-        self.phase
-            .with_now(|phase| *phase = Phase::Active(Box::new(active)));
+        self.phase.with_now(|phase| {
+            always!(
+                !matches!(phase, Phase::Active(_)),
+                "only the task of a delivery loads it, after it has dropped the last core"
+            );
+            *phase = Phase::Active(Box::new(active));
+        });
 
         self.tell(|_, _, to_execute| *to_execute = actions);
         self.wake_fetches();
@@ -199,6 +219,11 @@ impl Delivery {
             };
 
             let result = call(active, self.shares.runtime.now(), &mut actions);
+            always!(
+                active.waiting.is_empty() || !active.core.is_stored(),
+                "an acknowledgement waits only for a write that has not ended"
+            );
+
             let has_letters = |action| matches!(action, &Action::WriteDeadLetters(_));
             active.is_writing_letters |= actions.iter().any(has_letters);
 
@@ -219,7 +244,20 @@ impl Delivery {
 
     /// As [`Delivery::with_active`], for news that concern only an active delivery.
     fn tell(self: &Arc<Self>, call: impl FnOnce(&mut Active, Now, &mut Vec<Action>)) {
-        let _ = self.with_active(call);
+        let _ = self.with_active(|active, now, actions| {
+            call(active, now, actions);
+            if !active.is_stale {
+                audit!(&active.core, self.epochs(active));
+            }
+        });
+    }
+
+    fn epochs(&self, active: &Active) -> DeliveryEpochs {
+        DeliveryEpochs {
+            key: self.key(),
+            leader_epoch: self.leader_epoch,
+            state_epoch: active.state_epoch,
+        }
     }
 
     fn execute(self: &Arc<Self>, action: Action, state_epoch: i32) {
@@ -274,6 +312,10 @@ impl Delivery {
 
         let outcome = written.map_err(ShareError::from);
         self.tell(|active, now, actions| {
+            always!(
+                active.state_epoch == state_epoch,
+                "a core is not dropped while its state is written"
+            );
             while let Some((_, sender)) = active.waiting.pop_front_if(|(id, _)| *id <= write.id) {
                 // The request is gone if its connection has ended.
                 let _ = sender.send(outcome.clone());
@@ -303,6 +345,10 @@ impl Delivery {
         };
 
         self.tell(|active, now, actions| {
+            always!(
+                active.is_writing_letters,
+                "a core is not dropped while its dead letters are written"
+            );
             active.is_writing_letters = false;
             active.core.on_event(event, now, actions);
         });

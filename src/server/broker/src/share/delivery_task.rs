@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use milena_config::ShareOffsetReset;
 use milena_machine::React;
-use milena_probe::{reachable, sometimes};
+use milena_probe::{always, reachable, sometimes};
 use milena_runtime::{Lane, select};
 use milena_share::partition::{Event, Settings, SharePartition, has_unwritten_letters};
 use milena_share::state::StoredState;
@@ -235,6 +235,10 @@ fn unload_if_stale(delivery: &Delivery) -> bool {
         let is_wanted = delivery.shares.has_sessions(&delivery.group_id);
         let can_unload = active.core.is_idle() || (is_wanted && active.core.is_stored());
         if can_unload {
+            always!(
+                active.core.is_stored(),
+                "the next core knows only what this one has stored"
+            );
             *phase = Phase::Loading;
         }
         can_unload

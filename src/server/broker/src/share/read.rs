@@ -7,7 +7,7 @@ use std::sync::Arc;
 use milena_batch::{BatchError, Compression, StoredBatch};
 use milena_log::ReadError;
 use milena_machine::React;
-use milena_probe::{buggify, sometimes};
+use milena_probe::{buggify, expensive, sometimes};
 use milena_share::partition::{
     AcquireMode, Acquired, Event, Fetch, LogBatch, MAX_WINDOW, RecordKey,
 };
@@ -166,6 +166,13 @@ impl Delivery {
         let mut keys = self.read_keys(&mut batches).await?;
 
         let offsets: Vec<LogBatch> = batches.iter().map(|batch| batch.offsets).collect();
+        expensive!(
+            offsets
+                .iter()
+                .all(|batch| batch.first_offset < wanted.limit),
+            "a read ends at the high watermark or at the last stable offset"
+        );
+
         let fetch = Fetch {
             member: demand.session.key.member_id.as_str().into(),
             read_from: from,
@@ -320,6 +327,11 @@ fn parse_keys(batch: &StoredBatch, from: Offset) -> Result<Vec<RecordKey>, Batch
 
 /// The places of the batches that contain acquired records. Adjacent ones are joined.
 fn containing(batches: Vec<ReadBatch>, acquired: &[Acquired]) -> Vec<BatchPlace> {
+    expensive!(
+        acquired.is_sorted_by(|first, next| first.last_offset < next.first_offset),
+        "the core locks records in the order of the log, which the search below needs"
+    );
+
     let mut places = Vec::new();
     for batch in batches {
         let LogBatch {

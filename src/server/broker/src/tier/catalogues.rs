@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use milena_metadata::Topic;
+use milena_probe::{always, audit};
 use milena_runtime::sync::Mutex;
 use milena_runtime::{Runtime, Shared};
 use milena_tiering::{
@@ -180,9 +181,18 @@ impl Catalogues {
             self.apply(&replay, index, read);
         }
 
+        let source = TopicIdPartition {
+            topic_id: topic.id,
+            partition: index,
+        };
         replay.state.with_now(|state| {
+            always!(
+                state.reads_begun == number,
+                "only the task that has the turn begins a read"
+            );
             state.next = Some(next);
             state.last_complete_read = number;
+            audit!(&state.catalogues, (source, next));
         });
         Ok(())
     }

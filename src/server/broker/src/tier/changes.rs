@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use milena_batch::{BatchBuilder, Compression};
 use milena_log::epochs::EpochStart;
-use milena_probe::{always, reachable, sometimes};
+use milena_probe::{always, expensive, reachable, sometimes};
 use milena_runtime::Runtime;
 use milena_tier::{SegmentFiles, SegmentInfo, TierError};
 use milena_tiering::{
@@ -65,6 +65,11 @@ impl Changes {
         segment: &RemoteSegment,
         files: SegmentFiles,
     ) -> Result<(), String> {
+        always!(
+            segment.state == SegmentState::CopyStarted,
+            "the first record of a copy must not make readers look for its objects"
+        );
+
         let partition = segment.id.topic_partition();
         self.write(partition, &[Record::Segment(segment.clone())])
             .await?;
@@ -219,6 +224,12 @@ impl Changes {
         let snapshot = self.metadata.snapshot().await;
         let topic = snapshot.image.topic(METADATA_TOPIC);
         let topic = topic.ok_or_else(|| format!("the topic {METADATA_TOPIC} does not exist"))?;
+        expensive!(
+            records
+                .iter()
+                .all(|record| record.id().topic_partition() == partition),
+            "all records of a partition go to one place, whose order settles races"
+        );
         let index = index_in(topic, partition);
         self.writer.send(topic, index, self.batches(records)).await
     }

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use milena_config::TopicConfig;
 use milena_log::ClosedSegment;
-use milena_probe::{reachable, sometimes};
+use milena_probe::{always, expensive, reachable, sometimes};
 use milena_runtime::sync::Semaphore;
 use milena_tier::SegmentFiles;
 use milena_tiering::{
@@ -135,6 +135,10 @@ impl Round<'_> {
 
         // The log start offset is durable before anything below it is deleted.
         let start = replica.retained_start(retention, now);
+        always!(
+            start >= replica.history.start,
+            "retention begins at the log start, and only moves on"
+        );
         let has_risen = start > replica.history.start;
         if has_risen {
             let by_size = Retention {
@@ -152,6 +156,10 @@ impl Round<'_> {
         }
 
         let removals = replica.removals(self.metadata_offset(), retention, now);
+        expensive!(
+            replica.keeps_its_records(&removals),
+            "a segment with records of the log goes only if another one has them"
+        );
         self.report_sizes(&replica, &removals);
 
         // A store that refuses deletions must not stop the copies, or the disk would fill up.
@@ -159,6 +167,10 @@ impl Round<'_> {
 
         let may_copy = !self.settings.tiering.is_copy_disabled;
         if may_copy && let Some(segment) = replica.next_copy(self.copy_lag(), now) {
+            always!(
+                segment.end <= replica.last_stable,
+                "only records that no election or abort can change are copied"
+            );
             check_failed_copies(catalogue, segment)?;
             if self
                 .partition

@@ -103,11 +103,13 @@ impl World {
         let runtime = self.stepped.runtime();
         Coordinator::start(
             &runtime,
-            "board-0",
+            crate::Leadership {
+                partition: "board-0".to_owned(),
+                epoch: milena_types::LeaderEpoch(0),
+            },
             Arc::new(Rules { jobs: self.clone() }),
             log,
             settings,
-            None,
         )
     }
 

@@ -15,12 +15,13 @@
 
 use std::sync::Arc;
 
-use milena_probe::{always, reachable, sometimes};
+use milena_probe::{always, audit, reachable, sometimes};
 use milena_runtime::{Disk, File, io};
 use milena_types::Offset;
 
 use super::error::CleanError;
 use crate::Log;
+use crate::audit::LogStep;
 use crate::names::{SegmentFile, join, segment_file};
 use crate::segment::index::IndexFiles;
 use crate::segment::remove::remove_segment;
@@ -127,6 +128,7 @@ impl Log {
     /// or its oldest segments were deleted), `new` is discarded and the log is unchanged. A disk
     /// error fences the log; when it is opened again it has either the old segments or the new one.
     pub async fn swap_in(&mut self, new: NewSegment) -> Result<(), CleanError> {
+        audit!(self, LogStep::Compacts(new.segment.end));
         // a truncation may have removed the newer value because of which an older one was dropped;
         // then the key would be lost
         let is_as_read = self.fenced.is_none() && self.cuts == new.cuts;

@@ -5,7 +5,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use milena_metrics::{Metric, Report};
-use milena_probe::{reachable, sometimes};
+use milena_probe::{always, expensive, reachable, sometimes};
 use milena_runtime::sync::Mutex;
 use milena_runtime::{Disk, File, Runtime, Shared, Signal, io};
 use milena_types::Offset;
@@ -291,6 +291,10 @@ impl Journal {
             return Ok(None);
         };
 
+        always!(
+            !(position + 1..=position + len).contains(&ring.oldest.position),
+            "a group is placed so that it ends before the oldest one in use"
+        );
         let group = builder.finish(self.0.run, ring.next.sequence, ring.synced.sequence);
         match storage.file.file.write_at(position, &[group]).await {
             Ok(()) => {}
@@ -307,6 +311,10 @@ impl Journal {
 
         sometimes!("journal: it wrapped around", position < ring.next.position);
         Ok(Some(self.0.state.with_now(|state| {
+            always!(
+                state.ring.next == ring.next,
+                "only the committer writes groups, one at a time"
+            );
             state.ring.written(position, len);
             state.ring.next
         })))
@@ -355,6 +363,10 @@ impl Journal {
                     continue;
                 };
 
+                expensive!(
+                    synced.is_some(),
+                    "a ticket counts as journaled only if its commit has synced a group"
+                );
                 // Earlier records are in the same segment, because a roll syncs the segments.
                 journaled.bytes += state.unsynced.get(&writer).map_or(0, |known| known.bytes);
                 state.unsynced.insert(writer, journaled);
@@ -367,6 +379,11 @@ impl Journal {
         let (result, has_new_need) = self.0.state.with_now(|state| {
             let before = state.need();
             let result = change(state);
+            always!(
+                state.ring.oldest.sequence <= state.ring.synced.sequence
+                    && state.ring.synced.sequence <= state.ring.next.sequence,
+                "groups are written, then synced, then freed"
+            );
             (result, state.need() != before)
         });
 

@@ -56,6 +56,10 @@ impl Ring {
     /// Notes that a group of `len` bytes was written at `position`.
     pub fn written(&mut self, position: u64, len: u64) {
         always!(position + len <= self.length, "a group is inside the file");
+        always!(
+            position == self.next.position || (position == FIRST_GROUP && !self.has_leftover),
+            "a group follows the last one, or wraps around if no failed write lies there"
+        );
         self.next = Cursor {
             position: position + len,
             sequence: self.next.sequence + 1,

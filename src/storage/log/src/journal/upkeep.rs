@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use milena_probe::{buggify, reachable, sometimes};
+use milena_probe::{always, buggify, reachable, sometimes};
 use milena_runtime::{File, io};
 
 use super::file::StoredHeader;
@@ -133,7 +133,15 @@ impl Journal {
         };
         storage.file.write_header(stored, begun).await?;
 
+        always!(
+            stored.header.run == Some(self.0.run),
+            "the header names the run before any log gets a marker"
+        );
         self.change(|state| {
+            always!(
+                state.phase == Phase::Wanted,
+                "a run begins once, and closing waits for the lock of the header"
+            );
             state.ring = Ring::new(length);
             state.phase = Phase::InUse;
         });
@@ -152,6 +160,10 @@ impl Journal {
         storage.file.write_header(stored, freed).await?;
 
         reachable!("journal: groups were freed");
+        always!(
+            stored.header.oldest == oldest,
+            "a place is used again only after the header has moved past it"
+        );
         self.change(|state| state.ring.oldest = oldest);
         Ok(())
     }
@@ -179,6 +191,10 @@ impl Journal {
         storage.file.write_header(stored, grown).await?;
 
         reachable!("journal: it grew");
+        always!(
+            stored.header.length == length,
+            "groups go only where the header tells a replay to look"
+        );
         self.change(|state| state.ring.length = length);
         Ok(())
     }
@@ -209,6 +225,10 @@ impl Journal {
             synced?;
 
             if step.is_empty() {
+                always!(
+                    self.0.state.with_now(|state| state.due.is_empty()),
+                    "groups are freed only when all their segments are synced"
+                );
                 return Ok(end);
             }
             for (writer, log) in step {

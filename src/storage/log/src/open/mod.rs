@@ -23,10 +23,11 @@ pub(crate) mod unexpected_files;
 
 use std::sync::Arc;
 
-use milena_probe::{always, reachable, sometimes};
+use milena_probe::{always, audit, reachable, sometimes};
 use milena_runtime::{BoxFuture, Disk, Entry, EntryKind, Open, io};
 use milena_types::{LogEndOffset, LogStartOffset, Offset, Timestamp, TopicId, Uuid};
 
+use crate::audit::LogStep;
 use crate::directory::submission::Writer;
 use crate::epochs::LeaderEpochs;
 use crate::error::failed;
@@ -301,6 +302,7 @@ impl Log {
         for range in found.damaged.ranges() {
             log.mark_damaged(range.clone(), None);
         }
+        audit!(&log, LogStep::Rebuilt);
         Ok(Some((log, report)))
     }
 

@@ -7,11 +7,12 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use milena_batch::{Batch, BatchHeader, Limits, StoredBatch, TimestampType};
-use milena_probe::{always, buggify, reachable};
+use milena_probe::{always, audit, buggify, reachable};
 use milena_runtime::{File, Open, io};
 use milena_types::{LeaderEpoch, Offset, Timestamp};
 
 use super::roll::{ActiveShape, Incoming, jitter_ms, reaches, roll_before};
+use crate::audit::LogStep;
 use crate::error::is_no_space;
 use crate::names::{SegmentFile, join, segment_file};
 use crate::producers::{EndedTxn, PendingProducers, ProducerBatch, Verdict};
@@ -139,6 +140,7 @@ impl Log {
             });
         }
 
+        audit!(self, LogStep::Appends(placed.pieces.clone()));
         self.write(placed, pending, now).await
     }
 
@@ -155,6 +157,8 @@ impl Log {
         if checked.has_holes {
             self.note_holes().await?;
         }
+
+        audit!(self, LogStep::Appends(checked.placed.pieces.clone()));
         self.write(checked.placed, checked.pending, now).await
     }
 
@@ -350,6 +354,7 @@ impl Log {
             .insert(self.active.base, self.active.file.clone());
         self.check_invariants();
         always!(self.active.end == last.next_offset());
+        audit!(self, LogStep::Wrote);
 
         Ok(Appended {
             base_offset: first.base_offset,

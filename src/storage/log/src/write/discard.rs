@@ -8,10 +8,12 @@
 //! 3. Raise the log start offset. This comes last, because the follower repeats these steps only
 //!    while the log has records.
 
+use milena_probe::audit;
 use milena_runtime::io;
 use milena_types::Timestamp;
 
 use super::snapshots;
+use crate::audit::LogStep;
 use crate::producers::Producers;
 use crate::{Log, LogError};
 
@@ -47,6 +49,7 @@ impl Log {
         self.prepare_change().await?;
 
         let end = self.active.end;
+        audit!(self, LogStep::Forgets(end));
         let no_producers = Producers::default();
         let files = snapshots::write(&self.disk, &self.dir, end, &no_producers).await?;
         for result in self.disk.sync_many(&files).await {

@@ -11,13 +11,14 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use milena_batch::BatchHeader;
-use milena_probe::{always, reachable};
+use milena_probe::{always, audit, reachable};
 use milena_runtime::{File, Open, io};
 use milena_types::{Offset, Timestamp};
 
 use super::append::{CheckedBatches, split_checked};
 use super::roll::reaches;
 use super::snapshots;
+use crate::audit::LogStep;
 use crate::epochs::LeaderEpochs;
 use crate::names::{SegmentFile, join, segment_file};
 use crate::producers::Producers;
@@ -122,6 +123,7 @@ impl Log {
         self.prepare_restart().await?;
         self.delete_all(now).await?;
         always!(base < self.active.base && self.rolled.is_empty());
+        audit!(self, LogStep::Forgets(self.start));
 
         let next = match self.empty_segment(base).await {
             Ok(next) => next,

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use milena_probe::{reachable, sometimes};
+use milena_probe::{always, reachable, sometimes};
 use milena_runtime::{File, io};
 
 use crate::journal::marker;
@@ -58,6 +58,10 @@ impl Log {
 
         // The next ticket syncs the marker's name. Those with entries end after it.
         reachable!("journal: a log got a marker");
+        always!(
+            journaling.marker.is_none(),
+            "a log has one marker, so removing that voids all its entries"
+        );
         journaling.marker = Some(number);
         self.unsynced_dirs.insert(self.dir.clone());
     }

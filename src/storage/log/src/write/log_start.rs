@@ -5,11 +5,12 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use milena_probe::{always, reachable};
+use milena_probe::{always, audit, reachable};
 use milena_runtime::{Open, io};
 use milena_types::{LogStartOffset, Offset};
 
 use super::{snapshots, tiered_restart};
+use crate::audit::LogStep;
 use crate::epochs::LeaderEpochs;
 use crate::error::failed;
 use crate::names::{SegmentFile, join, segment_file};
@@ -91,6 +92,7 @@ impl Log {
     /// unchanged.
     pub async fn restart_at(&mut self, at: Offset) -> Result<(), LogError> {
         self.check_no_pending_syncs()?;
+        audit!(self, LogStep::Forgets(at));
         self.restart_with(at, at, &Producers::default(), None).await
     }
 
@@ -195,6 +197,7 @@ impl Log {
     /// truncation left it with an end offset below its start offset. Durable when it returns.
     /// Returns the old segments, which the caller removes.
     pub(crate) async fn restart_empty(&mut self, start: Offset) -> io::Result<Vec<Offset>> {
+        audit!(self, LogStep::Forgets(start));
         self.restart_empty_with(start, &Producers::default()).await
     }
 

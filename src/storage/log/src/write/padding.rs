@@ -10,7 +10,7 @@
 //! roll, and before the log leaves the journal.
 
 use bytes::Bytes;
-use milena_probe::reachable;
+use milena_probe::{always, reachable};
 use milena_runtime::io;
 
 use crate::{AppendError, Log};
@@ -72,6 +72,10 @@ impl Log {
         let full_from = full_to.saturating_sub(bytes.next_multiple_of(unit));
         self.active.file.start_write_back(full_from..full_to);
 
+        always!(
+            self.is_in_journal(),
+            "only a log with a marker is padded, since leaving the journal cuts that off"
+        );
         reachable!("log: an append was padded");
         let mut padded = pieces.to_vec();
         let mut missing = (end.next_multiple_of(unit) - end) as usize;

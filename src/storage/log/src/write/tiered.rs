@@ -9,6 +9,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use milena_probe::always;
 use milena_runtime::{Disk, io};
 use milena_types::{Offset, Timestamp};
 
@@ -135,6 +136,10 @@ impl Log {
             return Err(failed(&self.dir, "writing its leader epochs failed")(error));
         }
 
+        always!(
+            self.rolled[plan.delete - 1].end <= dispensable_to,
+            "a local segment goes only if the store has it, or if it is below the start"
+        );
         let deleted = self.delete_oldest(plan.delete).await;
         plan.delete = deleted.map_err(|error| self.fence_retention(error))?;
         tracing::info!(

@@ -13,11 +13,12 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use milena_probe::reachable;
+use milena_probe::{audit, reachable};
 use milena_runtime::{Disk, Entry, Open, io};
 use milena_types::{Offset, Timestamp};
 
 use super::snapshots;
+use crate::audit::LogStep;
 use crate::epochs::LeaderEpochs;
 use crate::error::failed;
 use crate::files::listing::{list, of_kind};
@@ -49,6 +50,7 @@ impl Log {
         epochs.truncate_from_end(at);
         epochs.truncate_from_start(start);
 
+        audit!(self, LogStep::Inherits(at));
         self.restart_with(at, start, &producers, Some(&epochs))
             .await?;
         if start < at {
@@ -62,6 +64,7 @@ impl Log {
         }
 
         reachable!("tier: a log restarted after its remote part");
+        audit!(self, LogStep::Rebuilt);
         Ok(())
     }
 }

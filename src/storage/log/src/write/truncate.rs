@@ -3,12 +3,13 @@
 
 use std::sync::Arc;
 
-use milena_probe::sometimes;
+use milena_probe::{always, audit, sometimes};
 use milena_runtime::{Open, io};
 use milena_types::{LogEndOffset, Offset};
 
 use super::replay::{InDamage, Replayed};
 use super::snapshots;
+use crate::audit::LogStep;
 use crate::names::{TRUNCATING, join};
 use crate::segment::remove::{remove_segment, remove_segments};
 use crate::{Log, LogError};
@@ -115,6 +116,7 @@ impl Log {
         }
 
         self.check_invariants();
+        audit!(self, LogStep::Rebuilt);
         Ok(self.log_end_offset())
     }
 
@@ -159,6 +161,11 @@ impl Log {
 
     /// Truncates the files to the state `replayed`, durably, and then the state in memory.
     async fn cut_to(&mut self, replayed: Replayed) -> io::Result<()> {
+        always!(
+            !self.is_in_journal(),
+            "the log has left the journal, whose replay would undo the cut"
+        );
+
         let Replayed {
             mut last,
             keep,
@@ -204,6 +211,12 @@ impl Log {
         }
 
         Arc::make_mut(&mut self.damaged).truncate(self.active.end);
+        always!(
+            self.snapshots
+                .last()
+                .is_none_or(|last| *last <= self.active.end),
+            "the snapshots of removed records went with them"
+        );
         self.producers = producers;
 
         if self.active.end < self.start {

@@ -5,7 +5,7 @@ use std::mem::take;
 use std::sync::Arc;
 use std::time::Duration;
 
-use milena_probe::reachable;
+use milena_probe::{expensive, reachable};
 use milena_types::Instant;
 
 use super::manifest::{Manifest, Position};
@@ -121,6 +121,10 @@ impl Layers {
     /// Starts a save. `None` if nothing has changed.
     pub(super) fn freeze(&mut self) -> Option<Frozen> {
         self.unsaved.take()?;
+        expensive!(
+            self.saving.is_none(),
+            "the keeper ends one save before it begins the next"
+        );
         let table = Arc::new(take(&mut self.table));
         self.saving = Some(table.clone());
         Some(Frozen {

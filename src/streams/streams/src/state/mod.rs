@@ -6,6 +6,7 @@
 //! changes, and the changelog serves as the write-ahead log: after a crash, a store continues from
 //! its manifest.
 
+mod audit;
 mod block;
 mod cache;
 mod directory;
@@ -30,6 +31,7 @@ use milena_types::Uuid;
 
 use crate::control::Control;
 use crate::{Role, StoreMetrics, StreamsError};
+pub use audit::StoreEntries;
 use directory::Directory;
 use keeper::Keeper;
 use layers::Layers;

@@ -5,6 +5,7 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use milena_probe::{audit, is_audited};
 use milena_runtime::{Shared, io};
 use milena_streams_core::{Read, Store, StoreError};
 
@@ -71,11 +72,25 @@ impl LocalStore {
 
         match found {
             Lookup::Known(value) => Read::Ready(Ok(value)),
-            Lookup::OnDisk(runs) => Read::Wait(Box::pin(async move {
-                get_from_runs(&runs, &key)
-                    .await
-                    .map_err(|error| self.read_failed(error))
-            })),
+            Lookup::OnDisk(runs) => {
+                // The store may move on during the read, so its position is taken now.
+                let shown = is_audited().then(|| {
+                    self.layers
+                        .with_now(|layers| layers.some_entries(Vec::new()))
+                });
+
+                Read::Wait(Box::pin(async move {
+                    let read = get_from_runs(&runs, &key).await;
+                    let value = read.map_err(|error| self.read_failed(error))?;
+                    if let Some(mut shown) = shown {
+                        shown
+                            .entries
+                            .push((Bytes::copy_from_slice(&key), value.clone()));
+                        audit!(&shown, "a read");
+                    }
+                    Ok(value)
+                }))
+            }
         }
     }
 
@@ -243,6 +258,7 @@ impl Claim {
         self.0.change(|layers| {
             layers.role = Some(role);
             layers.lag = 0;
+            audit!(&layers.newest_entries(), "a restore");
         });
     }
 
@@ -280,6 +296,9 @@ impl Claim {
             layers.apply(entries, now);
             layers.expired = layers.expired.max(expired);
             layers.position.offsets.extend(end);
+            if layers.role == Some(Role::Active) {
+                audit!(&layers.newest_entries(), "a commit");
+            }
         });
     }
 

@@ -14,6 +14,7 @@ pub(crate) use transactional::{
 
 use std::collections::BTreeMap;
 
+use milena_probe::Digest;
 use milena_types::{Offset, ProducerId, Timestamp, TopicId};
 use milena_wire::Str;
 use milena_wire::messages::legacy_offset_commit_value::LegacyOffsetCommitValue;
@@ -113,6 +114,22 @@ impl Offsets {
             let partitions = partitions.iter();
             partitions.map(move |(partition, committed)| (topic, *partition, committed.offset))
         })
+    }
+
+    /// Adds the offsets of `group` to `digest`.
+    pub(crate) fn add_to(&self, digest: &mut Digest, group: &Str) {
+        let name = |topic, partition| format!("the offset of {group} for {topic}-{partition}");
+        let value = |commit: &Committed| (commit.offset, commit.leader_epoch, commit.metadata());
+
+        for (topic, partitions) in self.by_topic.iter() {
+            for (partition, commit) in partitions.iter() {
+                digest.set(name(topic, partition), value(commit));
+            }
+        }
+        for ((topic, partition, producer), commit) in &self.pending {
+            let name = name(topic, partition);
+            digest.set(format_args!("{name} by producer {producer}"), value(commit));
+        }
     }
 
     fn get(&self, topic: &Str, partition: i32) -> Option<&Committed> {

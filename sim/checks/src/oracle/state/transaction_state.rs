@@ -1,0 +1,220 @@
+//! A transaction coordinator has the last record of each transactional id (G11). These records
+//! follow two-phase commit, and each fences the producers of earlier epochs (KIP-98).
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use milena_batch::{Batch, Record};
+use milena_machine::Decide;
+use milena_transaction::{Request, Transactions};
+use milena_types::PartitionIndex;
+use milena_wire::Str;
+use milena_wire::messages::add_offsets_to_txn_request::AddOffsetsToTxnRequest;
+use milena_wire::messages::end_txn_request::EndTxnRequest;
+use milena_wire::messages::transaction_log_value::TransactionLogValue;
+use milena_wire::transaction_record::TransactionRecord;
+
+use super::replay::{Model, Replays};
+use super::{AUDIT, Audit, Verdict, any_time, never_falls};
+use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
+use crate::plan::Plan;
+
+/// Its description.
+pub(crate) const RULE: Rule = Rule {
+    id: "transaction-state",
+    promise: "A transaction coordinator has the last record of each id, never changes a decision \
+              or drops a partition, and fences old producer epochs",
+    guarantees: &["G11", "X1"],
+    observes: &[AUDIT],
+    holds: WITHIN_PROMISES,
+};
+
+/// Creates it for a run of a plan.
+pub(crate) fn watch(_: &Plan) -> Box<dyn Oracle> {
+    Box::new(TransactionState::default())
+}
+
+// Kafka's numbers for the states of a transaction.
+const ONGOING: i8 = 1;
+const PREPARE_COMMIT: i8 = 2;
+const PREPARE_ABORT: i8 = 3;
+const COMPLETE_COMMIT: i8 = 4;
+const COMPLETE_ABORT: i8 = 5;
+
+#[derive(Default)]
+struct TransactionState(Replays<LastRecords>);
+
+#[derive(Default)]
+struct LastRecords(BTreeMap<Str, TransactionLogValue>);
+
+impl Oracle for TransactionState {
+    fn audit(&mut self, audit: &Audit) -> Verdict {
+        self.0
+            .check_coordinator(audit, |core: &Transactions, model| {
+                core.digest().compare(&model.0.iter().collect())?;
+
+                let mut copy = core.clone();
+                model
+                    .0
+                    .iter()
+                    .try_for_each(|(id, last)| check_fence(&mut copy, id, last))
+            })
+    }
+}
+
+impl Model for LastRecords {
+    fn apply(&mut self, _: &Batch, record: &Record) -> Result<(), String> {
+        let key = record.key.clone().unwrap_or_default();
+        let decoded = TransactionRecord::decode(&key, record.value.as_ref());
+        let TransactionRecord::TransactionLog(key, value) =
+            decoded.map_err(|error| error.to_string())?;
+
+        let id = key.transactional_id;
+        if let Some(before) = self.0.remove(&id) {
+            check_change(&before, value.as_ref())
+                .map_err(|problem| format!("{problem}; {id} was {before:?}, and is {value:?}"))?;
+        }
+        self.0.extend(value.map(|value| (id, value)));
+        Ok(())
+    }
+}
+
+fn check_change(
+    before: &TransactionLogValue,
+    after: Option<&TransactionLogValue>,
+) -> Result<(), String> {
+    if let Some(after) = after.filter(|after| after.producer_id == before.producer_id) {
+        never_falls(
+            "a producer epoch",
+            before.producer_epoch,
+            after.producer_epoch,
+        )?;
+    }
+
+    let status = after.map(|after| after.transaction_status);
+    let kept = after.map(partitions).unwrap_or_default();
+    let problem = match before.transaction_status {
+        PREPARE_COMMIT if status != Some(COMPLETE_COMMIT) => "a commit is not completed",
+        PREPARE_ABORT if status != Some(COMPLETE_ABORT) => "an abort is not completed",
+        ONGOING if !partitions(before).is_subset(&kept) => "a transaction loses a partition",
+        _ => return Ok(()),
+    };
+    Err(problem.to_owned())
+}
+
+fn partitions(value: &TransactionLogValue) -> BTreeSet<(&Str, i32)> {
+    let mut partitions = BTreeSet::new();
+    for topic in value.transaction_partitions.iter().flatten() {
+        partitions.extend(
+            topic
+                .partition_ids
+                .iter()
+                .map(|index| (&topic.topic, *index)),
+        );
+    }
+    partitions
+}
+
+/// Fails if an earlier epoch, or another producer, can change the transaction of `id`.
+fn check_fence(
+    core: &mut Transactions,
+    id: &Str,
+    last: &TransactionLogValue,
+) -> Result<(), String> {
+    let earlier = (last.producer_id, last.producer_epoch - 1);
+    let stranger = (i64::MAX, last.producer_epoch);
+
+    for (producer_id, producer_epoch) in [earlier, stranger] {
+        let add = Request::AddOffsets {
+            version: 4,
+            request: AddOffsetsToTxnRequest {
+                transactional_id: id.clone(),
+                producer_id,
+                producer_epoch,
+                ..Default::default()
+            },
+            partition: PartitionIndex(i32::MAX),
+        };
+        let commit = |version| Request::EndTxn {
+            version,
+            request: EndTxnRequest {
+                transactional_id: id.clone(),
+                producer_id,
+                producer_epoch,
+                committed: true,
+                ..Default::default()
+            },
+        };
+
+        // From version 5 on, EndTxn follows KIP-890.
+        for request in [add, commit(4), commit(5)] {
+            if !core
+                .decide(0, request.clone(), any_time())
+                .records
+                .is_empty()
+            {
+                return Err(format!(
+                    "a fenced producer could change {id}; {request:?} after {last:?}"
+                ));
+            }
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use milena_types::{LeaderEpoch, Offset};
+    use milena_wire::messages::transaction_log_key::TransactionLogKey;
+
+    use super::*;
+    use crate::oracle::state::examples::*;
+
+    fn in_status(transaction_status: i8) -> TransactionLogValue {
+        TransactionLogValue {
+            transaction_status,
+            transaction_partitions: Some(Vec::new()),
+            ..Default::default()
+        }
+    }
+
+    #[test]
+    fn a_coordinator_that_lacks_a_transaction_is_reported() {
+        on_a_node(async |node| {
+            let key = TransactionLogKey {
+                transactional_id: "a".into(),
+            };
+            let record = TransactionRecord::TransactionLog(key, Some(in_status(ONGOING)));
+            let encoded = record.encode(1).unwrap();
+            let written = written("t-0", plain(&encoded.key, &encoded.value.unwrap()));
+
+            let settings = milena_transaction::Settings {
+                max_timeout: std::time::Duration::ZERO,
+                id_expiration: std::time::Duration::ZERO,
+                allows_two_phase_commit: false,
+                transaction_version: 2,
+            };
+            let mut core = Transactions::new(settings, LeaderEpoch(1));
+            assert_eq!(
+                fires(&node, &written, &[(&core, &loaded("t-0"))]),
+                ["transaction-state"]
+            );
+
+            core.apply(
+                &milena_transaction::Record {
+                    record,
+                    value_version: 1,
+                },
+                Offset::ZERO,
+            );
+            assert!(fires(&node, &written, &[(&core, &loaded("t-0"))]).is_empty());
+        });
+    }
+
+    #[test]
+    fn a_decision_is_only_followed_by_its_completion() {
+        let decided = in_status(PREPARE_COMMIT);
+        assert!(check_change(&decided, Some(&in_status(COMPLETE_COMMIT))).is_ok());
+        assert!(check_change(&decided, Some(&in_status(COMPLETE_ABORT))).is_err());
+        assert!(check_change(&decided, None).is_err());
+    }
+}
