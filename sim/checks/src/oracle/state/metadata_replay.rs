@@ -65,11 +65,20 @@ impl Metadata {
         actual.digest().compare(&self.digest())
     }
 
+    /// An entry for each field of each record.
     fn digest(&self) -> Digest {
-        self.records
-            .iter()
-            .map(|(key, record)| (format!("{key:?}"), record))
-            .collect()
+        let mut digest = Digest::default();
+        for (key, record) in &self.records {
+            // The pretty form indents each field twice, and the lines of its value further.
+            let text = format!("{record:#?}")
+                .replace("\n            ", " ")
+                .replace("\n        ]", " ]");
+            for (field, value) in text.lines().filter_map(|line| line.trim().split_once(": ")) {
+                let value = value.trim_end_matches(',');
+                digest.set(format_args!("{field} of {key:?}"), format_args!("{value}"));
+            }
+        }
+        digest
     }
 
     fn add(&mut self, record: MetadataRecord) {
@@ -242,5 +251,34 @@ fn changed(mut partition: PartitionRecord, change: PartitionChangeRecord) -> Par
             .or(partition.eligible_leader_replicas),
         last_known_elr: change.last_known_elr.or(partition.last_known_elr),
         ..partition
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use milena_types::Offset;
+    use milena_wire::messages::producer_ids_record::ProducerIdsRecord;
+
+    use super::*;
+
+    #[test]
+    fn a_comparison_names_the_field_that_differs() {
+        let ids = |next_producer_id| {
+            MetadataRecord::ProducerIds(ProducerIdsRecord {
+                next_producer_id,
+                ..Default::default()
+            })
+        };
+        let image = Image::restore(&[ids(1000)], Offset(1));
+
+        let mut replayed = Metadata::default();
+        replayed.add(ids(1000));
+        assert_eq!(replayed.compare(&image), Ok(()));
+
+        replayed.add(ids(2000));
+        assert_eq!(
+            replayed.compare(&image).unwrap_err(),
+            "next_producer_id of ProducerIds is 1000 instead of 2000"
+        );
     }
 }
