@@ -242,6 +242,7 @@ fn foreign_join(
         &[],
         &right.keys,
     );
+    let subscriber = registrations.node;
     let registrations = registrations.through(
         &names.registrations,
         names.registration_ends,
@@ -279,7 +280,7 @@ fn foreign_join(
     let resolved = add_step(
         &responses,
         names.resolve,
-        ForeignStep::Resolve,
+        ForeignStep::Resolve { subscriber },
         &left_stores,
         &left.keys,
     );

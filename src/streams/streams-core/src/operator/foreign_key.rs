@@ -2,7 +2,7 @@
 //!
 //! The left table subscribes to foreign keys through one topic. The task that has a foreign key
 //! stores the subscription, and answers it and every later change through a second topic. A
-//! response counts only if the left value still has the hash for which it was asked.
+//! response gives a row only if the left value still has the hash for which it was asked.
 //!
 //! ```text
 //! subscription: version 1, +0x80 without hash | instruction | hash (16) | primary key
@@ -17,7 +17,7 @@ use bytes::{BufMut, Bytes};
 use milena_probe::reachable;
 
 use super::{Binary, Getter, JoinKind, murmur3};
-use crate::context::{Context, Skip};
+use crate::context::{Context, Skip, Step};
 use crate::data::{Datum, Message};
 use crate::error::{ErrorKind, Fault};
 use crate::fields::{Fields, put_nullable};
@@ -45,8 +45,8 @@ pub(crate) enum ForeignStep {
     Register,
     /// From changes of the right table to responses.
     Notify,
-    /// From responses to results.
-    Resolve,
+    /// From responses to results. `subscriber` is the node of `Subscribe`.
+    Resolve { subscriber: usize },
 }
 
 pub(crate) struct ForeignJoin {
@@ -170,7 +170,7 @@ impl ForeignJoin {
             ForeignStep::Subscribe => self.subscribe(context, &message),
             ForeignStep::Register => self.register(context, message).await,
             ForeignStep::Notify => self.notify(context, message.without_cursor()).await,
-            ForeignStep::Resolve => self.resolve(context, message).await,
+            ForeignStep::Resolve { subscriber } => self.resolve(context, message, subscriber).await,
         }
     }
 
@@ -343,7 +343,12 @@ impl ForeignJoin {
     }
 
     /// Joins a response with the current left value. Without a result, it emits a delete.
-    async fn resolve(&self, context: &mut Context, mut message: Message) -> Result<(), Fault> {
+    async fn resolve(
+        &self,
+        context: &mut Context,
+        mut message: Message,
+        subscriber: usize,
+    ) -> Result<(), Fault> {
         let bytes = message.value.take().typed::<Bytes>().unwrap_or_default();
         let (hash, foreign) = read_response(&bytes).ok_or_else(|| malformed("response"))?;
         let foreign = (!foreign.is_empty()).then_some(foreign);
@@ -351,6 +356,21 @@ impl ForeignJoin {
 
         let (current, _) = self.left.get(context, &message.key).await?;
         if hash != self.hash(&current)? {
+            // In an inner join, a newer subscription may get no response if it finds no partner.
+            // So a delete counts although it is outdated, or the old result could stay forever.
+            // The row then subscribes again, in case a newer result has overtaken this delete.
+            if self.kind == JoinKind::Inner && foreign.is_null() {
+                if !current.is_null() && !(self.extract)(&message.key, &current).is_null() {
+                    context.stack.push(Step {
+                        node: subscriber,
+                        message: message.derive(message.key.clone(), current, message.timestamp),
+                        resumed: false,
+                    });
+                }
+                context.emit(message);
+                return Ok(());
+            }
+
             // The left value has changed, and the response to its new subscription is on its way.
             reachable!("streams: a foreign-key join drops an outdated response");
             return Ok(());

@@ -92,6 +92,69 @@ fn the_response_of_a_foreign_key_join_goes_to_the_partition_that_subscribed() {
     );
 }
 
+/// The last result of an inner join whose row has had the partner `x`, and then gets all of
+/// `foreign_keys` before a response arrives. `reorder` may change the order of the responses.
+fn result_after_quick_changes(
+    foreign_keys: [&str; 2],
+    reorder: fn(&mut [Output]),
+) -> Option<Bytes> {
+    let topology = topology(|b| {
+        table(b, "a")
+            .join_on(
+                &table(b, "b"),
+                |_, v| Some(text(&v[..1])),
+                |v, _| v.clone(),
+                "link",
+            )
+            .to_stream()
+            .to("out")
+    });
+    let (mut left, _) = task(&topology, TaskOptions::default());
+    let mut open = |_: &StoreSpec| Box::new(MemoryStore::default()) as _;
+    let mut right = Task::new(&topology, 1, 0, &mut open, TaskOptions::default());
+    let as_input = |output: Output| Record {
+        key: output.key,
+        value: output.value,
+        ..record("", "", 1)
+    };
+    process(&mut right, 0, record("x", "partner", 1)).unwrap();
+
+    let mut result = None;
+    for values in [&["x"][..], &foreign_keys] {
+        for value in values {
+            process(&mut left, 0, record("k", value, 1)).unwrap();
+        }
+
+        loop {
+            for output in left.drain() {
+                if output.topic.as_str() == "out" {
+                    result = output.value;
+                } else {
+                    process(&mut right, 1, as_input(output)).unwrap();
+                }
+            }
+
+            let mut responses = Vec::from_iter(right.drain());
+            if responses.is_empty() {
+                break;
+            }
+            reorder(&mut responses);
+            for response in responses {
+                process(&mut left, 1, as_input(response)).unwrap();
+            }
+        }
+    }
+    result
+}
+
+#[test]
+fn a_foreign_key_join_ends_right_if_a_row_changes_before_its_response() {
+    assert_eq!(result_after_quick_changes(["y1", "y2"], |_| {}), None);
+
+    let overtaken = result_after_quick_changes(["y1", "x2"], <[Output]>::reverse);
+    assert_eq!(overtaken, Some("x2".into()));
+}
+
 #[test]
 fn the_cache_passes_on_the_last_update_of_each_key_in_the_order_of_these_updates() {
     let mut driver = TestDriver::with_options(&counts(), cached(1 << 20));
