@@ -80,3 +80,18 @@ fn a_query_without_input_is_refused() {
     let error = text.parse::<Plan>().unwrap_err().to_string();
     assert!(error.contains("`kind=sql-query` needs input"), "{error}");
 }
+
+#[test]
+#[cfg(feature = "sql")]
+fn generated_programs_emit_their_closed_windows() {
+    for service in ["streams", "sql"] {
+        let lines = format!(
+            "service kind={service}\n\
+             act at_us=0 client=0 kind={service}-program id=0 keys=4 backlog=30 pause_us=1000000 \
+             late_ms=2000 filter=7 add=1 size_ms=500 grace_ms=200 having=0 route=topic \
+             operator=hopping fold=sum join=inner emit=final"
+        );
+        let instance = format!("{service}1");
+        passes(&instance, &lines, "program: emitted closed windows");
+    }
+}

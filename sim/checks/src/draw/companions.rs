@@ -3,6 +3,7 @@
 
 use milena_world::{Ratio, Salt, Stream};
 
+use super::programs::draw_programs;
 use super::subject::{Records, Subject};
 use crate::plan::companions::{
     CONNECTORS, DELIVERY_TIMEOUT, SCHEMAS, SQL_INPUT, SQL_QUERY, STREAMS_INPUT,
@@ -97,18 +98,30 @@ fn draw_connect(plan: &mut Plan) {
 
 fn draw_streams(plan: &mut Plan) {
     let mut draw = Draw::new(plan);
-    draw.act(0, STREAMS_INPUT, Args::new().with("pause_us", 1_200_000));
-
     let mut settings = draw.streams_settings();
-    if draw.random.below(5) == 0 {
-        settings = settings.with("processing.guarantee", "at_least_once");
+    if !draw_programs(draw.plan, ServiceKind::Streams) {
+        draw.act(0, STREAMS_INPUT, Args::new().with("pause_us", 1_200_000));
+        if draw.random.below(5) < 2 {
+            settings = settings.with("processing.guarantee", "at_least_once");
+        }
     }
+
     let instances = draw.pick(&[1, 2, 3, 3]);
     draw.service(ServiceKind::Streams, instances, settings);
 }
 
 fn draw_sql(plan: &mut Plan) {
     let mut draw = Draw::new(plan);
+    if !draw_programs(draw.plan, ServiceKind::Sql) {
+        draw_fixed_queries(&mut draw);
+    }
+
+    let settings = draw.streams_settings();
+    let instances = draw.pick(&[1, 2, 2]);
+    draw.service(ServiceKind::Sql, instances, settings);
+}
+
+fn draw_fixed_queries(draw: &mut Draw<'_>) {
     let input = Args::new()
         .with("customers", draw.pick(&[20, 150, 400]))
         .with("backlog", draw.pick(&[0, 30, 150]))
@@ -121,10 +134,6 @@ fn draw_sql(plan: &mut Plan) {
         let query = draw.pick(&QUERIES);
         draw.act(at_us, SQL_QUERY, Args::new().with("query", query));
     }
-
-    let settings = draw.streams_settings();
-    let instances = draw.pick(&[1, 2, 2]);
-    draw.service(ServiceKind::Sql, instances, settings);
 }
 
 struct Draw<'a> {

@@ -11,6 +11,7 @@ mod interleaving;
 mod machines;
 mod metadata;
 mod outages;
+mod programs;
 mod queues;
 mod quiet_group;
 mod replication;

@@ -63,7 +63,7 @@ pub enum OfCompanion {
     Flushed(Vec<(String, i64)>),
     /// An output topic of the Streams application was read.
     Output(StreamsOutput),
-    /// The result of a persistent query was read.
+    /// The result of a persistent query or a generated program was read.
     Result(QueryResult),
 }
 
@@ -100,13 +100,13 @@ pub struct StreamsOutput {
     pub is_final: bool,
 }
 
-/// The rows of a persistent query, beside those of the test driver for the same input. Each row is
-/// a JSON array.
+/// The rows of a persistent query or a generated program, beside those of the test driver for the
+/// same input. Each row of a query is a JSON array.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct QueryResult {
-    /// The name of the query.
+    /// The name of the query, or the operation of the program.
     pub query: &'static str,
-    /// The machine of the server that has returned the rows.
+    /// Where the rows come from: the machine of a server, or the output or model of a program.
     pub instance: String,
     /// Whether it is a table, whose rows change while the query catches up.
     pub is_table: bool,

@@ -13,6 +13,10 @@ pub const STREAMS_INPUT: &str = "streams-input";
 pub const SQL_INPUT: &str = "sql-input";
 /// The operation that starts a persistent query.
 pub const SQL_QUERY: &str = "sql-query";
+/// The operation that stands for a generated program of Streams.
+pub const STREAMS_PROGRAM: &str = "streams-program";
+/// The operation that stands for a generated program of SQL.
+pub const SQL_PROGRAM: &str = "sql-program";
 
 /// The source connector that writes without transactions.
 pub const PLAIN_SOURCE: &str = "plain";
@@ -54,8 +58,8 @@ pub fn service_of(name: &str) -> Option<ServiceKind> {
     match name {
         SCHEMAS => Some(ServiceKind::Registry),
         CONNECTORS => Some(ServiceKind::Connect),
-        STREAMS_INPUT => Some(ServiceKind::Streams),
-        SQL_INPUT | SQL_QUERY => Some(ServiceKind::Sql),
+        STREAMS_INPUT | STREAMS_PROGRAM => Some(ServiceKind::Streams),
+        SQL_INPUT | SQL_QUERY | SQL_PROGRAM => Some(ServiceKind::Sql),
         _ => None,
     }
 }

@@ -7,10 +7,10 @@ use milena_config::{
 
 use crate::catalog;
 use crate::plan::act::VOTERS;
-use crate::plan::companions::{SQL_INPUT, SQL_QUERY, service_of};
+use crate::plan::companions::{SQL_INPUT, SQL_PROGRAM, SQL_QUERY, STREAMS_PROGRAM, service_of};
 use crate::plan::tiering::METADATA_TOPIC;
 use crate::plan::{
-    Act, Args, Fault, Machine, Made, Mode, Plan, PlanError, Producer, Reader, Topic,
+    Act, Args, Fault, Machine, Made, Mode, Plan, PlanError, Producer, Reader, ServiceKind, Topic,
 };
 
 /// The longest fault phase.
@@ -154,6 +154,28 @@ impl Plan {
         within("min_bytes", reader.min_bytes, 0, i32::MAX)
     }
 
+    fn check_program(&self, act: &Act) -> Result<(), PlanError> {
+        // Any other client may be broken forever, and never start its program.
+        within("client", act.client, 0, 0)?;
+
+        let id: u8 = act.args.get("id")?;
+        let has_id = |other: &&Act| other.kind == act.kind && other.args.get("id") == Ok(id);
+        if self.acts.iter().filter(has_id).count() > 1 {
+            return Err(PlanError::new(format!("two programs have `id={id}`")));
+        }
+
+        let at_least_once = ("processing.guarantee", "at_least_once");
+        if act.kind == STREAMS_PROGRAM
+            && let Some(service) = self.service(ServiceKind::Streams)
+            && service.args.iter().any(|setting| setting == at_least_once)
+        {
+            let what =
+                format!("`kind={STREAMS_PROGRAM}` has no certain result with `at_least_once`");
+            return Err(PlanError::new(what).expected("`exactly_once_v2`"));
+        }
+        Ok(())
+    }
+
     fn check_act(&self, act: &Act) -> Result<(), PlanError> {
         within("client", act.client, 0, self.clients.saturating_sub(1))?;
         within("at_us", act.at_us, 0, self.safety_ms.saturating_mul(1_000))?;
@@ -170,6 +192,10 @@ impl Plan {
         if act.kind == SQL_QUERY && self.acts.iter().all(|other| other.kind != SQL_INPUT) {
             let what = format!("`kind={SQL_QUERY}` needs input");
             return Err(PlanError::new(what).expected(format!("an `act` with `kind={SQL_INPUT}`")));
+        }
+
+        if act.kind == STREAMS_PROGRAM || act.kind == SQL_PROGRAM {
+            self.check_program(act)?;
         }
 
         if act.needs_security() && !self.is_secured() {

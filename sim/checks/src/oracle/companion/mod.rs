@@ -5,6 +5,7 @@
 pub(super) mod connect_sink;
 pub(super) mod connect_source;
 pub(super) mod gave_up;
+mod program;
 pub(super) mod registry_id;
 pub(super) mod registry_lost;
 pub(super) mod sql_result;

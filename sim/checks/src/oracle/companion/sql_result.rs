@@ -4,6 +4,7 @@
 use crate::observation::{Observation, OfCompanion};
 use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
 use crate::plan::Plan;
+use crate::plan::companions::{SQL_PROGRAM, STREAMS_PROGRAM};
 
 /// Its description.
 pub(crate) const RULE: Rule = Rule {
@@ -26,7 +27,11 @@ impl Oracle for SqlResult {
         let Observation::Companion(OfCompanion::Result(result)) = seen else {
             return Ok(());
         };
-        let query = result.query;
+        let query = match result.query {
+            STREAMS_PROGRAM => return Ok(()),
+            SQL_PROGRAM => return super::program::check(result),
+            fixed => fixed,
+        };
 
         let may_change = result.is_table && !result.is_final;
         if let Some(extra) = result.first_extra()
@@ -76,6 +81,23 @@ mod tests {
         assert!(fired(stream(&["[2]"])).is_empty());
         assert_eq!(fired(stream(&["[3]"])), ["sql-result"]);
         assert_eq!(fired(stream(&["[2]", "[2]"])), ["sql-result"]);
+    }
+
+    #[test]
+    fn a_program_breaks_the_rule_of_its_service() {
+        for (query, rule) in [
+            (SQL_PROGRAM, "sql-result"),
+            (STREAMS_PROGRAM, "streams-output"),
+        ] {
+            let program = |found, is_final| QueryResult {
+                query,
+                is_final,
+                ..stream(found)
+            };
+            assert!(fired(program(&["[2]"], false)).is_empty());
+            assert_eq!(fired(program(&["[2]"], true)), [rule]);
+            assert_eq!(fired(program(&["[2]", "[2]"], false)), [rule]);
+        }
     }
 
     #[test]

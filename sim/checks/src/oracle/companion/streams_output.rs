@@ -4,6 +4,7 @@
 use crate::observation::{Observation, OfCompanion, StreamsOutput};
 use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
 use crate::plan::Plan;
+use crate::plan::companions::STREAMS_PROGRAM;
 
 /// Its description.
 pub(crate) const RULE: Rule = Rule {
@@ -11,7 +12,7 @@ pub(crate) const RULE: Rule = Rule {
     promise: "A Streams application ends with the output of the test driver, and with exactly-once \
               it processes no record twice",
     guarantees: &["K5"],
-    observes: &["StreamsOutput"],
+    observes: &["StreamsOutput", "QueryResult"],
     holds: WITHIN_PROMISES,
 };
 
@@ -24,6 +25,12 @@ struct OutputOfDriver;
 
 impl Oracle for OutputOfDriver {
     fn observe(&mut self, seen: &Observation, _: u64) -> Result<(), String> {
+        if let Observation::Companion(OfCompanion::Result(result)) = seen
+            && result.query == STREAMS_PROGRAM
+        {
+            return super::program::check(result);
+        }
+
         let Observation::Companion(OfCompanion::Output(output)) = seen else {
             return Ok(());
         };

@@ -134,9 +134,13 @@ pub const OPERATIONS: &[&Operation] = &[
     #[cfg(feature = "sql")]
     &companion::sql::INPUT,
     #[cfg(feature = "sql")]
+    &companion::sql::PROGRAM,
+    #[cfg(feature = "sql")]
     &companion::sql::QUERY,
     #[cfg(feature = "streams")]
     &companion::streams::OPERATION,
+    #[cfg(feature = "streams")]
+    &companion::streams::PROGRAM,
     &tier::switch::OPERATION,
     &transaction::transaction_requests::OPERATION,
     &transaction::transaction_version::OPERATION,

@@ -10,12 +10,13 @@
         feature = "streams",
         feature = "sql"
     )),
-    allow(dead_code)
+    allow(dead_code, unused_imports)
 )]
 
 #[cfg(feature = "connect")]
 pub(super) mod connect;
 mod process;
+pub(crate) mod program;
 #[cfg(feature = "registry")]
 pub(super) mod registry;
 #[cfg(feature = "sql")]

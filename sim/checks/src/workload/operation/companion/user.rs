@@ -30,7 +30,7 @@ const LOOK_INTERVAL_MAX: Duration = Duration::from_secs(8);
 
 /// A user of one service, on a client machine.
 #[derive(Clone)]
-pub(super) struct User {
+pub(crate) struct User {
     pub(super) context: RunContext,
     pub(super) runtime: Runtime,
     pub(super) client: Client,
@@ -135,18 +135,26 @@ impl User {
 
     /// The committed records of a topic, one partition after the other.
     pub(super) async fn read_topic(&self, name: &str) -> Result<Vec<Record>, String> {
-        let topic = topic(name);
         let mut records = Vec::new();
         for partition in 0..PARTITIONS {
-            let partition = PartitionIndex(partition.into());
-            let read = read_committed(&self.client, &topic, partition, Offset::ZERO);
-            match self.runtime.timeout(TIMEOUT, read).await {
-                Ok(Ok(read)) => records.extend(read),
-                Ok(Err(error)) => return Err(format!("{name} cannot be read: {error}")),
-                Err(_) => return Err(format!("{name} cannot be read to its end")),
-            }
+            records.extend(self.read_partition(name, partition).await?);
         }
         Ok(records)
+    }
+
+    /// The committed records of one partition.
+    pub(super) async fn read_partition(
+        &self,
+        name: &str,
+        partition: u16,
+    ) -> Result<Vec<Record>, String> {
+        let topic = topic(name);
+        let partition = PartitionIndex(partition.into());
+        let read = read_committed(&self.client, &topic, partition, Offset::ZERO);
+        match self.runtime.timeout(TIMEOUT, read).await {
+            Ok(read) => read.map_err(|error| format!("{name} cannot be read: {error}")),
+            Err(_) => Err(format!("{name} cannot be read to its end")),
+        }
     }
 
     /// Begins to wait for the service, after the faults.

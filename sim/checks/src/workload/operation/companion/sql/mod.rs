@@ -1,7 +1,9 @@
 //! SQL servers, a user who writes the topics of a shop (`input`), and users who start persistent
 //! queries on them (`queries`). `check` compares the results with those of the test driver.
+//! The `generated` programs have topics of their own.
 
 mod check;
+mod generated;
 mod input;
 mod queries;
 
@@ -11,10 +13,11 @@ use milena_sql::{Server, Settings};
 use serde_json::json;
 
 use super::process::Process;
+use super::program::{self, Program};
 use super::user::{AGAIN, User, text_of};
 use super::{Companion, streams};
 use crate::plan::ServiceKind;
-use crate::plan::companions::{SQL_INPUT, SQL_QUERY};
+use crate::plan::companions::{SQL_INPUT, SQL_PROGRAM, SQL_QUERY};
 use crate::plan::typed::arguments;
 use crate::workload::RunContext;
 use crate::workload::operation::{Operation, performed_by};
@@ -25,7 +28,7 @@ pub(super) const COMPANION: Companion = Companion {
     kind: ServiceKind::Sql,
     check_settings: |settings| streams::config(settings).map(drop),
     run: |process| Box::pin(run(process)),
-    check: |user| Box::pin(check::check(user)),
+    check: |user| Box::pin(check_all(user)),
 };
 
 /// The operation that writes the input.
@@ -62,6 +65,33 @@ async fn start_query(context: RunContext, runtime: Runtime, args: QueryArgs) {
     let user = User::new(&context, &runtime, ServiceKind::Sql);
     execute(&user, &Query::named(args.query).statements()).await;
     user.did(SQL_QUERY);
+}
+
+/// The operation that stands for a generated program.
+pub(crate) const PROGRAM: Operation = Operation {
+    name: SQL_PROGRAM,
+    what: "starts a program as persistent queries, and writes its input, with late records",
+    guarantees: &["K6", "K7"],
+    check: |args| Program::check_args(args, ServiceKind::Sql),
+    ..performed_by!(start_program)
+};
+
+async fn start_program(context: RunContext, runtime: Runtime, program: Program) {
+    let user = User::new(&context, &runtime, ServiceKind::Sql);
+    let mut input = program::Input::create(&user, program).await;
+    input.write_backlog().await;
+
+    for stage in program.stages(ServiceKind::Sql) {
+        let statements = generated::statements(&stage);
+        user.world().note(SQL_PROGRAM, statements.clone());
+        execute(&user, &statements).await;
+    }
+    input.write_bursts().await;
+}
+
+async fn check_all(user: User) -> Result<(), String> {
+    check::check(user.clone()).await?;
+    program::check(&user, generated::drive).await
 }
 
 async fn run(process: Process) -> Result<(), String> {

@@ -1,4 +1,4 @@
-//! The simulated application, its input, and the check of its output. The test driver says what
+//! The fixed application, its input, and the check of its output. The test driver says what
 //! the output must be.
 //!
 //! Each input record has a number of its own. The application counts records by key. Behind a
@@ -6,7 +6,7 @@
 //! lost or processed twice changes a result.
 
 use milena_client::{Producer, ProducerConfig, ProducerRecord, Record};
-use milena_streams::{Builder, Guarantee, Serde, TestDriver, Topology};
+use milena_streams::{Builder, Guarantee, Serde, TestDriver};
 
 use super::settings::config;
 use crate::observation::{OfCompanion, StreamsOutput, Updates};
@@ -24,8 +24,8 @@ const REMAINDERS: i64 = 10;
 /// The most records that are sent without a pause.
 const BURST_MAX: u64 = 30;
 
-pub(super) fn topology() -> Topology {
-    let builder = Builder::new("streams-app");
+/// Adds its operators to a topology.
+pub(super) fn add(builder: &Builder) {
     let numbers = builder.stream(INPUT, Serde::long(), Serde::long());
     numbers
         .group_by_key()
@@ -42,7 +42,6 @@ pub(super) fn topology() -> Topology {
         .to_stream()
         .to(SUMS);
     by_remainder.select_key(|_, n| n.copied()).to(COPIES);
-    builder.build().expect("the topology is valid")
 }
 
 /// Writes bursts of records while faults happen, with pauses of up to `pause_us`.
@@ -133,7 +132,9 @@ async fn compare(user: &User, is_final: bool) -> Result<(), String> {
 
 /// What the test driver writes to each of `topics` for this input.
 fn outputs_of_driver(input: &[Record], topics: &[&str]) -> Vec<Updates> {
-    let mut driver = TestDriver::new(&topology());
+    let builder = Builder::new("driver");
+    add(&builder);
+    let mut driver = TestDriver::new(&builder.build().expect("the topology is valid"));
     for (key, number) in input.iter().map(numbers_of) {
         let sent = driver.send(INPUT, key, number, 0);
         sent.expect("the record is valid");

@@ -1,21 +1,23 @@
-//! Instances of a Streams application, and a user who writes its input. `application` has the
-//! topology and the check of its output.
+//! Instances of a Streams application, and a user who writes its input. Its topology has the fixed
+//! `application`, or the `generated` programs of the plan.
 
 mod application;
+mod generated;
 mod settings;
 
 use std::time::Duration;
 
 use milena_client::{Client, ClientConfig};
 use milena_runtime::{Runtime, select};
-use milena_streams::{Streams, StreamsConfig, StreamsError};
+use milena_streams::{Builder, Streams, StreamsConfig, StreamsError, Topology};
 
 use super::Companion;
 use super::process::Process;
+use super::program::{self, Input, Program};
 use super::user::{AGAIN, User};
-use crate::plan::ServiceKind;
-use crate::plan::companions::STREAMS_INPUT;
+use crate::plan::companions::{STREAMS_INPUT, STREAMS_PROGRAM};
 use crate::plan::typed::arguments;
+use crate::plan::{Plan, ServiceKind};
 use crate::workload::RunContext;
 use crate::workload::operation::{Operation, performed_by};
 pub(super) use settings::config;
@@ -27,10 +29,10 @@ pub(super) const COMPANION: Companion = Companion {
     kind: ServiceKind::Streams,
     check_settings: |settings| config(settings).map(drop),
     run: |process| Box::pin(run(process)),
-    check: |user| Box::pin(application::check(user)),
+    check: |user| Box::pin(check(user)),
 };
 
-/// The operation.
+/// The operation that writes the input of the fixed application.
 pub(crate) const OPERATION: Operation = Operation {
     name: STREAMS_INPUT,
     what: "writes the numbers that the Streams application counts, sums and copies",
@@ -47,6 +49,42 @@ arguments! {
 async fn write_input(context: RunContext, runtime: Runtime, args: InputArgs) {
     let user = User::new(&context, &runtime, ServiceKind::Streams);
     application::write_input(user, args.pause_us).await;
+}
+
+/// The operation that stands for a generated program.
+pub(crate) const PROGRAM: Operation = Operation {
+    name: STREAMS_PROGRAM,
+    what: "adds a program to the Streams application, and writes its input, with late records",
+    guarantees: &["K5", "K7"],
+    check: |args| Program::check_args(args, ServiceKind::Streams),
+    ..performed_by!(feed_program)
+};
+
+async fn feed_program(context: RunContext, runtime: Runtime, program: Program) {
+    let user = User::new(&context, &runtime, ServiceKind::Streams);
+    let mut input = Input::create(&user, program).await;
+    input.write_backlog().await;
+    input.write_bursts().await;
+}
+
+async fn check(user: User) -> Result<(), String> {
+    application::check(user.clone()).await?;
+    program::check(&user, generated::drive).await
+}
+
+fn topology(plan: &Plan) -> Topology {
+    let builder = Builder::new("streams-app");
+    let programs = Program::all(plan, ServiceKind::Streams);
+    if programs.is_empty() || plan.acts.iter().any(|act| act.kind == STREAMS_INPUT) {
+        application::add(&builder);
+    }
+
+    for program in programs {
+        for stage in program.stages(ServiceKind::Streams) {
+            generated::add(&builder, &stage);
+        }
+    }
+    builder.build().expect("the topology is valid")
 }
 
 async fn run(process: Process) -> Result<(), String> {
@@ -79,7 +117,13 @@ async fn start(process: &Process, config: &StreamsConfig) -> Result<Option<Strea
     let client = client(process);
 
     loop {
-        match Streams::start(&client, application::topology(), config.clone()).await {
+        match Streams::start(
+            &client,
+            topology(process.context.cluster.plan()),
+            config.clone(),
+        )
+        .await
+        {
             Ok(streams) => return Ok(Some(streams)),
             Err(StreamsError::Client(_) | StreamsError::Topics(_)) => {}
             Err(error) => return Err(fail(process, &error).await),
