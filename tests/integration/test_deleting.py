@@ -22,6 +22,7 @@ def test_input_with_two_readings_changes_nothing(cluster: Cluster) -> None:
     for command, readings in {
         "topic delete-records log --before 6M": "6 minutes or 6 months",
         "topic delete-records log --before @1763712000000000": "milliseconds or microseconds",
+        "topic delete-records log --before @20251105120000": "milliseconds or the digits of a date",
         "group reset g --topic log --by-duration 30 --execute": "seconds or milliseconds",
         "group reset g --topic log --to 1763712000000 --execute": "an offset after the end, or a time",
         "quota set --user ann producer_byte_rate=1.000": "1 or 1000",

@@ -129,6 +129,44 @@ def test_a_copy_keeps_the_message_that_a_header_names(user: User) -> None:
     assert user.run("consume", "lamps0", *EVERYTHING, *user.registry).stdout == '{"n":7}\n'
 
 
+def test_a_message_that_may_be_the_wrong_one_is_warned_of(user: User) -> None:
+    schema_id = user.register("doors", 'syntax = "proto3"; message Open { int32 n = 1; bool wide = 2; } message Shut { int32 n = 1; }')
+
+    def said(line: object, *options: str) -> str:
+        return user.run("produce", "doors", *user.registry, *options, stdin=f"{json.dumps(line)}\n" * 2).stderr
+
+    assert said({"n": 1}).count("also fits Shut is sent as Open") == 1
+    assert "warning" not in said({"wide": True})
+    assert "warning" not in said({"n": 1}, "--message=Open")
+
+    copied = {"value": {"n": 1}, "value_schema_id": schema_id}
+    assert "warning" not in said(copied, "--json")
+    assert "turns Open into Shut" in said(copied, "--json", "--message=Shut")
+    assert f"schema 999 is encoded with schema {schema_id}" in said(copied | {"value_schema_id": 999}, "--json")
+
+
+def test_a_decoded_line_whose_value_was_set_to_null_deletes_its_key(user: User) -> None:
+    schema_id = user.register("people", record("Person", city="string"))
+    line = json.dumps({"key": "ann", "value": None, "value_schema_id": schema_id})
+    user.run("produce", "people", "--json", stdin=line)
+    user.run("produce", "people", "--json", *user.registry, stdin=line)
+    assert [each["value"] for each in user.cluster.records("people")] == [None, None]
+
+
+def test_a_string_is_not_encoded_twice(user: User) -> None:
+    user.register("names", {"type": "string"})
+    user.run("produce", "names", *user.registry, stdin='"ann"')
+    undecoded = user.run("consume", "names", *EVERYTHING, "--json").stdout
+    assert "not decoded" in user.run("produce", "names", "--json", *user.registry, stdin=undecoded, code=1).stderr
+
+
+def test_a_struct_rounds_no_integer(user: User) -> None:
+    user.register("notes", 'syntax = "proto3"; import "google/protobuf/struct.proto"; message N { google.protobuf.Struct s = 1; }')
+    user.run("produce", "notes", *user.registry, stdin=json.dumps({"s": {"kept": [-7, 0.1, 2**63, 10**23]}}))
+    refused = user.run("produce", "notes", *user.registry, stdin='{"s":{"id":9007199254740993}}', code=1)
+    assert "would round 9007199254740993" in refused.stderr
+
+
 def test_a_copy_has_no_aborted_records(user: User) -> None:
     user.run("topic", "create", "a")
     producer = Producer({"bootstrap.servers": user.cluster.bootstrap, "transactional.id": "t"})
@@ -146,11 +184,14 @@ def test_a_copy_has_no_aborted_records(user: User) -> None:
     assert (user.values("b"), printed.stderr) == ([b"kept"], "")
     assert user.get("download?name=a&form=record") == printed.stdout
     assert "aborted" in user.run("consume", "a", *EVERYTHING).stderr
+    assert "aborted" in user.run("consume", "a", *EVERYTHING, "--group=all").stderr
+    assert "aborted" not in user.run("consume", "a", *EVERYTHING, "--group=careful", "--read-committed").stderr
 
     producer.begin_transaction()
     producer.produce("a", "open")
     producer.flush()
     assert "an open transaction" in user.get("download?name=a&form=record")
+    assert "open transactions" in user.run("consume", "a", "--count=1", "--group=all").stderr
     producer.abort_transaction()
 
 

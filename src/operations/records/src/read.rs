@@ -40,13 +40,25 @@ pub struct Fields<'a> {
 pub struct Part<'a> {
     /// As the line has it.
     pub json: Json<'a>,
-    /// Whether the line names its schema. Then `null` and `{"hex": …}` are values like any other.
+    /// Whether the line names its schema. Then `{"hex": …}` is a value like any other.
     pub is_decoded: bool,
+    /// The number of that schema.
+    pub schema_id: Option<i32>,
     /// The Protobuf message that the line names.
     pub message: Option<String>,
 }
 
 impl<'a> Part<'a> {
+    /// A part about which nothing else is known.
+    pub fn new(json: Json<'a>) -> Part<'a> {
+        Part {
+            json,
+            is_decoded: false,
+            schema_id: None,
+            message: None,
+        }
+    }
+
     /// The member `name` of `line`.
     fn of(line: &Json<'a>, name: &str) -> Result<Part<'a>, String> {
         let json = line.get(name).unwrap_or(&Json::Null);
@@ -61,6 +73,7 @@ impl<'a> Part<'a> {
         Ok(Part {
             json: json.clone(),
             is_decoded: line.get(name).is_some() && schema.is_some_and(|id| *id != Json::Null),
+            schema_id: line.int(&format!("{name}_schema_id")),
             message: beside("message").and_then(Json::as_str).map(str::to_owned),
         })
     }
@@ -76,23 +89,24 @@ impl<'a> Part<'a> {
         Ok(Part {
             json,
             is_decoded: data.text("format") == Some("schema"),
+            schema_id: data.int("schema_id"),
             message: data.text("message").map(str::to_owned),
         })
     }
 
-    /// Whether the record has no such part.
-    pub fn is_null(&self) -> bool {
-        self.json == Json::Null && !self.is_decoded
-    }
-
-    /// Whether it is `{"hex": …}` for bytes.
-    pub fn is_hex(&self) -> bool {
-        hex_digits(&self.json).is_some() && !self.is_decoded
+    /// Whether it stands for bytes that are no text: `{"hex": …}`, or a string that starts as a
+    /// schema id does. Short encoded values are often valid UTF-8.
+    pub fn is_binary(&self) -> bool {
+        let has_id = self
+            .json
+            .as_str()
+            .is_some_and(|text| text.starts_with('\0'));
+        !self.is_decoded && (has_id || hex_digits(&self.json).is_some())
     }
 
     /// Its bytes without a schema.
     pub fn bytes(&self) -> Result<Option<Bytes>, String> {
-        if self.is_decoded && self.json.as_str().is_none() {
+        if self.is_decoded && hex_digits(&self.json).is_some() {
             return Ok(Some(self.json.to_string().into()));
         }
         bytes_of(&self.json)

@@ -6,6 +6,8 @@ use milena_text::date::iso;
 
 /// From 2011 to 2099. Only a number that falls into these years is suspected to be a time.
 const LIKELY_SECONDS: Range<i64> = 1_300_000_000..4_100_000_000;
+/// The same years as `date +%Y%m%d%H%M%S` prints them. As milliseconds they are after 2600.
+const COMPACT_DATES: Range<i64> = 20_110_101_000_000..21_000_101_000_000;
 
 /// For systemd and Grafana, `M` is a month. It is surely a minute only after hours, or after the
 /// `T` of ISO 8601.
@@ -39,6 +41,10 @@ pub(super) fn check_duration(text: &str) -> Result<(), String> {
 /// Checks a date such as `05/11/2026`, and the unit of a number after `@`.
 pub(super) fn check_time(text: &str) -> Result<(), String> {
     match text.strip_prefix('@').map(str::parse) {
+        Some(Ok(number)) if COMPACT_DATES.contains(&number) => Err(format!(
+            "`{text}` may be milliseconds or the digits of a date: write a time such as \
+             2026-11-05T14:30"
+        )),
         Some(Ok(number)) => check_unit(number),
         _ => check_day_and_month(text),
     }

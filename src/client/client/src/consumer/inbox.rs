@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use milena_probe::always;
-use milena_types::{Instant, Isolation, LeaderEpoch, TopicId, TopicPartition};
+use milena_types::{Instant, Isolation, LeaderEpoch, TopicId, TopicName, TopicPartition};
 
 use super::partition::{Chunk, Ends, Partition, Position, Start};
 use super::{ConsumerEvent, ConsumerRecord, RecordBatch};
@@ -112,6 +112,8 @@ pub(super) struct Inbox {
     /// The memory of the records in `queue`.
     buffered: usize,
     buffer_max: usize,
+    /// The last topic in which a fetch has met an aborted or open transaction.
+    pub(super) uncommitted_topic: Option<TopicName>,
     /// The newest stamp that a partition has got.
     stamp: u64,
     /// Since when the application has something to do, and does not ask for more.
@@ -134,6 +136,7 @@ impl Inbox {
             awaited: 0,
             buffered: 0,
             buffer_max,
+            uncommitted_topic: None,
             stamp: 0,
             busy_since: None,
             has_request: false,

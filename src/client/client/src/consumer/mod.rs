@@ -446,6 +446,14 @@ impl Consumer {
         self.inner.inbox.with_now(|inbox| inbox.assigned())
     }
 
+    /// A topic in which the consumer has met an aborted or open transaction. Without
+    /// `read_committed`, it returns the records of that transaction like any other.
+    pub fn topic_with_uncommitted(&self) -> Option<TopicName> {
+        self.inner
+            .inbox
+            .with_now(|inbox| inbox.uncommitted_topic.clone())
+    }
+
     /// The offset after the last record that the application got from `partition`. Waits until the
     /// start is known.
     pub async fn position(&self, partition: &TopicPartition) -> Result<Offset, ConsumerError> {

@@ -18,7 +18,7 @@ use super::{Inner, positions};
 use crate::connection::backoff::backoff;
 use crate::connection::pool::Purpose;
 use crate::error::forbidden_topic;
-use crate::fetch::partition_reader::read_with_epochs;
+use crate::fetch::partition_reader::read_with_facts;
 use crate::fetch::session_fetch::{self, FetchLimits, FetchPosition, Key, Session};
 use crate::metadata::Leader;
 use crate::{ClientError, ConsumerError};
@@ -432,13 +432,16 @@ async fn store(inner: &Inner, wanted: &Wanted, data: PartitionData) -> Result<()
         inner.progress.until(is_ready).await;
     }
 
-    let decoded = read_with_epochs(data, wanted.from.offset, inner.config.isolation);
+    let decoded = read_with_facts(data, wanted.from.offset, inner.config.isolation);
     let now = inner.client.runtime.clock.now();
     inner
         .inbox
         .with(|inbox| match decoded {
-            Ok((fetched, epochs)) => {
-                inbox.store(wanted, fetched, epochs, now);
+            Ok((fetched, facts)) => {
+                if facts.has_uncommitted {
+                    inbox.uncommitted_topic = Some(wanted.topic_partition.topic.clone());
+                }
+                inbox.store(wanted, fetched, facts.epochs, now);
             }
             Err(error) => inbox.fault(&wanted.topic_partition, wanted.stamp, error.into(), now),
         })

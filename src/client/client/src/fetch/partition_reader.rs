@@ -309,7 +309,7 @@ impl Client {
             topic: topic.clone(),
             partition,
             next_offset: offset,
-            has_met_abort: false,
+            has_met_uncommitted: false,
         }
     }
 }
@@ -320,23 +320,23 @@ pub struct PartitionReader {
     topic: TopicName,
     partition: PartitionIndex,
     next_offset: Offset,
-    has_met_abort: bool,
+    has_met_uncommitted: bool,
 }
 
 impl PartitionReader {
     /// Fetches the next records and advances the position past them.
     pub async fn next(&mut self, options: &FetchOptions) -> Result<Fetched, ClientError> {
-        let (fetched, has_abort) = self
+        let (fetched, facts) = self
             .client
             .fetch_with(
                 &self.topic,
                 self.partition,
                 self.next_offset,
                 options,
-                read_and_find_abort,
+                read_with_facts,
             )
             .await?;
-        self.has_met_abort |= has_abort;
+        self.has_met_uncommitted |= facts.has_uncommitted;
         always!(
             fetched.next_offset >= self.next_offset,
             "the position never falls"
@@ -350,34 +350,11 @@ impl PartitionReader {
         self.next_offset
     }
 
-    /// Whether it has passed the end of an aborted transaction. Without `read_committed`, it has
-    /// returned the records of that transaction like any other.
-    pub fn has_met_abort(&self) -> bool {
-        self.has_met_abort
+    /// Whether it has met an aborted or open transaction. Without `read_committed`, it has returned
+    /// the records of that transaction like any other.
+    pub fn has_met_uncommitted(&self) -> bool {
+        self.has_met_uncommitted
     }
-}
-
-/// Like [`read`], and whether a batch is the marker of an abort.
-fn read_and_find_abort(
-    data: PartitionData,
-    offset: Offset,
-    isolation: Isolation,
-) -> Result<(Fetched, bool), ClientError> {
-    let records = data.records.clone();
-    let mut bytes = records
-        .and_then(|records| records.into_bytes())
-        .unwrap_or_default();
-    let fetched = read(data, offset, isolation)?;
-
-    let mut has_abort = false;
-    while let Some(stored) = StoredBatch::split_first(&mut bytes)? {
-        if let StoredBatch::V2(batch) = stored
-            && batch.header.attributes.is_control()
-        {
-            has_abort |= is_abort(&batch)?;
-        }
-    }
-    Ok((fetched, has_abort))
 }
 
 /// Decodes the records of a fetched partition from `offset` on.
@@ -386,18 +363,26 @@ pub(crate) fn read(
     offset: Offset,
     isolation: Isolation,
 ) -> Result<Fetched, ClientError> {
-    read_with_epochs(data, offset, isolation).map(|(fetched, _)| fetched)
+    read_with_facts(data, offset, isolation).map(|(fetched, _)| fetched)
 }
 
 /// The leader epochs of records: each from its offset on.
 pub(crate) type Epochs = Vec<(Offset, LeaderEpoch)>;
 
-/// Like [`read`], with the leader epochs of the records.
-pub(crate) fn read_with_epochs(
+/// What fetched batches say apart from their records.
+#[derive(Default)]
+pub(crate) struct BatchFacts {
+    pub(crate) epochs: Epochs,
+    /// Whether they end an aborted transaction, or reach into an open one.
+    pub(crate) has_uncommitted: bool,
+}
+
+/// Like [`read`], with the facts of the batches.
+pub(crate) fn read_with_facts(
     data: PartitionData,
     offset: Offset,
     isolation: Isolation,
-) -> Result<(Fetched, Epochs), ClientError> {
+) -> Result<(Fetched, BatchFacts), ClientError> {
     let bytes = data
         .records
         .and_then(|records| records.into_bytes())
@@ -407,8 +392,12 @@ pub(crate) fn read_with_epochs(
         Isolation::ReadCommitted => data.aborted_transactions.unwrap_or_default(),
     };
 
-    let mut epochs = Epochs::new();
-    let (records, next_offset) = read_batches(bytes, offset, aborted, &mut epochs)?;
+    let mut facts = BatchFacts::default();
+    let (records, next_offset) = read_batches(bytes, offset, aborted, &mut facts)?;
+    if let Some(last) = records.last() {
+        facts.has_uncommitted |= (0..=last.offset.get()).contains(&data.last_stable_offset);
+    }
+
     let fetched = Fetched {
         records,
         next_offset,
@@ -416,18 +405,18 @@ pub(crate) fn read_with_epochs(
         last_stable_offset: LastStableOffset(Offset(data.last_stable_offset)),
         log_start_offset: LogStartOffset(Offset(data.log_start_offset)),
     };
-    Ok((fetched, epochs))
+    Ok((fetched, facts))
 }
 
 fn read_batches(
     bytes: Bytes,
     offset: Offset,
     aborted: Vec<AbortedTransaction>,
-    epochs: &mut Epochs,
+    facts: &mut BatchFacts,
 ) -> Result<(Vec<Record>, Offset), ClientError> {
     let mut records = Vec::new();
     let mut codecs = Codecs::default();
-    let next = visit_batches(bytes, offset, aborted, epochs, |batch| {
+    let next = visit_batches(bytes, offset, aborted, facts, |batch| {
         for record in codecs.records(&batch, &Limits::default())? {
             let record = record?;
             if record.offset >= offset {
@@ -445,7 +434,7 @@ pub(crate) fn visit_batches(
     mut bytes: Bytes,
     offset: Offset,
     mut aborted: Vec<AbortedTransaction>,
-    epochs: &mut Epochs,
+    facts: &mut BatchFacts,
     mut visit: impl FnMut(Batch) -> Result<(), ClientError>,
 ) -> Result<Offset, ClientError> {
     // The aborted transaction that starts first is at the end, from where they are taken.
@@ -471,8 +460,8 @@ pub(crate) fn visit_batches(
         }
 
         let epoch = header.partition_leader_epoch;
-        if epochs.last().is_none_or(|(_, last)| *last != epoch) {
-            epochs.push((header.base_offset, epoch));
+        if facts.epochs.last().is_none_or(|(_, last)| *last != epoch) {
+            facts.epochs.push((header.base_offset, epoch));
         }
 
         let is_aborted =
@@ -480,6 +469,7 @@ pub(crate) fn visit_batches(
         if header.attributes.is_control() {
             if is_abort(&batch)? {
                 open_aborted.remove(&header.producer_id);
+                facts.has_uncommitted = true;
             }
         } else if !is_aborted {
             visit(batch)?;

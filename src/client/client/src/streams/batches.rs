@@ -14,7 +14,7 @@ use milena_wire::messages::fetch_request::FetchRequest;
 use milena_wire::messages::fetch_response::PartitionData;
 
 use crate::connection::pool::Purpose;
-use crate::fetch::partition_reader::visit_batches;
+use crate::fetch::partition_reader::{BatchFacts, visit_batches};
 use crate::fetch::session_fetch::{self, FetchLimits, FetchPosition};
 use crate::{Client, ClientError, FetchOptions, PerPartition};
 
@@ -193,7 +193,8 @@ fn read(
     };
 
     let mut batches = Vec::new();
-    let next_offset = visit_batches(bytes, from, aborted, &mut Vec::new(), |mut batch| {
+    let mut facts = BatchFacts::default();
+    let next_offset = visit_batches(bytes, from, aborted, &mut facts, |mut batch| {
         if is_response_shared {
             batch.bytes = Bytes::copy_from_slice(&batch.bytes);
         }

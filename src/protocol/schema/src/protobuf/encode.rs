@@ -55,6 +55,10 @@ fn message(descriptor: &MessageDescriptor, json: &Json, depth: usize) -> Result<
             let name = match json {
                 Json::Null => "null_value",
                 Json::Boolean(_) => "bool_value",
+                Json::Number(digits) if is_rounded_integer(digits) => refuse!(
+                    "a Value holds only doubles, which would round {}; write it in quotes",
+                    excerpt(digits)
+                ),
                 Json::Number(_) => "number_value",
                 Json::String(_) => "string_value",
                 Json::Array(_) => "list_value",
@@ -64,6 +68,13 @@ fn message(descriptor: &MessageDescriptor, json: &Json, depth: usize) -> Result<
         }
         _ => Err(mismatch(descriptor.full_name(), json)),
     }
+}
+
+/// Whether `digits` are an integer, and neither the exact nor the shortest spelling of a double.
+fn is_rounded_integer(digits: &str) -> bool {
+    let is_spelling_of =
+        |double: f64| double.to_string() == digits || format!("{double:.0}") == digits;
+    !digits.contains(['.', 'e', 'E']) && !digits.parse().is_ok_and(is_spelling_of)
 }
 
 fn fields(descriptor: &MessageDescriptor, members: &[Member], depth: usize) -> Result<Vec<u8>> {

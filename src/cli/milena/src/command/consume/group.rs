@@ -81,6 +81,10 @@ pub async fn run(
 
         match event {
             Ok(ConsumerEvent::Records(batch)) => {
+                if let Some(topic) = consumer.topic_with_uncommitted() {
+                    printer.warn_of_uncommitted(&topic);
+                }
+
                 if let Err((offset, outcome)) = print_batch(&mut printer, &batch).await {
                     // these records stay for the next consumer
                     consumer
@@ -103,6 +107,10 @@ pub async fn run(
         }
     }
 
+    // The marker of an abort may have come alone, after the last records.
+    if let Some(topic) = consumer.topic_with_uncommitted() {
+        printer.warn_of_uncommitted(&topic);
+    }
     consumer.close().await.map_err(|error| error.to_string())
 }
 

@@ -285,18 +285,11 @@ async fn run_alone(
         output::problem("waiting for new records; --from beginning or --last N shows older ones");
     }
 
-    let mut warns_of_aborts = !consume.read_committed;
     let mut left = consume.count.unwrap_or(u64::MAX);
     while let Some(chunk) = chunks.recv().await {
         let chunk = chunk.map_err(|error| error.to_string())?;
-        // A copy would turn such records into committed ones.
-        if chunk.may_be_aborted && warns_of_aborts {
-            warns_of_aborts = false;
-            output::problem(format_args!(
-                "warning: {} has aborted or open transactions; --read-committed leaves out their \
-                 records",
-                chunk.partition.topic
-            ));
+        if chunk.may_be_aborted {
+            printer.warn_of_uncommitted(&chunk.partition.topic);
         }
 
         for record in &chunk.records {
@@ -331,15 +324,10 @@ async fn read(
             fetched
                 .records
                 .retain(|record| end.is_none_or(|end| record.offset < end));
-            let first_open = fetched.last_stable_offset.0;
-            let has_open = fetched
-                .records
-                .last()
-                .is_some_and(|last| (Offset(0)..=last.offset).contains(&first_open));
             Chunk {
                 partition: source.partition.clone(),
                 records: fetched.records,
-                may_be_aborted: has_open || source.reader.has_met_abort(),
+                may_be_aborted: source.reader.has_met_uncommitted(),
             }
         });
         if sender.send(chunk).await.is_err() || failed {

@@ -8,7 +8,7 @@ use milena_records::{Decoded, Origin, to_hex, to_line};
 use milena_runtime::Runtime;
 use milena_terminal::input::time::show_time;
 use milena_terminal::{Problem, output};
-use milena_types::TopicPartition;
+use milena_types::{TopicName, TopicPartition};
 
 use super::Consume;
 #[cfg(feature = "registry")]
@@ -21,6 +21,7 @@ pub struct Printer {
     template: Option<Template>,
     has_several_topics: bool,
     is_terminal: bool,
+    warns_of_uncommitted: bool,
     #[cfg(feature = "registry")]
     decoder: Option<milena_records::Decoder>,
 }
@@ -50,12 +51,23 @@ impl Printer {
             template,
             has_several_topics: consume.topics.len() > 1,
             is_terminal: io::stdout().is_terminal(),
+            warns_of_uncommitted: !consume.read_committed,
             #[cfg(feature = "registry")]
             decoder: consume
                 .decodes()
                 .then(|| decode::decoder(runtime, consume))
                 .transpose()?,
         })
+    }
+
+    /// Warns once, because a copy would turn such records into committed ones.
+    pub fn warn_of_uncommitted(&mut self, topic: &TopicName) {
+        if std::mem::take(&mut self.warns_of_uncommitted) {
+            output::problem(format_args!(
+                "warning: {topic} has aborted or open transactions; --read-committed leaves out \
+                 their records"
+            ));
+        }
     }
 
     /// Prints one record. Returns false if standard output is closed.

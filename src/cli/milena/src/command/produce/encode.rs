@@ -2,8 +2,9 @@
 
 use bytes::Bytes;
 use milena_client::registry::{Format, Registry, RegistryError, Schema, SchemaId, Version};
+use milena_records::Part;
 use milena_runtime::Runtime;
-use milena_terminal::Problem;
+use milena_terminal::{Problem, output};
 use milena_text::json::Json;
 
 use super::options::Produce;
@@ -15,6 +16,7 @@ pub struct Encoder {
     schema: Schema,
     /// The Protobuf message that the options name.
     message: Option<String>,
+    has_warned: bool,
 }
 
 /// The encoders of keys and of values, as far as the options ask for them.
@@ -69,17 +71,78 @@ impl Encoder {
             id,
             schema,
             message: message_name.map(str::to_owned),
+            has_warned: false,
         })
     }
 
-    /// The schema's id, and then `json` in its encoding. `message` is the one that its line names.
-    pub fn encode(&self, json: &Json, message: Option<&str>) -> Result<Bytes, Problem> {
-        let message = self.message.as_deref().or(message);
+    /// The schema's id, and then `part` in its encoding.
+    pub fn encode(&mut self, part: &Part) -> Result<Bytes, Problem> {
+        let message = self.message.as_deref().or(part.message.as_deref());
         let payload = self
             .schema
-            .encode(json, message)
+            .encode(&part.json, message)
             .map_err(|problem| format!("it does not fit schema {}: {problem}", self.id))?;
+
+        if !self.has_warned
+            && let Some(doubt) = self.doubt(part)
+        {
+            self.has_warned = true;
+            output::problem(format_args!("warning: {doubt}"));
+        }
         Ok(self.id.frame(&payload).into())
+    }
+
+    /// Why `part` may get another meaning, although it fits.
+    fn doubt(&self, part: &Part) -> Option<String> {
+        if let Some(own) = part.schema_id
+            && SchemaId::Id(own) != self.id
+        {
+            return Some(format!(
+                "data of schema {own} is encoded with schema {}; check that both have the same \
+                 units of time and the same first message",
+                self.id
+            ));
+        }
+
+        let (first, _) = self.schema.find_message(None)?;
+        let first = first.full_name();
+
+        // A decoded line leaves out the name of the first message.
+        let own = part.message.as_deref().or(part.is_decoded.then_some(first));
+        match (self.message.as_deref(), own) {
+            (Some(chosen), Some(own)) if chosen != own => Some(format!(
+                "--message turns {} into {chosen}",
+                output::printable(own)
+            )),
+            (None, None) => self.other_message_for(&part.json).map(|other| {
+                format!(
+                    "data that also fits {other} is sent as {first}; choose with --message, or \
+                     copy with --json"
+                )
+            }),
+            _ => None,
+        }
+    }
+
+    /// A Protobuf message that `json` fits, apart from the first.
+    fn other_message_for(&self, json: &Json) -> Option<String> {
+        let (first, _) = self.schema.find_message(None)?;
+        for other in first.parent_pool().all_messages() {
+            if other == first || other.parent_file() != first.parent_file() {
+                continue;
+            }
+
+            // This runs for each record, and names rule out most messages quickly.
+            let has_fields = json.members().iter().all(|(name, _)| {
+                name.starts_with(['@', '['])
+                    || other.get_field_by_name(name).is_some()
+                    || other.get_field_by_json_name(name).is_some()
+            });
+            if has_fields && self.schema.encode(json, Some(other.full_name())).is_ok() {
+                return Some(other.full_name().to_owned());
+            }
+        }
+        None
     }
 }
 

@@ -21,8 +21,8 @@ pub struct Records<'a> {
     topic: TopicName,
     key_encoder: Option<Encoder>,
     value_encoder: Option<Encoder>,
-    /// `key` or `value`, once the user knows that it loses its schema.
-    warned_parts: BTreeSet<&'static str>,
+    /// Each is shown once.
+    warnings: BTreeSet<String>,
 }
 
 impl<'a> Records<'a> {
@@ -38,7 +38,7 @@ impl<'a> Records<'a> {
             topic,
             key_encoder,
             value_encoder,
-            warned_parts: BTreeSet::new(),
+            warnings: BTreeSet::new(),
         })
     }
 
@@ -77,7 +77,7 @@ impl<'a> Records<'a> {
         reads_json && produce.files.is_empty() && !produce.tombstones
     }
 
-    fn fill_from_text(&self, text: Bytes, record: &mut ProducerRecord) -> Result<(), Problem> {
+    fn fill_from_text(&mut self, text: Bytes, record: &mut ProducerRecord) -> Result<(), Problem> {
         let separator = self.produce.key_separator.as_ref();
         let (key, value) = match separator.and_then(|separator| separator.split(&text)) {
             Some((key, value)) => (Some(text.slice_ref(key)), text.slice_ref(value)),
@@ -86,19 +86,19 @@ impl<'a> Records<'a> {
         let is_tombstone = self.produce.tombstones && value.is_empty();
 
         if let Some(key) = key {
-            record.key = Some(of_text(key, self.key_encoder.as_ref()).map_err(in_key)?);
+            record.key = Some(of_text(key, self.key_encoder.as_mut()).map_err(in_key)?);
         }
         record.value = if is_tombstone {
             None
         } else {
-            Some(of_text(value, self.value_encoder.as_ref())?)
+            Some(of_text(value, self.value_encoder.as_mut())?)
         };
         Ok(())
     }
 
     fn fill_from_json(&mut self, line: Fields, record: &mut ProducerRecord) -> Result<(), Problem> {
-        let key_encoder = self.key_encoder.as_ref();
-        let value_encoder = self.value_encoder.as_ref();
+        let key_encoder = self.key_encoder.as_mut();
+        let value_encoder = self.value_encoder.as_mut();
         record.key = of_json(&line.key, key_encoder, line.has_offset).map_err(in_key)?;
         record.value = of_json(&line.value, value_encoder, line.has_offset)?;
         record.headers = line.headers;
@@ -109,23 +109,39 @@ impl<'a> Records<'a> {
             None => None,
         };
 
-        for (name, part, encoder) in [
-            ("key", line.key, key_encoder),
-            ("value", line.value, value_encoder),
+        for (name, part, is_encoded, sent) in [
+            ("key", line.key, self.key_encoder.is_some(), &record.key),
+            (
+                "value",
+                line.value,
+                self.value_encoder.is_some(),
+                &record.value,
+            ),
         ] {
             // Readers trust an id in a header first, and it describes the bytes of the original.
-            if part.is_decoded || encoder.is_some() {
+            if part.is_decoded || is_encoded {
                 let stale = format!("__{name}_schema_id");
                 record.headers.retain(|header| header.key != stale);
             }
 
-            if part.is_decoded && encoder.is_none() && self.warned_parts.insert(name) {
-                output::problem(format_args!(
-                    "warning: decoded {name}s are sent as text; --{name}-schema encodes them again"
+            if part.is_decoded && sent.is_none() {
+                self.warn(format!(
+                    "a null beside a schema id is sent as a record without a {name}"
+                ));
+            } else if part.is_decoded && !is_encoded {
+                self.warn(format!(
+                    "decoded {name}s are sent as text; --{name}-schema encodes them again"
                 ));
             }
         }
         Ok(())
+    }
+
+    fn warn(&mut self, warning: String) {
+        if !self.warnings.contains(&warning) {
+            output::problem(format_args!("warning: {warning}"));
+            self.warnings.insert(warning);
+        }
     }
 }
 
@@ -133,7 +149,7 @@ fn in_key(problem: Problem) -> Problem {
     format!("the key: {problem}")
 }
 
-fn of_text(text: Bytes, encoder: Option<&Encoder>) -> Result<Bytes, Problem> {
+fn of_text(text: Bytes, encoder: Option<&mut Encoder>) -> Result<Bytes, Problem> {
     let Some(encoder) = encoder else {
         return Ok(text);
     };
@@ -142,25 +158,29 @@ fn of_text(text: Bytes, encoder: Option<&Encoder>) -> Result<Bytes, Problem> {
     let text =
         milena_text::encoding::decode(&text).map_err(|_| "it is not UTF-8, so save it as UTF-8")?;
     refuse_repeated_keys(text.as_bytes())?;
-    encoder.encode(&parse_json(text.as_bytes())?, None)
+    encoder.encode(&Part::new(parse_json(text.as_bytes())?))
 }
 
 fn of_json(
     part: &Part,
-    encoder: Option<&Encoder>,
+    encoder: Option<&mut Encoder>,
     is_copied: bool,
 ) -> Result<Option<Bytes>, Problem> {
-    let Some(encoder) = encoder.filter(|_| !part.is_null()) else {
+    let Some(encoder) = encoder else {
         return part.bytes();
     };
 
-    // A map or an open JSON Schema would take `hex` for a field.
-    if is_copied && part.is_hex() {
-        return Err("it has bytes that were not decoded, so copy it without a schema".to_owned());
+    match part.json {
+        // Scripts delete keys by setting the values of decoded lines to null. So null is encoded
+        // only if the schema has such a value.
+        Json::Null if part.is_decoded => Ok(encoder.encode(part).ok()),
+        Json::Null => Ok(None),
+        // A map would take `hex` for a key, and a string would be encoded a second time.
+        _ if is_copied && part.is_binary() => {
+            Err("it has bytes that were not decoded, so copy it without a schema".to_owned())
+        }
+        _ => encoder.encode(part).map(Some),
     }
-    encoder
-        .encode(&part.json, part.message.as_deref())
-        .map(Some)
 }
 
 /// A build without the registry has no encoders.
@@ -169,7 +189,7 @@ enum Encoder {}
 
 #[cfg(not(feature = "registry"))]
 impl Encoder {
-    fn encode(&self, _json: &Json, _message: Option<&str>) -> Result<Bytes, Problem> {
+    fn encode(&mut self, _part: &Part) -> Result<Bytes, Problem> {
         match *self {}
     }
 }
