@@ -273,3 +273,20 @@ def test_every_character_set_gives_the_text_of_a_query(mysql: MySql, worker: Wor
     assert [name for name in names if deleted["before"][name] != read["after"][name]] == []
     assert deleted["before"]["gb18030"] == text
     assert "\N{WAVE DASH}" in deleted["before"]["sjis"]
+
+
+def test_a_null_timestamp_stays_null_beside_a_default_of_the_current_time(mysql: MySql, worker: Worker) -> None:
+    mysql.sql("CREATE TABLE shop.t (seen timestamp NULL DEFAULT CURRENT_TIMESTAMP); INSERT INTO shop.t VALUES (NULL)")
+    start(worker, source(mysql))
+    mysql.sql("INSERT INTO shop.t VALUES (NULL)")
+
+    assert [event["after"] for event in worker.values(TOPIC, 2)] == [{"seen": None}, {"seen": None}]
+
+
+def test_a_new_key_arrives_although_inserts_and_deletes_are_skipped(mysql: MySql, worker: Worker) -> None:
+    mysql.sql("CREATE TABLE shop.t (id int PRIMARY KEY)")
+    start(worker, source(mysql) | {"skipped.operations": "c,d", "tombstones.on.delete": "false"})
+    mysql.sql("USE shop; INSERT INTO t VALUES (1), (2); DELETE FROM t WHERE id = 1; UPDATE t SET id = 3")
+
+    events = worker.values(TOPIC, 2)
+    assert [(event["before"], event["after"]) for event in events] == [({"id": 2}, None), (None, {"id": 3})]

@@ -65,7 +65,9 @@ def identity(record: Record) -> str:
         return f"{verb} {source['table'] if is_in_snapshot(record) else source['pos']}"
 
     parts = [event.get(name) for name in ("topic", "op", "status")]
-    parts += [source.get(name) for name in ("table", "lsn", "pos", "row")]
+    parts += [source.get(name) for name in ("table", "lsn", "pos")]
+    if event.get("op") != "t":
+        parts.append(source.get("row"))
     return " ".join(str(part) for part in parts if part is not None)
 
 

@@ -61,7 +61,7 @@ class PostgresServer(Server):
 class MySqlServer(Server):
     def __init__(self, cluster: Cluster) -> None:
         self.cluster = cluster
-        self.mysql = MySql(cluster.lab, "--binlog-row-metadata=MINIMAL")
+        self.mysql = MySql(cluster.lab)
 
         names = self.mysql.sql("SELECT character_set_name FROM information_schema.character_sets ORDER BY 1").split()
         self.alphabets = {name: self._alphabet(name) for name in names if name != "binary"}

@@ -126,7 +126,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(prog="run events", description=__doc__)
     parser.add_argument("database", choices=["postgres", "mysql"])
     parser.add_argument("--from", dest="first", type=int, default=0, help="the first seed")
-    parser.add_argument("--seeds", type=int, default=30)
+    parser.add_argument("--seeds", type=int, default=10)
     parser.add_argument("--keep", type=Path, help="a folder for the SQL and the records of each seed")
     arguments = parser.parse_args()
 

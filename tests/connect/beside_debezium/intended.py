@@ -1,4 +1,4 @@
-"""The intended differences. Each rule is as narrow as it can be, and its docstring is a sentence of the manual."""
+"""The intended differences. The docstring of each rule is a sentence of the manual."""
 
 import ctypes
 import json
@@ -105,6 +105,13 @@ def mask_parameters(it: Difference) -> object:
 
 @postgres
 @mysql
+def short_columns(it: Difference) -> object:
+    """Debezium does not truncate a column whose declared length is short, such as a `SET` of one label."""
+    return both_are(str, it) and is_named_by("column.truncate.to.2.chars", it) and it.ours == it.theirs[:2]
+
+
+@postgres
+@mysql
 def half_characters(it: Difference) -> object:
     """Debezium truncates to UTF-16 units, which can cut a character in half."""
     return both_are(str, it) and is_named_by("column.truncate.to.2.chars", it) and len(it.ours) <= 2 and "🙂" in it.ours
@@ -120,6 +127,23 @@ def excluded_key_changes(it: Difference) -> object:
 
 def _changes_key(it: Difference) -> bool:
     return any(name in KEY_HEADERS for name in it.record()["headers"])
+
+
+@postgres
+@mysql
+def excluded_keys_in_snapshots(it: Difference) -> object:
+    """In a snapshot, Debezium has the default or zero for an excluded column of the key."""
+    return it.at("^/key/payload/") and is_in_snapshot(it.record()) and is_named_by("column.exclude.list", it)
+
+
+@postgres
+@mysql
+def early_dates_in_headers(it: Difference) -> object:
+    """With `time.precision.mode=connect`, Kafka's worker drops a date before 1970 from the key in a header."""
+    if not (it.at("^/headers/.*key$") and both_are(str, it)):
+        return False
+    early = r"(?<=:)(0\d\d|1[0-8]\d|19[0-6])\d-\d\d-\d\d"
+    return it.theirs == re.sub(early, "00:00:00.000Z", re.sub(f"{early}T", "", it.ours))
 
 
 @postgres
@@ -221,7 +245,8 @@ def negative_scale(it: Difference) -> object:
         return it.theirs.replace("0E-2046", "0E+2") == it.ours
     if not it.is_of(r"numeric\(9,-2\)") or not isinstance(it.theirs, str):
         return False
-    return (it.theirs, it.ours) == ("2046", "-2") or len(it.theirs) > 1000
+    # The second is a zero with all its places, truncated by a setting.
+    return (it.theirs, it.ours) in [("2046", "-2"), ("0.", "0")] or len(it.theirs) > 1000
 
 
 @postgres
@@ -292,9 +317,9 @@ def rows_of_statements(it: Difference) -> object:
 
 @mysql
 def floats_in_snapshots(it: Difference) -> object:
-    """In a snapshot, Debezium rounds a `FLOAT` to six digits."""
+    """In a snapshot, Debezium rounds a `FLOAT` to six digits, and a `DOUBLE(M,D)` to its places."""
     is_rounded = both_are(float, it) and math.isclose(it.theirs, it.ours, rel_tol=1e-5)
-    return is_rounded and it.is_of("^float") and is_in_snapshot(it.record())
+    return is_rounded and it.is_of(r"^float|^double\(") and is_in_snapshot(it.record())
 
 
 @mysql
@@ -305,8 +330,10 @@ def year_zero(it: Difference) -> object:
 
 @mysql
 def numbers_in_json(it: Difference) -> object:
-    """Debezium writes very large and very small numbers in `JSON` without an exponent or `.0`."""
-    if not (it.is_of("^json") and it.at("/payload/") and both_are(str, it) and re.search(r"\de[-+]|\d{8}\.0", it.ours)):
+    """Debezium writes very large and very small numbers in `JSON` with all their digits, and without `.0`."""
+    if it.is_of("^json") and is_named_by("column.truncate.to.2.chars", it):
+        return both_are(str, it) and re.fullmatch(r"[-\[\d.e]{4}", it.theirs + it.ours)
+    if not (it.is_of("^json") and it.at("/payload/") and both_are(str, it) and re.search(r"\de[-+]|\d{8}\.\d|0\.000", it.ours)):
         return False
     return json.loads(it.theirs, parse_int=float) == json.loads(it.ours, parse_int=float)
 
@@ -338,10 +365,57 @@ def rounded_defaults(it: Difference) -> object:
     """Debezium does not round a default to the precision of its column."""
     if not is_default(it):
         return False
+    if it.is_of("^timestamp") and both_are(str, it):
+        # Up to the minutes, and then the seconds.
+        return it.theirs[:17] == it.ours[:17] and abs(float(it.theirs[17:-1]) - float(it.ours[17:-1])) <= 0.5
     return it.is_of("^time|^datetime") and both_are(int, it) and abs(it.theirs - it.ours) <= 500_000
 
 
 @mysql
-def default_now(it: Difference) -> object:
-    """Debezium drops a default of `NOW()`, which it keeps as `CURRENT_TIMESTAMP`."""
-    return is_default(it) and it.is_of(r"DEFAULT NOW\(\)") and it.theirs in (None, ABSENT)
+def columns_of_truncates(it: Difference) -> object:
+    """Debezium's schema for a `TRUNCATE`, which has no row, has the columns of that time instead of the present ones."""
+    is_behind = it.script.rounds[it.record()["round"]].state is not State.READING
+    return is_behind and payload(it.record()).get("op") == "t" and it.at("^/value/schema/fields/(before|after)/")
+
+
+@mysql
+def large_defaults(it: Difference) -> object:
+    """Debezium can round the default of a `BIGINT` to a double, and caps it at 2^63 - 1."""
+    if not (it.is_of("^bigint") and is_default(it) and both_are(int, it)):
+        return False
+    declared = it.ours % 2**64 if it.is_of("unsigned") else it.ours
+    return it.is_of(f"DEFAULT '?{declared}") and it.theirs == min(int(float(declared)), 2**63 - 1)
+
+
+@mysql
+def booleans(it: Difference) -> object:
+    """Debezium makes a `BOOLEAN` that is declared after its snapshot a `boolean` instead of an `int8`, so 5 equals 1."""
+    event = payload(it.record())
+    if not it.their_record and event.get("op") == "u" and "skip.messages.without.change" in it.script.settings:
+        changes = [[value, event["after"][name]] for name, value in event["before"].items() if value != event["after"][name]]
+        return changes and all(change in ([1, 5], [5, 1]) for change in changes)
+
+    if not it.is_of("^bool"):
+        return False
+    return (it.theirs, it.ours) == ("boolean", "int8") or (isinstance(it.ours, int) and it.theirs is bool(it.ours))
+
+
+@mysql
+def reals(it: Difference) -> object:
+    """Debezium makes a `REAL` that is declared after its snapshot a `float32`, although it holds a `DOUBLE`."""
+    return it.is_of("^real") and (it.theirs, it.ours) == ("float", "double")
+
+
+@mysql
+def character_sets(it: Difference) -> object:
+    """Debezium decodes the log with Java's character sets, which gives other text for `hp8`, `swe7`, `ujis` and more."""
+    if not (it.at("/payload/") and both_are(str, it) and it.is_of("(charset|character set|collate) (?!utf8|latin1)")):
+        return False
+    # Milena's text must be what the script has written. Its end may be cut off by CHAR or by a setting.
+    return not it.ours.isascii() and it.script.literal(it.ours)[:-1] in it.script.text()
+
+
+@mysql
+def times_of_transactions(it: Difference) -> object:
+    """Without GTIDs, Debezium gives the begin and end of a transaction the second of a neighbouring event."""
+    return "status" in payload(it.record()) and it.at("/payload/ts_ms$") and abs(it.theirs - it.ours) < 60_000

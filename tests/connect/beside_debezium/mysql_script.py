@@ -147,7 +147,8 @@ class MySqlScript(Script):
         # Debezium fails on `enum(…) binary`.
         clause = clause.removesuffix(" binary")
         name = draw.choice(["enum", "set"])
-        left_out = ALPHABET[-1] + ("," if name == "set" else "")
+        # The catalog shows an emoji as a question mark, so both need binlog_row_metadata=FULL.
+        left_out = ALPHABET[-1] + "?" + ("," if name == "set" else "")
         alphabet = "".join(character for character in alphabet if character not in left_out)
 
         count = draw.choice([1, 3, 3, 3, 9, 64 if name == "set" else 260])
@@ -234,7 +235,8 @@ class MySqlScript(Script):
                     self.emit(f"{alter} ALTER COLUMN {column.name} {action}")
             case 3:
                 self.emit(f"{alter} DEFAULT CHARACTER SET {self.draw.choice(INHERITED_SETS)}")
-            case 4:
+            # The server may refuse to convert labels that are not ASCII.
+            case 4 if all(column.type.sql.isascii() for column in table.columns):
                 self.emit(f"{alter} CONVERT TO CHARACTER SET utf8mb4 COLLATE utf8mb4_bin")
             case 5 if "table.exclude.list" not in self.settings:
                 # Tools for online migrations swap tables like this.

@@ -45,6 +45,8 @@ class Shop:
         self.column = "amount0"
         self.next_id = 1
         self.written = [self._change("r", 0, 0)]
+        # Positions in `written`.
+        self.transaction_starts: list[int] = []
         self.arrived: list[Change] = []
         self.lock = threading.Lock()
 
@@ -60,6 +62,7 @@ class Shop:
     def write(self, inserts: int = 1) -> None:
         """One transaction."""
         with self.lock:
+            self.transaction_starts.append(len(self.written))
             first = self.next_id
             statements = []
             for _ in range(inserts):
@@ -160,15 +163,18 @@ def check(shop: Shop, by_debezium: int, is_exactly_once: bool) -> None:
 
     repeated = len(shop.arrived) - len(shop.written)
     print(f"{shop.name}: {len(shop.written)} changes, {by_debezium} by Debezium; none missing, {repeated} repeated")
-    # The offset does not tell whether Debezium has written both records of its last row.
-    assert not is_exactly_once or repeated <= 2, f"{shop.name}: changes are repeated in spite of transactions"
+
+    # On MySQL, the transaction at the offset is written again. On Postgres, only the `c` of a changed key may be.
+    last_start = max(start for start in shop.transaction_starts if start < by_debezium)
+    most = by_debezium - last_start if isinstance(shop.server, MySql) else 1
+    assert not is_exactly_once or repeated <= most, f"{shop.name}: changes are repeated in spite of transactions"
 
 
 def start(lab: Lab, database: str) -> Postgres | MySql:
     if database == "postgres":
         return Postgres(lab)
     gtids = ["--gtid-mode=ON", "--enforce-gtid-consistency=ON"] if database == "mysql-gtid" else []
-    return MySql(lab, "--binlog-row-metadata=MINIMAL", *gtids)
+    return MySql(lab, *gtids)
 
 
 def main() -> None:

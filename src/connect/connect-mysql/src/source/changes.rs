@@ -304,8 +304,13 @@ impl Output {
             return Err(Failure::malformed().into());
         }
 
-        // As in Debezium, this also skips the delete and the insert for an update of the key.
-        if rows.operation == Operation::Update && self.settings.capture.skipped.contains('u') {
+        // As in Debezium, the delete and the insert for an update of the key count as an update.
+        let letter = match rows.operation {
+            Operation::Insert => 'c',
+            Operation::Delete => 'd',
+            Operation::Update | Operation::PartialUpdate => 'u',
+        };
+        if self.settings.capture.skipped.contains(letter) {
             return Ok(());
         }
         if !rows.has_all_columns {
@@ -339,9 +344,6 @@ impl Output {
     fn event(&mut self, table: &Table, event: Event) {
         let capture = &self.settings.capture;
         let operation = event.operation;
-        if capture.skipped.contains(operation) {
-            return;
-        }
 
         let transaction = match &self.transaction {
             Some(id) if capture.has_transactions => self.counts.add(id.clone(), &table.layout.id),

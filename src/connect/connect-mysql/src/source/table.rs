@@ -4,6 +4,7 @@ use milena_connect_api::{Data, Error, Record, Result, Schema, Value};
 use milena_connect_changes::events::{Event, Image};
 use milena_connect_changes::layout::{ColumnOutline, Layout, Outline};
 
+use super::declared::EPOCH;
 use super::events::{Events, Place, source_field};
 use super::settings::Settings;
 use super::types::Modes;
@@ -26,9 +27,13 @@ impl Table {
         let mut columns = Vec::new();
         let mut absent = Vec::new();
         for column in &definition.columns {
+            // Converters write the default in place of null. So, as in Debezium, 1970 does not stand
+            // for the current time in an optional TIMESTAMP.
+            let keeps_null = column.is_optional && matches!(column.kind, Kind::Timestamp { .. });
             let default = column
                 .default
                 .clone()
+                .filter(|cell| !(keeps_null && *cell == EPOCH))
                 .and_then(|cell| modes.value(&column.kind, cell));
             let default = default.filter(|value| *value != Value::Null);
             if column.is_optional {

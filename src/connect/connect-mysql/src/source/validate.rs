@@ -35,6 +35,10 @@ impl Validator for SourceValidator {
         })
     }
 
+    fn check_submitted(&self, config: &Config) -> Vec<Problem> {
+        milena_connect_changes::keys::refusals_on_submission(config)
+    }
+
     fn reads(&self, key: &str, config: &Config) -> bool {
         keys::is_also_read(key, config)
     }
