@@ -7,6 +7,7 @@
 pub mod draw;
 pub mod oracle;
 pub mod run;
+mod settings;
 pub mod workload;
 
 use milena_sim_cluster::catalog::Catalog;

@@ -8,6 +8,11 @@ pub const DELAYING: [&str; 2] = [
     "produce: no time to wait",
     "fetcher: the next request does not wait for the disk",
 ];
+/// The site that starts each transactional id near the highest producer epoch.
+pub const FEW_EPOCHS_LEFT: &str = "limit: a transactional id has few epochs left";
+/// The site that makes the controller write its decisions as metadata transactions.
+pub const SMALL_METADATA_BATCHES: &str = "limit: a decision does not fit into a batch";
+
 /// The mark of a leader that appends a new set of voters.
 pub(crate) const VOTERS_CHANGE: &str = "quorum: the voter set changes";
 /// The mark of a follower that truncates its metadata log.

@@ -3,6 +3,7 @@
 
 mod failure;
 pub mod floors;
+pub mod marks;
 mod pool;
 mod report;
 mod search;

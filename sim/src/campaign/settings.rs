@@ -70,6 +70,15 @@ impl Settings {
         }
     }
 
+    /// The keys of `section`.
+    pub fn keys(&self, section: &str) -> impl Iterator<Item = &str> + use<'_> {
+        self.0
+            .get(section)
+            .into_iter()
+            .flat_map(BTreeMap::keys)
+            .map(String::as_str)
+    }
+
     /// The numbers of `section`, by name.
     pub fn numbers(&self, section: &str) -> impl Iterator<Item = (&str, u64)> + use<'_> {
         self.0

@@ -11,6 +11,7 @@ use super::drawing::Drawing;
 use super::failures::Failures;
 use super::output::ProgressBar;
 use super::{Problem, commit, jobs, root};
+use crate::campaign::marks::{Unreached, unreached};
 use crate::campaign::{Pool, Search, Tally};
 
 /// Run new seeds for a given time
@@ -100,7 +101,16 @@ pub(super) fn hunt(hunt: &Hunt) -> Result<bool, Problem> {
     }
 
     let varied = search().varied();
-    print_summary(hunt, from, varied, &tally, &failures, progress.elapsed());
+    let marks = unreached(&root(), &tally)?;
+    print_summary(
+        hunt,
+        from,
+        varied,
+        &tally,
+        &failures,
+        marks,
+        progress.elapsed(),
+    );
     Ok(failures.is_empty())
 }
 
@@ -110,6 +120,7 @@ fn print_summary(
     varied: u64,
     tally: &Tally,
     failures: &Failures,
+    marks: Option<Unreached>,
     elapsed: Duration,
 ) {
     let seconds = elapsed.as_secs_f64().max(0.001);
@@ -129,6 +140,7 @@ fn print_summary(
             "seeds_per_second": per_second,
             "simulated_hours_per_hour": hours_an_hour,
             "failures": failures.json(),
+            "marks": marks,
             "sums": sums.collect::<serde_json::Map<_, _>>(),
         });
         say!("{summary}");
@@ -141,6 +153,10 @@ fn print_summary(
             let per_1000 = runs * 1000 / tally.runs.max(1);
             say!("{per_1000:>5}  {mark} ({sum} times)");
         }
+    }
+
+    if let Some(marks) = marks {
+        say!("{marks}");
     }
 
     for line in failures.by_fingerprint() {

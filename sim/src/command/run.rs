@@ -11,7 +11,7 @@ use super::drawing::Drawing;
 use super::failures::Failures;
 use super::output::ProgressBar;
 use super::{Problem, commit, jobs, root};
-use crate::campaign::{Pool, Report, Request, Settings, Tally, floors};
+use crate::campaign::{Pool, Report, Request, Settings, Tally, floors, marks};
 use crate::draw::Focus;
 use crate::scenario::nearest;
 
@@ -135,8 +135,15 @@ pub(super) fn run_and_watch(run: &Run, watch: &mut dyn FnMut(&Report)) -> Result
 
     if run.json {
         results.sort_by_key(|result| result["seed"].as_u64());
-        say!("{}", summary(&tally, &failures, &floors, results));
+        let mut summary = summary(&tally, &failures, &floors, results);
+        summary["marks"] = json!(marks::unreached(&root(), &tally)?);
+        say!("{summary}");
     } else {
+        if (run.all || run.floors)
+            && let Some(marks) = marks::unreached(&root(), &tally)?
+        {
+            say!("{marks}");
+        }
         print(run, &tally, &failures, &floors, &progress, pool.jobs());
         if run.control {
             print_control_counts(&tally, drawing.nodes(), failures.len());

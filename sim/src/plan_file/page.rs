@@ -289,8 +289,9 @@ mod tests {
                 let keys = keys_of(word, kind.as_deref());
 
                 // The reader passes settings on without asking for them.
-                let is_setting =
-                    |name: &str| ["knobs", "service"].contains(&word) || name.contains('.');
+                let is_setting = |name: &str| {
+                    ["knobs", "service"].contains(&word) || milena_config::topic_key(name).is_some()
+                };
                 for (name, _) in args.iter().filter(|(name, _)| !is_setting(name)) {
                     assert!(keys.iter().any(|key| key.name == name), "{name} in {line}");
                 }

@@ -11,6 +11,7 @@ mod floors;
 mod found;
 mod health;
 mod help;
+mod limits;
 mod page;
 mod plan_file;
 mod pool;

@@ -71,10 +71,13 @@ fn causes_come_before_their_effects() {
 #[test]
 fn an_acknowledgement_leads_back_to_the_send() {
     // without further operations, since new ones change what is drawn
-    let (_, view) = watched(Plan {
-        acts: Vec::new(),
-        ..with_faults(42, Vec::new())
-    });
+    let mut plan = with_faults(42, Vec::new());
+    plan.acts.clear();
+    for knobs in &mut plan.knobs {
+        // Only brokers with a queue allow so short a session.
+        *knobs = std::mem::take(knobs).without("group.share.session.timeout.ms");
+    }
+    let (_, view) = watched(plan);
 
     let acknowledged =
         (0..view.moments.len()).filter(|at| view.moments[*at].kind == "acknowledged");

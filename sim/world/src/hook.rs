@@ -54,6 +54,11 @@ impl World {
         self.lock().marks.fired(name)
     }
 
+    /// From now on the `buggify!` site `name`, which begins with `limit: `, always fires.
+    pub fn start_site(&self, name: &'static str) {
+        self.lock().marks.started.push(name);
+    }
+
     /// From now on the `buggify!` site `name` does not fire.
     pub fn stop_site(&self, name: &'static str) {
         self.lock().marks.stopped.push(name);

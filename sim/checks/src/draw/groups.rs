@@ -146,6 +146,12 @@ pub(super) fn add_beside_transactions(plan: &mut Plan, is_classic: bool) {
     add_groups(plan, random, is_classic, BESIDE_TRANSACTIONS);
 }
 
+/// Adds a group that reads the plan's topics as they are, and keeps its offsets.
+pub(super) fn add_small_group(plan: &mut Plan, is_classic: bool) {
+    let random = Stream::new(plan.seed, Salt::Workload, "small group");
+    add_groups(plan, random, is_classic, BESIDE_TRANSACTIONS);
+}
+
 /// Adds groups with their members, and all other clients of group coordinators.
 fn add_groups(plan: &mut Plan, random: Stream, is_classic: bool, size: Size) {
     let mut draw = Draw {
@@ -390,9 +396,10 @@ mod tests {
         for seed in 0..300 {
             let plan = draw_focused(seed, if seed % 2 == 0 { 1 } else { 3 }, Focus::Unfocused);
             let has_settings = plan.properties(0, 0).contains("offsets.topic.");
+            let provokes = plan.acts.iter().any(|act| act.kind == "provoke");
             assert_eq!(
                 has_settings,
-                plan.has_groups() || plan.has_transactions() || plan.has_share_groups(),
+                plan.uses_coordinators() || provokes,
                 "seed {seed}"
             );
             assert_eq!(plan.group_partitions().count() > 0, plan.has_groups());

@@ -25,7 +25,14 @@ pub(super) const SUBJECT: Subject = Subject {
     records: Records::Few,
     operations: &["alter-brokers", "alter-configs", "create-topic"],
     families: &[
-        "kill", "power", "stop", "pause", "between", "relay", "clock",
+        "kill",
+        "power",
+        "stop",
+        "pause",
+        "between",
+        "relay",
+        "clock",
+        "unregister",
     ],
     draw,
 };

@@ -8,6 +8,7 @@ mod consumer_groups;
 mod focus;
 mod groups;
 mod interleaving;
+mod limits;
 mod machines;
 mod metadata;
 mod outages;
@@ -16,6 +17,8 @@ mod queues;
 mod quiet_group;
 mod replication;
 mod security;
+mod settings;
+mod shared_topics;
 mod spread;
 mod storage;
 mod subject;
@@ -91,7 +94,7 @@ pub fn draw_nodes(seed: u64, nodes: u16) -> Plan {
 /// The plan of `seed` with this number of nodes and this focus, which must pass [`Focus::check`].
 pub fn draw_focused(seed: u64, nodes: u16, focus: Focus) -> Plan {
     if let Some(subject) = focus.subject() {
-        return draw_subject(seed, nodes, subject, None);
+        return with_variations(draw_subject(seed, nodes, subject, None));
     }
 
     let mut plan = draw_of(seed, nodes, None, None);
@@ -100,7 +103,29 @@ pub fn draw_focused(seed: u64, nodes: u16, focus: Focus) -> Plan {
     }
     add_machine_faults(&mut plan, None);
     plan = with_long_outages(plan);
-    with_queues(with_transactions(with_groups(with_interleaving(plan))))
+    plan = with_queues(with_transactions(with_groups(with_interleaving(plan))));
+    with_variations(plan)
+}
+
+/// Adds what a plan of any subject may have. Each step has its own random streams.
+fn with_variations(mut plan: Plan) -> Plan {
+    // Seeds of companions and of security have enough to do. And the operator of a run repairs
+    // corruption only in the topics that it knows.
+    let is_of_brokers = plan.services.is_empty() && !plan.is_secured();
+    let is_corrupted = plan
+        .faults
+        .iter()
+        .any(|fault| fault.data_loss() >= DataLoss::Corruption);
+    if is_of_brokers && !is_corrupted {
+        settings::add_unsafe_modes(&mut plan);
+        shared_topics::share_topics(&mut plan);
+        limits::add_near_limits(&mut plan);
+        limits::add_provocations(&mut plan);
+    }
+
+    settings::add_settings(&mut plan);
+    plan.acts.sort_by_key(|act| act.at_us);
+    plan
 }
 
 /// The plan of `seed` with faults of `families` only, all of which it has. The last restart is also
@@ -413,7 +438,7 @@ fn journal(seed: u64, knobs: &mut [Args]) {
 fn scrubbing(seed: u64, knobs: &mut [Args], faults: &[Fault]) {
     let may_find_damage = faults
         .iter()
-        .any(|fault| fault.data_loss() >= DataLoss::Corruption);
+        .any(|fault| fault.data_loss() >= DataLoss::Corruption || fault.kind == "tamper");
     if may_find_damage || Stream::new(seed, Salt::Config, "scrubbing").chance(SCRUBBED) {
         return;
     }

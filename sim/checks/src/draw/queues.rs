@@ -95,6 +95,11 @@ fn draw_subject(plan: &mut Plan) {
     }
 }
 
+/// Adds a queue beside the clients of another subject.
+pub(super) fn add_small_queue(plan: &mut Plan, random: &mut Stream) {
+    add_queues(plan, random, &SMALL);
+}
+
 fn add_queues(plan: &mut Plan, random: &mut Stream, size: &Size) {
     let work = &mut Work {
         random,

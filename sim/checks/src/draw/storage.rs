@@ -39,6 +39,7 @@ pub(super) const SUBJECT: Subject = Subject {
         "one-file",
         "few-descriptors",
         "journal",
+        "tamper",
     ],
     draw,
 };

@@ -112,6 +112,19 @@ fn draw_subject(plan: &mut Plan) {
     add_disorder(plan, Ratio::new(3, 4));
 }
 
+/// Adds transactions beside the clients of another subject.
+pub(super) fn add_few_transactions(plan: &mut Plan, random: &mut Stream) {
+    let clients = if plan.has_groups() {
+        Clients {
+            segment_bytes: &[16_000],
+            ..FEW
+        }
+    } else {
+        FEW
+    };
+    add_transactions(plan, random, &clients);
+}
+
 /// Adds one writer, whose records are read from the store.
 pub(super) fn add_tiered_transactions(plan: &mut Plan, random: &mut Stream) {
     let clients = Clients {

@@ -110,7 +110,7 @@ impl Judge {
         }
 
         let topics = 0..plan.topics.len() as u16;
-        let lossy_topics = topics.filter(|topic| plan.may_lose_unsynced(*topic));
+        let lossy_topics = topics.filter(|topic| plan.may_lose_records(*topic));
         let takes_audits = |index: &usize| oracles[*index].0.observes.contains(&AUDIT);
         let state = State {
             auditors: (0..oracles.len()).filter(takes_audits).collect(),

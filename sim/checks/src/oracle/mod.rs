@@ -76,6 +76,7 @@ macro_rules! oracles {
 oracles! {
     storage::fsync_before_ack,
     storage::acknowledged_lost,
+    storage::lost_in_term,
     storage::cut_in_silence,
     storage::witness_overclaims,
     storage::clean_stop,

@@ -2,6 +2,7 @@
 //! run.
 
 mod companions;
+mod first_offset;
 mod groups;
 mod health;
 mod lag_limit;

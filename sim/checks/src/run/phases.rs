@@ -9,6 +9,7 @@ use milena_types::{ErrorCode, Offset, TopicPartition};
 use milena_world::World;
 
 use super::companions::check_companions;
+use super::first_offset::create_old_topics;
 use super::groups::check_groups;
 use super::health::{check_health, check_replicas_serve};
 use super::lag_limit::LagLimit;
@@ -63,6 +64,12 @@ pub(super) async fn run_phases(world: World, plan: Plan, judge: Judge) {
     }
     watch_replicas(&context, &plan);
     watch_outages(&context);
+
+    if plan.first_offset() > Offset::ZERO
+        && let Err(what) = create_old_topics(&context, &plan).await
+    {
+        return context.observe(&Observation::Stuck { what });
+    }
     let tiers = TierWatch::start(&context);
 
     for fault in &plan.faults {
@@ -83,7 +90,7 @@ pub(super) async fn run_phases(world: World, plan: Plan, judge: Judge) {
 
     // now the faults of the last moment have begun
     world
-        .sleep_until(plan.safety() + Duration::from_millis(1))
+        .sleep_until(plan.safety().max(world.now()) + Duration::from_millis(1))
         .await;
     world.note("heal", "");
     cluster.heal();
@@ -132,7 +139,9 @@ fn start<Fut>(
 }
 
 fn start_clients(context: &RunContext, plan: &Plan) {
-    start(context, 0, "make-topics", create_topics);
+    if context.progress.topics_made() == 0 {
+        start(context, 0, "make-topics", create_topics);
+    }
     for (index, producer) in (0..).zip(&plan.producers) {
         start(context, producer.client, "produce", |context, runtime| {
             produce(context, runtime, index)
@@ -457,7 +466,7 @@ async fn elect_uncleanly(context: &RunContext, plan: &Plan) -> Result<(), String
 
     let lossy = plan
         .partitions()
-        .filter(|tp| plan.may_lose_unsynced(tp.topic));
+        .filter(|tp| plan.may_lose_records(tp.topic));
     let leaderless = context.cluster.new_leaderless_partitions().await;
     for tp in lossy.chain(leaderless) {
         let named = [TopicPartition {

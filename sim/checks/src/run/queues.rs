@@ -11,7 +11,7 @@ use milena_types::Offset;
 
 use super::wait::{POLL_INTERVAL, TIMEOUT, in_time, last_client, until};
 use crate::observation::{Job, JobContent, JobLog, Observation, OfQueue, QueueEnd};
-use crate::plan::queues::Queue;
+use crate::plan::queues::{JOB_TOPICS, Queue};
 use crate::plan::{Plan, PlanPartition};
 use crate::workload::transaction::named;
 use crate::workload::{RunContext, start_last_worker};
@@ -22,7 +22,7 @@ const ASK_INTERVAL: Duration = Duration::from_millis(300);
 /// Waits until all jobs are written, and adds a worker to each queue that does all of them.
 pub(super) async fn start_last_workers(context: &RunContext, plan: &Plan) -> Result<(), String> {
     for queue in plan.queues() {
-        let has_jobs = || context.progress.all_answered(&[queue.topic()]);
+        let has_jobs = || context.progress.all_answered(&[JOB_TOPICS + queue.number]);
         until(context, "the jobs of a queue are not written", has_jobs).await?;
         start_last_worker(context, &queue);
     }
@@ -132,7 +132,19 @@ impl Reader<'_> {
             group_start,
             end,
         } = progress;
-        let start = self.context.progress.deleted(tp).unwrap_or(Offset::ZERO);
+
+        // Retention may have taken any job away at an earlier leader, even if this one has it.
+        let topic = self
+            .context
+            .cluster
+            .plan()
+            .topics
+            .get(usize::from(tp.topic));
+        let start = if topic.is_some_and(|topic| topic.has_retention()) {
+            end
+        } else {
+            self.context.progress.deleted(tp).unwrap_or(Offset::ZERO)
+        };
 
         // A group that is stuck may be behind a transaction that is still open.
         let up_to = end.min(group_start);

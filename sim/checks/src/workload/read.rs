@@ -203,7 +203,8 @@ impl Reading {
         if self.random.below(8) == 0 {
             let end = u64::try_from(position.get()).unwrap_or(0);
             let is_random = self.random.below(2) == 1;
-            let random = Offset(self.random.between(0, end) as i64);
+            let first = self.context.cluster.plan().first_offset().get() as u64;
+            let random = Offset(self.random.between(first.min(end), end) as i64);
             *position = if is_random { random } else { Offset::ZERO };
         }
 

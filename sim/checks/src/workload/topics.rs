@@ -9,10 +9,11 @@ use milena_wire::Str;
 use milena_wire::messages::metadata_request::{MetadataRequest, MetadataRequestTopic};
 use milena_world::Node;
 
+use super::operation::queue::jobs::configure_group_of;
 use super::{BROKERS_CHOICE, RunContext, client};
 use crate::observation::{Observation, Shown};
 use crate::plan::tiering::ARCHIVE_TOPICS;
-use crate::plan::topics::{ADMIN_TOPICS, UNUSED_TOPICS};
+use crate::plan::topics::{ADMIN_TOPICS, STRICT, UNUSED_TOPICS};
 use crate::plan::{Made, Plan, Topic, queues};
 
 /// How long to wait before a retry.
@@ -24,6 +25,8 @@ pub(crate) async fn create_topics(context: RunContext, runtime: Runtime) {
     let node = context.client_of(&runtime);
 
     for (index, topic) in (0..).zip(&context.cluster.plan().topics) {
+        configure_group_of(&context, &client, &runtime, index).await;
+
         let name = Plan::topic_name(index);
         loop {
             let made = match topic.made {
@@ -69,6 +72,7 @@ pub(crate) async fn show_topics(
             && !ADMIN_TOPICS.contains(&topic)
             && !ARCHIVE_TOPICS.contains(&topic)
             && topic != queues::ADMIN_TOPIC
+            && topic != STRICT.topic
         {
             topics.push(Shown {
                 topic,

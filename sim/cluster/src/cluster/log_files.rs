@@ -51,7 +51,7 @@ pub fn have_equal_ends(cluster: &Cluster, tp: PlanPartition) -> bool {
 
 /// The end of the log of `tp` on `disk`.
 pub(crate) fn log_end(disk: &DiskControl, tp: PlanPartition) -> Offset {
-    epochs_of(&batches(disk, &disk.files(), tp)).1
+    epochs_of(&batches(disk, &disk.files(), tp, false)).1
 }
 
 /// Where the log of `tp` on `disk` begins: at its first segment, or at its log start.
@@ -122,19 +122,26 @@ pub fn whole_log(member: &Cluster, tp: PlanPartition) -> Vec<LogBatch> {
     }
 
     log.reverse();
-    log.extend(batches(&disk, &files, tp));
+    let topic = member.plan().topics.get(usize::from(tp.topic));
+    let preallocates = topic.is_some_and(|topic| topic.config.get("preallocate") == Ok(true));
+    log.extend(batches(&disk, &files, tp, preallocates));
     log
 }
 
 /// The batches of `tp` in `files`. A file that ends in invalid bytes ends in a damaged batch.
-fn batches(disk: &DiskControl, files: &[String], tp: PlanPartition) -> Vec<LogBatch> {
+fn batches(
+    disk: &DiskControl,
+    files: &[String],
+    tp: PlanPartition,
+    preallocates: bool,
+) -> Vec<LogBatch> {
     let mut batches = Vec::new();
     let mut codecs = Codecs::default();
     let padded = file_with_padding(files, tp);
     for path in log_files(files, tp) {
         let mut bytes = Bytes::from(disk.contents(path).unwrap_or_default());
         while !bytes.is_empty() {
-            if padded == Some(path) && bytes.iter().all(|byte| *byte == 0) {
+            if (preallocates || padded == Some(path)) && bytes.iter().all(|byte| *byte == 0) {
                 break;
             }
 

@@ -104,6 +104,8 @@ pub const FAMILIES: &[&Family] = &[
     &coordinator::SHARE_LEADERS,
     &tiering::STORE_FAULTS,
     &tiering::STEP_FAULTS,
+    &disk::tamper::FAMILY,
+    &process::unregister::FAMILY,
 ];
 
 fn kinds() -> impl Iterator<Item = &'static Kind> {

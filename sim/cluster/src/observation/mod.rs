@@ -780,7 +780,7 @@ impl fmt::Display for Observation {
             Self::Did { what } => write!(f, "did {what}"),
             Self::Replied { asked, got } => write!(f, "a reply to {got} where {asked} was due"),
             Self::Refused { fault, due, got } => {
-                write!(f, "{got} for a batch with {fault}: {due} was due")
+                write!(f, "{got} for a request with {fault}: {due} was due")
             }
             Self::Stuck { what } => write!(f, "stuck: {what}"),
             Self::Unserved { what } => write!(f, "not served: {what}"),

@@ -27,6 +27,8 @@ pub const HEARTBEATS: &str = "heartbeats";
 pub const MONITOR: &str = "monitor";
 /// The operation that moves replicas to other log directories.
 pub const MOVE_DIRECTORY: &str = "move-directory";
+/// The operation that moves the replicas of transactions, queues and coordinators.
+pub const MOVE_REPLICA: &str = "move-replica";
 /// The operation that moves partitions to other brokers.
 pub const REASSIGN: &str = "reassign";
 /// The operation that deletes a topic and creates it again.
@@ -89,7 +91,20 @@ impl Plan {
             moved.extend(internal.map(|tp| tp.to_string()));
             moved.extend(self.queue_partitions().iter().map(ToString::to_string));
         }
+        if self.acts.iter().any(|act| act.kind == MOVE_REPLICA) {
+            moved.extend(self.further_partitions().iter().map(ToString::to_string));
+        }
+
         moved
+    }
+
+    /// The partitions of transactions, queues and coordinators that are not among the plan's topics.
+    pub fn further_partitions(&self) -> Vec<PlanPartition> {
+        let mut all = BTreeSet::from_iter(self.queue_partitions());
+        all.extend(self.transaction_partitions());
+        all.extend(self.group_partitions());
+        all.retain(|tp| usize::from(tp.topic) >= self.topics.len());
+        all.into_iter().collect()
     }
 
     /// The partition that the argument `which` of an operation chooses.

@@ -36,7 +36,7 @@ const PREFIXES: [&str; 5] = [
 
 /// The properties that companions need, unless the knobs have them. Sessions are shorter than many
 /// faults, so that tasks move and their former owners come back.
-pub(super) const PROPERTIES: [(&str, u16); 6] = [
+pub const PROPERTIES: [(&str, u16); 6] = [
     ("group.streams.min.session.timeout.ms", 3_000),
     ("group.streams.session.timeout.ms", 3_000),
     ("group.streams.min.heartbeat.interval.ms", 1_000),

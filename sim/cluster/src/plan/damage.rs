@@ -198,6 +198,15 @@ impl Plan {
         !durable && self.damaged_nodes().damage(self.shape(false)) >= Damage::UnsyncedLost
     }
 
+    /// Whether topic `index` may lose committed records, because they were not synced or by an
+    /// unclean election.
+    pub fn may_lose_records(&self, index: u16) -> bool {
+        let topic = self.topics.get(usize::from(index));
+        let elects_uncleanly =
+            self.nodes > 1 && topic.is_some_and(|topic| topic.elects_uncleanly());
+        elects_uncleanly || self.may_lose_unsynced(index)
+    }
+
     /// Whether a file of one of several nodes is corrupted, which the others repair.
     pub fn repairs_corruption(&self) -> bool {
         self.nodes > 1

@@ -57,6 +57,15 @@ impl Plan {
             .any(|act| kinds.contains(&act.kind.as_str()))
     }
 
+    /// Whether any of its usual clients, users or services needs a coordinator.
+    pub fn uses_coordinators(&self) -> bool {
+        self.has_groups()
+            || self.has_transactions()
+            || self.has_share_groups()
+            || self.is_secured()
+            || !self.services.is_empty()
+    }
+
     /// Whether the offsets of groups without members expire during the run.
     pub fn offsets_expire(&self) -> bool {
         self.knobs

@@ -11,6 +11,7 @@ pub mod fault;
 pub mod groups;
 pub mod journal;
 pub mod key;
+pub mod limits;
 mod machines;
 pub mod queues;
 pub mod security;
@@ -339,8 +340,15 @@ impl Default for Reader {
 impl Topic {
     /// Whether records are synced before they are acknowledged: `flush.messages` is 1, the default.
     pub fn is_durable(&self) -> bool {
-        let configured = self.config.find("flush.messages").ok().flatten();
+        let configured = self.config.find::<i64>("flush.messages").ok().flatten();
         configured.unwrap_or(1) == 1
+    }
+
+    /// Whether a replica that lacks committed records may become its leader.
+    pub fn elects_uncleanly(&self) -> bool {
+        self.config
+            .get("unclean.leader.election.enable")
+            .unwrap_or(false)
     }
 
     /// Whether retention may delete records during the run.

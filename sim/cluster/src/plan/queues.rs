@@ -6,10 +6,13 @@ use milena_types::internal_topics;
 
 use super::Plan;
 use super::topics::{GROUPS, PlanPartition};
+use super::transactions::{INPUT, KEYED};
 use super::typed::{Arguments, arguments, words};
 
 /// The operation that sets up a share group and writes its jobs.
 pub const QUEUE: &str = "queue";
+/// The operation that gives a queue the topic of other clients.
+pub const SHARED_TOPIC: &str = "queue-topic";
 /// The operation that takes the jobs of a queue.
 pub const WORKER: &str = "queue-worker";
 /// The operation that changes and deletes a share group.
@@ -128,11 +131,25 @@ words! {
     }
 }
 
+words! {
+    /// A topic that other clients write, and whose records can be the jobs of a queue.
+    SharedTopic {
+        /// The topic of the plan's first producer.
+        Produced = "produced",
+        /// The topic that transactions write and process.
+        Input = "input",
+        /// The compacted topic that transactions write.
+        Keyed = "keyed",
+    }
+}
+
 /// A share group with its topic of jobs.
 #[derive(Clone, Debug)]
 pub struct Queue {
     /// Its number among the queues of the plan.
     pub number: u16,
+    /// The topic of its jobs, if other clients write them.
+    shared_topic: Option<u16>,
     partition_count: u16,
     /// How long a member may keep a record.
     pub lock: Duration,
@@ -157,6 +174,7 @@ impl Queue {
     pub(crate) fn new(args: QueueArgs) -> Queue {
         Queue {
             number: (args.queue % QUEUES_MAX) as u16,
+            shared_topic: None,
             partition_count: args.partitions.clamp(1, PARTITIONS_MAX) as u16,
             lock: Duration::from_millis(args.lock_ms.clamp(1_000, 60_000)),
             delivery_limit: args.limit.clamp(2, 10) as i16,
@@ -180,7 +198,12 @@ impl Queue {
 
     /// The number of its topic of jobs.
     pub fn topic(&self) -> u16 {
-        JOB_TOPICS + self.number
+        self.shared_topic.unwrap_or(JOB_TOPICS + self.number)
+    }
+
+    /// Whether other clients create its topic and write its jobs.
+    pub fn shares_topic(&self) -> bool {
+        self.shared_topic.is_some()
     }
 
     /// The partitions of that topic.
@@ -213,7 +236,33 @@ impl Plan {
                 queues.push(queue);
             }
         }
+        // The checks know a queue by its topic, so only one queue shares.
+        if let Some(first) = queues.first_mut()
+            && let Some(last) = self.last_shared_partition()
+        {
+            first.shared_topic = Some(last.topic);
+            first.partition_count = last.partition + 1;
+            first.is_compacted = last == KEYED;
+            // The values of the plan's producers may not fit into a dead letter.
+            first.copies_records &= usize::from(last.topic) >= self.topics.len();
+        }
+
         queues
+    }
+
+    /// The last partition of the topic that [`SHARED_TOPIC`] names, if that exists and keeps its
+    /// records.
+    fn last_shared_partition(&self) -> Option<PlanPartition> {
+        let act = self.acts.iter().find(|act| act.kind == SHARED_TOPIC)?;
+        match act.argument("of") {
+            SharedTopic::Input => self.has_transactions().then_some(INPUT[1]),
+            SharedTopic::Keyed => self.has_transactions().then_some(KEYED),
+            SharedTopic::Produced => {
+                let topic = self.producers.first()?.topic;
+                let last = self.partitions().filter(|tp| tp.topic == topic).last();
+                last.filter(|_| !self.may_lose_records(topic))
+            }
+        }
     }
 
     /// The queue that the argument `queue` of an operation names.

@@ -24,6 +24,11 @@ pub const RECREATED_TOPICS: u16 = 3_000;
 pub const CLEANED_TOPICS: u16 = RECREATED_TOPICS + 100;
 /// The most of these topics.
 pub const CLEANED_TOPICS_MAX: u16 = 3;
+/// The topic with narrow limits, whose clients provoke errors and add partitions.
+pub const STRICT: PlanPartition = PlanPartition {
+    topic: 5_300,
+    partition: 0,
+};
 /// The numbers of the topics that clients create and delete to keep the controller busy.
 pub const ADMIN_TOPICS: Range<u16> = 20_000..30_000;
 /// The topic with altered retention, segments and cleanup policy.

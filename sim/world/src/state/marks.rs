@@ -11,6 +11,9 @@ use crate::entropy::{Ratio, Salt, Stream};
 const ARMED: Ratio = Ratio::new(1, 4);
 /// How often an enabled site fires.
 const FIRES: Ratio = Ratio::new(1, 4);
+/// Sites whose names begin with this bring a limit close. Checks must know of that, so such a site
+/// fires only on request, and then always.
+const ON_REQUEST: &str = "limit: ";
 
 /// The marks and sites reached so far.
 pub(crate) struct Marks {
@@ -18,6 +21,8 @@ pub(crate) struct Marks {
     pub(crate) buggify: bool,
     /// The sites that no longer fire.
     pub(crate) stopped: Vec<&'static str>,
+    /// The sites that always fire.
+    pub(crate) started: Vec<&'static str>,
     pub(crate) passed: BTreeMap<&'static str, u64>,
     sites: BTreeMap<&'static str, Site>,
     /// The faults that wait for a mark. Each learns the node that reached it.
@@ -36,6 +41,7 @@ impl Marks {
             seed,
             buggify,
             stopped: Vec::new(),
+            started: Vec::new(),
             passed: BTreeMap::new(),
             sites: BTreeMap::new(),
             waiting: Vec::new(),
@@ -57,6 +63,9 @@ impl Marks {
 
     /// Decides whether the site `name` fires now.
     pub(crate) fn fires(&mut self, name: &'static str) -> bool {
+        if name.starts_with(ON_REQUEST) {
+            return self.started.contains(&name);
+        }
         if !self.buggify || self.stopped.contains(&name) {
             return false;
         }

@@ -9,7 +9,7 @@ use milena_metadata::{
     ApiError, CommittedReply, Image, Metadata, Reply, Request, RequestInput, Settings,
 };
 use milena_metalog::AppendError;
-use milena_probe::{always, sometimes};
+use milena_probe::{always, buggify, sometimes};
 use milena_runtime::Shared;
 use milena_runtime::sync::oneshot;
 use milena_types::{ErrorCode, Instant, LeaderEpoch, Offset};
@@ -266,9 +266,13 @@ impl ActiveController {
         log: &dyn Log,
         records: Vec<MetadataRecord>,
     ) -> Result<(), AppendFailed> {
+        let may_be_split = records.len() > 1 && !self.metadata.image().in_transaction();
+        if may_be_split && buggify!("limit: a decision does not fit into a batch") {
+            return self.append_in_parts(log, records).await;
+        }
+
         match self.append(log, records.clone()).await {
             Err(AppendFailed(AppendError::TooLarge { .. })) if records.len() > 1 => {
-                sometimes!("a decision was logged in several batches");
                 self.append_in_parts(log, records).await
             }
             appended => appended,
@@ -284,6 +288,7 @@ impl ActiveController {
         log: &dyn Log,
         records: Vec<MetadataRecord>,
     ) -> Result<(), AppendFailed> {
+        sometimes!("a decision was logged in several batches");
         let supports_transactions = self.metadata.image().supports_transactions();
         let mut rest = VecDeque::from([records]);
         if supports_transactions {

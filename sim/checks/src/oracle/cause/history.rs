@@ -65,6 +65,10 @@ impl Wire {
         fires_in(&plan, &self.history)
     }
 
+    pub(crate) fn into_history(self) -> Vec<Observation> {
+        self.history
+    }
+
     pub(crate) fn wait(mut self, span: Duration) -> Wire {
         self.now += span;
         self

@@ -104,9 +104,14 @@ pub(super) struct Removals {
 impl Removals {
     pub(super) fn new(plan: &Plan) -> Removals {
         let topics = 0..plan.topics.len() as u16;
-        let lossy = topics.filter(|topic| plan.may_lose_unsynced(*topic));
+        let lossy = topics.filter(|topic| plan.may_lose_records(*topic));
+        let first = plan.first_offset().get();
+        let starts = plan
+            .partitions()
+            .map(|tp| ((tp.topic_name().into(), tp.index().get()), first));
+
         Removals {
-            deleted_below: BTreeMap::new(),
+            deleted_below: starts.collect(),
             retained: BTreeSet::new(),
             compacted: BTreeSet::new(),
             lossy: lossy.map(|topic| Plan::topic_name(topic).into()).collect(),

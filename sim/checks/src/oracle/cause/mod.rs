@@ -77,6 +77,8 @@ fn subject(call: &Call, code: ErrorCode) -> Option<Subject> {
         | (PushTelemetry, UnknownSubscriptionId)
         | (AddPartitionsToTxn, OperationNotAttempted) => Subject::Expected,
 
+        // `cause-transaction` does not follow a producer to the id that it gets after its last epoch.
+        (_, InvalidProducerIdMapping) if has_few_epochs_left(call) => Subject::Expected,
         (Fetch | DeleteRecords, OffsetOutOfRange) => Subject::OutOfRange,
 
         (
@@ -143,6 +145,10 @@ fn changes_fetchers(call: &Call) -> bool {
         .unwrap_or_default();
     let mut changes = request.resources.iter().flat_map(|one| &one.configs);
     changes.any(|change| change.name.as_str() == "num.replica.fetchers")
+}
+
+fn has_few_epochs_left(call: &Call) -> bool {
+    transaction_steps::Step::of(call).is_some_and(|(_, step)| step.producer.epoch > i16::MAX / 2)
 }
 
 fn has_transactional_id(call: &Call) -> bool {

@@ -148,7 +148,7 @@ fn may_be_out_of_order(
     let is_known = |acknowledged: &Option<u64>| acknowledged.is_some_and(|number| number < asked);
     let follows_known = sent
         .iter()
-        .any(|((_, end), acknowledged)| end + 1 == first && is_known(acknowledged));
+        .any(|((_, end), acknowledged)| distance(*end, first) == 1 && is_known(acknowledged));
     if first > 0 && !follows_known {
         return true;
     }
@@ -156,7 +156,8 @@ fn may_be_out_of_order(
     let is_reused = sent
         .keys()
         .any(|(start, end)| *start == first && *end != last);
-    let later = sent.keys().filter(|(start, _)| *start > first).count();
+    let is_later = |start: i32| (1..i32::MAX / 2).contains(&distance(first, start));
+    let later = sent.keys().filter(|(start, _)| is_later(*start)).count();
     if is_reused || later >= BATCHES_RETAINED {
         return true;
     }
@@ -165,6 +166,11 @@ fn may_be_out_of_order(
     // may have overtaken this one.
     let is_producer_known = first > 0 || sent.get(&(first, last)).is_some_and(is_known);
     later > 0 && (may_lack_state || !is_producer_known)
+}
+
+/// How far `to` is after `from`. The highest sequence is followed by 0.
+fn distance(from: i32, to: i32) -> i32 {
+    to.wrapping_sub(from) & i32::MAX
 }
 
 fn idempotent_batches(request: &ProduceRequest) -> impl Iterator<Item = SentBatch> + use<> {

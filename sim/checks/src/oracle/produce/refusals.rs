@@ -10,7 +10,7 @@ use crate::plan::Plan;
 /// Its description.
 pub(crate) const RULE: Rule = Rule {
     id: "refusals",
-    promise: "A batch that Kafka rejects is rejected with the same error code",
+    promise: "A request that Kafka rejects gets the same error code, and one at a limit gets none",
     guarantees: &["D5"],
     observes: &["Refused"],
     holds: ALWAYS,
@@ -37,7 +37,7 @@ impl Oracle for Refusals {
         match seen {
             Observation::Refused { fault, due, got } if got != due && !rejects_any_batch(*got) => {
                 Err(format!(
-                    "a batch with {fault} got {got}, but Kafka answers {due}"
+                    "a request with {fault} got {got}, but Kafka answers {due}"
                 ))
             }
             _ => Ok(()),

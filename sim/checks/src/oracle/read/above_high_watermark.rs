@@ -54,7 +54,7 @@ impl Oracle for AboveHighWatermark {
         // The reply may have left before a power loss, a replaced disk, or a recovery that took a
         // corrupted batch for a torn tail.
         let may_have_fallen =
-            self.plan.may_lose_unsynced(tp.topic) || self.plan.damage() >= Damage::Corrupted;
+            self.plan.may_lose_records(tp.topic) || self.plan.damage() >= Damage::Corrupted;
         if last.offset >= *broker && !may_have_fallen {
             return Err(format!(
                 "{tp}@{} was given, and the broker's high watermark is {broker}",

@@ -53,7 +53,7 @@ impl CutInSilence {
     pub(super) fn new(plan: &Plan) -> CutInSilence {
         let excused = plan
             .partitions()
-            .filter(|tp| plan.may_lose_unsynced(tp.topic))
+            .filter(|tp| plan.may_lose_records(tp.topic))
             .collect();
 
         CutInSilence {

@@ -7,6 +7,7 @@ pub(super) mod effects_dropped;
 pub(super) mod fsync_before_ack;
 pub(super) mod leader_epochs;
 pub(super) mod log_shape;
+pub(super) mod lost_in_term;
 pub(super) mod rest_served;
 pub(super) mod stale_journal;
 pub(super) mod witness_overclaims;

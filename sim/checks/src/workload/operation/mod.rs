@@ -5,8 +5,10 @@
 pub(crate) mod companion;
 mod connection;
 pub(crate) mod group;
+pub(crate) mod near_limit;
 mod omitted;
 pub(crate) mod placement;
+pub(crate) mod provoke;
 pub(crate) mod queue;
 pub(crate) mod security;
 pub(crate) mod tier;
@@ -89,6 +91,7 @@ pub const OPERATIONS: &[&Operation] = &[
     &topic::admin_requests::OPERATION,
     &placement::alter_brokers::OPERATION,
     &topic::alter_configs::OPERATION,
+    &group::alter_groups::OPERATION,
     &tier::archive::OPERATION,
     &group::classic_member::OPERATION,
     &group::commit_offsets::OPERATION,
@@ -108,10 +111,14 @@ pub const OPERATIONS: &[&Operation] = &[
     &connection::malformed::OPERATION,
     &connection::monitor::OPERATION,
     &placement::move_directory::OPERATION,
+    &placement::move_replica::OPERATION,
+    &near_limit::OPERATION,
     &connection::noise::OPERATION,
     &connection::pipeline::OPERATION,
+    &provoke::OPERATION,
     &queue::jobs::OPERATION,
     &queue::admin::OPERATION,
+    &queue::jobs::SHARE,
     &queue::worker::OPERATION,
     &transaction::read_cleaned::OPERATION,
     &placement::reassign::OPERATION,

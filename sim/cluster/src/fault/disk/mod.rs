@@ -16,6 +16,7 @@ pub mod rot_vouched;
 pub(super) mod short_reads;
 pub(crate) mod side_file;
 pub(super) mod slow_disk;
+pub(super) mod tamper;
 pub(super) mod unmounted_disk;
 
 use std::time::Duration;

@@ -12,3 +12,4 @@ pub mod quorum_timing;
 pub(super) mod stop;
 pub(super) mod stop_power;
 pub(super) mod successive_failures;
+pub(super) mod unregister;

@@ -1,6 +1,6 @@
 //! InitProducerId with a transactional id: a producer starts, or goes on after an error (KIP-360).
 
-use milena_probe::{always, sometimes};
+use milena_probe::{always, buggify, sometimes};
 use milena_types::{ErrorCode, ProducerEpoch};
 
 use super::{Context, Decision, Producer, abort};
@@ -30,7 +30,13 @@ pub(crate) fn init_producer_id(
 
 fn first_use(timeout_ms: i32, context: &mut Context) -> Result<Decision<Producer>, ErrorCode> {
     let producer_id = context.producer_ids.take()?;
-    let producer = (producer_id, ProducerEpoch(0));
+    let epoch = if buggify!("limit: a transactional id has few epochs left") {
+        ProducerEpoch(i16::MAX - 1 - (producer_id.get() % 6) as i16)
+    } else {
+        ProducerEpoch(0)
+    };
+
+    let producer = (producer_id, epoch);
     let state = Transaction::new(producer_id, context.now);
     let state = state.initialized(producer, ProducerEpoch::NONE, timeout_ms, context.now);
     Ok(Decision::change(state, producer))

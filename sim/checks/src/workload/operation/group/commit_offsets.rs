@@ -258,7 +258,7 @@ fn fetched_partition(response: OffsetFetchResponse) -> Option<OffsetFetchRespons
 }
 
 /// Looks for the coordinator of `group` once, and connects to it.
-pub(super) async fn coordinator(client: &Client, group: &str) -> Option<(NodeId, RpcClient)> {
+pub(crate) async fn coordinator(client: &Client, group: &str) -> Option<(NodeId, RpcClient)> {
     let key = Str::copy_from(group);
     let request = FindCoordinatorRequest {
         coordinator_keys: vec![key],

@@ -28,7 +28,7 @@ use crate::workload::operation::{Operation, performed_by};
 use crate::workload::{RunContext, client};
 
 /// The group of all these members. It subscribes to the first topic.
-const GROUP: &str = "h0";
+pub(super) const GROUP: &str = "h0";
 /// The time limit of a request.
 const REQUEST: Duration = Duration::from_secs(2);
 

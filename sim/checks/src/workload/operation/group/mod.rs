@@ -1,5 +1,6 @@
 //! Operations of consumer groups.
 
+pub(crate) mod alter_groups;
 pub(crate) mod classic_member;
 pub(crate) mod commit_offsets;
 pub(crate) mod compact_groups;

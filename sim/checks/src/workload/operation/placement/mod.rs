@@ -2,5 +2,6 @@
 
 pub(crate) mod alter_brokers;
 pub(crate) mod move_directory;
+pub(crate) mod move_replica;
 pub(crate) mod reassign;
 pub(crate) mod voters;

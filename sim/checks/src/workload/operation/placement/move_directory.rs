@@ -12,9 +12,9 @@ use milena_wire::messages::alter_replica_log_dirs_request::{
 };
 
 use crate::observation::Observation;
-use crate::plan::Plan;
 use crate::plan::act::MOVE_DIRECTORY;
 use crate::plan::typed::arguments;
+use crate::plan::{Plan, PlanPartition};
 use crate::workload::operation::{Operation, performed_by};
 use crate::workload::{RunContext, client};
 
@@ -52,6 +52,18 @@ async fn run(context: RunContext, runtime: Runtime, args: MoveDirectoryArgs) {
     let Some(tp) = plan.chosen_partition(args.which) else {
         return;
     };
+    move_log(&context, &runtime, tp, args.node, args.disk).await;
+}
+
+/// Asks a node to move its replica of `tp`. The numbers of the node and the disk wrap around.
+pub(super) async fn move_log(
+    context: &RunContext,
+    runtime: &Runtime,
+    tp: PlanPartition,
+    node: u16,
+    disk: u16,
+) {
+    let plan = context.cluster.plan();
     if plan.disks <= 1 {
         return;
     }
@@ -63,7 +75,7 @@ async fn run(context: RunContext, runtime: Runtime, args: MoveDirectoryArgs) {
         partitions,
         ..Default::default()
     };
-    let path = Str::from(Plan::disk_path(args.disk % plan.disks));
+    let path = Str::from(Plan::disk_path(disk % plan.disks));
     let dir = AlterReplicaLogDir {
         path,
         topics: vec![topic],
@@ -74,12 +86,12 @@ async fn run(context: RunContext, runtime: Runtime, args: MoveDirectoryArgs) {
         ..Default::default()
     };
 
-    let client = client(&context, &runtime, "move-directory", REQUEST);
+    let client = client(context, runtime, "move-directory", REQUEST);
     let Ok(_) = client.describe_cluster().await else {
         return;
     };
 
-    let node = NodeId(i32::from(args.node % plan.nodes) + 1);
+    let node = NodeId(i32::from(node % plan.nodes) + 1);
     let Ok(connection) = client.connection(node).await else {
         return;
     };

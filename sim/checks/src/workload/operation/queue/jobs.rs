@@ -4,14 +4,17 @@
 use std::time::Duration;
 
 use milena_client::{
-    ConfigChange, Isolation, OffsetSpec, Producer, ProducerRecord, TransactionError,
+    Client, ConfigChange, Isolation, OffsetSpec, Producer, ProducerRecord, TransactionError,
     TransactionalProducer,
 };
 use milena_runtime::Runtime;
 use milena_types::Offset;
 
 use crate::plan::PlanPartition;
-use crate::plan::queues::{Cleanup, JobSource, QUEUE, Queue, QueueArgs};
+use crate::plan::queues::{
+    Cleanup, JOB_TOPICS, JobSource, QUEUE, Queue, QueueArgs, SHARED_TOPIC, SharedTopic,
+};
+use crate::plan::typed::arguments;
 use crate::workload::RunContext;
 use crate::workload::operation::{Operation, performed_by};
 use crate::workload::transaction::application::config;
@@ -32,6 +35,32 @@ pub(crate) const OPERATION: Operation = Operation {
     ..performed_by!(run)
 };
 
+/// The operation that changes the topic of a queue. It holds for the whole run.
+pub(crate) const SHARE: Operation = Operation {
+    name: SHARED_TOPIC,
+    what: "lets the first queue take its jobs from the topic of producers or transactions",
+    guarantees: &["Q6", "Q8"],
+    ..performed_by!(count_shared_topic)
+};
+
+arguments! {
+    pub(crate) struct SharedTopicArgs {
+        of: SharedTopic,
+    }
+}
+
+async fn count_shared_topic(context: RunContext, _: Runtime, _: SharedTopicArgs) {
+    if context
+        .cluster
+        .plan()
+        .queues()
+        .iter()
+        .any(Queue::shares_topic)
+    {
+        context.cluster.did(SHARED_TOPIC);
+    }
+}
+
 async fn run(context: RunContext, runtime: Runtime, args: QueueArgs) {
     let queue = context.cluster.plan().queue(args.queue);
 
@@ -40,11 +69,18 @@ async fn run(context: RunContext, runtime: Runtime, args: QueueArgs) {
         queue: queue.expect("the plan has this operation"),
         args,
     };
-    source.set_up().await;
-    source.write_jobs().await;
+    if source.queue.shares_topic() {
+        source.create_letters().await;
+    } else {
+        source.create_topic().await;
+        source.create_letters().await;
+        source.write_jobs().await;
+    }
 
     source.actor.did(QUEUE);
-    context.progress.producer_ends(source.queue.topic());
+    context
+        .progress
+        .producer_ends(JOB_TOPICS + source.queue.number);
 }
 
 struct Source {
@@ -54,15 +90,9 @@ struct Source {
 }
 
 impl Source {
-    /// The settings of the group come first in the metadata log. So a broker that knows the topic
-    /// knows them too, and no record is delivered under the defaults.
-    async fn set_up(&self) {
+    async fn create_topic(&self) {
         let Source { actor, queue, .. } = self;
-        let group = queue.group_id();
-        let settings = self.group_settings();
-        while actor.client.alter_group(&group, &settings).await.is_err() {
-            actor.runtime.sleep(AGAIN).await;
-        }
+        configure_group(&actor.client, &actor.runtime, queue).await;
 
         let mut configs = vec![("retention.ms", "-1".to_owned())];
         if self.args.cleanup != Cleanup::None {
@@ -74,7 +104,10 @@ impl Source {
         }
         let last = queue.partitions().last().expect("a queue has a partition");
         actor.create(last, &configs).await;
+    }
 
+    async fn create_letters(&self) {
+        let Source { actor, queue, .. } = self;
         if queue.has_letters {
             let configs = [
                 ("errors.deadletterqueue.group.enable", "true".to_owned()),
@@ -83,40 +116,6 @@ impl Source {
             ];
             actor.create(queue.letters(), &configs).await;
         }
-    }
-
-    fn group_settings(&self) -> Vec<ConfigChange> {
-        let queue = &self.queue;
-        let millis = |span: Duration| span.as_millis().to_string();
-        let isolation = if queue.reads_committed {
-            "read_committed"
-        } else {
-            "read_uncommitted"
-        };
-        let first_backoff = queue.backoff_after(1);
-        let last_backoff = queue.backoff_after(i16::MAX);
-
-        let mut settings = vec![
-            ("share.auto.offset.reset", "earliest".to_owned()),
-            ("share.isolation.level", isolation.to_owned()),
-            ("share.record.lock.duration.ms", millis(queue.lock)),
-            (
-                "share.delivery.count.limit",
-                queue.delivery_limit.to_string(),
-            ),
-            ("share.key.ordering.enable", queue.orders_by_key.to_string()),
-            ("share.retry.backoff.ms", millis(first_backoff)),
-            ("share.retry.backoff.max.ms", millis(last_backoff)),
-        ];
-        if queue.has_letters {
-            let topic = queue.letters().topic_name();
-            let copies = queue.copies_records.to_string();
-            settings.push(("errors.deadletterqueue.topic.name", topic));
-            settings.push(("errors.deadletterqueue.copy.record.enable", copies));
-        }
-
-        let set = |(key, value): (&str, String)| ConfigChange::Set(key.to_owned(), value);
-        settings.into_iter().map(set).collect()
     }
 
     /// The checks read the log to learn which jobs there are, so a write may fail.
@@ -218,4 +217,62 @@ impl Source {
         let partitions: Vec<PlanPartition> = self.queue.partitions().collect();
         partitions[self.actor.runtime.random_below(partitions.len() as u64) as usize]
     }
+}
+
+/// Configures the share group of `topic`, if it has one. Whoever creates a topic that a queue may
+/// share calls this first.
+pub(crate) async fn configure_group_of(
+    context: &RunContext,
+    client: &Client,
+    runtime: &Runtime,
+    topic: u16,
+) {
+    for queue in context.cluster.plan().queues() {
+        if queue.topic() == topic {
+            configure_group(client, runtime, &queue).await;
+        }
+    }
+}
+
+/// The settings of the group come before its topic in the metadata log. So a broker that knows the
+/// topic knows them too, and no record is delivered under the defaults.
+async fn configure_group(client: &Client, runtime: &Runtime, queue: &Queue) {
+    let group = queue.group_id();
+    let settings = group_settings(queue);
+    while client.alter_group(&group, &settings).await.is_err() {
+        runtime.sleep(AGAIN).await;
+    }
+}
+
+fn group_settings(queue: &Queue) -> Vec<ConfigChange> {
+    let millis = |span: Duration| span.as_millis().to_string();
+    let isolation = if queue.reads_committed {
+        "read_committed"
+    } else {
+        "read_uncommitted"
+    };
+    let first_backoff = queue.backoff_after(1);
+    let last_backoff = queue.backoff_after(i16::MAX);
+
+    let mut settings = vec![
+        ("share.auto.offset.reset", "earliest".to_owned()),
+        ("share.isolation.level", isolation.to_owned()),
+        ("share.record.lock.duration.ms", millis(queue.lock)),
+        (
+            "share.delivery.count.limit",
+            queue.delivery_limit.to_string(),
+        ),
+        ("share.key.ordering.enable", queue.orders_by_key.to_string()),
+        ("share.retry.backoff.ms", millis(first_backoff)),
+        ("share.retry.backoff.max.ms", millis(last_backoff)),
+    ];
+    if queue.has_letters {
+        let topic = queue.letters().topic_name();
+        let copies = queue.copies_records.to_string();
+        settings.push(("errors.deadletterqueue.topic.name", topic));
+        settings.push(("errors.deadletterqueue.copy.record.enable", copies));
+    }
+
+    let set = |(key, value): (&str, String)| ConfigChange::Set(key.to_owned(), value);
+    settings.into_iter().map(set).collect()
 }

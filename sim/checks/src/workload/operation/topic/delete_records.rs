@@ -59,7 +59,8 @@ async fn run(context: RunContext, runtime: Runtime, args: DeleteRecordsArgs) {
         return;
     };
 
-    let to = Offset(end.get().saturating_mul(args.percent) / ALL);
+    let first = context.cluster.plan().first_offset().min(end);
+    let to = first.plus(end.since(first).saturating_mul(args.percent) / ALL);
     context.observe(&Observation::DeleteAsked { tp, to });
     context.progress.delete(tp, to);
 

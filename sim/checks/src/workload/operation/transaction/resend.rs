@@ -3,9 +3,11 @@
 //! answer must still be the first offset. `draw/transactions.rs` draws it.
 
 use milena_runtime::Runtime;
+use milena_types::Sequence;
 use milena_wire::messages::init_producer_id_request::InitProducerIdRequest;
 
 use crate::observation::OfTransaction;
+use crate::plan::limits::Limit;
 use crate::plan::transactions::{KEYED, RESEND};
 use crate::plan::typed::arguments;
 use crate::workload::operation::{Operation, performed_by};
@@ -77,7 +79,12 @@ async fn sender(actor: &Actor) -> Option<Sender> {
 }
 
 /// Writes a record. For the oracles, it is a transaction that is committed by sending it.
-async fn write(actor: &Actor, sender: &Sender, sequence: i32) -> Option<Batch> {
+async fn write(actor: &Actor, sender: &Sender, number: i32) -> Option<Batch> {
+    // A log takes any sequence from a producer that it does not know (KIP-360).
+    let wraps = actor.context.cluster.plan().is_near(Limit::Sequences);
+    let first = Sequence(if wraps { i32::MAX - 2 } else { 0 });
+    let sequence = first.plus(number).get();
+
     let transaction = actor.begin("an idempotent producer");
     let batch = sender.batch(actor, transaction, KEYED, sequence);
     actor.report(OfTransaction::Committing(transaction));

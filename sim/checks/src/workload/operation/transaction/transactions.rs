@@ -14,6 +14,7 @@ use crate::plan::topics::GROUPS_TOPIC;
 use crate::plan::transactions::{INPUT, KEYED, OUTPUT, PARTITIONS, SETUP, STATE_TOPIC};
 use crate::plan::typed::arguments;
 use crate::workload::RunContext;
+use crate::workload::operation::queue::jobs::configure_group_of;
 use crate::workload::operation::{Operation, performed_by};
 use crate::workload::transaction::{AGAIN, Actor};
 
@@ -60,6 +61,9 @@ async fn run(context: RunContext, runtime: Runtime, args: SetupArgs) {
         not_compacted.push((LOCAL_BYTES, "1".to_owned()));
     }
 
+    for topic in [INPUT[0].topic, KEYED.topic] {
+        configure_group_of(&context, &actor.client, &runtime, topic).await;
+    }
     actor.create(INPUT[1], &not_compacted).await;
     actor.create(OUTPUT, &not_compacted).await;
     actor.create(KEYED, &compacted).await;
