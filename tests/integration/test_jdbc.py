@@ -221,18 +221,29 @@ def test_a_source_continues_from_an_offset_in_a_forced_zone(mysql: MySql, worker
         "table.whitelist": "t",
     }
 
-    def start(name: str, timestamp: int) -> None:
-        offset = {"partition": {"protocol": "1", "table": "shop.t"}, "offset": {"timestamp": timestamp}}
-        insist(worker, "POST", "/connectors", {"name": name, "config": config, "initial_state": "STOPPED"})
-        insist(worker, "PATCH", f"/connectors/{name}/offsets", {"offsets": [offset]})
+    def start(name: str, offset: Object, keys: Keys) -> None:
+        stored = {"partition": {"protocol": "1", "table": "shop.t"}, "offset": offset}
+        body = {"name": name, "config": config | keys | {"topic.prefix": f"{name}-"}, "initial_state": "STOPPED"}
+        insist(worker, "POST", "/connectors", body)
+        insist(worker, "PATCH", f"/connectors/{name}/offsets", {"offsets": [stored]})
         insist(worker, "PUT", f"/connectors/{name}/resume")
 
-    start("past", INSTANT)
-    assert worker.values("t", 2) == [{"id": 2, "at": INSTANT + HOUR}, {"id": 3, "at": INSTANT + 20 * HOUR}]
+    later_rows = [{"id": 2, "at": INSTANT + HOUR}, {"id": 3, "at": INSTANT + 20 * HOUR}]
+    start("java", {"timestamp": INSTANT}, {})
+    assert worker.values("java-t", 2) == later_rows
 
-    start("future", 3 * INSTANT)
+    # An earlier release read the first row in the server's zone, which is six hours ahead of this one.
+    in_hawaii = {"connection.url": url(mysql) + "&connectionTimeZone=-10:00" + FORCED, "db.timezone": "Pacific/Honolulu"}
+    start("earlier", {"timestamp": INSTANT + 6 * HOUR}, in_hawaii)
+    assert worker.values("earlier-t", 2) == later_rows
+
+    _, body = worker.call("GET", "/connectors/earlier/offsets")
+    start("own", body["offsets"][0]["offset"] | {"timestamp": INSTANT}, in_hawaii)
+    assert worker.values("own-t", 2) == later_rows
+
+    start("once", {"timestamp": INSTANT}, in_hawaii | {"exactly.once.support": "required"})
     worker.until("fails the task", worker.failures)
-    assert "rows would be skipped" in worker.failures()["future"]
+    assert "2024-06-30 16:00:00.000000, or 2024-06-30 10:00:00" in worker.failures()["once"]
 
 
 @pytest.mark.parametrize("vendor", ["postgres", "mysql"])

@@ -7,8 +7,10 @@ use serde_json::{Map, json};
 use super::tables::Table;
 use crate::time::{Moment, Zone};
 
-/// The only field that Confluent's offsets lack. It is there if the time does not exist in the zone.
+/// Confluent's offsets lack this field. It is there if the time does not exist in the zone.
 const ZONE_OFFSET: &str = "zone_offset_seconds";
+/// They also lack this one. It is true if the time was read in a zone that the URL forces.
+pub const IN_FORCED_ZONE: &str = "in_forced_zone";
 
 /// All rows up to and including this time and number have been read. A part is missing at the
 /// start, and if the mode does not follow it.

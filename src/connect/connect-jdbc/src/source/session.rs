@@ -54,7 +54,19 @@ impl dyn Session {
 
     /// The time of the database, whose clock has set the timestamps of the rows.
     pub async fn now(&mut self, zone: &Zone) -> Result<Moment> {
-        let rows = self.rows("SELECT CURRENT_TIMESTAMP(6)").await?;
+        self.moment("SELECT CURRENT_TIMESTAMP(6)", zone).await
+    }
+
+    /// What MySQL's session shows for a `TIMESTAMP` that is `time` in the server's own zone.
+    pub async fn convert_server_time(&mut self, time: Moment, zone: &Zone) -> Result<Moment> {
+        let wall_clock = time.wall_clock(' ');
+        let sql =
+            format!("SELECT CONVERT_TZ('{wall_clock}', @@global.time_zone, @@session.time_zone)");
+        self.moment(&sql, zone).await
+    }
+
+    async fn moment(&mut self, sql: &str, zone: &Zone) -> Result<Moment> {
+        let rows = self.rows(sql).await?;
         rows.first()
             .and_then(|[text]| zone.timestamp(text))
             .ok_or_else(unexpected)

@@ -9,7 +9,7 @@ use milena_types::Instant;
 
 use super::column::{Column, Kind};
 use super::cursor::{Cursor, subject};
-use super::position::{Position, partitions};
+use super::position::{IN_FORCED_ZONE, Position, partitions};
 use super::query::Query;
 use super::scan::{Part, Scan};
 use super::session::Session;
@@ -81,8 +81,8 @@ impl Task {
             let stored = partitions
                 .iter()
                 .find_map(|partition| self.context.offset(partition));
-            let position = match stored.filter(|offset| !offset.is_null()) {
-                Some(offset) => Some(Position::from_offset(offset, &self.settings.mapping.zone)?),
+            let position = match stored.filter(|offset| !offset.is_null()).cloned() {
+                Some(offset) => Some(self.resume(table.as_ref(), &offset).await?),
                 None => None,
             };
 
@@ -95,6 +95,45 @@ impl Task {
             });
         }
         Ok(())
+    }
+
+    /// The position of a stored offset.
+    ///
+    /// An earlier release ignored a forced zone, so its times are in the server's zone. Confluent's
+    /// are in the forced one, and its offsets look the same. The earlier reading skips no row.
+    async fn resume(&mut self, table: Option<&Table>, offset: &Json) -> Result<Position> {
+        let settings = &self.settings;
+        let zone = &settings.mapping.zone;
+        let position = Position::from_offset(offset, zone)?;
+
+        let has_two_readings = settings.forced_zone.is_some() && offset[IN_FORCED_ZONE] != true;
+        let Some(stored) = position.time.filter(|_| has_two_readings) else {
+            return Ok(position);
+        };
+        let converted = self.session.convert_server_time(stored, zone).await?;
+        if converted == stored {
+            return Ok(position);
+        }
+
+        let problem = format!(
+            "The offset of {} means {}, or {} if it is from a release that ignored \
+             forceConnectionTimeZoneToSession",
+            subject(table),
+            stored.wall_clock(' '),
+            converted.wall_clock(' ')
+        );
+        if settings.requires_exactly_once {
+            return Err(Error::Fatal(format!(
+                "{problem}. Store the right one with \"{IN_FORCED_ZONE}\": true"
+            )));
+        }
+
+        tracing::warn!("{problem}. Reading starts at the earlier time, so rows may repeat.");
+        let earlier = std::cmp::min_by_key(stored, converted, |time| time.micros);
+        Ok(Position {
+            time: Some(earlier),
+            ..position
+        })
     }
 
     /// The tables of this task. `None` stands for the query, which the first task runs.
@@ -192,7 +231,6 @@ impl Task {
         let (query, known) = match input.query.take() {
             Some(found) => found,
             None => {
-                check_zone_of_offset(position, now, settings)?;
                 let (query, columns) = Query::find(&mut self.session, table, settings).await?;
                 warn_of_unsupported(table, &columns, &[]);
                 (query, columns)
@@ -230,9 +268,14 @@ impl Task {
         let mut offsets = Vec::new();
         if let Some(position) = part.position {
             input.position = Some(position);
+
+            let mut offset = position.to_offset(&self.settings.mapping.zone);
+            if self.settings.forced_zone.is_some() && position.time.is_some() {
+                offset[IN_FORCED_ZONE] = true.into();
+            }
             offsets.push(SourceOffset {
                 partition: input.partition.clone(),
-                offset: position.to_offset(&self.settings.mapping.zone),
+                offset,
             });
         }
         Batch {
@@ -240,29 +283,6 @@ impl Task {
             offsets,
         }
     }
-}
-
-/// Only rows of the past are read, so a position in the future was stored by a session in another
-/// time zone, such as that of a release that ignored the forced zone.
-fn check_zone_of_offset(
-    position: Position,
-    now: Option<Moment>,
-    settings: &Settings,
-) -> Result<()> {
-    let (Some(time), Some(now), Some(_)) = (position.time, now, &settings.forced_zone) else {
-        return Ok(());
-    };
-
-    let is_initial = settings.initial_time == Some(time.micros / 1000);
-    if time.micros > now.micros && !is_initial {
-        return Err(Error::Fatal(
-            "The stored offset is in the future, so rows would be skipped. It may be from before \
-             forceConnectionTimeZoneToSession took effect; move it back by the difference \
-             between the zones"
-                .to_owned(),
-        ));
-    }
-    Ok(())
 }
 
 /// Names the columns that are left out, unless they were `known` before.
