@@ -189,10 +189,49 @@ def test_a_table_that_was_altered_without_the_log_is_read_again(mysql: MySql, wo
     assert "The columns that shop.t had" in failure(worker)
 
 
+def test_a_temporary_table_does_not_change_the_table_that_it_hides(mysql: MySql, worker: Worker) -> None:
+    mysql.sql("CREATE TABLE shop.t (id int)")
+    start(worker, source(mysql))
+    mysql.sql("""
+        SET binlog_format = STATEMENT;
+        CREATE TEMPORARY TABLE shop.t (id int); ALTER TABLE shop.t RENAME COLUMN id TO wrong; DROP TABLE shop.t;
+    """)
+    mysql.sql("INSERT INTO shop.t VALUES (1)")
+    assert rows(worker, 1) == [{"id": 1}]
+
+
+def test_the_servers_own_sql_is_read_in_any_mode(mysql: MySql, worker: Worker) -> None:
+    mysql.sql(r"CREATE TABLE shop.t (`a\b` enum('c\\d'))")
+    start(worker, source(mysql) | {"database.initial.statements": "SET sql_mode = ANSI"})
+    mysql.sql("""
+        INSERT INTO shop.t VALUES (1);
+        SET sql_mode = NO_BACKSLASH_ESCAPES; RENAME TABLE shop.t TO other.t; CREATE TABLE shop.t SELECT * FROM other.t;
+    """)
+    assert rows(worker, 2) == [{r"a\b": r"c\d"}] * 2
+
+
 def test_a_label_that_the_catalog_cannot_show_needs_names_in_the_log(mysql: MySql, worker: Worker) -> None:
     mysql.sql("CREATE TABLE shop.t (mood enum('😀'))")
     worker.put("source", source(mysql))
     assert "binlog_row_metadata = 'FULL'" in failure(worker)
+
+
+@pytest.mark.parametrize("origin", ["catalog", "copy"])
+def test_a_row_never_gets_a_question_mark_for_an_emoji(mysql: MySql, worker: Worker, origin: str) -> None:
+    mysql.sql("CREATE TABLE shop.t (mood enum('calm', '😀'))")
+    offset = log_end(mysql)
+    if origin == "copy":
+        mysql.sql("RENAME TABLE shop.t TO other.t; CREATE TABLE shop.t SELECT * FROM other.t")
+    mysql.sql("INSERT INTO shop.t VALUES ('calm'); SET GLOBAL binlog_row_metadata = FULL; INSERT INTO shop.t VALUES ('😀')")
+    start_at(worker, source(mysql), offset)
+    assert rows(worker, 2) == [{"mood": "calm"}, {"mood": "😀"}]
+
+    mysql.sql("SET GLOBAL binlog_row_metadata = MINIMAL; ALTER TABLE shop.t ADD asked set('why?') DEFAULT 'why?'")
+    mysql.sql("INSERT INTO shop.t (mood) VALUES ('calm')")
+    assert rows(worker, 3)[2] == {"mood": "calm", "asked": "why?"}
+
+    mysql.sql("INSERT INTO shop.t (mood) VALUES ('😀')")
+    assert "shop.t.mood whose question mark" in failure(worker)
 
 
 def test_debezium_is_replaced_with_the_current_tables(mysql: MySql, worker: Worker) -> None:
@@ -252,6 +291,44 @@ def test_only_statements_on_captured_tables_stop_the_task(mysql: MySql, worker: 
 
     mysql.sql("SET binlog_format = STATEMENT; UPDATE other.sums, shop.t x SET x.id = 2")
     assert "a change of shop.t" in failure(worker)
+
+
+def test_a_statement_that_reaches_a_captured_table_stops_the_task(mysql: MySql, worker: Worker) -> None:
+    mysql.sql("""
+        USE shop;
+        CREATE TABLE t (id int); CREATE TABLE writer (id int); CREATE TABLE reader (id int);
+        CREATE TABLE other.sums (n int); CREATE TABLE other.gone (id int);
+        CREATE VIEW other.v AS SELECT * FROM t;
+        CREATE PROCEDURE Put() INSERT INTO other.v VALUES (0);
+        CREATE TRIGGER Writes AFTER INSERT ON writer FOR EACH ROW CALL put;
+        CREATE TRIGGER counts AFTER INSERT ON reader FOR EACH ROW INSERT INTO other.sums SELECT count(*) FROM t;
+        DELIMITER //
+        CREATE FUNCTION f() RETURNS int DETERMINISTIC BEGIN SET @a = 'it''s'; DELETE FROM t; RETURN 1; END //
+    """)
+    only_t = source(mysql) | {"table.include.list": "shop.t"}
+    as_root = only_t | {"database.user": "root", "database.password": ""}
+
+    start(worker, as_root)
+    mysql.sql("SET binlog_format = STATEMENT; INSERT INTO shop.reader SELECT count(*) FROM other.v")
+    mysql.sql("INSERT INTO shop.t VALUES (1)")
+    assert rows(worker, 1) == [{"id": 1}]
+
+    trigger = "CREATE TRIGGER other.g AFTER INSERT ON other.gone FOR EACH ROW DELETE FROM shop.t"
+    for config, statement, reason in [
+        (as_root, "INSERT INTO shop.writer VALUES (1)", "reaches shop.t"),
+        (only_t, "INSERT INTO shop.writer VALUES (1)", "privilege TRIGGER"),
+        (only_t, "UPDATE other.v SET id = 2", "privilege SHOW VIEW"),
+        (only_t, "INSERT INTO other.sums VALUES (shop.F())", "reaches shop.t"),
+        (only_t, f"{trigger}; INSERT INTO other.gone VALUES (1); DROP TRIGGER other.g", "reaches the database shop"),
+    ]:
+        stop(worker)
+        worker.until("forgets the failure", lambda: not worker.failures())
+        worker.put("source", config)
+        store(worker, {"server": "main"}, log_end(mysql))
+
+        mysql.sql(f"SET binlog_format = STATEMENT; {statement}")
+        resume(worker)
+        assert reason in failure(worker), statement
 
 
 def test_every_character_set_gives_the_text_of_a_query(mysql: MySql, worker: Worker) -> None:

@@ -78,6 +78,8 @@ pub struct Column {
     pub is_optional: bool,
     /// The character set of its text.
     pub charset: String,
+    /// Whether a question mark in its cells may stand for an emoji in a label.
+    pub has_doubtful_labels: bool,
     /// The log does not have it.
     pub default: Option<Cell>,
 }

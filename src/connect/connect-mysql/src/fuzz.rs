@@ -5,7 +5,7 @@ use bytes::Bytes;
 use crate::binlog::{Body, Charset, Charsets, Decoder, Event, RowFormat, TableMap};
 use crate::connection::{Fields, Result};
 use crate::definition::TableName;
-use crate::sql::{Session, Statement, Tables};
+use crate::sql::{Session, Statement, Tables, Usage};
 
 /// Reads a file of the binary log.
 pub fn read_log(file: &[u8]) {
@@ -36,6 +36,7 @@ pub fn read_statements(input: &[u8]) {
 }
 
 fn apply(tables: &mut Tables, text: &str, session: &Session) {
+    Usage::of_body(text, session);
     for change in Statement::parse(text, session).changes() {
         tables.apply(change);
     }

@@ -232,7 +232,13 @@ impl Decoder {
     fn body(&self, header: &Header, body: Bytes) -> Result<Option<Body>> {
         Ok(Some(match header.kind {
             GTID | ANONYMOUS_GTID | TAGGED_GTID => start(header.kind, &body)?,
-            QUERY => Body::Statement(Query::parse(&body, 0)?),
+            QUERY => {
+                let mut query = Query::parse(&body, 0)?;
+                query.session.may_use_temporary_table = header
+                    .flags
+                    .contains(EventFlags::LOG_EVENT_THREAD_SPECIFIC_F);
+                Body::Statement(query)
+            }
             EXECUTE_LOAD_QUERY => Body::Statement(Query::parse(&body, LOAD_FIELDS_BYTES)?),
             BEGIN_LOAD_QUERY | APPEND_BLOCK | DELETE_FILE => return Ok(None),
             ROWS_QUERY => {

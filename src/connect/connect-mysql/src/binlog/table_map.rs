@@ -159,6 +159,7 @@ impl<'a> TableMap<'a> {
                 kind,
                 is_optional: has_bit(parts.nulls, index),
                 charset: charset.name().to_owned(),
+                has_doubtful_labels: false,
                 default: None,
             });
             format.push(storage);
@@ -219,6 +220,7 @@ impl Description {
             {
                 allowed.clone_from(&declared.labels);
                 labels.clone_from(&declared.labels);
+                column.has_doubtful_labels = declared.has_doubtful_labels;
             }
         }
     }

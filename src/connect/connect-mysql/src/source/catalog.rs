@@ -55,9 +55,11 @@ pub async fn declaration(
         .first()
         .and_then(|row| row.get(1))
         .ok_or_else(Failure::malformed)?;
-    Ok(Statement::parse(create, &Session::default())
-        .declaration()
-        .cloned())
+    let session = Session {
+        is_generated: true,
+        ..Session::default()
+    };
+    Ok(Statement::parse(create, &session).declaration().cloned())
 }
 
 /// The columns that the user may see. A table that does not exist has none.
@@ -94,6 +96,7 @@ pub async fn definition(connection: &mut Connection, name: &TableName) -> Result
             kind,
             is_optional: nullable == "YES",
             charset,
+            has_doubtful_labels: false,
             default,
         });
     }

@@ -382,7 +382,8 @@ impl Output {
                 self.has_warned_of_statements = true;
                 tracing::warn!(
                     "The binary log has a change of {table} only as SQL. If such a statement reaches a \
-                     captured table through a trigger, a view or a function, those rows get no events."
+                     captured table through a trigger or a routine that the user may not see, those rows \
+                     may get no events."
                 );
             }
             return Ok(());

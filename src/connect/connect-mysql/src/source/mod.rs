@@ -5,6 +5,7 @@ mod changes;
 mod declared;
 mod defaults;
 mod events;
+mod indirect;
 mod keys;
 mod lookahead;
 mod position;

@@ -105,37 +105,35 @@ async fn current_tables(server: &mut Server, settings: &Settings) -> Result<Tabl
     for table in catalog::all_tables(&mut server.connection).await? {
         let mut declaration = None;
         if settings.captures(&table.database, &table.name)? {
-            declaration = current_table(server, &table).await?;
+            declaration = catalog::declaration(&mut server.connection, &table).await?;
+            if !server.logs_names
+                && let Some(declaration) = &declaration
+            {
+                check_labels(&table, declaration)?;
+            }
         } else if others < MAX_OTHER_TABLES && settings.follows(&table)? {
             others += 1;
             declaration = catalog::declaration(&mut server.connection, &table).await?;
-            declaration = declaration.filter(|it| doubtful_column(it).is_none());
         }
         tables.set(&table.folded(server.folds_names), declaration);
     }
     Ok(tables)
 }
 
-/// Today's declaration of a captured table.
-pub async fn current_table(server: &mut Server, table: &TableName) -> Result<Option<Declaration>> {
-    let declaration = catalog::declaration(&mut server.connection, table).await?;
-    if server.logs_names {
-        return Ok(declaration);
-    }
-
-    match declaration.as_ref().and_then(doubtful_column) {
-        None => Ok(declaration),
+/// Refuses a table at the start, while the setting still helps: it does not change the rows that are
+/// in the log already.
+fn check_labels(table: &TableName, declaration: &Declaration) -> Result<()> {
+    match declaration
+        .columns
+        .iter()
+        .find(|column| column.has_doubtful_labels)
+    {
+        None => Ok(()),
         Some(column) => Err(Error::Fatal(format!(
-            "A label of {}.{column} has a question mark, which MySQL also shows in place of an emoji. \
+            "A label of {}.{} has a question mark, which MySQL also shows in place of an emoji. \
              Run: SET PERSIST binlog_row_metadata = 'FULL';",
-            table.id()
+            table.id(),
+            column.name
         ))),
     }
-}
-
-/// The catalog has a question mark for each character of a label that needs four bytes in UTF-8.
-fn doubtful_column(declaration: &Declaration) -> Option<&str> {
-    let mut columns = declaration.columns.iter();
-    let doubtful = columns.find(|column| column.labels.iter().any(|label| label.contains('?')))?;
-    Some(&doubtful.name)
 }

@@ -7,7 +7,7 @@ use super::changes::Changes;
 use super::lookahead::Lookahead;
 use super::server::Server;
 use super::settings::Settings;
-use super::{catalog, defaults, recovery};
+use super::{catalog, defaults};
 use crate::binlog::{RowFormat, TableMap};
 use crate::definition::Definition;
 
@@ -37,7 +37,7 @@ pub async fn resolve(
         .get(&table)
         .is_some_and(|known| description.fits(known))
     {
-        let current = recovery::current_table(server, &table).await?;
+        let current = catalog::declaration(&mut server.connection, &table).await?;
         let listed = catalog::definition(&mut server.connection, &table).await?;
         lookahead
             .read(runtime, server, settings, &changes.position.point())

@@ -79,12 +79,15 @@ impl Server {
         };
         let text = charset.text(&query.text);
 
-        let session = Session {
+        let statement = Statement::parse(&text, &self.session_of(query));
+        Ok(Parsed { text, statement })
+    }
+
+    pub fn session_of(&self, query: &Query) -> Session {
+        Session {
             folds_names: self.folds_names,
             ..query.session.clone()
-        };
-        let statement = Statement::parse(&text, &session);
-        Ok(Parsed { text, statement })
+        }
     }
 
     /// The name that statements have for this table.

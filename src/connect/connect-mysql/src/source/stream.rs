@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use milena_connect_api::{Record, Result};
+use milena_connect_api::{Error, Record, Result};
 use milena_connect_changes::events::now_micros;
 use milena_runtime::Runtime;
 use milena_types::Instant;
@@ -11,6 +11,7 @@ use milena_types::Instant;
 use super::catalog;
 use super::changes::Changes;
 use super::events::Events;
+use super::indirect::Programs;
 use super::lookahead::Lookahead;
 use super::position::Position;
 use super::resolver::resolve;
@@ -18,7 +19,7 @@ use super::server::Server;
 use super::settings::Settings;
 use super::table::Table;
 use crate::binlog::{Body, Dump, Query, Reader, TableMap};
-use crate::sql::{Statement, Tables};
+use crate::sql::{Name, Statement, Tables};
 
 pub const POLL_TIME: Duration = Duration::from_secs(1);
 /// How long a batch that has records waits for more.
@@ -35,6 +36,8 @@ pub struct Stream {
     dump: Dump,
     changes: Changes,
     lookahead: Lookahead,
+    /// Read for a write that the log has only as SQL, and kept until a statement may change them.
+    programs: Option<Programs>,
     /// The position of the last batch that had one, and when it was returned.
     reported: Option<(Position, Instant)>,
     next_heartbeat: Instant,
@@ -69,6 +72,7 @@ impl Stream {
             dump,
             changes: Changes::new(settings.clone(), events, position, tables),
             lookahead: Lookahead::default(),
+            programs: None,
             reported: None,
             next_heartbeat: runtime.clock.now(),
         })
@@ -183,7 +187,53 @@ impl Stream {
             self.changes.truncated = Some(Table::new(definition, &self.settings)?);
         }
 
+        match &parsed.statement {
+            Statement::Write { targets, .. } => {
+                self.check_indirect_write(server, query, &parsed.text, targets)
+                    .await?
+            }
+            Statement::Schema { .. } | Statement::Other => self.programs = None,
+            _ => {}
+        }
+
         self.changes.parsed = Some(parsed);
+        Ok(())
+    }
+
+    async fn check_indirect_write(
+        &mut self,
+        server: &mut Server,
+        query: &Query,
+        text: &str,
+        targets: &[Name],
+    ) -> Result<()> {
+        let programs = match &mut self.programs {
+            Some(programs) => programs,
+            unread => unread.insert(Programs::read(server).await?),
+        };
+        let suspicion = programs.suspicion(
+            server,
+            &self.settings,
+            &self.changes.tables,
+            query,
+            text,
+            targets,
+        );
+        let Some(reason) = suspicion.await? else {
+            return Ok(());
+        };
+
+        let problem = format!(
+            "After {}, the binary log lacks the rows of a statement that {reason}",
+            self.changes.point()
+        );
+        if !self.settings.skips_statements {
+            return Err(Error::Fatal(format!(
+                "{problem}. If captured rows have changed, give every session binlog_format = 'ROW' and \
+                 reset the offsets of the connector. event.processing.failure.handling.mode=warn skips the statement"
+            )));
+        }
+        tracing::warn!("{problem}");
         Ok(())
     }
 }

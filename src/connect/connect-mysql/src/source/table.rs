@@ -84,6 +84,7 @@ impl Table {
 
     /// The key and value of a row that has a cell for each column.
     pub fn image(&mut self, mut row: Vec<Cell>) -> Result<Image> {
+        self.check_labels(&row)?;
         let mut unfit = None;
 
         let mut key = Data::default();
@@ -123,6 +124,22 @@ impl Table {
         events
             .common
             .change(&self.layout, event, source, transaction, place.now)
+    }
+
+    fn check_labels(&self, row: &[Cell]) -> Result<()> {
+        for slot in self.layout.key.iter().chain(&self.layout.value) {
+            let column = &self.definition.columns[slot.column];
+            if column.has_doubtful_labels
+                && matches!(&row[slot.column], Cell::Bytes(label) if label.contains(&b'?'))
+            {
+                return Err(Error::Fatal(format!(
+                    "A row has a label of {}.{} whose question mark may stand for an emoji. Leave the \
+                     column out, or set binlog_row_metadata = 'FULL' and reset the offsets of the connector",
+                    self.layout.id, column.name
+                )));
+            }
+        }
+        Ok(())
     }
 
     /// Sets `unfit` to the column if its field cannot hold the cell.

@@ -109,6 +109,7 @@ pub async fn history(
         let session = Session {
             database: record.database_name.unwrap_or_default(),
             folds_names,
+            is_generated: is_snapshot,
             ..Session::default()
         };
         for change in Statement::parse(&record.ddl, &session).changes() {

@@ -192,11 +192,13 @@ fn typed_column(name: String, words: &mut Words<'_>) -> Option<DeclaredColumn> {
         }
     }
 
+    let has_question_mark = labels.iter().any(|label| label.contains('?'));
     Some(DeclaredColumn {
         name,
         family,
         sizes,
         labels,
+        has_doubtful_labels: has_question_mark && words.session.is_generated,
         is_required: false,
         is_virtual: false,
         default: None,

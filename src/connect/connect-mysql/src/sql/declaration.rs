@@ -24,6 +24,10 @@ pub struct DeclaredColumn {
     pub sizes: Vec<u32>,
     /// Of an `ENUM` or a `SET`.
     pub labels: Vec<String>,
+    /// Whether a question mark in a label may stand for another character. The server shows one for
+    /// each character that needs four bytes in UTF-8.
+    #[serde(default)]
+    pub has_doubtful_labels: bool,
     pub is_required: bool,
     pub is_virtual: bool,
     pub default: Option<Literal>,

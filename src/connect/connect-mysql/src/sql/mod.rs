@@ -12,6 +12,7 @@ mod tables;
 #[cfg(test)]
 mod tests;
 mod tokens;
+mod usage;
 mod words;
 mod writes;
 
@@ -19,3 +20,4 @@ pub use self::declaration::{Declaration, DeclaredColumn, Family, Literal};
 pub use self::statement::{Change, Name, Statement};
 pub use self::tables::Tables;
 pub use self::tokens::Session;
+pub use self::usage::Usage;

@@ -3,7 +3,7 @@
 use super::alter::Alteration;
 use super::clauses::index_parts;
 use super::declaration::{Declaration, Index};
-use super::tokens::{Session, tokens};
+use super::tokens::{ANSI_QUOTES, Session, tokens};
 use super::words::Words;
 use super::writes;
 use crate::definition::TableName;
@@ -75,6 +75,10 @@ impl From<TableName> for Name {
 }
 
 impl Name {
+    pub fn as_table(&self) -> Option<TableName> {
+        Some(TableName::new(&self.database, self.table.as_ref()?))
+    }
+
     fn of_database(database: String) -> Name {
         Name {
             database,
@@ -85,14 +89,23 @@ impl Name {
 
 impl Statement {
     pub fn parse(text: &str, session: &Session) -> Statement {
-        let (tokens, is_whole) = tokens(text, session.sql_mode);
+        // In every mode, the server writes its strings with single quotes and escapes.
+        let sql_mode = if session.is_generated {
+            ANSI_QUOTES
+        } else {
+            session.sql_mode
+        };
+        let (tokens, is_whole) = tokens(text, sql_mode);
         let words = Words {
             tokens: &tokens,
             session,
         };
         let mut statement = statement(words).unwrap_or(Statement::Other);
 
-        if !is_whole && let Statement::Schema { changes, .. } = &mut statement {
+        let may_mean_other_table = session.may_use_temporary_table && !session.is_generated;
+        if (!is_whole || may_mean_other_table)
+            && let Statement::Schema { changes, .. } = &mut statement
+        {
             for change in changes {
                 match change {
                     Change::Create { content, .. } => *content = Content::Unknown,

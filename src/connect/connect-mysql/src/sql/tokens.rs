@@ -4,7 +4,7 @@
 const MAX_TOKENS: usize = 500_000;
 
 // Bits of `sql_mode`.
-const ANSI_QUOTES: u64 = 1 << 2;
+pub const ANSI_QUOTES: u64 = 1 << 2;
 const NO_BACKSLASH_ESCAPES: u64 = 1 << 20;
 
 /// The settings on which the meaning of a statement depends.
@@ -17,6 +17,25 @@ pub struct Session {
     pub time_zone: Option<String>,
     /// Whether the server has `lower_case_table_names`.
     pub folds_names: bool,
+    /// Whether the server has written the statement itself, as for `SHOW CREATE TABLE`.
+    pub is_generated: bool,
+    /// A temporary table hides the table of the same name from its session.
+    pub may_use_temporary_table: bool,
+}
+
+impl Session {
+    /// For a text in the catalog, which has its `sql_mode` as a list of names.
+    pub fn with_modes(names: &str) -> Session {
+        let sql_mode = if names.contains("ANSI_QUOTES") {
+            ANSI_QUOTES
+        } else {
+            0
+        };
+        Session {
+            sql_mode,
+            ..Session::default()
+        }
+    }
 }
 
 #[derive(Clone, PartialEq, Debug)]
