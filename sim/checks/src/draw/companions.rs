@@ -6,7 +6,8 @@ use milena_world::{Ratio, Salt, Stream};
 use super::programs::draw_programs;
 use super::subject::{Records, Subject};
 use crate::plan::companions::{
-    CONNECTORS, DELIVERY_TIMEOUT, SCHEMAS, SQL_INPUT, SQL_QUERY, STREAMS_INPUT,
+    CONNECTORS, DELIVERY_TIMEOUT, SCHEMAS, SQL_INPUT, SQL_PROGRAM, SQL_QUERY, STREAMS_INPUT,
+    STREAMS_PROGRAM,
 };
 use crate::plan::transactions::SLOW_MARKERS;
 use crate::plan::{Act, Args, Fault, Machine, Plan, Security, Service, ServiceKind};
@@ -98,8 +99,9 @@ fn draw_connect(plan: &mut Plan) {
 
 fn draw_streams(plan: &mut Plan) {
     let mut draw = Draw::new(plan);
+    let has_programs = draw_programs(draw.plan, ServiceKind::Streams);
     let mut settings = draw.streams_settings();
-    if !draw_programs(draw.plan, ServiceKind::Streams) {
+    if !has_programs {
         draw.act(0, STREAMS_INPUT, Args::new().with("pause_us", 1_200_000));
         if draw.random.below(5) < 2 {
             settings = settings.with("processing.guarantee", "at_least_once");
@@ -182,8 +184,13 @@ impl Draw<'_> {
 
     /// The memory is so small that state goes to the disk, and that a backlog takes many commits.
     fn streams_settings(&mut self) -> Args {
-        let threads = self.pick(&[1, 1, 1, 2]);
-        let memory_bytes = threads * self.pick(&[16 << 10, 16 << 10, 64 << 10]);
+        // Generated programs have more stores and records. With the memory of the fixed ones, a
+        // seed can take minutes.
+        let is_program = |act: &&Act| act.kind == STREAMS_PROGRAM || act.kind == SQL_PROGRAM;
+        let scale = 1 + 2 * self.plan.acts.iter().filter(is_program).count();
+
+        let threads: usize = self.pick(&[1, 1, 1, 2]);
+        let memory_bytes = scale * threads * self.pick::<usize>(&[16 << 10, 16 << 10, 64 << 10]);
         let mut settings = Args::new()
             .with("num.stream.threads", threads)
             .with("memory.max.bytes", memory_bytes)
