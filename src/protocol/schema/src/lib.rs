@@ -27,6 +27,7 @@ mod schema;
 mod settings;
 #[cfg(test)]
 mod tests;
+mod time_type;
 pub mod varint;
 
 #[cfg(feature = "avro-serde")]
