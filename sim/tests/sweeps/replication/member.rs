@@ -154,7 +154,6 @@ impl Member {
             advertised: self.config.advertised_listeners.clone(),
             inter_broker: Default::default(),
             loggers: Arc::new(milena_metadata::NoLoggers),
-            auditor: None,
             shutdown_patience: Duration::from_secs(5),
             checkpoint_interval: Duration::from_secs(1),
         };
