@@ -154,10 +154,11 @@ fn lines_go_through_a_topic_and_bad_ones_to_dead_letters() {
             .contains("STOPPED")
     );
     connector(&["stop", "in"]).unwrap();
-    assert_eq!(
-        json_of(&["offsets", "in", "--reset", "--json"]),
-        json!({ "offsets": [] })
-    );
+    let reset = connector(&["offsets", "in", "--reset", "--json"]).unwrap();
+    let (remaining, deleted) = reset.split_once('\n').unwrap();
+    assert_eq!(remaining, r#"{"offsets":[]}"#);
+    assert!(deleted.starts_with("deleted {"), "{deleted}");
+
     connector(&["resume", "in"]).unwrap();
     wait_for("the file is read again", || {
         (fs::read_to_string(path("out.txt")).unwrap() == "1\n2\n1\n2\n").then_some(())
