@@ -1,7 +1,7 @@
 //! Which marks of the product a campaign has not reached. `sim/unreached.toml` lists those that no
 //! seed can reach, each with the reason.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::{fmt, fs, io};
 
@@ -36,7 +36,7 @@ pub fn unreached(root: &Path, tally: &Tally) -> io::Result<Option<Unreached>> {
         .map_err(|error| io::Error::other(format!("{REASONS}: {error}")))?;
     let explained: BTreeSet<String> = reasons.keys("").map(str::to_owned).collect();
 
-    let mut missed = in_sources(&root.join("src"))?;
+    let mut missed: BTreeSet<String> = in_sources(root)?.into_keys().collect();
     let total = missed.len();
     missed.retain(|mark| tally.get(&format!("mark: {mark}")).0 == 0);
 
@@ -48,24 +48,31 @@ pub fn unreached(root: &Path, tally: &Tally) -> io::Result<Option<Unreached>> {
     }))
 }
 
-/// The names of the marks in the Rust files below `folder`, without those of tests.
-pub fn in_sources(folder: &Path) -> io::Result<BTreeSet<String>> {
-    let mut marks = BTreeSet::new();
-    for entry in fs::read_dir(folder)? {
-        let path = entry?.path();
+/// The file of each mark of the source tree at `root`, without the marks of tests.
+pub(crate) fn in_sources(root: &Path) -> io::Result<BTreeMap<String, String>> {
+    let mut marks = BTreeMap::new();
+
+    let mut pending = vec![root.join("src")];
+    while let Some(path) = pending.pop() {
         if path.is_dir() && !path.ends_with("tests") {
-            marks.extend(in_sources(&path)?);
+            for entry in fs::read_dir(&path)? {
+                pending.push(entry?.path());
+            }
         } else if path.extension().is_some_and(|extension| extension == "rs") {
-            marks.extend(in_text(&fs::read_to_string(&path)?));
+            let file = path.strip_prefix(root).unwrap_or(&path);
+            for mark in in_text(&fs::read_to_string(&path)?) {
+                marks.insert(mark, file.display().to_string());
+            }
         }
     }
+
     Ok(marks)
 }
 
 fn in_text(source: &str) -> Vec<String> {
-    let code = source
-        .split_once("\nmod tests {")
-        .map_or(source, |(code, _)| code);
+    let (before_tests, rest) = source.split_once("\nmod tests {").unwrap_or((source, ""));
+    let (_, after_tests) = rest.split_once("\n}\n").unwrap_or_default();
+    let code = [before_tests, after_tests].concat();
 
     let mut marks = Vec::new();
     for call in ["sometimes!(", "reachable!("] {

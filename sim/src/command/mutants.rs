@@ -84,19 +84,16 @@ pub(super) fn mutants(options: &Mutants) -> Result<bool, Problem> {
     let _lock = lock(&folder, "sample.lock")?;
     eprintln!("the sample is kept in {}", folder.display());
 
-    let builder = || Builder::open(&root, &build_dir, jobs);
     let program = folder.join(PROGRAM);
     let mut sample = match Sample::load(&folder)? {
         Some(saved) if saved.choice == choice => saved,
-        None if !program.exists() => builder()?.draw(&choice, |step| eprintln!("{step}"))?,
+        None if !program.exists() => {
+            let builder = Builder::open(&root, &build_dir, jobs)?;
+            builder.draw(&choice, &program, |step| eprintln!("{step}"))?
+        }
         _ => return Err("the folder has another sample; repeat its flags, or change --out".into()),
     };
     sample.save(&folder)?;
-
-    if !program.exists() {
-        eprintln!("building the simulator with the mutants");
-        builder()?.build(&sample, &program)?;
-    }
 
     eprintln!("running seeds of {}", sample.commit);
     let progress = ProgressBar::new(options.cpu.as_secs(), "CPU seconds", options.json);

@@ -8,15 +8,14 @@ use std::process::{Command, Stdio};
 use serde_json::Value;
 
 use super::sample::{Mutant, Sample};
-use super::site::{Choice, Listing, Site, rewrite};
+use super::site::{Choice, Site, read_sites, rewrite};
 use super::{failed, lock, read};
+use crate::campaign::marks;
 use crate::museum::copy::{cargo_in, copy_with_changes, run};
 use crate::museum::sources;
 
 /// The file that gets the switch as a module.
 const SWITCH_HOME: &str = "src/base/types/src/lib.rs";
-/// Checks and the build have the same arguments, so that they share macros and build scripts.
-const SIMULATOR: [&str; 3] = ["--profile=sim", "--package=milena-sim", "--bin=sim"];
 
 /// The copy of the sources, and its target directory. Both stay for the next sample.
 pub(crate) struct Builder {
@@ -37,21 +36,30 @@ impl Builder {
         })
     }
 
-    /// Draws a sample of mutants that compile.
-    pub(crate) fn draw(&self, choice: &Choice, note: impl Fn(&str)) -> Result<Sample, String> {
+    /// Draws a sample of mutants that compile, and keeps their simulator as `program`.
+    pub(crate) fn draw(
+        &self,
+        choice: &Choice,
+        program: &Path,
+        note: impl Fn(&str),
+    ) -> Result<Sample, String> {
         note("listing the sites");
         let commit = sources(&self.root)?;
+        let marks = marks::in_sources(&self.root).map_err(|error| failed(&self.root, error))?;
         self.plant(&[])?;
-        let listing = Listing::read(&self.run("run", &["--package=milena-mutations"])?)?;
-        let mut sites = choice.shuffle(listing.sites)?;
+        let listing = run(
+            self.cargo("run").arg("--package=milena-mutations"),
+            "`cargo run` in the copy",
+        )?;
+        let mut sites = choice.shuffle(read_sites(&listing)?)?;
         let population = sites.len();
 
-        // Spare mutants replace those that do not compile, without further rounds of checks.
+        // Spare mutants replace those that do not compile, without further builds. The others stay off.
         sites.truncate(choice.count + choice.count.div_ceil(10));
         loop {
-            note(&format!("checking {} of {population} mutants", sites.len()));
+            note(&format!("building {} of {population} mutants", sites.len()));
             self.plant(&sites)?;
-            let rejected = self.check(&sites)?;
+            let rejected = self.build(&sites)?;
             if rejected.is_empty() {
                 break;
             }
@@ -68,37 +76,16 @@ impl Builder {
             return Err("none of the mutants compiles".to_owned());
         }
 
+        fs::copy(self.folder.join("build/sim/sim"), program)
+            .map_err(|error| failed(program, error))?;
         Ok(Sample {
             commit,
             choice: choice.clone(),
             population,
             mutants: sites.into_iter().map(Mutant::new).collect(),
-            marks: listing.marks,
+            marks,
             ..Sample::default()
         })
-    }
-
-    /// Builds the simulator of `sample`, and keeps it as `program`.
-    pub(crate) fn build(&self, sample: &Sample, program: &Path) -> Result<(), String> {
-        if sources(&self.root)? != sample.commit {
-            return Err(format!(
-                "the sample was drawn from other sources, at {}",
-                sample.commit
-            ));
-        }
-
-        let sites: Vec<Site> = sample
-            .mutants
-            .iter()
-            .map(|mutant| mutant.site.clone())
-            .collect();
-        self.plant(&sites)?;
-        self.run("build", &SIMULATOR)?;
-
-        let partial = program.with_extension("partial");
-        fs::copy(self.folder.join("build/sim/sim"), &partial)
-            .and_then(|_| fs::rename(&partial, program))
-            .map_err(|error| failed(program, error))
     }
 
     /// Makes the copy equal to the sources with the switch and `sites`.
@@ -116,11 +103,12 @@ impl Builder {
         copy_with_changes(&self.root, &self.folder.join("tree"), &changes)
     }
 
-    /// The ids of sites that do not compile. Errors in a crate hide those in the crates above it.
-    fn check(&self, sites: &[Site]) -> Result<BTreeSet<String>, String> {
-        let mut command = self.cargo("check");
+    /// Builds the copy, and returns the ids of sites that do not compile. Errors in a crate hide
+    /// those in the crates above it.
+    fn build(&self, sites: &[Site]) -> Result<BTreeSet<String>, String> {
+        let mut command = self.cargo("build");
         command
-            .args(SIMULATOR)
+            .args(["--profile=sim", "--package=milena-sim", "--bin=sim"])
             .args(["--keep-going", "--message-format=json"]);
         let output = command
             .output()
@@ -141,13 +129,6 @@ impl Builder {
             return Err(format!("the copy does not compile:\n{errors}"));
         }
         Ok(rejected)
-    }
-
-    fn run(&self, verb: &str, arguments: &[&str]) -> Result<String, String> {
-        run(
-            self.cargo(verb).args(arguments),
-            &format!("`cargo {verb}` in the copy"),
-        )
     }
 
     fn cargo(&self, verb: &str) -> Command {

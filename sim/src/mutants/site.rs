@@ -6,14 +6,6 @@ use std::ops::{Range, RangeInclusive};
 use milena_world::digest;
 use serde::{Deserialize, Serialize};
 
-/// What `milena-mutations` finds in the sources.
-#[derive(Deserialize)]
-pub(super) struct Listing {
-    pub sites: Vec<Site>,
-    /// The file of each mark.
-    pub marks: BTreeMap<String, String>,
-}
-
 /// One change of one piece of code.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub(super) struct Site {
@@ -51,25 +43,24 @@ pub(crate) struct Choice {
     pub ids: Vec<String>,
 }
 
-impl Listing {
-    pub(super) fn read(json: &str) -> Result<Listing, String> {
-        let mut listing: Listing =
-            serde_json::from_str(json).map_err(|error| format!("the list of sites: {error}"))?;
+/// Reads what `milena-mutations` prints, and gives each site its id.
+pub(super) fn read_sites(json: &str) -> Result<Vec<Site>, String> {
+    let mut sites: Vec<Site> =
+        serde_json::from_str(json).map_err(|error| format!("the list of sites: {error}"))?;
 
-        let mut repeats: BTreeMap<String, u32> = BTreeMap::new();
-        for (position, site) in (1..).zip(&mut listing.sites) {
-            let code: String = site.code.split_whitespace().collect();
-            let name = format!("{} {} {} {code}", site.file, site.function, site.change);
-            let repeat = repeats.entry(name.clone()).or_default();
-            *repeat += 1;
+    let mut repeats: BTreeMap<String, u32> = BTreeMap::new();
+    for (position, site) in (1..).zip(&mut sites) {
+        let code: String = site.code.split_whitespace().collect();
+        let name = format!("{} {} {} {code}", site.file, site.function, site.change);
+        let repeat = repeats.entry(name.clone()).or_default();
+        *repeat += 1;
 
-            let hash = digest(format!("{repeat} {name}").as_bytes());
-            site.id = format!("{:010x}", hash >> 24);
-            site.position = position;
-        }
-
-        Ok(listing)
+        let hash = digest(format!("{repeat} {name}").as_bytes());
+        site.id = format!("{:010x}", hash >> 24);
+        site.position = position;
     }
+
+    Ok(sites)
 }
 
 impl Choice {

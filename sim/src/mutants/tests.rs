@@ -12,7 +12,8 @@ use super::build::{blame, with_switch};
 use super::report::{Equivalents, Summary};
 use super::sample::{Mutant, Sample};
 use super::search::{Done, Job, Search};
-use super::site::{Choice, Listing, Site, rewrite};
+use super::site::{Choice, Site, read_sites, rewrite};
+use crate::campaign::marks::in_sources;
 use crate::campaign::{Broken, Report, Request, Settings, run_alone};
 use crate::museum::copy::run;
 
@@ -23,9 +24,9 @@ fn fixture(path: &str) -> PathBuf {
     std::env::current_dir().unwrap().join("tests").join(path)
 }
 
-fn listing() -> Listing {
+fn listing() -> Vec<Site> {
     let json = milena_mutations::list(&fixture("mutants")).unwrap();
-    Listing::read(&json.to_string()).unwrap()
+    read_sites(&json.to_string()).unwrap()
 }
 
 fn empty_folder(name: &str) -> PathBuf {
@@ -36,7 +37,7 @@ fn empty_folder(name: &str) -> PathBuf {
 
 #[test]
 fn each_mutant_changes_the_program_and_only_while_it_is_on() {
-    let sites = listing().sites;
+    let sites = listing();
     let source = fs::read_to_string(fixture("mutants").join(EXAMPLE)).unwrap();
     let rewritten = rewrite(&source, &sites.iter().collect::<Vec<_>>()).unwrap();
     assert_eq!(rewritten.lines().count(), source.lines().count());
@@ -83,13 +84,13 @@ fn each_mutant_changes_the_program_and_only_while_it_is_on() {
 
 #[test]
 fn a_changed_file_is_not_rewritten() {
-    let error = rewrite("fn other() {}", &[&listing().sites[0]]).unwrap_err();
+    let error = rewrite("fn other() {}", &[&listing()[0]]).unwrap_err();
     assert!(error.contains("has changed"), "{error}");
 }
 
 #[test]
 fn every_site_is_drawn_about_as_often() {
-    let sites = listing().sites;
+    let sites = listing();
     let mut drawn = Vec::new();
     for seed in 0..200 * sites.len() as u64 {
         let choice = Choice {
@@ -107,7 +108,7 @@ fn every_site_is_drawn_about_as_often() {
 
 #[test]
 fn sites_are_chosen_by_path_and_by_id() {
-    let sites = listing().sites;
+    let sites = listing();
     let choose = |path: &str, id: &str| {
         let choice = Choice {
             paths: vec![path.to_owned()],
@@ -124,7 +125,7 @@ fn sites_are_chosen_by_path_and_by_id() {
 
 #[test]
 fn an_error_is_blamed_on_its_line_or_else_on_its_function() {
-    let sites = listing().sites;
+    let sites = listing();
     let blamed = |file: &str, line: usize| {
         blame(
             &json!({ "spans": [{ "file_name": file, "line_start": line }] }),
@@ -201,7 +202,8 @@ fn scripted(sites: &[Site], job: &Job) -> Done {
 }
 
 fn scripted_sample() -> Sample {
-    let Listing { sites, mut marks } = listing();
+    let sites = listing();
+    let mut marks = in_sources(&fixture("mutants")).unwrap();
     marks.insert("a rare state".to_owned(), EXAMPLE.to_owned());
     Sample {
         commit: "abc".to_owned(),
@@ -218,7 +220,7 @@ fn search(
     jobs: usize,
     save: impl FnMut(&Sample) -> Result<(), String>,
 ) -> Result<String, String> {
-    let sites = listing().sites;
+    let sites = listing();
     let listed = format!("[\"{EXAMPLE}\"]\n{} = \"a reason\"", sites[4].id);
     let equivalents = Equivalents(Settings::read(&listed)?);
 

@@ -10,8 +10,10 @@ use syn::{
 };
 
 /// The names of modules, functions, fields and variables that only observe.
-const OBSERVERS: [&str; 12] = [
+const OBSERVERS: [&str; 14] = [
     "warn",
+    "audit",
+    "shadow",
     "metrics",
     "counters",
     "stats",
@@ -24,8 +26,9 @@ const OBSERVERS: [&str; 12] = [
     "is_consistent",
     "has_same_state",
 ];
-/// Logging, assertions and marks.
-const OBSERVING_MACROS: [&str; 13] = [
+/// Logging, assertions, audits and marks.
+const OBSERVING_MACROS: [&str; 14] = [
+    "audit",
     "trace",
     "debug",
     "info",
@@ -40,8 +43,9 @@ const OBSERVING_MACROS: [&str; 13] = [
     "sometimes",
     "reachable",
 ];
-/// Invariants for `expensive!`, and the test driver of Streams.
-const CHECKING_FILES: [&str; 4] = [
+/// Invariants for `expensive!`, comparisons for audits, and the test driver of Streams.
+const CHECKING_FILES: [&str; 5] = [
+    "src/rules/group/src/compare.rs",
     "src/rules/group/src/classic/check.rs",
     "src/rules/group/src/consumer/check.rs",
     "src/rules/metadata/src/image/check.rs",
@@ -71,14 +75,16 @@ pub(crate) fn implementation(item: &ItemImpl) -> bool {
 /// A `const fn` is exempt because it cannot call the switch.
 pub(crate) fn function(file: &str, attributes: &[Attribute], signature: &Signature) -> bool {
     let parameters = signature.inputs.span().source_text().unwrap_or_default();
-    let reports_metrics = parameters
+    let reports_state = parameters
         .split(',')
-        .any(|parameter| parameter.ends_with("mut Report"));
+        .any(|parameter| parameter.ends_with("mut Report") || parameter.ends_with("mut Digest"));
+    let result = signature.output.span().source_text().unwrap_or_default();
     let checks_invariants =
         file.starts_with("src/rules") && signature.ident == "check" && parameters == "&self";
 
     is_test(attributes)
-        || reports_metrics
+        || reports_state
+        || result == "-> Digest"
         || checks_invariants
         || signature.constness.is_some()
         || is_observer(&signature.ident)

@@ -1,11 +1,9 @@
-//! Lists the sites at which `cargo sim mutants` can change the sources, and the marks in them.
+//! Lists the sites at which `cargo sim mutants` can change the sources.
 //! It is a program of its own, so that the simulator builds without a parser of Rust.
 
 mod exempt;
-mod marks;
 mod sites;
 
-use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -14,20 +12,16 @@ use syn::Item;
 
 /// The layers that get mutants.
 const MUTATED: [&str; 4] = ["src/rules", "src/storage", "src/server", "src/streams"];
-/// No seed runs this code, so its marks do not count.
-const NOT_SIMULATED: [&str; 3] = ["src/base/host", "src/cli", "src/tools"];
 
-/// The `sites` of the repository at `root`, and the file of each of its `marks`. A site comes
-/// before the sites within it.
+/// The sites of the repository at `root`. A site comes before the sites within it.
 pub fn list(root: &Path) -> Result<Value, String> {
     let mut sites = Vec::new();
-    let mut marks = BTreeMap::new();
 
     // Only its declaration tells whether a file is a test, so follow the declarations.
     let mut pending = libraries(root)?;
     while let Some(path) = pending.pop() {
         let file = path.strip_prefix(root).unwrap_or(&path);
-        if NOT_SIMULATED.iter().any(|folder| file.starts_with(folder)) {
+        if exempt::file(file) {
             continue;
         }
 
@@ -35,22 +29,19 @@ pub fn list(root: &Path) -> Result<Value, String> {
         let source = fs::read_to_string(&path).map_err(|error| format!("{name}: {error}"))?;
         let syntax = syn::parse_file(&source).map_err(|error| format!("{name}: {error}"))?;
         pending.extend(submodules(&path, &syntax));
-
-        for mark in marks::find(&syntax) {
-            marks.insert(mark, name.clone());
-        }
-        if MUTATED.iter().any(|layer| file.starts_with(layer)) && !exempt::file(file) {
-            sites.extend(sites::find(&name, &source, &syntax));
-        }
+        sites.extend(sites::find(&name, &source, &syntax));
     }
 
-    Ok(json!({ "sites": sites, "marks": marks }))
+    Ok(json!(sites))
 }
 
-/// The `lib.rs` of each crate under `src`.
+/// The `lib.rs` of each crate that gets mutants.
 fn libraries(root: &Path) -> Result<Vec<PathBuf>, String> {
     let mut libraries = Vec::new();
-    for layer in folders(&root.join("src"))? {
+    for layer in MUTATED.map(|layer| root.join(layer)) {
+        if !layer.is_dir() {
+            continue;
+        }
         for member in folders(&layer)? {
             libraries.push(member.join("src/lib.rs"));
         }

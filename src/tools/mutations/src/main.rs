@@ -1,4 +1,4 @@
-//! Prints the sites and marks of the repository in the current folder, as JSON.
+//! Prints the sites of the repository in the current folder, as JSON.
 
 use std::path::Path;
 use std::process::ExitCode;

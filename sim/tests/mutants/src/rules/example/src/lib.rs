@@ -52,6 +52,12 @@ fn observe(offset: u32, counters: &mut Vec<u32>) -> bool {
     offset != 1
 }
 
+type Digest = bool;
+
+fn summarize(offset: u32) -> Digest {
+    offset > 0
+}
+
 const fn is_large(number: u32) -> bool {
     number > 5
 }
