@@ -13,6 +13,7 @@
 //   dropped COUNT                                  ends the case
 
 import java.io.*;
+import java.lang.reflect.Proxy;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.time.Duration;
@@ -292,11 +293,33 @@ public class Golden {
         lines.forEach(line -> file.println("layout " + line));
     }
 
+    /** Kafka Streams forgets sessions, sliding windows and the records of joins 1 ms before their last use. These stores do not. */
+    public static class LongerStores extends BuiltInDslStoreSuppliers.RocksDBDslStoreSuppliers {
+        public WindowBytesStoreSupplier windowStore(DslWindowParams store) {
+            if (!store.isSlidingWindow() && !store.retainDuplicates()) return super.windowStore(store);
+            var longer = super.windowStore(new DslWindowParams(store.name(), store.retentionPeriod().plusMillis(1), store.windowSize(),
+                store.retainDuplicates(), store.emitStrategy(), store.isSlidingWindow(), store.dslStoreFormat()));
+            return (WindowBytesStoreSupplier) reporting(store.retentionPeriod(), longer);
+        }
+
+        public SessionBytesStoreSupplier sessionStore(DslSessionParams store) {
+            var longer = super.sessionStore(new DslSessionParams(store.name(), store.retentionPeriod().plusMillis(1), store.emitStrategy(), store.storeFormat()));
+            return (SessionBytesStoreSupplier) reporting(store.retentionPeriod(), longer);
+        }
+
+        /** The supplier reports the original retention, so that its changelog keeps its settings. */
+        static Object reporting(Duration retention, Object supplier) {
+            return Proxy.newProxyInstance(Golden.class.getClassLoader(), supplier.getClass().getInterfaces(),
+                (proxy, method, arguments) -> method.getName().equals("retentionPeriod") ? retention.toMillis() : method.invoke(supplier, arguments));
+        }
+    }
+
     static Properties settings(String name) throws IOException {
         var settings = new Properties();
         settings.put("application.id", "app");
         settings.put("state.dir", Files.createTempDirectory("state").toString());
         settings.put("statestore.cache.max.bytes", 0);
+        settings.put("dsl.store.suppliers.class", LongerStores.class);
         settings.put("default.key.serde", Serdes.StringSerde.class);
         settings.put("default.value.serde", Serdes.StringSerde.class);
         // by default, closed windows are searched once in each second of the wall clock

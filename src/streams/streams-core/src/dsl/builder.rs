@@ -169,6 +169,7 @@ impl Builder {
         let segments = Segments {
             kind: SlotKind::Window(millis(size)),
             retention: millis(retention),
+            is_retention_inclusive: false,
             indexed: false,
         };
 
@@ -190,6 +191,7 @@ impl Builder {
         let segments = Segments {
             kind: SlotKind::Session,
             retention: millis(retention),
+            is_retention_inclusive: false,
             indexed: false,
         };
 

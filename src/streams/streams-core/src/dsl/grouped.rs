@@ -336,9 +336,12 @@ impl Shape {
 
         let is_windowed = rule.grace().is_some();
         let layout = if is_windowed {
+            let includes_end = matches!(rule, WindowRule::Sliding(_) | WindowRule::Session(_));
             Layout::Segmented(Segments {
                 kind: rule.size().map_or(SlotKind::Session, SlotKind::Window),
                 retention,
+                // A longer retention already covers the last millisecond.
+                is_retention_inclusive: includes_end && retention == rule.retention(),
                 indexed: self.on_close,
             })
         } else {

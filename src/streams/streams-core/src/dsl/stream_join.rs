@@ -145,6 +145,7 @@ fn join(left: &Flow, right: &Flow, windows: JoinWindows, kind: JoinKind, joiner:
     let layout = Layout::Segmented(Segments {
         kind: SlotKind::Record,
         retention,
+        is_retention_inclusive: true,
         indexed: false,
     });
 

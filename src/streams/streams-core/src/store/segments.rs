@@ -46,7 +46,11 @@ pub(crate) struct Slot {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Segments {
     pub kind: SlotKind,
+    /// The keys on disk depend on it, so a new release must not change it for a store.
     pub retention: i64,
+    /// Whether an entry is still read when it is exactly as old as the retention. Sessions, sliding
+    /// windows and joins include both ends, so a record that is just in time needs that entry.
+    pub is_retention_inclusive: bool,
     pub indexed: bool,
 }
 

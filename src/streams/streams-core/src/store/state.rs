@@ -148,8 +148,12 @@ impl State {
             return 0;
         };
 
-        let last_expired = self.observed.saturating_sub(segments.retention.max(1));
-        last_expired.saturating_add(1).max(0)
+        let greatest_age = if segments.is_retention_inclusive {
+            segments.retention
+        } else {
+            segments.retention.max(1) - 1
+        };
+        self.observed.saturating_sub(greatest_age).max(0)
     }
 
     /// The value of the selected key.

@@ -5,6 +5,7 @@ mod descriptions;
 mod errors;
 mod golden;
 mod large;
+mod last_moment;
 mod limits;
 mod manual;
 mod mistakes;

@@ -291,12 +291,6 @@ impl Program {
         }
     }
 
-    /// The retention of sessions, in milliseconds. With the default, as in Kafka Streams, a store
-    /// forgets a session one millisecond before it closes.
-    pub(super) fn session_retention(self) -> i64 {
-        i64::from(self.size_ms) + self.grace() + 1
-    }
-
     /// The milliseconds between the starts of two time windows. With hopping windows, some records
     /// are in two windows and some in three.
     pub(super) fn advance(self) -> i64 {

@@ -116,12 +116,11 @@ fn select(stage: &Stage) -> String {
 fn window(program: Program) -> String {
     let size = format!("{} MILLISECONDS", program.size_ms);
     let advance = format!("ADVANCE BY {} MILLISECONDS", program.advance());
-    let retention = format!("RETENTION {} MILLISECONDS", program.session_retention());
     let grace = format!("GRACE PERIOD {} MILLISECONDS", program.grace());
     match program.operator {
         Operator::Tumbling => format!(" WINDOW TUMBLING (SIZE {size}, {grace})"),
         Operator::Hopping => format!(" WINDOW HOPPING (SIZE {size}, {advance}, {grace})"),
-        Operator::Session => format!(" WINDOW SESSION ({size}, {retention}, {grace})"),
+        Operator::Session => format!(" WINDOW SESSION ({size}, {grace})"),
         Operator::StreamJoin => format!(" WITHIN {size} {grace}"),
         _ => String::new(),
     }

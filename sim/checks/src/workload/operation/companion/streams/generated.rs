@@ -86,9 +86,6 @@ fn fold<W: Windowing>(
     groups: &GroupedStream<i64, i64, W>,
 ) -> Table<W::Key<i64>, i64> {
     let mut store = Materialized::<i64>::named(&name(stage, "aggregates"));
-    if stage.program.operator == Operator::Session {
-        store = store.retention(millis(stage.program.session_retention()));
-    }
     if stage.program.emit == Emit::Delayed {
         // The delay counts from the first update that arrives, which a cache may leave out.
         store = store.without_cache();
