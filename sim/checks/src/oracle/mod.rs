@@ -166,6 +166,7 @@ oracles! {
     tier::recalled,
     state::log_state,
     state::replica_fences,
+    state::controller_fences,
     state::group_state,
     state::transaction_state,
     state::share_state,

@@ -182,6 +182,7 @@ impl Shell {
                 }
                 self.committed.skip_to(last_offset.next());
                 audit!(&self.committed, "controller");
+                audit!(&self.committed, self.settings);
                 milena_probe::expensive!(
                     self.committed.check().is_ok(),
                     "{:?}",

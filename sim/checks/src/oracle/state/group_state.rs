@@ -142,6 +142,20 @@ impl LastRecords {
                 }))
             };
         }
+        // The lists are of active, standby and warm-up tasks, in turn.
+        macro_rules! tasks {
+            ($lists:expr) => {{
+                let mut tasks = BTreeSet::new();
+                for (role, list) in (0..3).cycle().zip($lists) {
+                    for ids in list {
+                        for index in &ids.partitions {
+                            tasks.insert((&ids.subtopology_id, *index, role));
+                        }
+                    }
+                }
+                tasks
+            }};
+        }
 
         // Keys begin with their type, so the records of a member's metadata come before its others.
         // The group epoch and the assignment epoch begin at 1.
@@ -176,6 +190,15 @@ impl LastRecords {
 
                 ConsumerGroupMemberMetadata(key, _) => set!("target", key, &nothing),
                 ShareGroupMemberMetadata(key, _) => set!("target", key, &nothing),
+                StreamsGroupMemberMetadata(key, _) => set!("target", key, &nothing),
+                StreamsGroupTargetAssignmentMember(key, Some(value)) => {
+                    let lists = [
+                        &value.active_tasks,
+                        &value.standby_tasks,
+                        &value.warmup_tasks,
+                    ];
+                    set!("target", key, tasks!(lists))
+                }
                 ConsumerGroupTargetAssignmentMember(key, Some(value)) => {
                     set!("target", key, partitions!(value.topic_partitions.iter()))
                 }
@@ -208,6 +231,15 @@ impl LastRecords {
                     );
                 }
                 StreamsGroupCurrentMemberAssignment(key, Some(value)) => {
+                    let lists = [
+                        &value.active_tasks,
+                        &value.standby_tasks,
+                        &value.warmup_tasks,
+                        &value.active_tasks_pending_revocation,
+                        &value.standby_tasks_pending_revocation,
+                        &value.warmup_tasks_pending_revocation,
+                    ];
+                    set!("assignment", key, tasks!(lists));
                     set!(
                         "epochs",
                         key,

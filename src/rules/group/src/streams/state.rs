@@ -11,7 +11,7 @@ use milena_wire::messages::streams_group_member_metadata_value::StreamsGroupMemb
 use milena_wire::messages::streams_group_metadata_value::StreamsGroupMetadataValue;
 use milena_wire::{Message, Str, decode, encode};
 
-use super::member::{Current, Held, Member, Task, from_lists};
+use super::member::{Current, Held, Member, Role, Task, from_lists};
 use super::topology::Topology;
 use crate::recorded::HardState;
 
@@ -110,6 +110,11 @@ impl HardState for StreamsState {
             let name = format!("member {id} of group {group}");
             let epochs = (member.current.previous_epoch, member.current.epoch);
             digest.set(format_args!("the epochs of {name}"), epochs);
+
+            let target = member.target.iter().map(|(task, role)| (task, *role));
+            digest.set(format_args!("the target of {name}"), numbered(target));
+            let held = member.current.held().map(|(task, held)| (task, held.role));
+            digest.set(format_args!("the assignment of {name}"), numbered(held));
         }
     }
 }
@@ -162,6 +167,13 @@ impl StreamsState {
 
         member.current = current;
     }
+}
+
+/// Tasks for a digest: the subtopology, the partition and the number of the role.
+fn numbered<'a>(tasks: impl Iterator<Item = (&'a Task, Role)>) -> BTreeSet<(&'a Str, i32, usize)> {
+    tasks
+        .map(|(task, role)| (&task.subtopology, task.partition, role as usize))
+        .collect()
 }
 
 /// The active, standby and warm-up tasks in a record. Older records have no epochs of tasks, so

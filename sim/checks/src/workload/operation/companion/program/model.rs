@@ -27,12 +27,22 @@ pub(super) fn run(program: Program, inputs: &[Partitions]) -> Option<Vec<Row>> {
     for events in tasks {
         let items = prepare(program, &events);
         rows.extend(match (program.operator, program.emit) {
-            (_, Emit::Delayed) | (Operator::Session, Emit::Suppressed) => return None,
+            (_, Emit::Delayed) | (Operator::Session | Operator::Sliding, Emit::Suppressed) => {
+                return None;
+            }
             (Operator::Copy, _) => items.into_iter().map(row).collect(),
             (Operator::Total, _) => totals(program, &items),
             (Operator::Tumbling | Operator::Hopping, _) => time_windows(program, &items),
             (Operator::Session, _) => sessions(program, &items),
             (Operator::StreamJoin, _) => pairs(program, &items, &inputs[1].concat()),
+            (Operator::Sliding, _) if are_in_time(program, &items) => {
+                sliding_windows(program, &items)
+            }
+            (Operator::SelfJoin, _)
+                if program.join == Join::Inner && are_in_time(program, &items) =>
+            {
+                self_join(program, &items)
+            }
             (Operator::Lookup, _) => lookups(program, &items),
             _ => return None,
         });
@@ -172,7 +182,58 @@ fn sessions(program: Program, items: &[Item]) -> Vec<Row> {
     rows_of(program, groups)
 }
 
-/// The inner join of two streams, in windows that never close.
+/// Whether no record lags by more than the grace. Then their order does not change the result.
+fn are_in_time(program: Program, items: &[Item]) -> bool {
+    let mut stream_time = 0;
+    items.iter().all(|&(_, _, time)| {
+        stream_time = time.max(stream_time);
+        time + program.grace() >= stream_time
+    })
+}
+
+/// One window ends at each record, and one starts just after it (KIP-450). Both ends count.
+fn sliding_windows(program: Program, items: &[Item]) -> Vec<Row> {
+    let size = i64::from(program.size_ms);
+
+    let mut starts = BTreeSet::new();
+    let mut stream_time = 0;
+    for &(key, _, time) in items {
+        starts.extend([(key, time - size), (key, time + 1)]);
+        stream_time = time.max(stream_time);
+    }
+
+    let mut groups = Groups::new();
+    for &(key, value, time) in items {
+        for &(_, start) in starts.range((key, time - size)..=(key, time)) {
+            add(program, &mut groups, vec![key, start], value, time);
+        }
+    }
+
+    if program.emit != Emit::Changes {
+        groups.retain(|key, _| key[1] + size + program.grace() < stream_time);
+    }
+    rows_of(program, groups)
+}
+
+/// The inner join of the odd values with the even ones.
+fn self_join(program: Program, items: &[Item]) -> Vec<Row> {
+    let mut odd = Vec::new();
+    let mut even = Vec::new();
+    for &(key, value, time) in items {
+        if value % 2 == 1 {
+            odd.push((key, value, time));
+        } else {
+            even.push(Event {
+                key,
+                value: Some(value),
+                time,
+            });
+        }
+    }
+    pairs(program, &odd, &even)
+}
+
+/// The inner join of two streams, of which no record is late.
 fn pairs(program: Program, left: &[Item], right: &[Event]) -> Vec<Row> {
     let mut rows = Vec::new();
     for &(key, value, time) in left {
