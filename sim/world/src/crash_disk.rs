@@ -149,8 +149,8 @@ impl CrashDisk {
             *file = FileData {
                 cache: content.clone(),
                 durable: content,
-                dirty: Vec::new(),
                 opens: file.opens,
+                ..FileData::default()
             };
         });
     }

@@ -11,8 +11,8 @@ use milena_types::{Instant, Timestamp};
 use crate::entropy::{Ratio, Salt, Stream};
 use crate::executor::{Delay, nanos, now_ns};
 use crate::state::DRIVER;
-use crate::task;
 use crate::world::World;
+use crate::{own_thread, task};
 
 /// How long a blocking job waits for its turn, in nanoseconds.
 const BLOCKING_NS: (u64, u64) = (1_000, 2_000_000);
@@ -89,6 +89,11 @@ impl Clock for Port {
 impl Tasks for Port {
     fn spawn(&self, _lane: Lane, name: &'static str, future: BoxFuture<'static, ()>) -> Task {
         task::spawn(&self.world, self.node, self.incarnation, name, future)
+    }
+
+    fn spawn_for_syncs(&self, name: &'static str, future: BoxFuture<'static, ()>) -> Task {
+        let thread = own_thread::run(self.world.clone(), future);
+        self.spawn(Lane::Data, name, Box::pin(thread))
     }
 
     fn blocking(&self, job: Box<dyn FnOnce() + Send>) -> BoxFuture<'static, ()> {

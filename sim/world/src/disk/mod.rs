@@ -6,6 +6,7 @@ mod seam;
 
 use std::future::poll_fn;
 use std::task::{Poll, Waker};
+use std::time::Duration;
 
 use bytes::Bytes;
 use milena_runtime::Open;
@@ -13,8 +14,10 @@ use milena_runtime::Open;
 pub(crate) use seam::{SimFile, without_lock};
 
 use crate::entropy::{Salt, Stream};
+use crate::executor::now_ns;
 use crate::state::State;
 use crate::trace::digest;
+use crate::volume::device::{Device, DiskPrices, DiskUsage};
 use crate::volume::faults::{DiskFault, DiskOp, DiskProfile, DiskStats, Loss};
 use crate::volume::model::Volume;
 use crate::world::World;
@@ -135,6 +138,35 @@ impl DiskControl {
         self.with("disk-speed", &text, |volume, _| volume.profile = profile);
     }
 
+    /// From now on, syncs and uncached writes wait for a device with these prices, and then for the
+    /// time that the profile gives them. They also block a task that has a thread of its own.
+    ///
+    /// # Panics
+    /// If a limit is zero.
+    pub fn set_prices(&self, prices: DiskPrices) {
+        let text = format!("{prices:?}");
+        let device = Some(Device::new(prices));
+        self.with("disk-speed", &text, |volume, _| volume.device = device);
+    }
+
+    /// The device finishes the requests that it has, and then does nothing for `span`. Unlike in a
+    /// [stall](DiskControl::stall), the page cache keeps working.
+    ///
+    /// # Panics
+    /// If the disk has no prices.
+    pub fn pause(&self, span: Duration) {
+        self.with("disk-stall", &format!("for {span:?}"), |volume, _| {
+            let device = volume.device.as_mut().expect("only a priced disk pauses");
+            device.pause(now_ns(), span);
+        });
+    }
+
+    /// The work of the device; none if the disk has no prices.
+    pub fn usage(&self) -> DiskUsage {
+        let usage = self.look(|volume| Some(volume.device.as_ref()?.usage));
+        usage.unwrap_or_default()
+    }
+
     /// Sets the capacity in bytes, or removes the limit. Existing files stay.
     pub fn set_capacity(&self, capacity: Option<u64>) {
         let text = format!("{capacity:?}");
@@ -239,14 +271,16 @@ impl DiskControl {
     }
 
     /// Replaces the disk by an empty one. Handles to the old disk fail with EIO; its faults, speed
-    /// and capacity are gone.
+    /// and capacity are gone. Its prices stay.
     pub fn replace(&self) {
         let mut state = self.world.lock();
         let generation = state.serial();
         let old = state.volume_made(self.node, &self.path);
         let stats = old.stats.clone();
         let waiting = std::mem::take(&mut old.waiting);
+        let prices = old.device.as_ref().map(|device| device.prices);
         *old = Volume::new(generation);
+        old.device = prices.map(Device::new);
         old.stats = stats;
         old.stats.replaced += 1;
 

@@ -5,6 +5,7 @@ use std::any::Any;
 use std::fmt;
 use std::future::Future;
 use std::io;
+use std::ops::Range;
 use std::os::fd::BorrowedFd;
 use std::pin::Pin;
 use std::sync::{Arc, OnceLock};
@@ -15,12 +16,15 @@ use milena_runtime::{BoxFuture, Disk, Entry, File, Open, Space, Storage, UNCACHE
 
 use crate::descriptor::Descriptor;
 use crate::entropy::{Ratio, Salt, Stream};
-use crate::executor::Delay;
+use crate::executor::{Delay, now_ns};
+use crate::own_thread;
 use crate::port::Port;
 use crate::state::State;
 use crate::trace::{Data, digest, last_event};
+use crate::volume::device::{self, DiskPrices};
 use crate::volume::faults::{DiskOp, FaultEffects};
 use crate::volume::model::{EIO, ENOSPC, Ino, Inode, PendingWrite, Volume, errno};
+use crate::volume::write_back::Request;
 
 /// A disk as one process uses it.
 #[derive(Clone)]
@@ -42,6 +46,8 @@ struct Operation<'a> {
     known_effects: Option<FaultEffects>,
     /// The files of a sync.
     files: &'a [Option<&'a SimFile>],
+    /// The size of a write that goes past the page cache.
+    uncached_bytes: u64,
 }
 
 impl<'a> Operation<'a> {
@@ -53,6 +59,20 @@ impl<'a> Operation<'a> {
             begun: None,
             known_effects: None,
             files: &[],
+            uncached_bytes: 0,
+        }
+    }
+
+    /// What it asks of the device of a priced disk.
+    fn requests(&self) -> Vec<Request> {
+        match self.op {
+            DiskOp::Write => vec![Request::Write(self.uncached_bytes)],
+            DiskOp::Sync => {
+                let files = self.files.iter().flatten();
+                files.map(|file| Request::SyncFile(file.ino)).collect()
+            }
+            DiskOp::SyncDir => vec![Request::SyncDir],
+            _ => Vec::new(),
         }
     }
 }
@@ -141,6 +161,18 @@ impl Access {
     ) -> io::Result<T> {
         let op = operation.op;
         let path = operation.path;
+
+        let mut requests = Vec::new();
+        let mut at_once = 0;
+        if let Some(prices) = self.prices() {
+            own_thread::until_free(&self.port.world).await;
+            requests = operation.requests();
+            at_once = usize::from(prices.syncs_at_once);
+        }
+
+        // As in `milena-host`, which leaves directories and large groups to other threads.
+        let blocks_thread = op != DiskOp::SyncDir && (1..=at_once).contains(&requests.len());
+
         let begun = self.begin(operation)?;
         let event = last_event();
 
@@ -153,7 +185,13 @@ impl Access {
             access: self,
             write: begun.write,
         });
-        Delay::after(begun.wait_ns).await;
+
+        let served_ns = self.submit(&requests, at_once).await?;
+        let end_ns = served_ns.saturating_add(begun.wait_ns);
+        if blocks_thread {
+            own_thread::block_until(&self.port.world, end_ns);
+        }
+        Delay::until(end_ns).await;
         let unstalled = Unstalled {
             access: self,
             waited: false,
@@ -188,6 +226,27 @@ impl Access {
         result
     }
 
+    fn prices(&self) -> Option<DiskPrices> {
+        let mut state = self.port.world.lock();
+        let device = state.volume(self).ok()?.device.as_ref()?;
+        Some(device.prices)
+    }
+
+    /// Gives `requests` to the device a few at a time, so that those of other tasks get in between.
+    /// Returns when the last one will end.
+    async fn submit(&self, requests: &[Request], at_once: usize) -> io::Result<u64> {
+        let mut ends_ns = vec![0; at_once];
+        for request in requests {
+            let end_ns = ends_ns.iter_mut().min().expect("the limit is not zero");
+            Delay::until(*end_ns).await;
+
+            let mut state = self.port.world.lock();
+            *end_ns = state.volume(self)?.submit(now_ns(), *request);
+        }
+
+        Ok(ends_ns.into_iter().fold(now_ns(), u64::max))
+    }
+
     /// Draws the faults and the duration of `operation`, and notes its start in the trace.
     fn begin(&self, operation: Operation<'_>) -> io::Result<Begun> {
         let Operation {
@@ -197,6 +256,7 @@ impl Access {
             begun,
             known_effects,
             files,
+            ..
         } = operation;
 
         let mut state = self.port.world.lock();
@@ -269,7 +329,7 @@ impl Volume {
         };
 
         let dirty: usize = self.inodes.values().map(Inode::unsynced_bytes).sum();
-        u64::try_from(dirty as u128 * 1_000_000_000 / u128::from(rate.max(1))).unwrap_or(u64::MAX)
+        device::after(0, dirty as u64, rate.max(1))
     }
 }
 
@@ -621,7 +681,7 @@ pub(crate) struct SimFile {
     access: Arc<Access>,
     ino: Ino,
     path: String,
-    /// Set by [`File::bypass_cache`]. Only its promise is checked, because a sync is still needed.
+    /// Set by [`File::bypass_cache`]. Its writes still need a sync.
     uncached: OnceLock<()>,
     _descriptor: Descriptor,
 }
@@ -782,8 +842,10 @@ impl File for SimFile {
     }
 
     fn write_at<'a>(&'a self, offset: u64, pieces: &'a [Bytes]) -> BoxFuture<'a, io::Result<()>> {
+        let mut uncached_bytes = 0;
         if self.uncached.get().is_some() {
             let lengths = pieces.iter().map(|piece| piece.len() as u64);
+            uncached_bytes = lengths.clone().sum();
             for bytes in lengths.chain([offset]) {
                 assert_eq!(bytes % UNCACHED_BLOCK, 0, "{self:?} takes whole blocks");
             }
@@ -799,10 +861,13 @@ impl File for SimFile {
         });
         let operation = Operation {
             begun,
+            uncached_bytes,
             ..Operation::new(DiskOp::Write, &self.path, [offset, content])
         };
         Box::pin(self.access.operate(operation, move |volume, call| {
-            plain(self.write(volume, call, offset, pieces))
+            let written = self.write(volume, call, offset, pieces);
+            volume.clean_pages(self.ino, offset..offset.saturating_add(uncached_bytes));
+            plain(written)
         }))
     }
 
@@ -835,6 +900,13 @@ impl File for SimFile {
             });
             Ok(len)
         })
+    }
+
+    fn start_write_back(&self, range: Range<u64>) {
+        if let Ok(volume) = self.access.port.world.lock().volume(&self.access) {
+            let bytes = volume.clean_pages(self.ino, range);
+            volume.submit(now_ns(), Request::Write(bytes));
+        }
     }
 
     fn bypass_cache(&self) {

@@ -48,6 +48,8 @@ pub(crate) struct State {
     pub(crate) turn_of: usize,
     /// The number and the name of that task.
     pub(crate) running_task: (u64, &'static str),
+    /// While a task with a thread of its own runs: until when it has blocked that thread.
+    pub(crate) thread_free_ns: Option<u64>,
     pub(crate) holds: Holds,
     /// By node and salt.
     streams: Vec<[Option<Stream>; Salt::COUNT]>,
@@ -72,6 +74,7 @@ impl State {
             last_turn_ns: 0,
             turn_of: DRIVER,
             running_task: (0, ""),
+            thread_free_ns: None,
             holds: Holds::new(),
             streams: Vec::new(),
         }

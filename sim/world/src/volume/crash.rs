@@ -194,7 +194,10 @@ impl Volume {
 
         for inode in self.inodes.values_mut() {
             match inode {
-                Inode::File(file) => file.cache = file.durable.clone(),
+                Inode::File(file) => {
+                    file.cache = file.durable.clone();
+                    file.dirty_pages.clear();
+                }
                 Inode::Dir(dir) => dir.live = dir.durable.clone(),
             }
         }

@@ -3,11 +3,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
+use std::ops::Range;
 use std::task::Waker;
 
 use bytes::Bytes;
 use milena_runtime::{Entry, EntryKind, Open, Space};
 
+use super::device::Device;
 use super::faults::{DiskOp, DiskProfile, DiskStats, Faults, Loss, Script};
 
 /// What a device writes atomically: a torn write keeps or loses whole sectors.
@@ -18,6 +20,8 @@ pub const FILE_MAX: u64 = 1 << 30;
 /// The free space that a disk without a limit reports.
 pub const FREE_UNLIMITED: u64 = 1 << 40;
 
+/// The unit in which the page cache is written to the device.
+pub(crate) const PAGE: u64 = 4096;
 /// The longest name of a file or directory, in bytes.
 const NAME_MAX: usize = 255;
 
@@ -40,6 +44,8 @@ pub(crate) struct FileData {
     pub(crate) durable: Vec<u8>,
     /// The changes that are not durable yet, oldest first.
     pub(crate) dirty: Vec<Dirty>,
+    /// On a priced disk, the pages that the device has yet to write.
+    pub(crate) dirty_pages: BTreeSet<u64>,
     /// Open handles of living processes.
     pub(crate) opens: u32,
 }
@@ -130,6 +136,8 @@ pub(crate) struct Volume {
     pub(crate) begun: BTreeMap<u64, PendingWrite>,
     pub(crate) faults: Faults,
     pub(crate) profile: DiskProfile,
+    /// Only a priced disk has one.
+    pub(crate) device: Option<Device>,
     pub(crate) stats: DiskStats,
     /// The capacity in bytes.
     pub(crate) capacity: Option<u64>,
@@ -169,6 +177,7 @@ impl Volume {
             begun: BTreeMap::new(),
             faults: Faults::default(),
             profile: DiskProfile::default(),
+            device: None,
             stats: DiskStats::default(),
             capacity: None,
             stalled: false,
@@ -413,7 +422,12 @@ impl Volume {
             return Err(errno(ENOSPC));
         }
 
+        let is_priced = self.device.is_some();
         let file = self.file_mut(ino).ok_or_else(|| errno(EIO))?;
+        if is_priced {
+            file.dirty_pages.extend(pages_of(at..end));
+        }
+
         let at = at as usize;
         put(&mut file.cache, at, data);
 
@@ -437,6 +451,7 @@ impl Volume {
         let seq = self.seq();
         let file = self.file_mut(ino).ok_or_else(|| errno(EIO))?;
         file.cache.resize(len as usize, 0);
+        file.dirty_pages.retain(|page| page * PAGE < len);
         file.dirty.push(Dirty {
             seq,
             change: Change::Len(len as usize),
@@ -586,6 +601,14 @@ impl Volume {
 
         self.inodes.retain(|ino, _| reached.contains(ino));
     }
+}
+
+/// The pages that these bytes of a file touch.
+pub(crate) fn pages_of(bytes: Range<u64>) -> Range<u64> {
+    if bytes.is_empty() {
+        return 0..0;
+    }
+    bytes.start / PAGE..bytes.end.div_ceil(PAGE)
 }
 
 /// Writes `data` at `at`, with zeroes before it if the file was shorter.

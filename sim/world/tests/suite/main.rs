@@ -6,5 +6,6 @@ mod double;
 mod mini_cluster;
 mod net;
 mod objects;
+mod prices;
 mod stepped;
 mod world;
