@@ -12,6 +12,7 @@ mod limits;
 mod machines;
 mod metadata;
 mod outages;
+mod prices;
 mod programs;
 mod queues;
 mod quiet_group;
@@ -124,6 +125,7 @@ fn with_variations(mut plan: Plan) -> Plan {
     }
 
     settings::add_settings(&mut plan);
+    prices::add_prices(&mut plan);
     plan.acts.sort_by_key(|act| act.at_us);
     plan
 }

@@ -6,6 +6,7 @@ pub mod act;
 mod args;
 pub mod companions;
 mod damage;
+pub mod disks;
 mod error;
 pub mod fault;
 pub mod groups;

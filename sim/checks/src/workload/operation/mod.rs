@@ -8,6 +8,7 @@ pub(crate) mod group;
 pub(crate) mod near_limit;
 mod omitted;
 pub(crate) mod placement;
+pub(crate) mod price_disks;
 pub(crate) mod provoke;
 pub(crate) mod queue;
 pub(crate) mod security;
@@ -115,6 +116,7 @@ pub const OPERATIONS: &[&Operation] = &[
     &near_limit::OPERATION,
     &connection::noise::OPERATION,
     &connection::pipeline::OPERATION,
+    &price_disks::OPERATION,
     &provoke::OPERATION,
     &queue::jobs::OPERATION,
     &queue::admin::OPERATION,
