@@ -7,6 +7,8 @@
 //! The other modules come from the crates below it. The test of an application needs only [`app`],
 //! which is the crate `milena-sim-app`.
 
+#[cfg(feature = "command-line")]
+mod bench;
 pub mod campaign;
 #[cfg(feature = "command-line")]
 pub mod command;

@@ -1,11 +1,12 @@
 //! The command line: `run`, `hunt`, `replay`, `shrink`, `scenario`, `museum`, `mutants`, `oracles`,
-//! `serve`, `ctl`. It only parses and prints.
+//! `serve`, `ctl`, `bench`. It only parses and prints.
 
 /// `println!` for commands. A closed pipe is no error; a full disk is.
 macro_rules! say {
     ($($text:tt)*) => { $crate::command::output::print_line(format_args!($($text)*)) };
 }
 
+mod bench;
 mod ctl;
 mod drawing;
 mod failures;
@@ -76,6 +77,7 @@ enum Command {
     Oracles(oracles::Oracles),
     Serve(serve::Serve),
     Ctl(ctl::Ctl),
+    Bench(Box<bench::Bench>),
     /// Run the requests on standard input, for the other commands
     #[command(hide = true)]
     Worker,
@@ -119,6 +121,7 @@ fn execute(command: Command) -> Result<bool, Problem> {
         Command::Oracles(oracles) => oracles::oracles(&oracles),
         Command::Serve(serve) => serve::serve(serve),
         Command::Ctl(ctl) => ctl::ctl(ctl),
+        Command::Bench(bench) => bench::bench(&bench),
     }
 }
 

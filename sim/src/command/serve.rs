@@ -94,7 +94,7 @@ fn topic(text: &str) -> Result<TopicOption, String> {
     })
 }
 
-fn setting(text: &str) -> Result<Setting, String> {
+pub(super) fn setting(text: &str) -> Result<Setting, String> {
     parse_set(text).map_err(|_| "expected KEY=VALUE".to_owned())
 }
 

@@ -3,6 +3,7 @@
 
 mod app;
 mod background;
+mod bench;
 mod companions;
 mod control_plane;
 mod double_run;

@@ -21,6 +21,8 @@ pub struct Measurements {
     /// The records that were acknowledged from `begin` to `end`.
     pub records: u64,
     pub acknowledgement: Histogram,
+    /// The same by the quarter of the run in which they arrived. Later ones count for the last.
+    pub quarters: [Histogram; 4],
     pub delivery: Histogram,
     /// The records that were due, but not stored or in flight at the end.
     pub unsent_records: u64,
@@ -39,6 +41,7 @@ impl Measurements {
             end: begin.after(duration),
             records: 0,
             acknowledgement: Histogram::default(),
+            quarters: Default::default(),
             delivery: Histogram::default(),
             unsent_records: 0,
             failed_batches: 0,
@@ -53,6 +56,10 @@ impl Measurements {
             return;
         }
         self.acknowledgement.add(now.since(due), records);
+
+        let duration = self.end.since(self.begin);
+        let quarter = 4 * now.since(self.begin).as_nanos() / duration.as_nanos().max(1);
+        self.quarters[quarter.min(3) as usize].add(now.since(due), records);
 
         if now < self.end {
             let step = self.steps_until(now);

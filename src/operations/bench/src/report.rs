@@ -99,6 +99,12 @@ impl Report {
         latencies
     }
 
+    /// The median latency of the acknowledgements in each quarter of the run, if it has any.
+    pub fn median_by_quarter(&self) -> [Option<Duration>; 4] {
+        let quarters = self.measured.quarters.each_ref();
+        quarters.map(|quarter| (!quarter.is_empty()).then(|| quarter.quantile(0.5)))
+    }
+
     /// The rate in one line. Bytes are those of the values.
     pub fn headline(&self) -> String {
         let rate = self.measured.rate();

@@ -110,6 +110,11 @@ impl Topic {
     }
 
     /// Waits until the leader of each partition answers.
+    pub async fn until_served(&self, client: &Client) -> Result<(), Problem> {
+        self.until_ready(client).await.map(drop)
+    }
+
+    /// As [`Topic::until_served`], and returns what the leaders have answered.
     pub(crate) async fn until_ready(&self, client: &Client) -> Result<Ready, Problem> {
         let runtime = client.runtime();
         let deadline = runtime.clock.now().after(READY_TIMEOUT);

@@ -1,0 +1,73 @@
+//! `sim bench`. Its times are virtual, so tests can assert them.
+
+use std::process::{Command, Output};
+
+use serde_json::Value;
+
+#[test]
+fn a_run_repeats_exactly_and_another_seed_differs() {
+    let flags = "--nodes 4 --disks 2 --rate 500 --small-writer --read-live -d 200ms --warm-up 0s";
+    let first = passed(flags);
+    assert_eq!(first["small_writer"]["workload"]["replicas"], 3);
+    assert_eq!(first, passed(flags));
+
+    let other = passed(&format!("{flags} --seed 2"));
+    assert_ne!(first["load"]["latency_ms"], other["load"]["latency_ms"]);
+}
+
+#[test]
+fn a_lone_record_waits_for_one_sync_and_one_round_trip() {
+    let report = passed("--sync 20ms --round-trip 5ms -p 1 --batch-records 1 --rate 10");
+    let median = &report["load"]["latency_ms"]["acknowledgement"]["p50"];
+    assert!((25.0..29.0).contains(&median.as_f64().unwrap()), "{median}");
+}
+
+#[test]
+fn the_disk_limits_the_rate() {
+    let report = passed("--disk-rate 5 --connections 2 --warm-up 3s");
+    let rate = report["load"]["bytes_per_second"].as_f64().unwrap();
+    assert!(rate < 5.1e6, "{rate}");
+}
+
+#[test]
+fn a_run_fails_if_it_stays_slow_after_a_pause() {
+    // With one request in flight, the writer sends fewer than 100 a second.
+    let flags = "--sync 10ms -p 1 --batch-records 1 --connections 1 --in-flight 1 --pause 500ms";
+    passed(&format!("{flags} --rate 20"));
+
+    let error = failed(&format!("{flags} --rate 75"));
+    assert!(error.contains("stayed slow"), "{error}");
+}
+
+#[test]
+fn a_run_that_cannot_work_says_why() {
+    for (flags, expected) in [
+        ("--pause 100ms", "--rate"),
+        ("--pause 1s --rate 100", "a quarter of --duration"),
+        ("--duration 0s", "must not be zero"),
+        ("--disk tape", "nvme, cloud or spinning"),
+        ("--set no.such.key=1", "no.such.key"),
+        ("--data-mb 5", "raise --data-mb"),
+    ] {
+        let error = failed(flags);
+        assert!(error.contains(expected), "{flags}: {error}");
+    }
+}
+
+fn bench(flags: &str) -> Output {
+    let mut sim = Command::new(env!("CARGO_BIN_EXE_sim"));
+    sim.args(["bench", "--json"]).args(flags.split(' '));
+    sim.output().unwrap()
+}
+
+fn passed(flags: &str) -> Value {
+    let output = bench(flags);
+    assert!(output.status.success(), "{flags}: {output:?}");
+    serde_json::from_slice(&output.stdout).unwrap()
+}
+
+fn failed(flags: &str) -> String {
+    let output = bench(flags);
+    assert!(!output.status.success(), "{flags}: {output:?}");
+    String::from_utf8(output.stderr).unwrap()
+}
