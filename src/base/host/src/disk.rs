@@ -10,6 +10,7 @@ use std::sync::Arc;
 use milena_runtime::{BoxFuture, Disk, Entry, EntryKind, File, Open, Space, reworded};
 
 use crate::file::{DiskTraits, HostFile};
+use crate::jobs::DiskJobs;
 use crate::lock::{DirectoryLock, LOCK_FILE};
 use crate::sync_group::SyncGroups;
 
@@ -61,6 +62,17 @@ impl HostDisk {
         path: &'a str,
         job: impl FnOnce(&Path) -> io::Result<T> + Send + 'static,
     ) -> BoxFuture<'a, io::Result<T>> {
+        self.run_in(&self.traits.jobs, verb, path, job)
+    }
+
+    /// Like [`HostDisk::run`], as one of `jobs`.
+    fn run_in<'a, T: Send + 'static>(
+        &'a self,
+        jobs: &'a DiskJobs,
+        verb: &'static str,
+        path: &'a str,
+        job: impl FnOnce(&Path) -> io::Result<T> + Send + 'static,
+    ) -> BoxFuture<'a, io::Result<T>> {
         Box::pin(async move {
             let path = self.locate(path)?;
             let lock = self.lock.clone();
@@ -72,7 +84,7 @@ impl HostDisk {
                 drop(lock);
                 result
             };
-            self.traits.jobs.run(work).await
+            jobs.run(work).await
         })
     }
 
@@ -186,7 +198,7 @@ impl Disk for HostDisk {
     }
 
     fn sync_dir<'a>(&'a self, dir: &'a str) -> BoxFuture<'a, io::Result<()>> {
-        self.run("sync the directory", dir, |path| {
+        self.run_in(&self.traits.syncs, "sync the directory", dir, |path| {
             let opened = fs::File::open(path)?;
             if !opened.metadata()?.is_dir() {
                 return Err(io::ErrorKind::NotADirectory.into());
@@ -208,7 +220,11 @@ impl Disk for HostDisk {
                 .map(|file| file.as_any().downcast_ref())
                 .collect();
             let group = host_files.iter().flatten().copied().cloned().collect();
-            let mut synced = self.groups.sync(&self.traits.jobs, group).await.into_iter();
+            let mut synced = self
+                .groups
+                .sync(&self.traits.syncs, group)
+                .await
+                .into_iter();
 
             let mut results = Vec::with_capacity(files.len());
             for file in host_files {

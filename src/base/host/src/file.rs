@@ -18,7 +18,7 @@ use rustix::buffer::spare_capacity;
 use rustix::io::{Errno, ReadWriteFlags, pread, preadv2, pwritev, retry_on_intr};
 
 use crate::direct::DirectWriter;
-use crate::jobs::{DISK_JOBS_MAX, DiskJobs, REPEATED_SYNCS_MAX};
+use crate::jobs::{DISK_JOBS_MAX, DiskJobs, REPEATED_SYNCS_MAX, SYNC_JOBS_MAX};
 use crate::own_thread;
 use crate::stalls::Stalls;
 
@@ -35,8 +35,11 @@ const WARM_STEP: usize = 64 << 10;
 /// The shared state of all files of one disk.
 pub(crate) struct DiskTraits {
     pub(crate) jobs: DiskJobs,
-    /// Replies wait for the syncs of a file such as the metadata log, so these do not queue behind reads,
-    /// opens and large groups.
+    /// Reads of data that is not cached. Any number of consumers may ask for them.
+    reads: DiskJobs,
+    pub(crate) syncs: DiskJobs,
+    /// Replies wait for the syncs of a file such as the metadata log, so these do not queue behind
+    /// large groups.
     repeated_syncs: DiskJobs,
     pub(crate) stalls: Stalls,
     /// Whether the file system does not support RWF_NOWAIT (overlayfs and many network file
@@ -49,6 +52,8 @@ impl DiskTraits {
     pub(crate) fn new() -> DiskTraits {
         DiskTraits {
             jobs: DiskJobs::new(DISK_JOBS_MAX),
+            reads: DiskJobs::new(DISK_JOBS_MAX),
+            syncs: DiskJobs::new(SYNC_JOBS_MAX),
             repeated_syncs: DiskJobs::new(REPEATED_SYNCS_MAX),
             stalls: Stalls::new(),
             reads_may_wait: AtomicBool::new(false),
@@ -125,7 +130,7 @@ impl HostFile {
         let jobs = if self.0.was_synced_alone.swap(true, Ordering::Relaxed) {
             &self.0.disk.repeated_syncs
         } else {
-            &self.0.disk.jobs
+            &self.0.disk.syncs
         };
         let file = self.clone();
         jobs.run(move || file.sync()).await
@@ -155,7 +160,7 @@ impl HostFile {
             let opened = file.0.clone();
             file.0
                 .disk
-                .jobs
+                .reads
                 .run(move || opened.load_range(offset, len))
                 .await;
         })
@@ -305,7 +310,7 @@ impl File for HostFile {
             let file = opened.clone();
             let len = buffer.len().min(COLD_READ_MAX);
             let job = move || file.read_waiting(offset, len);
-            let read = opened.disk.jobs.run(job).await;
+            let read = opened.disk.reads.run(job).await;
             let bytes = read.map_err(|error| opened.failed("read", error))?;
 
             always!(bytes.len() <= buffer.len());
@@ -492,9 +497,9 @@ mod tests {
 
             // Each job ends when its sender is dropped.
             let mut senders = Vec::new();
-            for _ in 0..DISK_JOBS_MAX {
+            for _ in 0..SYNC_JOBS_MAX {
                 let (sender, receiver) = std::sync::mpsc::channel::<()>();
-                drop(file.0.disk.jobs.start(move || receiver.recv()).await);
+                drop(file.0.disk.syncs.start(move || receiver.recv()).await);
                 senders.push(sender);
             }
 

@@ -7,8 +7,11 @@ use milena_runtime::BoxFuture;
 use milena_runtime::sync::Semaphore;
 use tokio::task::{JoinError, JoinHandle};
 
-/// The maximum number of concurrent jobs per disk. Further jobs wait in order.
+/// The maximum number of concurrent jobs per disk, for reads and again for other calls except syncs.
+/// Further jobs wait in order.
 pub(crate) const DISK_JOBS_MAX: usize = 16;
+/// The number of further jobs per disk that only syncs use.
+pub(crate) const SYNC_JOBS_MAX: usize = 80;
 /// The number of further jobs per disk that are kept for files that are synced again and again.
 pub(crate) const REPEATED_SYNCS_MAX: usize = 4;
 

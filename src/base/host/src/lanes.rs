@@ -23,9 +23,9 @@ use crate::storage::FileStorage;
 use crate::usage::UsageReader;
 use crate::{open_files, own_thread, panics};
 
-/// The number of blocking threads of the data lane, enough for several disks (see
-/// `jobs::DISK_JOBS_MAX`).
-const DATA_BLOCKING_THREADS_MAX: usize = 64;
+/// The most blocking threads of the data lane. They start on demand. The limits of each disk (`jobs`)
+/// are reached first, so that the reads of some disks do not take the threads of syncs.
+const DATA_BLOCKING_THREADS_MAX: usize = 1024;
 /// The number of blocking threads of the control lane, which only uses the metadata disk.
 const CONTROL_BLOCKING_THREADS_MAX: usize = 16;
 /// How long an idle blocking thread is kept.

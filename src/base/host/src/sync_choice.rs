@@ -9,9 +9,9 @@ use std::time::{Duration, Instant};
 
 /// The number of files that are synced separately at the same time. Disks handle several syncs at
 /// once, and a journalling file system combines them in one journal commit.
-pub(crate) const SYNCS_AT_ONCE_MAX: usize = 8;
+pub(crate) const SYNCS_AT_ONCE_MAX: usize = 32;
 /// Groups with fewer files are synced separately, all at once. That does not wait for other data.
-pub(crate) const WHOLE_FILES_MIN: usize = SYNCS_AT_ONCE_MAX + 1;
+pub(crate) const WHOLE_FILES_MIN: usize = 9;
 /// If the machine has more dirty data than this, files are synced separately. Otherwise the sync
 /// would wait for all of it: about one second for a disk that writes 256 MiB/s.
 pub(crate) const DIRTY_BYTES_MAX: u64 = 256 << 20;

@@ -19,13 +19,13 @@ use milena_probe::always;
 use rustix::io::Errno;
 
 use crate::file::HostFile;
-use crate::jobs::{DISK_JOBS_MAX, DiskJobs};
+use crate::jobs::{DiskJobs, SYNC_JOBS_MAX};
 use crate::own_thread;
 use crate::sync_choice::{SYNCS_AT_ONCE_MAX, SyncTimes, Way};
 
 const _: () = assert!(
-    SYNCS_AT_ONCE_MAX < DISK_JOBS_MAX,
-    "a group commit leaves threads for reads"
+    2 * SYNCS_AT_ONCE_MAX < SYNC_JOBS_MAX,
+    "a commit and a background sync leave threads for other syncs"
 );
 /// The type that statfs(2) returns for ext2, ext3 and ext4. Only there, syncfs was measured and its
 /// error reporting checked.
@@ -49,6 +49,9 @@ struct Whole {
     /// after it was opened.
     root: fs::File,
     device: u64,
+    /// Locked during a syncfs, and false after one has failed. The descriptor reports an error only
+    /// once, so a second call beside or after that one could succeed although its data was lost.
+    is_trusted: Mutex<bool>,
 }
 
 impl SyncGroups {
@@ -100,7 +103,7 @@ impl SyncGroups {
         }
 
         jobs.run(move || match dirty_bytes() {
-            Ok(dirty) if prefers_whole(dirty) => Ok(whole.sync(&files)),
+            Ok(dirty) if prefers_whole(dirty) => whole.sync(&files).ok_or(files),
             _ => Err(files),
         })
         .await
@@ -122,13 +125,23 @@ impl Whole {
         }
 
         let device = root.metadata()?.st_dev();
-        Ok(Some(Whole { root, device }))
+        Ok(Some(Whole {
+            root,
+            device,
+            is_trusted: Mutex::new(true),
+        }))
     }
 
-    /// Syncs all files. Blocks.
-    fn sync(&self, files: &[HostFile]) -> Synced {
+    /// Syncs all files. Blocks. `None` if they must be synced separately.
+    fn sync(&self, files: &[HostFile]) -> Option<Synced> {
+        let mut is_trusted = self.is_trusted.lock().ok()?;
+        if !*is_trusted {
+            return None;
+        }
+
         let mut results: Synced = files.iter().map(|file| self.begin(file)).collect();
         let whole = rustix::fs::syncfs(&self.root);
+        *is_trusted = whole.is_ok();
 
         for (file, result) in files.iter().zip(&mut results) {
             let ended = match whole {
@@ -140,7 +153,7 @@ impl Whole {
             }
         }
 
-        results
+        Some(results)
     }
 
     /// Starts to write the dirty pages of `file`.
