@@ -1,38 +1,32 @@
-//! Group commit: one task per log directory syncs everything that is pending, while the next group
-//! accumulates. A writer appends, takes a ticket ([`crate::Log::take_unsynced`]) and submits it;
-//! the result says that the data is durable. The disk decides how to sync a group
-//! ([`Disk::sync_many`]). A group has no time limit and takes all pending tickets, up to
-//! `GROUP_MAX`, because larger groups cost less per ticket.
+//! Group commit: a log directory syncs a round of pending tickets, while the next round accumulates.
+//! A writer appends, takes a ticket ([`crate::Log::take_unsynced`]) and submits it; the result says
+//! that the data is durable.
 //!
-//! With a [`Journal`], small tickets are written there, and one sync of it covers them all. Between
-//! two syncs the task may wait briefly for more tickets (`commit_gathering`).
+//! Each route has a task: one syncs segments, and one the [`Journal`], if there is one. So a ticket
+//! in the journal never waits for the segments of other logs. This file is the shell: `commit_policy`
+//! chooses the route, `commit_queue` forms the rounds, and `commit_gathering` may delay one briefly.
 //!
 //! After one failed sync the directory stays fenced: nothing is retried, and every later commit
 //! fails.
 
-use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use milena_metrics::{Latency, Metric, Report};
-use milena_probe::{buggify, reachable};
-use milena_runtime::sync::{mpsc, oneshot};
-use milena_runtime::{Clock, Disk, Lane, Runtime, Shared, io, select};
+use milena_probe::{buggify, reachable, sometimes};
+use milena_runtime::sync::oneshot;
+use milena_runtime::{Disk, Lane, Runtime, Shared, Signal, io};
 use milena_types::{Instant, LogEndOffset};
 
-use crate::commit_gathering::{Gathering, PendingTickets, Wait};
-use crate::commit_round::{Committed, Round, Targets, Work};
+use crate::commit_gathering::{Gathering, Wait};
+use crate::commit_policy::{Policy, Route};
+use crate::commit_queue::{Queue, logs_of};
+use crate::commit_round::{Committed, Round, Work};
 use crate::journal::format::GroupBuilder;
 use crate::{Journal, SyncFailed, Unsynced};
 
-/// The largest number of submissions in one group.
-pub const GROUP_MAX: usize = 4096;
-/// During a sync, entries are written to the journal once they have this many bytes. Fewer wait for
-/// the end of the sync, because each write fills at least one block.
-const EARLY_GROUP_BYTES: u64 = 64 << 10;
-/// After a round that is too large for the journal, this many more bypass it. Under a heavy load,
-/// smaller rounds lie between the large ones, and the next large one would write their bytes again.
-const ROUNDS_AFTER_LARGE: u32 = 4;
+/// The largest number of tickets in one round.
+const ROUND_TICKETS_MAX: usize = 4096;
 
 const FSYNC: Metric = Metric::histogram(
     "milena_fsync_seconds",
@@ -44,44 +38,38 @@ const FSYNC_RUNNING: Metric = Metric::gauge(
 );
 
 /// Makes appended data durable and raises the recovery points of the logs. The caller flushes the
-/// recovery points. Clones share the task, which ends when the last clone is dropped and all work
+/// recovery points. Clones share the tasks, which end when the last clone is dropped and all work
 /// is done.
 ///
 /// The queue has no limit of its own. Each log must limit its pending submissions
 /// ([`crate::Log::pending_syncs`]) and keep the rest in the log, where it costs nothing.
 #[derive(Clone)]
-pub struct Committer {
-    sender: mpsc::UnboundedSender<Work>,
+pub struct Committer(Arc<Handle>);
+
+/// Tells the tasks when no more tickets can come.
+struct Handle {
+    parts: Arc<Parts>,
+}
+
+/// What the handle and the tasks share.
+struct Parts {
+    runtime: Runtime,
     disk: Arc<dyn Disk>,
-    times: SyncTimes,
-    pending: PendingTickets,
+    journal: Option<Journal>,
+    /// `None` once a task has ended.
+    state: Shared<Option<State>>,
+    /// For each route: raised when its task may go on.
+    wake: [Signal; 2],
+    sync_times: Latency,
 }
 
-/// How long syncs take. Clones share the times.
-#[derive(Clone)]
-struct SyncTimes {
-    clock: Arc<dyn Clock>,
-    ended: Latency,
-    /// A sync on a disk that hangs never ends, so the histogram alone would not show it.
-    running_since: Shared<Option<Instant>>,
-}
-
-impl SyncTimes {
-    async fn measure<T>(&self, sync: impl Future<Output = T>) -> T {
-        let started = self.clock.now();
-        self.running_since.with_now(|since| *since = Some(started));
-
-        let result = sync.await;
-
-        self.running_since.with_now(|since| *since = None);
-        self.ended.observe(self.clock.now().since(started));
-        result
-    }
-
-    fn running(&self) -> Duration {
-        let since = self.running_since.with_now(|since| *since);
-        since.map_or(Duration::ZERO, |since| self.clock.now().since(since))
-    }
+struct State {
+    queue: Queue<Box<Work>>,
+    is_closed: bool,
+    /// The number of tickets that the journal's task gathers. Fewer do not wake it.
+    wanted: usize,
+    /// For each route. A sync on a disk that hangs never ends, so the histogram would not show it.
+    running_since: [Option<Instant>; 2],
 }
 
 impl Committer {
@@ -97,56 +85,75 @@ impl Committer {
     }
 
     fn spawn(rt: &Runtime, lane: Lane, disk: Arc<dyn Disk>, journal: Option<Journal>) -> Committer {
-        let (sender, receiver) = mpsc::unbounded_channel();
-        let times = SyncTimes {
-            clock: rt.clock.clone(),
-            ended: Latency::default(),
-            running_since: rt.shared(None),
+        let routes: &[Route] = match journal {
+            Some(_) => &[Route::Segments, Route::Journal],
+            None => &[Route::Segments],
         };
-
-        let pending = PendingTickets::new(rt);
-        let task = Task {
-            disk: disk.clone(),
-            journal,
-            queue: receiver,
-            times: times.clone(),
-            gathering: Gathering::new(rt, pending.clone()),
-            next: Round::default(),
-            builder: GroupBuilder::default(),
-            rounds_to_bypass: 0,
-            failed: None,
+        let state = State {
+            queue: Queue::new(journal.as_ref().map_or(Policy::new(0), Journal::policy)),
+            is_closed: false,
+            wanted: 0,
+            running_since: [None; 2],
         };
-        let name = "log committer";
-        match lane {
-            Lane::Data => rt.tasks.spawn_for_syncs(name, Box::pin(task.run())),
-            Lane::Control => rt.spawn(lane, name, task.run()),
-        };
-
-        Committer {
-            sender,
+        let parts = Arc::new(Parts {
+            runtime: rt.clone(),
             disk,
-            times,
-            pending,
+            journal,
+            state: rt.shared(Some(state)),
+            wake: Default::default(),
+            sync_times: Latency::default(),
+        });
+
+        for &route in routes {
+            let task = Task {
+                parts: parts.clone(),
+                route,
+                gathering: Gathering::default(),
+                builder: GroupBuilder::default(),
+                failed: None,
+            };
+            let name = "log committer";
+            match lane {
+                Lane::Data => rt.tasks.spawn_for_syncs(name, Box::pin(task.run())),
+                Lane::Control => rt.spawn(lane, name, task.run()),
+            };
         }
+
+        Committer(Arc::new(Handle { parts }))
     }
 
     /// Reports how long syncs take. `log` says what is synced: `partitions` or `metadata`.
     pub fn report_metrics(&self, report: &mut Report, log: &str) {
-        let labels = [("directory", self.disk.path()), ("log", log)];
-        report.add_latency(&FSYNC, &labels, &self.times.ended);
-        report.add(&FSYNC_RUNNING, &labels, self.times.running().as_secs_f64());
+        let parts = &self.0.parts;
+        let starts = parts.enter(|state| state.running_since).unwrap_or_default();
+        let running = match starts.into_iter().flatten().min() {
+            Some(since) => parts.runtime.clock.now().since(since),
+            None => Duration::ZERO,
+        };
+
+        let labels = [("directory", parts.disk.path()), ("log", log)];
+        report.add_latency(&FSYNC, &labels, &parts.sync_times);
+        report.add(&FSYNC_RUNNING, &labels, running.as_secs_f64());
     }
 
-    /// Syncs `work` with the next group, then calls `done` from the committer's task. The calls are
-    /// in the order of submission, and must be short.
-    pub fn submit(&self, work: Unsynced, done: Committed) {
-        let send = || self.sender.send(Work::new(work, done)).err();
-        if let Some(refused) = self.pending.add(send) {
-            let cause = "the committer has stopped with its node".to_owned();
-            (refused.0.done)(Err(SyncFailed {
-                directory: self.disk.path().to_owned(),
-                cause,
-            }));
+    /// Syncs `unsynced` with a later round, then calls `done` from a task of the committer. The calls
+    /// for one log are in the order of submission. They must be short.
+    pub fn submit(&self, mut unsynced: Unsynced, done: Committed) {
+        let parts = &self.0.parts;
+        if unsynced.entry.is_some() && buggify!("committer: a small ticket syncs its segment") {
+            unsynced.entry = None;
+        }
+
+        let log = unsynced.submission.writer();
+        let entry_bytes = unsynced.entry.is_some().then_some(unsynced.kept_bytes);
+        let mut work = Some(Box::new(Work { unsynced, done }));
+        parts.change(|state| {
+            let work = work.take().expect("it is added once");
+            state.queue.add(log, entry_bytes, work);
+        });
+
+        if let Some(refused) = work {
+            (refused.done)(Err(parts.error("the committer has stopped with its node")));
         }
     }
 
@@ -155,168 +162,221 @@ impl Committer {
         let (sender, receiver) = oneshot::channel();
         self.submit(work, Box::new(move |result| drop(sender.send(result))));
 
-        receiver.await.unwrap_or_else(|_| {
-            let cause = "the committer stopped before the sync ended".to_owned();
-            Err(SyncFailed {
-                directory: self.disk.path().to_owned(),
-                cause,
-            })
-        })
+        let cause = "the committer stopped before the sync ended";
+        receiver
+            .await
+            .unwrap_or_else(|_| Err(self.0.parts.error(cause)))
     }
 }
 
-/// The committer's task.
+impl Drop for Handle {
+    fn drop(&mut self) {
+        self.parts.change(|state| state.is_closed = true);
+    }
+}
+
+impl State {
+    /// Whether the task of `route` has a round to begin, or may end.
+    fn may_go_on(&self, route: Route) -> bool {
+        let has_enough = route == Route::Segments || self.queue.waiting() >= self.wanted;
+        let is_done = self.is_closed && self.queue.is_empty();
+        (self.queue.is_ready(route) && has_enough) || is_done
+    }
+}
+
+impl Parts {
+    /// Calls `enter`, unless the committer has stopped.
+    fn enter<T>(&self, enter: impl FnOnce(&mut State) -> T) -> Option<T> {
+        self.state.with_now(|state| state.as_mut().map(enter))
+    }
+
+    /// Changes the state, and wakes the tasks that can go on because of that.
+    fn change(&self, change: impl FnOnce(&mut State)) {
+        let woken = self.enter(|state| {
+            let before =
+                [Route::Journal, Route::Segments].map(|route| (route, state.may_go_on(route)));
+            change(state);
+            before.map(|(route, could)| (!could && state.may_go_on(route)).then_some(route))
+        });
+
+        for route in woken.unwrap_or_default().into_iter().flatten() {
+            self.wake[route as usize].raise();
+        }
+    }
+
+    async fn until_ready(&self, route: Route) {
+        let may_go_on = || self.enter(|state| state.may_go_on(route)).unwrap_or(true);
+        self.wake[route as usize].until(may_go_on).await;
+    }
+
+    fn error(&self, cause: &str) -> SyncFailed {
+        SyncFailed {
+            directory: self.disk.path().to_owned(),
+            cause: cause.to_owned(),
+        }
+    }
+}
+
+/// The task of one route.
 struct Task {
-    disk: Arc<dyn Disk>,
-    journal: Option<Journal>,
-    queue: mpsc::UnboundedReceiver<Work>,
-    times: SyncTimes,
+    parts: Arc<Parts>,
+    route: Route,
     gathering: Gathering,
-    /// The submissions for the next sync.
-    next: Round,
     builder: GroupBuilder,
-    /// How many of the next rounds sync their segments, whatever their size.
-    rounds_to_bypass: u32,
     failed: Option<SyncFailed>,
 }
 
 impl Task {
     async fn run(mut self) {
-        loop {
-            // in tests, groups end anywhere, because the guarantees of two partitions must not
-            // depend on a common sync
-            let round_max = if buggify!("committer: a group of one") {
-                1
-            } else {
-                GROUP_MAX
-            };
-
-            if self.next.is_empty() {
-                let Some(work) = self.queue.recv().await else {
-                    return;
-                };
-                self.next.add(work);
+        while let Some(round) = self.next_round().await {
+            // Since this task woke up, a new ticket may have sent its only log to the other route.
+            if !round.tickets.is_empty() {
+                self.commit(round).await;
             }
-            while self.next.len() < round_max
-                && let Ok(work) = self.queue.try_recv()
-            {
-                self.next.add(work);
-            }
-
-            self.write_next().await;
-            self.commit_next().await;
         }
     }
 
-    /// Syncs the next round and ends its tickets.
-    async fn commit_next(&mut self) {
-        let round = std::mem::take(&mut self.next);
-        self.rounds_to_bypass = if self.is_too_large(&round) {
-            ROUNDS_AFTER_LARGE
+    /// Waits for the next round. `None` if there will be none.
+    async fn next_round(&self) -> Option<Round> {
+        // in tests, rounds end anywhere, because the guarantees of two partitions must not depend on
+        // a common sync
+        let tickets_max = if buggify!("committer: a group of one") {
+            1
         } else {
-            self.rounds_to_bypass.saturating_sub(1)
+            ROUND_TICKETS_MAX
         };
 
-        let targets = round.targets();
-        let wait = self.wait_after(&round, &targets);
+        self.parts.until_ready(self.route).await;
 
-        let began = self.times.clock.now();
-        if self.failed.is_none()
-            && let Err(error) = self.sync_and_collect(targets).await
-        {
-            self.fail(&error);
-        }
-        let sync_time = self.times.clock.now().since(began);
-
-        self.gathering.note_sync(round.len());
-        self.end(round);
-
-        if self.failed.is_none()
-            && let Some(wait) = wait
-        {
-            self.gathering.wait(wait, sync_time).await;
-        }
-    }
-
-    /// The wait for more tickets after `round`, if there is any.
-    fn wait_after(&self, round: &Round, targets: &Targets) -> Option<Wait> {
-        if self.rounds_to_bypass > 0 {
-            return Some(Wait::AFTER_LARGE);
-        }
-
-        // For larger tickets the journal's sync takes its time for their bytes, so sharing it
-        // saves little.
-        let is_worth_it = targets.is_only_journal() && round.has_small_tickets();
-        is_worth_it.then_some(Wait::AFTER_SMALL)
-    }
-
-    fn is_too_large(&self, round: &Round) -> bool {
-        self.journal
-            .as_ref()
-            .is_some_and(|journal| round.is_too_large_for(journal))
-    }
-
-    /// Writes the entries that wait in the next round to the journal. Those that are not written
-    /// get a sync of their segments instead.
-    async fn write_next(&mut self) {
-        let is_bypassed =
-            self.rounds_to_bypass > 0 || self.is_too_large(&self.next) || self.failed.is_some();
-        let Some(journal) = self.journal.as_ref().filter(|_| !is_bypassed) else {
-            self.next.bypass_journal();
-            return;
+        let bytes_max = match (self.route, &self.parts.journal) {
+            (Route::Journal, Some(journal)) => journal.group_bytes(),
+            _ => u64::MAX,
         };
-
-        if let Err(error) = self.next.write(journal, &mut self.builder).await {
-            self.fail(&error);
-        }
+        self.parts.enter(|state| {
+            if state.is_closed && state.queue.is_empty() {
+                return None;
+            }
+            let tickets = state.queue.begin_round(self.route, tickets_max, bytes_max);
+            Some(Round { tickets })
+        })?
     }
 
-    /// Syncs `targets`. With a journal, the next round is collected and written in the meantime,
-    /// unless the sync blocks this task's own thread.
-    async fn sync_and_collect(&mut self, targets: Targets) -> io::Result<()> {
-        let disk = self.disk.clone();
-        let journal = self.journal.clone();
-        let times = self.times.clone();
-        let mut sync = pin!(times.measure(targets.sync(&disk, journal.as_ref())));
-
-        while journal.is_some() && self.next.len() < GROUP_MAX {
-            let arrived = select! {
-                synced = &mut sync => return synced,
-                arrived = self.queue.recv() => arrived,
-            };
-            let Some(work) = arrived else {
-                break;
-            };
-            self.next.add(work);
-
-            // If the round bypasses the journal, `write_next` only frees its bytes.
-            let is_worth_a_group = self.next.waiting_bytes() >= EARLY_GROUP_BYTES
-                || buggify!("committer: a small group is written during a sync");
-            if is_worth_a_group || self.is_too_large(&self.next) {
-                self.write_next().await;
+    /// Syncs `round` and ends its tickets.
+    async fn commit(&mut self, mut round: Round) {
+        let logs = logs_of(&round.tickets);
+        let mut wait = None;
+        if self.failed.is_none() {
+            match self.sync(&mut round).await {
+                Ok(Some(took)) => wait = self.learn(&round, logs.len(), took),
+                Ok(None) => {
+                    // Moved out only if there is a queue, so that no ticket is dropped under the lock.
+                    let tickets = &mut round.tickets;
+                    self.parts
+                        .change(|state| state.queue.divert_round(std::mem::take(tickets)));
+                    return;
+                }
+                Err(error) => self.fail(&error),
             }
         }
 
-        sync.await
+        // In this order, or the other task could end a later ticket of these logs first.
+        self.end(round);
+        self.parts.change(|state| state.queue.end_round(&logs));
+
+        if let Some(wait) = wait {
+            self.gather(wait).await;
+        }
+    }
+
+    /// Makes `round` durable, and returns how long that took. `None` if the journal has no room.
+    async fn sync(&mut self, round: &mut Round) -> io::Result<Option<Duration>> {
+        let parts = &self.parts;
+        let route = self.route;
+        let began = parts.runtime.clock.now();
+        parts.enter(|state| {
+            state.running_since[route as usize] = Some(began);
+            sometimes!(
+                "committer: both routes synced at once",
+                state.running_since.iter().all(Option::is_some)
+            );
+        });
+
+        let journal = parts.journal.as_ref();
+        let has_synced = match route {
+            Route::Journal => {
+                let journal = journal.expect("only a journal has this route");
+                round.sync_journal(journal, &mut self.builder).await
+            }
+            Route::Segments => round
+                .sync_segments(&parts.disk, journal)
+                .await
+                .map(|()| true),
+        };
+
+        let took = parts.runtime.clock.now().since(began);
+        parts.enter(|state| state.running_since[route as usize] = None);
+        if matches!(has_synced, Ok(false)) {
+            return Ok(None);
+        }
+
+        parts.sync_times.observe(took);
+        has_synced.map(|_| Some(took))
+    }
+
+    /// Tells the policy what `round` has cost. Returns the wait before the next one, if there is any.
+    fn learn(&mut self, round: &Round, logs: usize, took: Duration) -> Option<Wait> {
+        let journal = self.parts.journal.as_ref()?;
+        let bytes = round.bytes();
+        let policy = journal.change_policy(|policy| match self.route {
+            Route::Journal => policy.note_journal(bytes, took),
+            Route::Segments => policy.note_segments(logs, bytes, took),
+        });
+        let waiting = self.parts.enter(|state| {
+            state.queue.set_policy(policy);
+            state.queue.waiting()
+        })?;
+
+        match self.route {
+            Route::Journal => self
+                .gathering
+                .after_sync(round.tickets.len(), bytes, waiting, took),
+            Route::Segments => None,
+        }
+    }
+
+    async fn gather(&self, wait: Wait) {
+        let parts = &self.parts;
+        parts.enter(|state| state.wanted = wait.tickets);
+        let enough = parts.until_ready(self.route);
+        let gathered = parts.runtime.timeout(wait.longest, enough).await;
+        parts.enter(|state| state.wanted = 0);
+
+        sometimes!("committer: it gathered its writers", gathered.is_ok());
+        sometimes!("committer: it waited in vain", gathered.is_err());
     }
 
     fn fail(&mut self, error: &io::Error) {
         reachable!("log: a sync failed");
         tracing::error!(
-            directory = self.disk.path(),
+            directory = self.parts.disk.path(),
             %error,
             "a sync failed: the log directory is fenced"
         );
-        self.failed.get_or_insert_with(|| SyncFailed {
-            directory: self.disk.path().to_owned(),
-            cause: error.to_string(),
-        });
+        self.failed = Some(self.parts.error(&error.to_string()));
     }
 
     fn end(&self, round: Round) {
         match &self.failed {
             Some(failed) => round.fail(failed),
-            None => round.succeed(self.journal.as_ref()),
+            None => round.succeed(self.route),
         }
+    }
+}
+
+impl Drop for Task {
+    /// If the node stops, the tickets that wait are lost. They are dropped outside the lock, because
+    /// their callbacks may hold the last handle.
+    fn drop(&mut self) {
+        drop(self.parts.state.with_now(Option::take));
     }
 }

@@ -73,6 +73,8 @@ mod audit;
 pub mod clean;
 mod commit;
 mod commit_gathering;
+mod commit_policy;
+mod commit_queue;
 mod commit_round;
 mod config;
 pub mod damage;

@@ -4,6 +4,7 @@ mod gathering;
 mod model;
 mod padding;
 mod process;
+mod routes;
 
 use std::time::Duration;
 
@@ -404,32 +405,6 @@ fn a_group_without_space_hides_no_later_group() {
 }
 
 #[test]
-fn a_group_that_is_written_during_a_sync_waits_for_the_next_one() {
-    let story = Story::new(ROOMY);
-    let mut log = story.busy_log(DIR);
-    let committer = &story.process.committer;
-    let slow = DiskEffect::Slow(Duration::from_secs(1));
-    let slow_sync = DiskFault::once(DiskOp::Sync, slow).under(JOURNAL);
-    story.disk.control.inject(slow_sync);
-
-    let large = "x".repeat(40_000);
-    for value in ["apple", &large] {
-        append(&mut log, value);
-        committer.submit(log.take_unsynced().unwrap(), Box::new(drop));
-        story.wait(Duration::from_millis(100));
-    }
-
-    let journal = story.disk.contents(JOURNAL).unwrap();
-    let second_group = &journal[(FIRST_GROUP + BLOCK) as usize..];
-    assert_eq!(log.pending_syncs(), 2);
-    assert!(second_group.starts_with(b"MJGR"));
-
-    story.wait(Duration::from_secs(1));
-    assert_eq!(log.pending_syncs(), 0);
-    assert_eq!(story.after_power_loss().values(DIR), ["apple", &large]);
-}
-
-#[test]
 fn a_journal_that_is_switched_off_is_replayed_and_gives_its_space_back() {
     let mut story = Story::new(ROOMY);
     let mut log = story.busy_log(DIR);
@@ -461,64 +436,4 @@ fn a_journal_that_was_cut_inside_a_block_is_used_again() {
     let mut log = story.busy_log(OTHER_DIR);
     story.commit(&mut log, "apple");
     assert_eq!(story.after_power_loss().values(OTHER_DIR), ["apple"]);
-}
-
-#[test]
-fn a_few_commits_after_a_large_one_sync_their_segments() {
-    let story = Story::new(JournalConfig {
-        commit_bytes_max: 1000,
-        ..ROOMY
-    });
-    let mut log = story.busy_log(DIR);
-
-    let mut tickets = Vec::new();
-    for _ in 0..20 {
-        append(&mut log, FILLER);
-        tickets.push(log.take_unsynced().unwrap());
-    }
-    for ticket in tickets {
-        story.process.committer.submit(ticket, Box::new(drop));
-    }
-    story.wait(Duration::from_millis(100));
-
-    let mut were_synced = Vec::new();
-    for _ in 0..5 {
-        story.commit(&mut log, "apple");
-        were_synced.push(story.process.points.get(DIR) == log.log_end_offset().offset());
-    }
-    assert_eq!(were_synced, [true, true, true, true, false]);
-}
-
-#[test]
-fn a_commit_for_many_logs_may_be_larger() {
-    // the number of logs, the bytes of a key and its value, and whether the commit uses the journal
-    for (log_count, bytes, expected) in [
-        (2, 2500, true),
-        (6, 1100, false),
-        (18, 900, true),
-        (18, 1100, false),
-        (30, 900, false),
-    ] {
-        let story = Story::new(JournalConfig {
-            commit_bytes_max: 6000,
-            ..ROOMY
-        });
-        let mut logs: Vec<Log> = (0..log_count)
-            .map(|index| story.busy_log(&format!("orders-{index}")))
-            .collect();
-        story.wait_for_upkeep();
-
-        for log in &mut logs {
-            append(log, &"a".repeat(bytes / 2));
-        }
-        for log in &mut logs {
-            let ticket = log.take_unsynced().unwrap();
-            story.process.committer.submit(ticket, Box::new(drop));
-        }
-        story.wait(Duration::from_millis(100));
-
-        assert_eq!(logs[0].pending_syncs(), 0);
-        let is_journaled = story.process.points.get(DIR) < logs[0].log_end_offset().offset();
-        assert_eq!(is_journaled, expected, "{log_count} of {bytes}");
-    }
 }

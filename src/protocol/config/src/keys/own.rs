@@ -217,9 +217,9 @@ pub(super) static KEYS: &[Key] = &[
         AtLeast(0),
     )
     .supported(
-        "A commit with more bytes than this syncs its segments and not the journal, so that it is \
-         not written twice. With more than six partitions in one commit, the limit grows in \
-         proportion, up to four times this value.",
+        "A partition with more bytes than this in one commit syncs its segment and not the \
+         journal, so that they are not written twice. Below this limit, the measured costs of the \
+         disk decide.",
     ),
     key("milena.log.max.open.files", Kind::Int, Null, AtLeast(4)).supported(
         "The most files of partitions that are open at once, if that is less than their share of \

@@ -12,18 +12,18 @@ use crate::RecoveryPoints;
 /// The name of the file. Kafka ignores unknown files at the root of a log directory.
 pub const JOURNAL: &str = ".milena-journal";
 
-/// Lets one sync run at a time (rule 5). A failure fences the directory before the next one starts.
-pub(super) struct SyncTurn {
-    pub disk: Arc<dyn Disk>,
-    pub points: RecoveryPoints,
+/// Syncs files, and fences the directory if that fails. The caller has their turn (rule 5).
+pub(super) struct Syncer {
+    disk: Arc<dyn Disk>,
+    points: RecoveryPoints,
 }
 
-impl SyncTurn {
-    pub fn new(disk: &Arc<dyn Disk>, points: &RecoveryPoints) -> Mutex<SyncTurn> {
-        Mutex::new(SyncTurn {
+impl Syncer {
+    pub fn new(disk: &Arc<dyn Disk>, points: &RecoveryPoints) -> Syncer {
+        Syncer {
             disk: disk.clone(),
             points: points.clone(),
-        })
+        }
     }
 
     /// Syncs `files`. Fails if any sync in the directory has failed before.
@@ -45,7 +45,7 @@ impl SyncTurn {
 /// The open file.
 pub(super) struct JournalFile {
     pub file: Arc<dyn File>,
-    turn: Mutex<SyncTurn>,
+    turn: Mutex<Syncer>,
 }
 
 /// The header that counts.
@@ -62,7 +62,7 @@ impl JournalFile {
     pub fn new(file: Arc<dyn File>, disk: &Arc<dyn Disk>, points: &RecoveryPoints) -> JournalFile {
         JournalFile {
             file,
-            turn: SyncTurn::new(disk, points),
+            turn: Mutex::new(Syncer::new(disk, points)),
         }
     }
 
@@ -120,8 +120,13 @@ impl JournalFile {
 
     /// Replaces the `stored` header by `new`, durably. The copies are written one after the other,
     /// so that a crash leaves one intact. Afterwards both are the same, so that damage to one of
-    /// them cannot bring back an older state.
-    pub async fn write_header(&self, stored: &mut StoredHeader, new: Header) -> io::Result<()> {
+    /// them cannot bring back an older state. `sync` must make all earlier writes to the file durable.
+    pub async fn write_header<F: Future<Output = io::Result<()>>>(
+        &self,
+        stored: &mut StoredHeader,
+        new: Header,
+        sync: impl Fn() -> F,
+    ) -> io::Result<()> {
         stored.header = Header {
             generation: stored.header.generation + 1,
             ..new
@@ -131,7 +136,7 @@ impl JournalFile {
         for _ in 0..2 {
             let other_copy = BLOCK - stored.intact_copy;
             self.file.write_at(other_copy, &block).await?;
-            self.sync().await?;
+            sync().await?;
             stored.intact_copy = other_copy;
         }
         Ok(())

@@ -5,26 +5,25 @@ use std::fmt;
 use std::sync::Arc;
 
 use milena_metrics::{Metric, Report};
-use milena_probe::{always, expensive, reachable, sometimes};
+use milena_probe::{always, reachable, sometimes};
 use milena_runtime::sync::Mutex;
 use milena_runtime::{Disk, File, Runtime, Shared, Signal, io};
 use milena_types::Offset;
 
-use super::file::{JournalFile, StoredHeader, SyncTurn};
+use super::file::{JournalFile, StoredHeader, Syncer};
 use super::format::{BLOCK, Cursor, FIRST_GROUP, GROUP_LEN_MAX, GroupBuilder};
 use super::recover::{Recovered, recover};
 use super::ring::Ring;
 use super::{lost, marker, units};
+use crate::commit_policy::Policy;
 use crate::error::failed;
 use crate::{LogError, RecoveryPoints, is_no_space};
 
-/// The most logs that get a marker between two commits. Each costs its commit a sync of a directory.
-const ADMISSIONS_MAX: u32 = 4;
-/// Small tickets that add up to this many times [`JournalConfig::commit_bytes_max`] are a load that
-/// it cannot help.
-pub(crate) const BULK_FACTOR: u64 = 4;
-/// For this many commits after such a one, no log gets a marker.
-const COMMITS_AFTER_BULK: u32 = 8;
+/// The most logs that get a marker between two rounds of segments. Each costs its round a sync of a
+/// directory.
+const ADMISSIONS_MAX: u32 = 128;
+/// A backlog is written in groups of about this size, so that no ticket waits for all of it.
+const GROUP_BYTES: u64 = 4 << 20;
 
 const SIZE: Metric = Metric::gauge(
     "milena_journal_size_bytes",
@@ -46,7 +45,7 @@ pub struct JournalConfig {
     pub is_enabled: bool,
     /// The length up to which the file grows.
     pub bytes: u64,
-    /// A commit with more bytes syncs its segments. One for many logs may have a few times as many.
+    /// A log with more bytes in one commit syncs its segments.
     pub commit_bytes_max: u64,
 }
 
@@ -78,7 +77,10 @@ pub(super) struct Parts {
     pub state: Shared<State>,
     /// Raised when [`State::need`] changes.
     pub need_changed: Signal,
-    pub segment_turn: Mutex<SyncTurn>,
+    /// Raised when logs leave [`State::syncing`].
+    pub turn_ended: Signal,
+    pub group_synced: Signal,
+    pub syncer: Syncer,
     lost: BTreeSet<String>,
 }
 
@@ -97,12 +99,12 @@ pub(super) struct State {
     pub due: BTreeMap<u64, Journaled>,
     /// The logs that pad their appends, with the unit of each.
     pub padding_units: BTreeMap<u64, u64>,
-    /// Whether those logs wrote most of the groups that were freed last.
-    pub is_mostly_padded: bool,
+    /// The directories of the logs whose turn is taken.
+    pub syncing: BTreeSet<Arc<str>>,
+    pub policy: Policy,
     markers_ever: u64,
-    /// The number of markers since the last commit.
+    /// The number of markers since the last round of segments.
     admissions: u32,
-    commits_until_admission: u32,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -143,20 +145,20 @@ impl State {
             Phase::Wanted => Need::Begin,
             Phase::Closed => Need::End,
             Phase::InUse if self.ring.synced_bytes() == 0 => Need::Nothing,
-            Phase::InUse if self.full_quarters() >= self.quarters_until_free() => Need::FreeNow,
+            Phase::InUse if self.is_filling_up() => Need::FreeNow,
             Phase::InUse => Need::FreeLater,
         }
     }
 
-    /// How many quarters of the file wait to be freed.
-    pub fn full_quarters(&self) -> u64 {
-        4 * self.ring.synced_bytes() / self.ring.length
+    /// Whether a third of the file waits to be freed. The second third takes the commits while the
+    /// segments are synced, and the last one is for bursts.
+    pub fn is_filling_up(&self) -> bool {
+        3 * self.ring.synced_bytes() >= self.ring.length
     }
 
-    /// The other quarters take the commits while the segments are synced. That is soon done for padded
-    /// logs, because the disk already has their full units.
-    fn quarters_until_free(&self) -> u64 {
-        if self.is_mostly_padded { 3 } else { 1 }
+    /// Whether the segments must be synced as fast as the disk allows.
+    pub fn is_urgent(&self) -> bool {
+        self.phase == Phase::Closed || 2 * self.ring.synced_bytes() >= self.ring.length
     }
 
     fn forget(&mut self, writer: u64) {
@@ -196,10 +198,10 @@ impl Journal {
             unsynced: BTreeMap::new(),
             due: BTreeMap::new(),
             padding_units: BTreeMap::new(),
-            is_mostly_padded: false,
+            syncing: BTreeSet::new(),
+            policy: Policy::new(config.commit_bytes_max),
             markers_ever: 0,
             admissions: 0,
-            commits_until_admission: 0,
         };
 
         Ok(Journal(Arc::new(Parts {
@@ -211,7 +213,9 @@ impl Journal {
             storage,
             state: runtime.shared(state),
             need_changed: Signal::new(),
-            segment_turn: SyncTurn::new(disk, points),
+            turn_ended: Signal::new(),
+            group_synced: Signal::new(),
+            syncer: Syncer::new(disk, points),
             lost,
         })))
     }
@@ -250,6 +254,25 @@ impl Journal {
         self.0.config.commit_bytes_max.min(GROUP_LEN_MAX)
     }
 
+    /// The size at which a group is complete. It leaves room for others, also while the file is short.
+    pub(crate) fn group_bytes(&self) -> u64 {
+        let length = self.0.state.with_now(|state| state.ring.length);
+        GROUP_BYTES.min(length / 4)
+    }
+
+    /// The policy with the costs that were measured so far.
+    pub(crate) fn policy(&self) -> Policy {
+        self.0.state.with_now(|state| state.policy)
+    }
+
+    /// Changes the policy, and returns the new one.
+    pub(crate) fn change_policy(&self, change: impl FnOnce(&mut Policy)) -> Policy {
+        self.0.state.with_now(|state| {
+            change(&mut state.policy);
+            state.policy
+        })
+    }
+
     /// The largest unit of padding.
     pub(crate) fn unit_bytes(&self) -> u64 {
         units::largest(self.0.config.bytes)
@@ -268,8 +291,7 @@ impl Journal {
             if state.phase == Phase::Unused {
                 state.phase = Phase::Wanted;
             }
-            let must_wait = state.admissions >= ADMISSIONS_MAX || state.commits_until_admission > 0;
-            if state.phase != Phase::InUse || must_wait {
+            if state.phase != Phase::InUse || state.admissions >= ADMISSIONS_MAX {
                 return None;
             }
 
@@ -326,50 +348,40 @@ impl Journal {
         storage.expect("a group was written").file.sync().await
     }
 
-    /// Syncs files of logs that may use the journal.
-    pub(crate) async fn sync_segments(&self, files: &[Arc<dyn File>]) -> io::Result<()> {
-        self.0.segment_turn.lock().await.sync(files).await
-    }
-
     /// Syncs `segments`, which hold all that the journal has from `writer`. After that, the upkeep
     /// neither syncs them nor raises their recovery point.
-    pub(crate) async fn release(&self, writer: u64, segments: &[Arc<dyn File>]) -> io::Result<()> {
-        let turn = self.0.segment_turn.lock().await;
+    pub(crate) async fn release(
+        &self,
+        dir: &str,
+        writer: u64,
+        segments: &[Arc<dyn File>],
+    ) -> io::Result<()> {
+        let turn = self.turn_of([dir.into()].into()).await;
         turn.sync(segments).await?;
         self.0.state.with_now(|state| state.forget(writer));
         Ok(())
     }
 
-    /// Notes a commit that has succeeded: the end of its last group, its size, and the writer of
-    /// each of its tickets in order, with `None` if the segments were synced.
-    pub(crate) fn committed(
-        &self,
-        synced: Option<Cursor>,
-        bytes: u64,
-        tickets: impl Iterator<Item = (u64, Option<Journaled>)>,
-    ) {
+    /// Notes that the group before `end` is synced, with the writer of each of its tickets in order.
+    pub(crate) fn note_group(&self, end: Cursor, tickets: impl Iterator<Item = (u64, Journaled)>) {
         self.change(|state| {
-            state.admissions = 0;
-            state.commits_until_admission = if bytes > BULK_FACTOR * self.commit_bytes_max() {
-                COMMITS_AFTER_BULK
-            } else {
-                state.commits_until_admission.saturating_sub(1)
-            };
-            state.ring.synced = synced.unwrap_or(state.ring.synced);
-
-            for (writer, journaled) in tickets {
-                let Some(mut journaled) = journaled else {
-                    state.forget(writer);
-                    continue;
-                };
-
-                expensive!(
-                    synced.is_some(),
-                    "a ticket counts as journaled only if its commit has synced a group"
-                );
+            state.ring.synced = end;
+            for (writer, mut journaled) in tickets {
                 // Earlier records are in the same segment, because a roll syncs the segments.
                 journaled.bytes += state.unsynced.get(&writer).map_or(0, |known| known.bytes);
                 state.unsynced.insert(writer, journaled);
+            }
+        });
+        self.0.group_synced.raise();
+    }
+
+    /// Notes that a round has synced the segments of `writers`. None of them got an entry meanwhile,
+    /// because a log is in one round at a time.
+    pub(crate) fn note_segments(&self, writers: impl Iterator<Item = u64>) {
+        self.0.state.with_now(|state| {
+            state.admissions = 0;
+            for writer in writers {
+                state.forget(writer);
             }
         });
     }

@@ -20,7 +20,7 @@
 //!    (`lost`).
 //! 4. **Nothing waits for room.** If the journal is full, a commit syncs the segments.
 //! 5. **Two syncs of one file never overlap.** Linux reports a failed write-back only once for each
-//!    descriptor. One sync could take the error, and the other acknowledge the lost data.
+//!    descriptor. One sync could take the error, and the other acknowledge the lost data (`turn`).
 //! 6. **Only the active segment of a log with a marker is padded** (`write::padding`).
 //! 7. **No entry is dropped in silence.** Kafka refuses a log with a marker. If the marker is taken
 //!    away all the same, the records that the log lacks are reported and kept (`bypassed`).
@@ -37,10 +37,11 @@ pub(crate) mod marker;
 mod recover;
 mod replay;
 mod ring;
+mod turn;
 mod units;
 mod upkeep;
 
-pub(crate) use handle::{BULK_FACTOR, Journaled};
+pub(crate) use handle::Journaled;
 pub use handle::{Journal, JournalConfig};
 pub use marker::{GUARD, is_marker, is_marker_file};
 pub use {file::JOURNAL, lost::LOST_LOGS};

@@ -84,7 +84,8 @@ pub(super) async fn recover(
     }
 
     // The header comes first, because a file that is shorter than it says counts as damaged.
-    file.write_header(&mut stored, empty).await?;
+    file.write_header(&mut stored, empty, || file.sync())
+        .await?;
     file.file.set_len(empty.length).await?;
 
     Ok(Recovered {

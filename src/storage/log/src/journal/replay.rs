@@ -84,12 +84,10 @@ impl Groups<'_> {
                 if let Some(head) = GroupHead::peek(block)
                     && head.run == self.run
                     && head.sequence > self.next.sequence
+                    && head.synced_below > self.next.sequence
                     && self.entries_at(position, head).await?.is_some()
                 {
-                    if head.synced_below > self.next.sequence {
-                        return Ok(true);
-                    }
-                    reachable!("journal: a crash kept a group and lost an earlier one");
+                    return Ok(true);
                 }
             }
         }

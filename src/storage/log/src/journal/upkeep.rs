@@ -13,6 +13,7 @@ use super::file::StoredHeader;
 use super::format::{BLOCK, Cursor, FIRST_GROUP, Header};
 use super::handle::{Journal, Journaled, Need, Phase, State, Storage};
 use super::ring::Ring;
+use super::turn::Turn;
 use super::units;
 use crate::{RESERVE_BYTES, is_no_space};
 
@@ -20,19 +21,18 @@ use crate::{RESERVE_BYTES, is_no_space};
 const FREE_AFTER: Duration = Duration::from_secs(2);
 /// The wait after the disk had no space for the journal.
 const RETRY_AFTER: Duration = Duration::from_secs(5);
-/// A new file gets this part of its largest length. Then it doubles.
+/// A new file gets this part of its largest length. Then it grows, at most to double each time.
 const FIRST_LENGTH_DIVISOR: u64 = 16;
 /// The least room for groups.
 const ROOM_MIN: u64 = 4 * BLOCK;
-/// The bytes of zeroes that are written with one sync. A commit may have to wait for one step.
-const GROWTH_STEP: u64 = 512 << 10;
+/// The bounds for the bytes of zeroes that are written with one sync.
+const GROWTH_STEP_MIN: u64 = 512 << 10;
+const GROWTH_STEP_MAX: u64 = 4 << 20;
 /// The bytes of zeroes in one write. If the file cannot bypass the cache, Linux keeps it in units as
 /// large as its first writes, and each later write and sync of a block goes through its whole unit.
 const ZEROES_A_WRITE: u64 = 64 << 10;
-/// Segments are synced in steps of about this many bytes, or of [`STEP_LOGS_MAX`] logs. A commit
-/// may have to wait for one step: for its turn, or because the disk does one thing at a time.
-const STEP_BYTES: u64 = 2 << 20;
-const STEP_LOGS_MAX: usize = 256;
+/// If no commit comes in the time of this many syncs, the upkeep syncs the journal itself.
+const PATIENCE_IN_SYNCS: u32 = 4;
 
 impl Journal {
     /// Does the background work until the journal is closed. After an error the directory is fenced.
@@ -89,7 +89,10 @@ impl Journal {
             oldest: Cursor::START,
             ..stored.header
         };
-        storage.file.write_header(&mut stored, empty).await
+        storage
+            .file
+            .write_header(&mut stored, empty, || self.share_sync())
+            .await
     }
 
     fn need(&self) -> Need {
@@ -118,8 +121,9 @@ impl Journal {
             .next_multiple_of(BLOCK)
             .max(FIRST_GROUP + ROOM_MIN);
 
-        let length = stored.header.length.max(first_length);
-        self.write_zeroes(storage, stored.header.length, length)
+        let wanted = stored.header.length.max(first_length);
+        let length = self
+            .write_zeroes(storage, stored.header.length, wanted)
             .await?;
         self.0.disk.sync_dir("").await.inspect_err(|error| {
             self.0.points.fence(&error.to_string());
@@ -131,7 +135,10 @@ impl Journal {
             oldest: Cursor::START,
             ..stored.header
         };
-        storage.file.write_header(stored, begun).await?;
+        storage
+            .file
+            .write_header(stored, begun, || self.share_sync())
+            .await?;
 
         always!(
             stored.header.run == Some(self.0.run),
@@ -157,7 +164,10 @@ impl Journal {
             oldest,
             ..stored.header
         };
-        storage.file.write_header(stored, freed).await?;
+        storage
+            .file
+            .write_header(stored, freed, || self.share_sync())
+            .await?;
 
         reachable!("journal: groups were freed");
         always!(
@@ -172,23 +182,26 @@ impl Journal {
         self.free(storage, stored).await?;
 
         let before = stored.header.length;
-        let length = (2 * before).min(self.0.config.length_max());
-        if length <= before {
+        let wanted = (2 * before).min(self.0.config.length_max());
+        if wanted <= before {
             return Ok(());
         }
 
-        match self.write_zeroes(storage, before, length).await {
-            Ok(()) => {}
+        let length = match self.write_zeroes(storage, before, wanted).await {
+            Ok(length) => length,
             // the journal works at its present length
             Err(error) if is_no_space(&error) && self.0.points.fenced().is_none() => return Ok(()),
             Err(error) => return Err(error),
-        }
+        };
 
         let grown = Header {
             length,
             ..stored.header
         };
-        storage.file.write_header(stored, grown).await?;
+        storage
+            .file
+            .write_header(stored, grown, || self.share_sync())
+            .await?;
 
         reachable!("journal: it grew");
         always!(
@@ -204,7 +217,6 @@ impl Journal {
     async fn sync_journaled_segments(&self) -> io::Result<Cursor> {
         let end = self.0.state.with_now(|state| {
             state.padding_units = padding_units(state, self.unit_bytes());
-            state.is_mostly_padded = is_mostly_padded(state);
             state.due = std::mem::take(&mut state.unsynced);
             state.ring.synced
         });
@@ -212,8 +224,7 @@ impl Journal {
         loop {
             // While this is held, no log of the step can leave the journal and be truncated. The
             // last step is empty: it fails if another sync of these segments has failed.
-            let turn = self.0.segment_turn.lock().await;
-            let step = self.0.state.with_now(take_step);
+            let (turn, step) = self.next_step().await;
 
             let segments: Vec<Arc<dyn File>> =
                 step.iter().map(|(_, log)| log.segment.clone()).collect();
@@ -234,14 +245,67 @@ impl Journal {
             for (writer, log) in step {
                 self.0.points.raise_for_writer(&log.dir, writer, log.end);
             }
+            drop(turn);
+
+            let (pause, has_more) = self.0.state.with_now(|state| {
+                (
+                    state.policy.step(state.is_urgent()).pause,
+                    !state.due.is_empty(),
+                )
+            });
+            if has_more && !pause.is_zero() {
+                self.0.runtime.sleep(pause).await;
+            }
         }
+    }
+
+    /// Takes some of the logs that are due, with their turn. There are none only if no log is due: a
+    /// log whose turn is taken must be waited for, because that sync may fail.
+    async fn next_step(&self) -> (Turn<'_>, Vec<(u64, Journaled)>) {
+        let mut step = Vec::new();
+        let has_step = || {
+            self.0.state.with_now(|state| {
+                step = take_step(state);
+                !step.is_empty() || state.due.is_empty()
+            })
+        };
+        self.0.turn_ended.until(has_step).await;
+
+        let turn = Turn {
+            journal: self,
+            logs: step.iter().map(|(_, log)| log.dir.clone()).collect(),
+        };
+        (turn, step)
+    }
+
+    /// Makes the upkeep's writes to the journal durable. A sync of its own would hold up the commits
+    /// (rule 5), so it leaves that to the next commit, if one comes soon.
+    async fn share_sync(&self) -> io::Result<()> {
+        let state = &self.0.state;
+        let (phase, written) = state.with_now(|state| (state.phase, state.ring.next.sequence));
+
+        if phase == Phase::InUse {
+            // The sync of a group that is written already may have begun too early. That of any
+            // later group begins after this moment.
+            let is_covered = || state.with_now(|state| state.ring.synced.sequence > written);
+            let covered = self.0.group_synced.until(is_covered);
+            let patience = PATIENCE_IN_SYNCS * self.policy().sync_time();
+            if self.0.runtime.timeout(patience, covered).await.is_ok() {
+                reachable!("journal: a commit synced the writes of the upkeep");
+                return Ok(());
+            }
+        }
+
+        self.sync().await
     }
 
     /// Extends the file with real data, durably. Blocks that are only allocated would still change
     /// the file system's records at their first write.
-    async fn write_zeroes(&self, storage: &Storage, from: u64, to: u64) -> io::Result<()> {
+    ///
+    /// Returns the new length. Nothing is freed meanwhile, so it stops early if the journal fills up.
+    async fn write_zeroes(&self, storage: &Storage, from: u64, to: u64) -> io::Result<u64> {
         if from >= to {
-            return Ok(());
+            return Ok(from);
         }
 
         // speed is not worth the last space of a disk
@@ -251,22 +315,30 @@ impl Journal {
 
         let zeroes = Bytes::from(vec![0; ZEROES_A_WRITE.min(to - from) as usize]);
         let file = &storage.file;
-        for step in (from..to).step_by(GROWTH_STEP as usize) {
-            let step_end = to.min(step + GROWTH_STEP);
+        let affordable = self.policy().step(false).bytes;
+        let step_len = affordable
+            .clamp(GROWTH_STEP_MIN, GROWTH_STEP_MAX)
+            .next_multiple_of(ZEROES_A_WRITE);
+        for step in (from..to).step_by(step_len as usize) {
+            let step_end = to.min(step + step_len);
             for position in (step..step_end).step_by(ZEROES_A_WRITE as usize) {
                 let len = ZEROES_A_WRITE.min(step_end - position) as usize;
                 file.file.write_at(position, &[zeroes.slice(..len)]).await?;
             }
-            file.sync().await?;
+            self.share_sync().await?;
+
+            if self.0.state.with_now(|state| state.is_urgent()) {
+                return Ok(step_end);
+            }
         }
-        Ok(())
+        Ok(to)
     }
 }
 
 /// The logs that pad their appends until groups are freed again. None does unless the journal fills
 /// up quickly, because otherwise the disk has time to spare.
 fn padding_units(state: &State, largest: u64) -> BTreeMap<u64, u64> {
-    if state.phase != Phase::InUse || state.full_quarters() == 0 {
+    if state.phase != Phase::InUse || !state.is_filling_up() {
         return BTreeMap::new();
     }
 
@@ -275,29 +347,21 @@ fn padding_units(state: &State, largest: u64) -> BTreeMap<u64, u64> {
         .collect()
 }
 
-/// Whether more than seven eighths of the unsynced bytes are from logs that pad.
-fn is_mostly_padded(state: &State) -> bool {
-    let mut all_bytes = 0;
-    let mut unpadded_bytes = 0;
-    for (writer, log) in &state.unsynced {
-        all_bytes += log.bytes;
-        if !state.padding_units.contains_key(writer) {
-            unpadded_bytes += log.bytes;
-        }
-    }
-    8 * unpadded_bytes < all_bytes
-}
-
-/// Takes the logs for one sync from those that are due.
+/// Takes the logs for one sync from those that are due and free, and adds them to those that sync.
 fn take_step(state: &mut State) -> Vec<(u64, Journaled)> {
+    let limits = state.policy.step(state.is_urgent());
+    let free = state
+        .due
+        .extract_if(.., |_, log| state.syncing.insert(log.dir.clone()));
+
     let mut step = Vec::new();
     let mut bytes = 0;
-    while bytes < STEP_BYTES
-        && step.len() < STEP_LOGS_MAX
-        && let Some((writer, log)) = state.due.pop_first()
-    {
+    for (writer, log) in free {
         bytes += log.bytes;
         step.push((writer, log));
+        if bytes >= limits.bytes || step.len() >= limits.logs {
+            break;
+        }
     }
     step
 }

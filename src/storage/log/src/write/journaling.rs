@@ -100,7 +100,8 @@ impl Log {
         match &self.journaling {
             Some(Journaling { journal, .. }) => {
                 let file = std::slice::from_ref(&self.active.file);
-                journal.sync_segments(file).await
+                let turn = journal.turn_of([self.dir.as_str().into()].into()).await;
+                turn.sync(file).await
             }
             None => self.disk.sync(&self.active.file).await,
         }
@@ -133,7 +134,7 @@ impl Log {
         // Pending tickets will get entries that no replay applies. This sync covers their bytes.
         journaling
             .journal
-            .release(self.writer.id(), &segments)
+            .release(&self.dir, self.writer.id(), &segments)
             .await?;
         journaling.tail = None;
         journaling.small_commits = 0;

@@ -7,7 +7,7 @@ use milena_types::LeaderEpoch;
 use milena_world::{DiskEffect, DiskFault, DiskOp, block_on};
 
 use super::process::{NOW, record};
-use super::{ROOMY, SEGMENT, Story, header};
+use super::{ROOMY, SEGMENT, Story};
 use crate::support::DIR;
 
 fn padded_log(story: &Story) -> Log {
@@ -82,24 +82,4 @@ fn a_full_disk_during_a_padded_write_leaves_neither_a_gap_nor_zeroes() {
     let values = story.after_power_loss().values(DIR);
     assert_eq!(values.contains(&into_next_unit), appended.is_ok());
     assert_eq!(values.last().unwrap(), "apple");
-}
-
-#[test]
-fn a_padded_log_may_fill_more_than_half_of_the_journal() {
-    let story = Story::new(ROOMY);
-    let mut log = padded_log(&story);
-    story.wait(Duration::from_millis(200));
-    let before = header(&story.disk);
-
-    let start = log.size();
-    while header(&story.disk).oldest == before.oldest {
-        story.commit(&mut log, &"x".repeat(10_000));
-        story.wait(Duration::from_millis(10));
-    }
-
-    let written = log.size() - start;
-    assert!(
-        (before.length / 2..before.length).contains(&written),
-        "{written} of {before:?}"
-    );
 }
