@@ -210,7 +210,6 @@ impl Broker {
         let share_services = ShareServices {
             runtime,
             metadata: &metadata,
-            purgatory: &services.purgatory,
             off_lane: &off_lane,
             remote_reads: &remote_reads,
             persister: &coordinators.persister,

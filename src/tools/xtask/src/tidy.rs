@@ -18,12 +18,16 @@ const PLAIN_LOCKS: &[&str] = &[
     "src/storage/tier/src/index.rs",
     // a result that is written once, before the signal that its readers wait for
     "src/storage/tier/src/cache.rs",
+    "src/server/broker/src/log_directories/log_directory.rs",
     // the first failure, which is only reported
     "src/connect/connect/src/topic_pattern.rs",
     // a flag that cancels a computation
     "src/sql/sql-core/src/eval/work.rs",
     // a flag that is written under the lock of the snapshot
     "src/server/broker/src/metadata_view.rs",
+    // counts that change no result: they choose a shard, and limit a cache
+    "src/server/broker/src/fetch/purgatory.rs",
+    "src/server/broker/src/partition/follower_cache.rs",
     // counts that are only reported
     "src/base/metrics/src/latency.rs",
     "src/storage/tier/src/reader.rs",

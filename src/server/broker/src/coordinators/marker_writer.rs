@@ -12,7 +12,8 @@ use milena_types::{ErrorCode, Instant, TopicIdPartition, TopicPartition};
 
 use crate::coordinators::group_rules::GroupRules;
 use crate::coordinators::topic_coordinators::TopicCoordinators;
-use crate::fetch::purgatory::{Expired, Kind, Purgatory};
+use crate::fetch::purgatory::{Expired, Purgatory};
+use crate::fetch::waiters::Kind;
 use crate::metadata_view::{MetadataView, OPENING_WAIT};
 use crate::partition::Partition;
 use crate::partition::refused::Refused;
@@ -173,7 +174,7 @@ impl MarkerWriter {
     ) -> Result<ErrorCode, Expired> {
         let waiting = self
             .purgatory
-            .add(Kind::Replication, vec![partition.id], deadline)
+            .add(Kind::Replication, &[&partition.waiters], deadline)
             .await;
 
         loop {

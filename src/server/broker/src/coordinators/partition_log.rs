@@ -9,7 +9,8 @@ use milena_log::LogView;
 use milena_runtime::BoxFuture;
 use milena_types::{ErrorCode, LeaderEpoch, Offset};
 
-use crate::fetch::purgatory::{FOREVER, Kind, WaitingRequest};
+use crate::fetch::purgatory::{FOREVER, WaitingRequest};
+use crate::fetch::waiters::Kind;
 use crate::partition::Partition;
 use crate::partition::refused::Refused;
 
@@ -31,7 +32,7 @@ impl PartitionLog {
     ) -> PartitionLog {
         let purgatory = &partition.services.purgatory;
         let changes = purgatory
-            .add(Kind::Replication, vec![partition.id], FOREVER)
+            .add(Kind::Replication, &[&partition.waiters], FOREVER)
             .await;
         PartitionLog {
             partition: partition.clone(),

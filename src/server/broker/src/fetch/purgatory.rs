@@ -1,16 +1,20 @@
 //! Requests that wait: produces for their high watermark, fetches for records (Kafka's purgatory).
 //!
 //! A request waits for some partitions. It checks its condition again whenever one of them changes,
-//! and when its deadline passes. One task watches all deadlines. The purgatory does not decide
-//! the conditions, and must never miss a change between a check and the wait.
+//! and when its deadline passes. Each partition lists its own [`Waiters`]; the purgatory keeps the
+//! deadlines. It does not decide the conditions, and must never miss a change between a check and
+//! the wait.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use milena_probe::{always, buggify, sometimes};
 use milena_runtime::sync::Notify;
 use milena_runtime::{Clock, Lane, Runtime, Shared, select};
-use milena_types::{Instant, Offset, TopicIdPartition};
+use milena_types::{Instant, Offset};
+
+use crate::fetch::waiters::{Kind, Request, Waiters, Watch};
 
 /// The deadline of requests that wait without one.
 pub(crate) const FOREVER: Instant = Instant(u64::MAX);
@@ -18,16 +22,21 @@ pub(crate) const FOREVER: Instant = Instant(u64::MAX);
 /// All requests that wait. Clones share them.
 #[derive(Clone)]
 pub(crate) struct Purgatory {
+    /// One for each core, so that no lock is taken by all requests.
+    shards: Arc<[Arc<Shard>]>,
+    next_shard: Arc<AtomicUsize>,
+}
+
+/// Some of the requests, with one task that watches their deadlines.
+struct Shard {
     waiting: Shared<Waiting>,
-    earlier_deadline: Arc<Notify>,
+    earlier_deadline: Notify,
 }
 
 #[derive(Default)]
 struct Waiting {
     /// The number of the next request.
     next: u64,
-    /// Each request, by its number, under each of its partitions.
-    by_partition: BTreeMap<(TopicIdPartition, u64), Arc<Request>>,
     /// Each request that has not expired.
     by_deadline: BTreeMap<(Instant, u64), Arc<Request>>,
     /// When the task that watches the deadlines looks next. It stays set when its request leaves, as
@@ -37,31 +46,10 @@ struct Waiting {
     rejects_fetches: bool,
 }
 
-struct Request {
-    kind: Kind,
-    /// A sync cannot complete it while its partition stays below this offset.
-    required: Offset,
-    changed: Notify,
-}
-
-/// The keys under which a request is listed.
+/// The key under which a request is listed.
 struct Listing {
     number: u64,
-    partitions: Vec<TopicIdPartition>,
     deadline: Instant,
-}
-
-/// What a request waits for.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Kind {
-    /// Committed records. It expires when the node stops.
-    ConsumerFetch,
-    /// Appended records. It expires when the node stops.
-    FollowerFetch,
-    /// Records that a member of a share group can lock. It expires when the node stops.
-    ShareFetch,
-    /// Progress of replicas. It continues to wait while the node stops.
-    Replication,
 }
 
 /// The kinds of fetches.
@@ -69,9 +57,10 @@ pub(crate) const FETCHES: &[Kind] = &[Kind::ConsumerFetch, Kind::FollowerFetch, 
 
 /// A request in the purgatory, which it leaves when this is dropped.
 pub(crate) struct WaitingRequest {
-    purgatory: Purgatory,
+    shard: Arc<Shard>,
     request: Arc<Request>,
     listing: Listing,
+    _watches: Vec<Watch>,
 }
 
 /// The deadline passed.
@@ -79,25 +68,20 @@ pub(crate) struct WaitingRequest {
 pub(crate) struct Expired;
 
 impl Purgatory {
-    /// Starts the task that watches the deadlines.
+    /// Starts the tasks that watch the deadlines.
     pub(crate) fn start(runtime: &Runtime) -> Purgatory {
-        let purgatory = Purgatory {
-            waiting: runtime.shared(Waiting::default()),
-            earlier_deadline: Arc::new(Notify::new()),
-        };
-        let watched = purgatory.clone();
-        let clock = runtime.clock.clone();
-        runtime.spawn(Lane::Data, "purgatory", async move {
-            watched.watch_deadlines(&*clock).await
-        });
-        purgatory
+        let cores = runtime.tasks.parallelism().max(1);
+        Purgatory {
+            shards: (0..cores).map(|_| Shard::start(runtime)).collect(),
+            next_shard: Arc::default(),
+        }
     }
 
     /// Adds a request that waits for changes of `partitions` until `deadline`.
     pub(crate) async fn add(
         &self,
         kind: Kind,
-        partitions: Vec<TopicIdPartition>,
+        partitions: &[&Waiters],
         deadline: Instant,
     ) -> WaitingRequest {
         let request = Request::new(kind, Offset::ZERO);
@@ -107,87 +91,78 @@ impl Purgatory {
     /// Adds a produce, which is spared the syncs that leave `partition` below `required`.
     pub(crate) async fn add_produce(
         &self,
-        partition: TopicIdPartition,
+        partition: &Waiters,
         required: Offset,
         deadline: Instant,
     ) -> WaitingRequest {
         let request = Request::new(Kind::Replication, required);
-        self.list(request, vec![partition], deadline).await
-    }
-
-    /// Lets all requests that wait for `partition` check their conditions.
-    pub(crate) fn check(&self, partition: TopicIdPartition) {
-        self.waiting.with_now(|waiting| {
-            for request in waiting.for_partition(partition) {
-                request.changed.notify_one();
-            }
-        });
-    }
-
-    /// As [`Purgatory::check`], for a change that can complete only requests of one kind.
-    pub(crate) fn check_kind(&self, partition: TopicIdPartition, kind: Kind) {
-        self.waiting.with_now(|waiting| {
-            for request in waiting.for_partition(partition) {
-                if request.kind == kind {
-                    request.changed.notify_one();
-                }
-            }
-        });
-    }
-
-    /// As [`Purgatory::check`], or [`Purgatory::check_kind`] with `only`, after a sync that has brought
-    /// `partition` to `reached`. Produces that wait for a later sync are left alone.
-    pub(crate) fn check_synced(
-        &self,
-        partition: TopicIdPartition,
-        reached: Offset,
-        only: Option<Kind>,
-    ) {
-        let affected = self
-            .waiting
-            .with_now(|waiting| waiting.affected_by_sync(partition, reached, only));
-
-        // outside the lock, which each of them needs as soon as it runs
-        for request in affected {
-            request.changed.notify_one();
-        }
+        self.list(request, &[partition], deadline).await
     }
 
     /// The number of waiting requests of these kinds. A coordinator watches its partition without a
     /// deadline, and does not count.
     pub(crate) fn count(&self, kinds: &[Kind]) -> usize {
-        self.waiting.with_now(|waiting| {
-            let with_deadline = waiting.by_deadline.range(..(FOREVER, 0));
-            with_deadline
-                .filter(|(_, request)| kinds.contains(&request.kind))
-                .count()
-        })
+        let mut count = 0;
+        for shard in self.shards.iter() {
+            count += shard.waiting.with_now(|waiting| {
+                let with_deadline = waiting.by_deadline.range(..(FOREVER, 0));
+                with_deadline
+                    .filter(|(_, request)| kinds.contains(&request.kind))
+                    .count()
+            });
+        }
+        count
     }
 
     /// Expires all fetches, and those that come later, because the node is about to stop.
     pub(crate) async fn expire_fetches(&self) {
-        self.waiting.with(Waiting::expire_fetches).await;
+        for shard in self.shards.iter() {
+            shard.waiting.with(Waiting::expire_fetches).await;
+        }
     }
 
     async fn list(
         &self,
         request: Arc<Request>,
-        partitions: Vec<TopicIdPartition>,
+        partitions: &[&Waiters],
         deadline: Instant,
     ) -> WaitingRequest {
-        let (listing, is_timer_earlier) = self
+        let turn = self.next_shard.fetch_add(1, Ordering::Relaxed);
+        let shard = self.shards[turn % self.shards.len()].clone();
+        let (listing, is_timer_earlier) = shard
             .waiting
-            .with(|waiting| waiting.add(&request, partitions, deadline))
+            .with(|waiting| waiting.add(&request, deadline))
             .await;
         if is_timer_earlier {
-            self.earlier_deadline.notify_one();
+            shard.earlier_deadline.notify_one();
         }
 
+        let watches = partitions
+            .iter()
+            .map(|waiters| waiters.add_request(&request))
+            .collect();
         WaitingRequest {
-            purgatory: self.clone(),
+            shard,
             request,
             listing,
+            _watches: watches,
         }
+    }
+}
+
+impl Shard {
+    fn start(runtime: &Runtime) -> Arc<Shard> {
+        let shard = Arc::new(Shard {
+            waiting: runtime.shared(Waiting::default()),
+            earlier_deadline: Notify::new(),
+        });
+
+        let watched = shard.clone();
+        let clock = runtime.clock.clone();
+        runtime.spawn(Lane::Data, "purgatory", async move {
+            watched.watch_deadlines(&*clock).await
+        });
+        shard
     }
 
     async fn watch_deadlines(&self, clock: &dyn Clock) {
@@ -209,31 +184,11 @@ impl Purgatory {
     }
 }
 
-impl Request {
-    fn new(kind: Kind, required: Offset) -> Arc<Request> {
-        Arc::new(Request {
-            kind,
-            required,
-            changed: Notify::new(),
-        })
-    }
-}
-
 impl Waiting {
     /// Lists `request`. Also returns whether the timer was moved to its deadline.
-    fn add(
-        &mut self,
-        request: &Arc<Request>,
-        partitions: Vec<TopicIdPartition>,
-        deadline: Instant,
-    ) -> (Listing, bool) {
+    fn add(&mut self, request: &Arc<Request>, deadline: Instant) -> (Listing, bool) {
         let number = self.next;
         self.next += 1;
-
-        for &partition in &partitions {
-            self.by_partition
-                .insert((partition, number), request.clone());
-        }
 
         let is_expired = self.rejects_fetches && FETCHES.contains(&request.kind);
         if !is_expired {
@@ -246,11 +201,7 @@ impl Waiting {
             request.changed.notify_one();
         }
 
-        let listing = Listing {
-            number,
-            partitions,
-            deadline,
-        };
+        let listing = Listing { number, deadline };
         (listing, self.advance_timer(deadline))
     }
 
@@ -277,30 +228,8 @@ impl Waiting {
         is_earlier
     }
 
-    fn for_partition(&self, partition: TopicIdPartition) -> impl Iterator<Item = &Arc<Request>> {
-        self.by_partition
-            .range((partition, 0)..=(partition, u64::MAX))
-            .map(|(_, request)| request)
-    }
-
-    fn affected_by_sync(
-        &self,
-        partition: TopicIdPartition,
-        reached: Offset,
-        only: Option<Kind>,
-    ) -> Vec<Arc<Request>> {
-        self.for_partition(partition)
-            .filter(|request| request.required <= reached)
-            .filter(|request| only.is_none_or(|kind| request.kind == kind))
-            .cloned()
-            .collect()
-    }
-
     fn remove(&mut self, listing: &Listing) {
         self.by_deadline.remove(&(listing.deadline, listing.number));
-        for &partition in &listing.partitions {
-            self.by_partition.remove(&(partition, listing.number));
-        }
     }
 
     fn expire_fetches(&mut self) {
@@ -339,12 +268,12 @@ impl Waiting {
 impl WaitingRequest {
     /// Lets the request expire at `deadline`, unless it does so earlier.
     pub(crate) async fn expire_by(&mut self, deadline: Instant) {
-        let waiting = &self.purgatory.waiting;
+        let waiting = &self.shard.waiting;
         let is_timer_earlier = waiting
             .with(|waiting| waiting.advance_deadline(&mut self.listing, deadline))
             .await;
         if is_timer_earlier {
-            self.purgatory.earlier_deadline.notify_one();
+            self.shard.earlier_deadline.notify_one();
         }
     }
 
@@ -363,7 +292,7 @@ impl WaitingRequest {
 
     /// Fails if the request has expired.
     pub(crate) async fn check_deadline(&self) -> Result<(), Expired> {
-        let waiting = &self.purgatory.waiting;
+        let waiting = &self.shard.waiting;
         let is_expired = waiting
             .with(|waiting| waiting.has_expired(&self.listing))
             .await;
@@ -374,7 +303,7 @@ impl WaitingRequest {
 
 impl Drop for WaitingRequest {
     fn drop(&mut self) {
-        self.purgatory
+        self.shard
             .waiting
             .with_now(|waiting| waiting.remove(&self.listing));
     }
@@ -382,32 +311,23 @@ impl Drop for WaitingRequest {
 
 #[cfg(test)]
 mod tests {
-    use milena_types::{PartitionIndex, Uuid};
-
     use super::*;
 
     fn fetch() -> Arc<Request> {
         Request::new(Kind::FollowerFetch, Offset::ZERO)
     }
 
-    fn partition(index: i32) -> TopicIdPartition {
-        TopicIdPartition {
-            topic_id: Uuid::ONE,
-            partition: PartitionIndex(index),
-        }
-    }
-
     #[test]
     fn requests_that_leave_in_time_share_one_timer() {
         let mut waiting = Waiting::default();
-        let (_, is_timer_moved) = waiting.add(&fetch(), Vec::new(), FOREVER);
+        let (_, is_timer_moved) = waiting.add(&fetch(), FOREVER);
         assert!(!is_timer_moved);
 
-        let (early, is_timer_moved) = waiting.add(&fetch(), Vec::new(), Instant(10));
+        let (early, is_timer_moved) = waiting.add(&fetch(), Instant(10));
         assert!(is_timer_moved);
         waiting.remove(&early);
 
-        let (late, is_timer_moved) = waiting.add(&fetch(), Vec::new(), Instant(20));
+        let (late, is_timer_moved) = waiting.add(&fetch(), Instant(20));
         assert!(!is_timer_moved);
 
         waiting.expire(Instant(10));
@@ -422,7 +342,7 @@ mod tests {
     #[test]
     fn a_deadline_only_becomes_earlier() {
         let mut waiting = Waiting::default();
-        let (mut listing, _) = waiting.add(&fetch(), Vec::new(), Instant(500));
+        let (mut listing, _) = waiting.add(&fetch(), Instant(500));
         assert!(waiting.advance_deadline(&mut listing, Instant(5)));
         assert!(!waiting.advance_deadline(&mut listing, Instant(6)));
 
@@ -436,28 +356,10 @@ mod tests {
     fn a_request_leaves_nothing_behind() {
         let mut waiting = Waiting::default();
         let request = fetch();
-        let partitions = [0, 1, 0].map(partition).to_vec();
-        let (mut listing, _) = waiting.add(&request, partitions, Instant(500));
+        let (mut listing, _) = waiting.add(&request, Instant(500));
         waiting.advance_deadline(&mut listing, Instant(5));
 
         waiting.remove(&listing);
         assert_eq!(Arc::strong_count(&request), 1);
-    }
-
-    #[test]
-    fn a_sync_affects_only_the_requests_that_it_can_complete() {
-        let mut waiting = Waiting::default();
-        waiting.add(&fetch(), vec![partition(1)], FOREVER);
-        for (index, required) in [(0, 1), (1, 5), (1, 6), (2, 2)] {
-            let produce = Request::new(Kind::Replication, Offset(required));
-            waiting.add(&produce, vec![partition(index)], FOREVER);
-        }
-
-        let affected = |only| -> Vec<Offset> {
-            let requests = waiting.affected_by_sync(partition(1), Offset(5), only);
-            requests.iter().map(|request| request.required).collect()
-        };
-        assert_eq!(affected(None), [Offset::ZERO, Offset(5)]);
-        assert_eq!(affected(Some(Kind::Replication)), [Offset(5)]);
     }
 }

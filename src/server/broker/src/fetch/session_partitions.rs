@@ -1,14 +1,23 @@
 //! The partitions of a fetch, in the order in which they are answered, and the last answer for
-//! each. A fetch session (KIP-227) keeps them between requests. Pure. A partition is never answered
-//! twice.
+//! each. A fetch session (KIP-227) keeps them between requests. A partition is never answered twice.
+//!
+//! A fetch reads only the partitions that are *due*. A partition stops being due when a read finds
+//! it idle. It is due again when a request names it, when it wakes its waiters, or when all
+//! partitions are reviewed.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use milena_probe::always;
+use milena_runtime::Runtime;
 use milena_types::{LeaderEpoch, Offset, TopicId};
 use milena_wire::messages::fetch_request::{FetchPartition, FetchTopic, ForgottenTopic};
 use milena_wire::messages::fetch_response::{FetchableTopicResponse, PartitionData};
 use milena_wire::{Records, Str};
+
+use crate::fetch::changes::Changes;
+use crate::fetch::review::Review;
+use crate::fetch::waiters::{Kind, Waiters, Watch};
 
 /// The topic of a fetch request: a name up to version 12, an id later.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -24,7 +33,7 @@ pub(crate) struct PartitionFetch {
     /// The leader epoch that the client knows; -1: unknown.
     pub leader_epoch: LeaderEpoch,
     pub from: Offset,
-    /// The epoch of the last record that a follower has; -1: none.
+    /// The epoch of the last record that the client has; -1: none.
     pub last_fetched: LeaderEpoch,
     /// The high watermark that a follower knows (KIP-1166); the largest offset if it sent none, -1
     /// if it knows none.
@@ -42,12 +51,16 @@ struct LastAnswer {
 }
 
 /// A partition of a fetch.
-#[derive(Clone, Debug)]
 pub(crate) struct Entry {
     pub topic: Arc<NamedTopic>,
     pub params: PartitionFetch,
     /// `None` if it was not answered yet, or with an error.
     last_answer: Option<LastAnswer>,
+    /// Its place in responses: the partition that was answered with records last comes last.
+    position: u64,
+    /// The number of the last request that is counted in the metrics of its topic.
+    counted: u64,
+    watch: Option<Watch>,
 }
 
 /// The index is compared first, because a name can be as long as a request and belong to a million
@@ -55,12 +68,21 @@ pub(crate) struct Entry {
 type Key = (i32, Arc<NamedTopic>);
 
 /// The partitions of a fetch, each once.
-#[derive(Clone, Debug, Default)]
+#[derive(Default)]
 pub(crate) struct SessionPartitions {
-    /// By position: the partition that was answered with records last comes last.
-    ordered: BTreeMap<u64, Entry>,
-    positions: BTreeMap<Key, u64>,
+    /// By a number that a partition keeps while it is in the session.
+    entries: BTreeMap<u64, Entry>,
+    numbers: BTreeMap<Key, u64>,
+    /// The numbers of the partitions that are due, by position.
+    due: BTreeMap<u64, u64>,
+    /// The next number or position.
     next: u64,
+    /// The number of requests so far.
+    requests: u64,
+    /// The numbers of the partitions that woke the session; `None` until it watches one.
+    changes: Option<Arc<Changes<u64>>>,
+    /// When and how all partitions were read last.
+    last_review: Option<Review>,
     /// A name was too long for a topic.
     has_invalid_names: bool,
 }
@@ -85,7 +107,7 @@ impl From<&FetchPartition> for PartitionFetch {
 impl SessionPartitions {
     /// The number of partitions.
     pub(crate) fn len(&self) -> usize {
-        self.ordered.len()
+        self.entries.len()
     }
 
     /// Whether a session may keep them: names that no topic can have would only take memory.
@@ -93,9 +115,75 @@ impl SessionPartitions {
         !self.has_invalid_names && self.len() > 0
     }
 
-    /// The partitions in the order in which they are answered.
+    /// Begins a read under the circumstances `current`. Returns the numbers of the partitions that are due,
+    /// in the order in which they are answered.
+    pub(crate) fn begin_read(&mut self, current: Review) -> Vec<u64> {
+        if let Some(changes) = &self.changes {
+            for number in changes.take() {
+                // The client may have removed the partition since.
+                if let Some(entry) = self.entries.get(&number) {
+                    self.due.insert(entry.position, number);
+                }
+            }
+        }
+
+        if !self
+            .last_review
+            .as_ref()
+            .is_some_and(|last| last.covers(&current))
+        {
+            self.last_review = Some(current);
+            for (number, entry) in &self.entries {
+                self.due.insert(entry.position, *number);
+            }
+        }
+
+        self.due.values().copied().collect()
+    }
+
+    /// The partition with a number from [`SessionPartitions::begin_read`].
+    pub(crate) fn entry(&self, number: u64) -> &Entry {
+        &self.entries[&number]
+    }
+
+    /// Makes a partition due at its next change. Call it before each read: a change between the
+    /// read and a later call would be missed.
+    pub(crate) fn watch(&mut self, runtime: &Runtime, number: u64, kind: Kind, waiters: &Waiters) {
+        let changes = self
+            .changes
+            .get_or_insert_with(|| Arc::new(Changes::new(runtime)));
+        let watch = waiters.add_session(kind, changes, number);
+        self.entry_mut(number).watch = Some(watch);
+    }
+
+    /// Notes that another read of a partition would have no result and no effect.
+    pub(crate) fn set_idle(&mut self, number: u64) {
+        let entry = &self.entries[&number];
+        always!(entry.watch.is_some(), "an idle partition is watched");
+        self.due.remove(&entry.position);
+    }
+
+    /// The number of requests since the last call for a partition, including those that skipped it.
+    pub(crate) fn take_uncounted_requests(&mut self, number: u64) -> u64 {
+        let requests = self.requests;
+        let counted = std::mem::replace(&mut self.entry_mut(number).counted, requests);
+        requests - counted
+    }
+
+    /// Waits until a partition has changed since the last read began.
+    pub(crate) async fn until_changed(&self) {
+        match &self.changes {
+            Some(changes) => changes.until_any().await,
+            None => std::future::pending().await,
+        }
+    }
+
+    /// All partitions in the order in which they are answered.
+    #[cfg(test)]
     pub(crate) fn iter(&self) -> impl Iterator<Item = &Entry> {
-        self.ordered.values()
+        let mut entries: Vec<&Entry> = self.entries.values().collect();
+        entries.sort_by_key(|entry| entry.position);
+        entries.into_iter()
     }
 
     /// Adds or updates the partitions in `topics` and removes those in `forgotten`.
@@ -120,33 +208,48 @@ impl SessionPartitions {
             });
 
             for partition in &topic.partitions {
-                if let Some(position) = self.positions.remove(&(*partition, named.clone())) {
-                    self.ordered.remove(&position);
+                if let Some(number) = self.numbers.remove(&(*partition, named.clone()))
+                    && let Some(entry) = self.entries.remove(&number)
+                {
+                    self.due.remove(&entry.position);
                 }
             }
         }
+
+        self.requests += 1;
     }
 
     /// Adds a partition at the end. One that is known keeps its place, and gets the new parameters.
     fn insert(&mut self, key: Key, params: PartitionFetch) {
-        if let Some(position) = self.positions.get(&key) {
-            let entry = self
-                .ordered
-                .get_mut(position)
-                .expect("every position has a partition");
+        if let Some(&number) = self.numbers.get(&key) {
+            let entry = self.entry_mut(number);
             entry.params = params;
+            let position = entry.position;
+            self.due.insert(position, number);
             return;
         }
+
+        let number = self.next;
+        self.next += 1;
 
         let (_, topic) = &key;
         let entry = Entry {
             topic: topic.clone(),
             params,
             last_answer: None,
+            position: number,
+            counted: self.requests,
+            watch: None,
         };
-        self.ordered.insert(self.next, entry);
-        self.positions.insert(key, self.next);
-        self.next += 1;
+        self.due.insert(entry.position, number);
+        self.entries.insert(number, entry);
+        self.numbers.insert(key, number);
+    }
+
+    fn entry_mut(&mut self, number: u64) -> &mut Entry {
+        self.entries
+            .get_mut(&number)
+            .expect("every number has a partition")
     }
 
     /// Notes the answers. Partitions that were answered with records move to the end, as in Kafka,
@@ -159,23 +262,18 @@ impl SessionPartitions {
             });
 
             for data in &topic.partitions {
-                let position = self
-                    .positions
-                    .get_mut(&(data.partition_index, named.clone()))
+                let number = *self
+                    .numbers
+                    .get(&(data.partition_index, named.clone()))
                     .expect("only requested partitions are answered");
-                let entry = self
-                    .ordered
-                    .get_mut(position)
-                    .expect("every position has a partition");
+                let end = self.next;
+                let entry = self.entry_mut(number);
                 entry.last_answer = (data.error_code == 0).then_some(LastAnswer::of(data));
 
                 if has_records(data) {
-                    let entry = self
-                        .ordered
-                        .remove(position)
-                        .expect("the position is in use");
-                    self.ordered.insert(self.next, entry);
-                    *position = self.next;
+                    let position = std::mem::replace(&mut entry.position, end);
+                    self.due.remove(&position);
+                    self.due.insert(end, number);
                     self.next += 1;
                 }
             }
@@ -235,8 +333,10 @@ fn has_records(data: &PartitionData) -> bool {
 mod tests {
     use bytes::Bytes;
     use milena_types::Uuid;
+    use milena_world::SteppedWorld;
 
     use super::*;
+    use crate::fetch::review::tests::review_at;
 
     fn topic(id: TopicId, partitions: &[(i32, i64)]) -> FetchTopic {
         let params = |(partition, from): &(i32, i64)| FetchPartition {
@@ -297,9 +397,38 @@ mod tests {
         };
         partitions.update(&[topic(Uuid::ONE, &[(0, 8)])], &[forgotten]);
         assert_eq!(
-            (params(&partitions), partitions.positions.len()),
+            (params(&partitions), partitions.numbers.len()),
             (vec![(1, 1), (0, 8)], 2)
         );
+    }
+
+    #[test]
+    fn an_idle_partition_is_read_only_if_it_changes_is_named_or_is_reviewed() {
+        let world = SteppedWorld::new();
+        let runtime = world.runtime();
+        let waiters = [(); 3].map(|()| Waiters::new(&runtime));
+
+        // Returns the partitions that were read, each with the requests that it counted.
+        let fetch = |partitions: &mut SessionPartitions, named: &[(i32, i64)], millis| {
+            partitions.update(&[topic(Uuid::ONE, named)], &[]);
+            let mut read = Vec::new();
+            for number in partitions.begin_read(review_at(millis)) {
+                let index = partitions.entry(number).params.partition as usize;
+                partitions.watch(&runtime, number, Kind::ConsumerFetch, &waiters[index]);
+                partitions.set_idle(number);
+                read.push((index, partitions.take_uncounted_requests(number)));
+            }
+            read
+        };
+
+        let session = &mut SessionPartitions::default();
+        assert_eq!(fetch(session, &[(0, 0), (1, 0), (2, 0)], 0).len(), 3);
+        assert!(fetch(session, &[], 1).is_empty());
+
+        waiters[1].wake_all();
+        assert_eq!(fetch(session, &[], 2), [(1, 2)]);
+        assert_eq!(fetch(session, &[(2, 9)], 3), [(2, 3)]);
+        assert_eq!(fetch(session, &[], 1_000), [(0, 4), (1, 2), (2, 1)]);
     }
 
     #[test]

@@ -24,7 +24,10 @@ const FINAL_EPOCH: i32 = -1;
 const NO_SESSION: i32 = 0;
 /// How long a session is protected from eviction after its start and its last use.
 const PROTECTED: Duration = Duration::from_secs(120);
-/// The most partitions in all sessions of consumers together. Each takes about 200 bytes and its
+/// How long a full cache refuses sessions after it has found none to evict. A client without a
+/// session asks for one in every fetch, and each search visits all sessions under the lock.
+const SEARCH_PAUSE: Duration = Duration::from_secs(1);
+/// The most partitions in all sessions of consumers together. Each takes about 400 bytes and its
 /// name, and one request can name a million.
 const PARTITIONS_MAX: usize = 500_000;
 
@@ -52,8 +55,10 @@ struct Sessions {
     consumer_partitions: usize,
     /// The number of sessions that were ever started. Ids can be used again.
     begun: u64,
-    /// Sessions that have ended. They are dropped outside the lock, as that can take long.
-    ended: Vec<Session>,
+    /// The partitions of ended sessions. They are dropped outside the lock, as that can take long.
+    ended: Vec<SessionPartitions>,
+    /// When the last search for a slot failed, and the value of the session that wanted it.
+    failed_search: Option<(Instant, Value)>,
 }
 
 struct Session {
@@ -73,6 +78,15 @@ struct Session {
     partitions: Option<SessionPartitions>,
 }
 
+/// Orders sessions for eviction: whether it is a follower's, then its size.
+type Value = (bool, usize);
+
+impl Session {
+    fn value(&self) -> Value {
+        (self.is_follower, self.size)
+    }
+}
+
 impl FetchSessions {
     /// No sessions yet, and at most `slots`.
     pub(crate) fn new(runtime: &Runtime, slots: usize) -> FetchSessions {
@@ -82,6 +96,7 @@ impl FetchSessions {
             consumer_partitions: 0,
             begun: 0,
             ended: Vec::new(),
+            failed_search: None,
         };
 
         FetchSessions {
@@ -280,6 +295,7 @@ impl Sessions {
             .filter(|session| session.serial == serial)
         else {
             // The session was evicted meanwhile.
+            self.ended.push(partitions);
             return NO_SESSION;
         };
 
@@ -321,6 +337,7 @@ impl Sessions {
             .is_some_and(SessionPartitions::is_worth_keeping);
         let has_room = session.is_follower || self.make_room_for(session.size, now);
         if !is_kept || !has_room || !self.free_slot_for(&session, now) {
+            self.ended.extend(session.partitions);
             return NO_SESSION;
         }
 
@@ -351,7 +368,7 @@ impl Sessions {
             );
             self.consumer_partitions -= ended.size;
         }
-        self.ended.push(ended);
+        self.ended.extend(ended.partitions);
     }
 
     /// Evicts unused sessions of consumers until `more` partitions fit. Returns whether they do.
@@ -375,9 +392,17 @@ impl Sessions {
             return true;
         }
 
+        if let Some((failed_at, value)) = self.failed_search
+            && now.since(failed_at) < SEARCH_PAUSE
+            && new.value() <= value
+        {
+            return false;
+        }
+
         let victim =
             longest_unused(self.kept.iter(), now).or_else(|| self.smallest_below(new, now));
         let Some(id) = victim else {
+            self.failed_search = Some((now, new.value()));
             return false;
         };
 
@@ -388,7 +413,6 @@ impl Sessions {
 
     /// The least valuable session that `new` may evict, if it is less valuable than `new`.
     fn smallest_below(&self, new: &Session, now: Instant) -> Option<i32> {
-        let value = |session: &Session| (session.is_follower, session.size);
         let may_evict = |session: &Session| {
             now.since(session.began) > PROTECTED || (new.is_follower && !session.is_follower)
         };
@@ -397,8 +421,8 @@ impl Sessions {
             .kept
             .iter()
             .filter(|(_, session)| may_evict(session))
-            .min_by_key(|(_, session)| value(session))?;
-        (value(smallest) < value(new)).then_some(*id)
+            .min_by_key(|(_, session)| session.value())?;
+        (smallest.value() < new.value()).then_some(*id)
     }
 }
 
@@ -433,6 +457,7 @@ mod tests {
             consumer_partitions: 0,
             begun: 0,
             ended: Vec::new(),
+            failed_search: None,
         }
     }
 

@@ -3,7 +3,7 @@
 //! again (KAFKA-10778). `LogDirectories` decides what that means for the node.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use milena_config::JournalSettings;
 use milena_log::{Committer, Journal, JournalConfig, LogError, OffsetCheckpoint, RecoveryPoints};
@@ -37,7 +37,8 @@ pub struct LogDirectory {
     missing: Shared<BTreeSet<String>>,
     /// Notified when a log was created or deleted.
     changed: Arc<Notify>,
-    failure: Shared<Option<String>>,
+    /// Why it is out of service. Every read and append asks, so this takes no lock.
+    failure: Arc<OnceLock<String>>,
     /// Raised when any directory of the node fails.
     failed: Arc<Signal>,
 }
@@ -74,7 +75,7 @@ impl LogDirectory {
             high_watermarks,
             missing: runtime.shared(BTreeSet::new()),
             changed: Arc::default(),
-            failure: runtime.shared(None),
+            failure: Arc::default(),
             failed: Arc::new(Signal::new()),
         })
     }
@@ -179,13 +180,8 @@ impl LogDirectory {
 
     /// Takes the directory out of service. Only the first reason is kept.
     pub fn fail(&self, reason: &str) {
-        let first = self.failure.with_now(|failure| {
-            let first = failure.is_none();
-            failure.get_or_insert_with(|| reason.to_owned());
-            first
-        });
-
-        if first {
+        let is_first = self.failure.set(reason.to_owned()).is_ok();
+        if is_first {
             tracing::error!(
                 directory = self.disk.path(),
                 reason,
@@ -197,18 +193,13 @@ impl LogDirectory {
 
     /// Whether it is out of service.
     pub fn has_failed(&self) -> bool {
-        self.failure.with_now(|failure| failure.is_some())
+        self.failure.get().is_some()
     }
 
     /// Waits until it fails, and returns the reason.
     pub async fn failed(&self) -> String {
-        let mut reason = None;
-        self.failed
-            .until(|| {
-                reason = self.failure.with_now(|failure| failure.clone());
-                reason.is_some()
-            })
-            .await;
+        self.failed.until(|| self.has_failed()).await;
+        let reason = self.failure.get().cloned();
         reason.expect("a failed directory has a reason")
     }
 }

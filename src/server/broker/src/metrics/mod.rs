@@ -23,7 +23,8 @@ use milena_runtime::{BoxFuture, Runtime};
 
 use crate::broker_config::BrokerConfig;
 use crate::coordinators::Coordinators;
-use crate::fetch::purgatory::{FETCHES, Kind};
+use crate::fetch::purgatory::FETCHES;
+use crate::fetch::waiters::Kind;
 use crate::log_directories::LogDirectories;
 use crate::metadata_view::MetadataView;
 use crate::partition::PartitionServices;

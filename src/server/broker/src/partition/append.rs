@@ -216,7 +216,7 @@ impl Partition {
         };
         let purgatory = &self.services.purgatory;
         let waiting = purgatory
-            .add_produce(self.id, wait.required.offset(), deadline)
+            .add_produce(&self.waiters, wait.required.offset(), deadline)
             .await;
 
         loop {

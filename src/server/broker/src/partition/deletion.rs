@@ -55,7 +55,7 @@ impl Partition {
         self.show(log).await;
 
         // waiting followers learn the new log start
-        self.services.purgatory.check(self.id);
+        self.waiters.wake_all();
         Ok(to)
     }
 
@@ -87,6 +87,7 @@ impl Partition {
                     self.name
                 );
                 self.show(log).await;
+                self.waiters.wake_all();
                 self.sync_later(log).await;
             }
             Ok(_) => {}

@@ -15,7 +15,7 @@ use milena_replica::Event;
 use milena_runtime::Lane;
 use milena_types::{Instant, LogEndOffset, Offset};
 
-use crate::fetch::purgatory::Kind;
+use crate::fetch::waiters::Kind;
 use crate::partition::Partition;
 
 /// The most unfinished submissions of one partition.
@@ -221,7 +221,7 @@ impl Partition {
 
         if let Err(error) = synced {
             self.directory().fail(&format!("{}: {error}", self.name));
-            self.services.purgatory.check(self.id);
+            self.waiters.wake_all();
         }
 
         self.synced.raise();
@@ -247,7 +247,7 @@ impl Partition {
         // Only a new high watermark changes anything for a fetch.
         let only = (after == before).then_some(Kind::Replication);
         let reached = after.max(log_end.offset());
-        self.services.purgatory.check_synced(self.id, reached, only);
+        self.waiters.wake_up_to(reached, only);
     }
 
     /// Syncs and closes the log: every later append is rejected. Fails if something could not be

@@ -32,7 +32,8 @@ use milena_types::{
     TopicIdPartition, TopicPartition,
 };
 
-use crate::fetch::purgatory::{Kind, Purgatory};
+use crate::fetch::purgatory::Purgatory;
+use crate::fetch::waiters::{Kind, Waiters};
 use crate::log_directories::log_directory::LogDirectory;
 use crate::replication_throttles::{Throttled, Throttles};
 use condition::{Completeness, Repair};
@@ -54,6 +55,8 @@ pub struct Partition {
     /// `None` once the log is closed.
     pub(crate) writer: Mutex<Option<Log>>,
     pub(crate) state: Shared<State>,
+    /// The requests and fetch sessions that wait for a change.
+    pub(crate) waiters: Waiters,
     /// The producers whose transactions are being verified.
     pub(crate) verifications: Shared<Verifications>,
     /// A change of the metadata that is not applied yet.
@@ -79,7 +82,7 @@ pub struct Partition {
 #[derive(Clone)]
 pub(crate) struct PartitionServices {
     pub(crate) node_id: NodeId,
-    /// Requests that wait for a partition.
+    /// The deadlines of waiting requests.
     pub(crate) purgatory: Purgatory,
     /// The ISR changes that leaders on this node ask for.
     pub(crate) isr_changes: ReportQueue<Alteration>,
@@ -233,6 +236,7 @@ impl Partition {
             runtime: runtime.clone(),
             writer: Mutex::new(Some(log)),
             state: runtime.shared(state),
+            waiters: Waiters::new(runtime),
             verifications: runtime.shared(Verifications::default()),
             pending_change: runtime.shared(PendingChange::default()),
             changes_applied: Signal::new(),
@@ -350,16 +354,14 @@ impl Partition {
             .iter()
             .any(|action| matches!(action, Action::ReviewWaiters));
 
-        let purgatory = &self.services.purgatory;
         if has_advanced || (must_review && !is_progress) {
-            purgatory.check(self.id);
+            self.waiters.wake_all();
         } else if must_review {
-            // This can complete a produce or a deletion, and changes nothing for a fetch. A fetch
-            // that was woken for each of its thousands of partitions would read them all each time.
-            purgatory.check_kind(self.id, Kind::Replication);
+            // This can complete a produce or a deletion, and changes nothing for a fetch.
+            self.waiters.wake(Kind::Replication);
         } else if is_append && has_followers {
             // Followers get records before they are durable.
-            purgatory.check_kind(self.id, Kind::FollowerFetch);
+            self.waiters.wake(Kind::FollowerFetch);
         }
 
         actions

@@ -119,7 +119,7 @@ impl Partition {
         self.show(log).await;
 
         // waiting followers learn the new log start
-        self.services.purgatory.check(self.id);
+        self.waiters.wake_all();
         Ok(())
     }
 

@@ -46,6 +46,8 @@ pub(crate) struct FollowerAnswer {
     pub more: bool,
     /// Whether there are no records because the leader is throttled.
     pub is_throttled: bool,
+    /// Whether the same fetch again would change nothing, as long as the partition stays as it is.
+    pub is_idle: bool,
     /// The high watermark of the leader.
     pub high_watermark: HighWatermark,
     /// The log start of the leader.
@@ -83,16 +85,22 @@ impl Partition {
             high_watermark,
             leader_epoch,
         } = noted.readable;
+
+        // Each fetch of a follower outside the ISR is an attempt to join it. And while records are
+        // not committed, each fetch corrects what a late request of an old connection may have noted.
+        let end = view.log_end_offset.offset();
+        let is_idle = noted.is_in_sync && request.from == end && high_watermark.offset() == end;
+
         let mut answer = FollowerAnswer {
             diverging: noted.diverging,
             records: Bytes::new(),
             more: false,
             is_throttled: false,
+            is_idle,
             high_watermark,
             log_start: view.log_start_offset,
         };
 
-        let end = view.log_end_offset.offset();
         let has_room = limit > 0 || at_least_one_batch;
         if noted.diverging.is_some() || request.from >= end || !has_room {
             return Ok(answer);

@@ -17,7 +17,7 @@ use milena_types::{ErrorCode, Instant, LeaderEpoch};
 use milena_wire::Str;
 
 use super::Shares;
-use crate::fetch::purgatory::Kind;
+use crate::fetch::waiters::Kind;
 use crate::partition::Partition;
 
 const NOT_LOADED: &str = "The member holds no records of this partition.";
@@ -279,8 +279,7 @@ impl Delivery {
     }
 
     fn wake_fetches(&self) {
-        let purgatory = &self.shares.purgatory;
-        purgatory.check_kind(self.partition.id, Kind::ShareFetch);
+        self.partition.waiters.wake(Kind::ShareFetch);
     }
 
     async fn write_state(self: Arc<Self>, write: StateWrite, state_epoch: i32) {

@@ -24,7 +24,6 @@ use milena_types::{ErrorCode, LeaderEpoch, TopicIdPartition};
 use milena_wire::Str;
 
 use crate::coordinators::persister::Persister;
-use crate::fetch::purgatory::Purgatory;
 use crate::metadata_view::MetadataView;
 use crate::partition::Partition;
 use crate::tier::reads::RemoteReads;
@@ -40,7 +39,6 @@ pub(crate) struct Shares {
     registry: Shared<Registry>,
     runtime: Runtime,
     metadata: MetadataView,
-    purgatory: Purgatory,
     off_lane: OffLane,
     remote_reads: RemoteReads,
     persister: Persister,
@@ -52,7 +50,6 @@ pub(crate) struct Shares {
 pub(crate) struct ShareServices<'a> {
     pub(crate) runtime: &'a Runtime,
     pub(crate) metadata: &'a MetadataView,
-    pub(crate) purgatory: &'a Purgatory,
     pub(crate) off_lane: &'a OffLane,
     pub(crate) remote_reads: &'a RemoteReads,
     pub(crate) persister: &'a Persister,
@@ -93,7 +90,6 @@ impl Shares {
             registry: services.runtime.shared(registry),
             runtime: services.runtime.clone(),
             metadata: services.metadata.clone(),
-            purgatory: services.purgatory.clone(),
             off_lane: services.off_lane.clone(),
             remote_reads: services.remote_reads.clone(),
             persister: services.persister.clone(),

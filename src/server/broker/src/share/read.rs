@@ -223,8 +223,7 @@ impl Delivery {
         }
 
         let remote = &self.shares.remote_reads;
-        let purgatory = &self.shares.purgatory;
-        let download = remote.download_or_wake(&self.partition, view, wanted.remote(), purgatory);
+        let download = remote.download_or_wake(&self.partition, view, wanted.remote());
         let Some(downloaded) = download.await.transpose()? else {
             return Ok(None);
         };

@@ -24,7 +24,6 @@ use milena_types::{ErrorCode, Instant, Isolation, Offset, Timestamp, TopicIdPart
 use super::failures::StoreCall;
 use super::metrics::TierCount;
 use super::service::{Tier, key_of};
-use crate::fetch::purgatory::Purgatory;
 use crate::metadata_view::MetadataView;
 use crate::partition::Partition;
 use crate::partition::tiering::history_of;
@@ -188,12 +187,11 @@ impl RemoteReads {
         partition: &Arc<Partition>,
         view: &Arc<LogView>,
         read: RemoteRead,
-        purgatory: &Purgatory,
     ) -> Option<Result<Downloaded, ErrorCode>> {
         let mut download = self.download(partition, view, read).await;
         if let Some(outcome) = (&mut download).now_or_never() {
             if outcome.is_none() {
-                purgatory.check(partition.id);
+                partition.waiters.wake_all();
             }
             return outcome;
         }
@@ -202,11 +200,11 @@ impl RemoteReads {
         let id = partition.id;
         let watched = reads.watched.clone();
         if watched.with_now(|watched| watched.insert((id, read.from))) {
-            let purgatory = purgatory.clone();
+            let waiters = partition.waiters.clone();
             reads.runtime.spawn(Lane::Data, "tier-wake", async move {
                 download.await;
                 watched.with_now(|watched| watched.remove(&(id, read.from)));
-                purgatory.check(id);
+                waiters.wake_all();
             });
         }
         None

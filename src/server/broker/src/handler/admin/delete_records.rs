@@ -18,7 +18,7 @@ use milena_wire::messages::delete_records_response::{
 };
 
 use crate::broker::Broker;
-use crate::fetch::purgatory::Kind;
+use crate::fetch::waiters::Kind;
 use crate::handler::undecodable;
 use crate::partition::Partition;
 use crate::snapshot::Snapshot;
@@ -117,7 +117,7 @@ async fn until_deleted(
     sometimes!("DeleteRecords waited for followers");
     let waiting = broker
         .purgatory
-        .add(Kind::Replication, vec![partition.id], deadline)
+        .add(Kind::Replication, &[&partition.waiters], deadline)
         .await;
 
     loop {

@@ -13,7 +13,7 @@ use milena_wire::messages::fetch_response::{AbortedTransaction, PartitionData};
 use milena_wire::{Records, Str};
 
 use super::remote::{RemoteFetch, RemoteRecords};
-use super::results::{FetchResults, ReadLimit, blank};
+use super::results::{FetchResults, PartitionRead, ReadLimit, blank};
 use crate::fetch::session_partitions::PartitionFetch;
 use crate::partition::Partition;
 use crate::partition::read::Readable;
@@ -54,7 +54,7 @@ impl Consumer {
         params: &PartitionFetch,
         limit: ReadLimit,
         results: &mut FetchResults,
-    ) -> Result<PartitionData, ErrorCode> {
+    ) -> Result<PartitionRead, ErrorCode> {
         let nearest = self
             .nearest(sources.server, sources.image, partition, params)
             .await;
@@ -96,17 +96,16 @@ impl Consumer {
                     self.read_local(partition, &readable, &params, limit, results)
                         .await?
                 }
-                remote => self.add_remote(remote, partition, results)?,
+                remote => self.add_remote(remote, results)?,
             }
         } else {
             self.read_local(partition, &readable, params, limit, results)
                 .await?
         };
 
-        results.waits_for.push(partition.id);
         results.has_more |= nearest.is_some();
 
-        Ok(PartitionData {
+        let data = PartitionData {
             preferred_read_replica: nearest.unwrap_or(NodeId::NONE).get(),
             high_watermark: readable.high_watermark.offset().get(),
             last_stable_offset: readable.last_stable_offset().offset().get(),
@@ -114,7 +113,9 @@ impl Consumer {
             aborted_transactions: read.aborted,
             records: Some(read.records),
             ..blank(params)
-        })
+        };
+        let is_idle = params.from >= readable.limit(self.isolation);
+        Ok(PartitionRead { data, is_idle })
     }
 
     /// The follower from which the consumer should read; `None` for this broker.
@@ -142,12 +143,10 @@ impl Consumer {
     fn add_remote(
         &self,
         read: Result<Option<RemoteRecords>, ErrorCode>,
-        partition: &Partition,
         results: &mut FetchResults,
     ) -> Result<ReadRecords, ErrorCode> {
         if read.is_err() {
             results.remote_errors += 1;
-            results.waits_for.push(partition.id);
         }
 
         let remote = read?.unwrap_or_default();

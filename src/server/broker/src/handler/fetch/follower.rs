@@ -5,7 +5,7 @@ use milena_wire::Records;
 use milena_wire::messages::fetch_request::FetchRequest;
 use milena_wire::messages::fetch_response::{EpochEndOffset, PartitionData};
 
-use super::results::{FetchResults, ReadLimit, blank};
+use super::results::{FetchResults, PartitionRead, ReadLimit, blank};
 use crate::fetch::session_partitions::PartitionFetch;
 use crate::partition::Partition;
 use crate::replication::leader::FollowerRequest;
@@ -15,8 +15,8 @@ const NOT_REGISTERED: BrokerEpoch = BrokerEpoch(0);
 
 /// A follower that fetches.
 pub(super) struct Follower {
-    id: NodeId,
-    broker_epoch: BrokerEpoch,
+    pub id: NodeId,
+    pub broker_epoch: BrokerEpoch,
 }
 
 impl Follower {
@@ -48,7 +48,7 @@ impl Follower {
         params: &PartitionFetch,
         limit: ReadLimit,
         results: &mut FetchResults,
-    ) -> Result<PartitionData, ErrorCode> {
+    ) -> Result<PartitionRead, ErrorCode> {
         let bytes = usize::try_from(params.max_bytes)
             .unwrap_or(0)
             .min(limit.bytes);
@@ -65,7 +65,6 @@ impl Follower {
             .serve_follower(request, bytes, limit.at_least_one_batch)
             .await?;
         let high_watermark = answer.high_watermark.offset().get();
-        results.waits_for.push(partition.id);
 
         // A follower that sends its high watermark gets a higher one soon (KIP-1166), unless it is
         // throttled: it would fetch again at once.
@@ -84,13 +83,17 @@ impl Follower {
             None => EpochEndOffset::default(),
         };
 
-        Ok(PartitionData {
+        let data = PartitionData {
             high_watermark,
             last_stable_offset: high_watermark,
             log_start_offset: answer.log_start.offset().get(),
             diverging_epoch,
             records: Some(Records::from(answer.records)),
             ..blank(params)
+        };
+        Ok(PartitionRead {
+            data,
+            is_idle: answer.is_idle,
         })
     }
 }

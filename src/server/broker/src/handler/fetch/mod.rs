@@ -17,12 +17,14 @@ use milena_security::quota::FetchVerdict;
 use milena_types::{ErrorCode, Isolation};
 use milena_wire::TOPIC_IDS_SINCE;
 use milena_wire::messages::fetch_request::FetchRequest;
-use milena_wire::messages::fetch_response::{FetchResponse, PartitionData};
+use milena_wire::messages::fetch_response::FetchResponse;
 
 use crate::broker::Broker;
-use crate::fetch::purgatory::{Expired, Kind, WaitingRequest};
+use crate::fetch::purgatory::{Expired, WaitingRequest};
+use crate::fetch::review::{Review, Role};
 use crate::fetch::session_partitions::{NamedTopic, PartitionFetch, SessionPartitions};
 use crate::fetch::sessions::SessionUse;
+use crate::fetch::waiters::Kind;
 use crate::handler::{leader_hints, undecodable};
 use crate::partition::traffic::Count;
 use crate::quotas::Account;
@@ -31,7 +33,7 @@ use crate::work_budget::WorkBudget;
 use consumer::{Consumer, Sources};
 use follower::Follower;
 use remote::RemoteFetch;
-use results::{FetchResults, ReadLimit};
+use results::{FetchResults, PartitionRead, ReadLimit};
 
 /// A response with more errors ends the session: it would contain all of them again each time,
 /// although its request is small.
@@ -50,19 +52,33 @@ struct Fetch {
     client: Client,
     access: Access,
     /// `None` for followers, and for consumers without a quota.
-    account: Option<Account>,
+    account: Option<Arc<Account>>,
     version: i16,
     max_wait_ms: i32,
     min_bytes: usize,
     max_bytes: usize,
-    /// Whether its partitions were read before. It counts as one request however often it reads.
-    has_waited: bool,
 }
 
 /// The sender of a fetch.
 enum Client {
     Consumer(Consumer),
     Follower(Follower),
+}
+
+impl Client {
+    fn kind(&self) -> Kind {
+        match self {
+            Client::Consumer(_) => Kind::ConsumerFetch,
+            Client::Follower(_) => Kind::FollowerFetch,
+        }
+    }
+
+    fn role(&self) -> Role {
+        match self {
+            Client::Consumer(consumer) => Role::Consumer(consumer.isolation),
+            Client::Follower(follower) => Role::Follower(follower.id, follower.broker_epoch),
+        }
+    }
 }
 
 /// Reads, waits if there are too few records, and answers. The wait ends with the connection.
@@ -111,19 +127,18 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         session,
         client,
         access: access.clone(),
-        account,
+        account: account.map(Arc::new),
         version: request.version,
         max_wait_ms: body.max_wait_ms,
         min_bytes: within_quota(body.min_bytes),
         max_bytes: within_quota(body.max_bytes),
-        has_waited: false,
     };
     drop(body);
 
     let wait = Duration::from_millis(u64::try_from(fetch.max_wait_ms).unwrap_or(0));
     let received_at = broker.runtime.clock.now();
     let mut remote = RemoteFetch::new(broker.remote_reads.clone());
-    let results = read(broker, &fetch, &mut remote).await;
+    let mut results = read(broker, &mut fetch, &mut remote).await;
     let ticket = request.ticket();
     let connection = request.connection.clone();
 
@@ -142,39 +157,39 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         received_at.after(wait)
     };
 
-    fetch.has_waited = true;
     let broker = broker.clone();
     Call::barrier(Box::pin(async move {
-        let kind = match fetch.client {
-            Client::Consumer(_) => Kind::ConsumerFetch,
-            Client::Follower(_) => Kind::FollowerFetch,
-        };
-        let mut waiting = broker
-            .purgatory
-            .add(kind, results.waits_for, deadline)
-            .await;
+        // The session watches the partitions, so the purgatory has only the deadline.
+        let kind = fetch.client.kind();
+        let mut waiting = broker.purgatory.add(kind, &[], deadline).await;
 
-        loop {
-            let results = read(&broker, &fetch, &mut remote).await;
-            let is_complete = is_enough(&results, &fetch, &remote);
-            if !is_complete && results.has_newer_watermark {
+        while !is_enough(&results, &fetch, &remote) {
+            if results.has_newer_watermark {
                 let soon = broker.runtime.clock.now().after(WATERMARK_WAIT);
                 waiting.expire_by(soon).await;
             }
-
-            if is_complete || until_news(&waiting, &mut remote).await.is_err() {
-                return respond(&broker, &connection.listener, ticket, fetch, results).await;
+            if until_news(&waiting, &fetch, &mut remote).await.is_err() {
+                break;
             }
+
             sometimes!("a fetch waited and read again");
+            results = read(&broker, &mut fetch, &mut remote).await;
         }
+
+        respond(&broker, &connection.listener, ticket, fetch, results).await
     }))
 }
 
 /// Waits until a partition has changed, or the object store has answered.
-async fn until_news(waiting: &WaitingRequest, remote: &mut RemoteFetch) -> Result<(), Expired> {
+async fn until_news(
+    waiting: &WaitingRequest,
+    fetch: &Fetch,
+    remote: &mut RemoteFetch,
+) -> Result<(), Expired> {
     select! {
         () = remote.until_progress() => return Ok(()),
         () = waiting.next_change() => {}
+        () = fetch.partitions.until_changed() => {}
     }
     waiting.check_deadline().await
 }
@@ -264,19 +279,19 @@ fn is_enough(results: &FetchResults, fetch: &Fetch, remote: &RemoteFetch) -> boo
     results.errors > results.remote_errors
         || results.has_more
         || results.bytes >= fetch.min_bytes
-        || results.waits_for.is_empty()
+        || fetch.partitions.len() == 0
         || (fetch.max_wait_ms <= 0 && (results.bytes > 0 || !remote.is_waiting()))
 }
 
-/// Reads all partitions once, at the cost of the consumer's request time.
-async fn read(broker: &Broker, fetch: &Fetch, remote: &mut RemoteFetch) -> FetchResults {
-    match &fetch.account {
-        Some(account) => account.timed(read_all(broker, fetch, remote)).await,
-        None => read_all(broker, fetch, remote).await,
+/// Reads the due partitions once, at the cost of the consumer's request time.
+async fn read(broker: &Broker, fetch: &mut Fetch, remote: &mut RemoteFetch) -> FetchResults {
+    match fetch.account.clone() {
+        Some(account) => account.timed(read_due(broker, fetch, remote)).await,
+        None => read_due(broker, fetch, remote).await,
     }
 }
 
-async fn read_all(broker: &Broker, fetch: &Fetch, remote: &mut RemoteFetch) -> FetchResults {
+async fn read_due(broker: &Broker, fetch: &mut Fetch, remote: &mut RemoteFetch) -> FetchResults {
     remote.start_results();
     let snapshot = broker.snapshot().await;
 
@@ -285,33 +300,55 @@ async fn read_all(broker: &Broker, fetch: &Fetch, remote: &mut RemoteFetch) -> F
     let is_follower = matches!(fetch.client, Client::Follower(_));
     let is_broker = is_follower && access.check_cluster(Operation::ClusterAction).is_ok();
 
+    let version = fetch.version;
     let look_up = |topic: &NamedTopic| {
         if is_broker {
             // A broker needs no permission for each topic.
-            topic_of(&snapshot, &Access::OPEN, topic, fetch.version)
+            topic_of(&snapshot, &Access::OPEN, topic, version)
         } else if is_follower {
             Err(ErrorCode::TopicAuthorizationFailed)
         } else {
-            topic_of(&snapshot, &access, topic, fetch.version)
+            topic_of(&snapshot, &access, topic, version)
         }
     };
 
+    let due = fetch.partitions.begin_read(Review {
+        at: broker.runtime.clock.now(),
+        lag_time_max: broker.config.server.replication.lag_time_max,
+        metadata_end: snapshot.image.next_offset(),
+        role: fetch.client.role(),
+        caller: access.caller().cloned(),
+    });
+
     let mut results = FetchResults::default();
     let max_bytes = fetch.max_bytes.min(broker.config.server.fetch_max_bytes);
-    let mut previous: Option<(&Arc<NamedTopic>, Result<&Topic, ErrorCode>)> = None;
+    let mut previous: Option<(Arc<NamedTopic>, Result<&Topic, ErrorCode>)> = None;
     let mut budget = WorkBudget::new();
-    for entry in fetch.partitions.iter() {
+    for number in due {
         budget.next_partition(&broker.runtime).await;
+        let entry = fetch.partitions.entry(number);
 
         // A topic is looked up once for consecutive partitions, because its name can be as long as
         // a request.
         let topic = match previous {
-            Some((name, topic)) if *name == entry.topic => topic,
+            Some((name, topic)) if name == entry.topic => topic,
             _ => look_up(&entry.topic),
         };
-        previous = Some((&entry.topic, topic));
+        previous = Some((entry.topic.clone(), topic));
 
         let found = topic.and_then(|topic| snapshot.partition_of(topic, entry.params.partition));
+        if let Ok((partition, _)) = &found {
+            let session = &mut fetch.partitions;
+            session.watch(
+                &broker.runtime,
+                number,
+                fetch.client.kind(),
+                &partition.waiters,
+            );
+            let requests = session.take_uncounted_requests(number);
+            partition.traffic.add(Count::Fetches, requests);
+        }
+
         let limit = ReadLimit {
             bytes: max_bytes.saturating_sub(results.bytes),
             at_least_one_batch: results.bytes == 0,
@@ -322,11 +359,14 @@ async fn read_all(broker: &Broker, fetch: &Fetch, remote: &mut RemoteFetch) -> F
             image: &snapshot.image,
             remote: &mut *remote,
         };
-        let data = read_partition(sources, fetch, found, &entry.params, limit, &mut results).await;
+        let entry = fetch.partitions.entry(number);
+        let read = read_partition(sources, fetch, found, &entry.params, limit, &mut results).await;
 
-        results.has_more |= is_follower && entry.starts_later(&data);
-        if entry.must_send(&data) {
-            results.add(&entry.topic, data);
+        results.has_more |= is_follower && entry.starts_later(&read.data);
+        if entry.must_send(&read.data) {
+            results.add(&entry.topic, read.data);
+        } else if read.is_idle {
+            fetch.partitions.set_idle(number);
         }
     }
 
@@ -355,7 +395,7 @@ async fn read_partition(
     params: &PartitionFetch,
     limit: ReadLimit,
     results: &mut FetchResults,
-) -> PartitionData {
+) -> PartitionRead {
     let partition = match found {
         Ok((partition, _)) => partition,
         Err(code) => return results.reject(params, code),
@@ -373,9 +413,6 @@ async fn read_partition(
 
     let traffic = &partition.traffic;
     results.note_bytes(traffic, results.bytes - bytes_before);
-    if !fetch.has_waited {
-        traffic.add(Count::Fetches, 1);
-    }
 
     read.unwrap_or_else(|code| {
         traffic.fetch_refused(code);

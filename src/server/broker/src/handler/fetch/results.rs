@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use milena_log::FileSlice;
 use milena_rpc::FileRange;
-use milena_types::{ErrorCode, TopicIdPartition};
+use milena_types::ErrorCode;
 use milena_wire::messages::fetch_response::{FetchResponse, FetchableTopicResponse, PartitionData};
 use milena_wire::{Piece, Records};
 
@@ -22,7 +22,14 @@ pub(super) struct ReadLimit {
     pub at_least_one_batch: bool,
 }
 
-/// The results of reading all partitions once.
+/// The result of reading one partition.
+pub(super) struct PartitionRead {
+    pub data: PartitionData,
+    /// Whether another read is useless until the partition changes.
+    pub is_idle: bool,
+}
+
+/// The results of reading all due partitions once.
 #[derive(Default)]
 pub(super) struct FetchResults {
     pub response: FetchResponse,
@@ -40,8 +47,6 @@ pub(super) struct FetchResults {
     pub has_more: bool,
     /// Whether a follower does not know a high watermark yet.
     pub has_newer_watermark: bool,
-    /// The partitions whose changes can complete the fetch.
-    pub waits_for: Vec<TopicIdPartition>,
 }
 
 impl FetchResults {
@@ -72,15 +77,19 @@ impl FetchResults {
     }
 
     /// The answer for a partition with an error.
-    pub(super) fn reject(&mut self, params: &PartitionFetch, code: ErrorCode) -> PartitionData {
+    pub(super) fn reject(&mut self, params: &PartitionFetch, code: ErrorCode) -> PartitionRead {
         self.errors += 1;
 
         // Kafka sends an empty list with this error, and none with the others.
         let aborted_transactions = (code == ErrorCode::TopicAuthorizationFailed).then(Vec::new);
-        PartitionData {
+        let data = PartitionData {
             error_code: code.code(),
             aborted_transactions,
             ..blank(params)
+        };
+        PartitionRead {
+            data,
+            is_idle: false,
         }
     }
 

@@ -19,7 +19,8 @@ use milena_wire::{Piece, Records};
 
 use super::{Acknowledgements, apply, find, lock_timeout_ms, member, partition_id};
 use crate::broker::Broker;
-use crate::fetch::purgatory::Kind;
+use crate::fetch::purgatory::WaitingRequest;
+use crate::fetch::waiters::Kind;
 use crate::handler::{leader_hints, undecodable};
 use crate::partition::traffic::Count;
 use crate::quotas::Account;
@@ -27,6 +28,7 @@ use crate::share::BatchPlace;
 use crate::share::Session;
 use crate::share::delivery::{Delivery, ShareError};
 use crate::share::read::{Delivered, Demand};
+use crate::snapshot::Hosted;
 use crate::work_budget::WorkBudget;
 
 /// The parameters of a fetch. They do not refer to the memory of the request.
@@ -162,7 +164,7 @@ fn refuse(broker: &Broker, request: &Request, code: ErrorCode, deadline: Instant
 
     let purgatory = broker.purgatory.clone();
     Box::pin(async move {
-        let waiting = purgatory.add(Kind::ShareFetch, Vec::new(), deadline).await;
+        let waiting = purgatory.add(Kind::ShareFetch, &[], deadline).await;
         while waiting.changed().await.is_ok() {}
         reply
     })
@@ -243,12 +245,24 @@ fn acknowledgements(body: &ShareFetchRequest) -> Acknowledgements<'_> {
     by_partition
 }
 
-async fn read_or_wait(broker: &Broker, fetch: &ShareFetch) -> Answers {
-    let watched = fetch.partitions.clone();
-    let waiting = broker
+/// Adds `fetch` to the waiters of its partitions. One that is not open here ends it with an error.
+async fn watch(broker: &Broker, fetch: &ShareFetch) -> WaitingRequest {
+    let snapshot = broker.snapshot().await;
+    let mut watched = Vec::new();
+    for id in &fetch.partitions {
+        if let Some(Hosted::Online(partition)) = snapshot.hosted.get(id) {
+            watched.push(&partition.waiters);
+        }
+    }
+
+    broker
         .purgatory
-        .add(Kind::ShareFetch, watched, fetch.deadline)
-        .await;
+        .add(Kind::ShareFetch, &watched, fetch.deadline)
+        .await
+}
+
+async fn read_or_wait(broker: &Broker, fetch: &ShareFetch) -> Answers {
+    let waiting = watch(broker, fetch).await;
 
     let mut deliveries = Deliveries::new();
     let mut is_expired = false;
