@@ -239,7 +239,9 @@ impl Broker {
             config: config.clone(),
             metadata: metadata.clone(),
             registration: registration.clone(),
+            directories: directories.clone(),
             throttle: services.throttles.follower.clone(),
+            unreachable: runtime.shared(Default::default()),
             tier: tier.clone(),
             recorder: recorder.clone(),
         });

@@ -352,7 +352,6 @@ impl MetadataUpdates {
         self.directories
             .cordon(config.settings.value("cordoned.log.dirs").list());
         self.opening.settings.configure(config);
-        self.fetchers.resize(config.replica_fetchers);
     }
 
     /// Tells the partitions of `topic` on this node their settings and their leader. Returns those
@@ -389,11 +388,7 @@ impl MetadataUpdates {
             .expect("every topic of the image has settings");
 
         let event = self.leadership_event(registered);
-        let leader_to_follow = match &event {
-            Event::Follow { leader, .. } => *leader,
-            _ => None,
-        };
-        self.fetchers.assign(partition, leader_to_follow).await;
+        self.fetchers.assign(partition, next).await;
         if matches!(event, Event::Follow { .. }) {
             partition.state.with(|state| state.repair.follows()).await;
         }

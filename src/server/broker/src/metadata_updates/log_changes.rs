@@ -199,7 +199,7 @@ impl MetadataUpdates {
         let mut busy = None;
         if let Hosted::Online(partition) = &hosted {
             // The requests that wait for the partition must not wait for its turn in the queue.
-            self.fetchers.assign(partition, None).await;
+            self.fetchers.release(partition).await;
             let settings = &before.settings[&id.topic_id];
             let change = MetadataChange {
                 settings: self.opening.settings.with(settings, id.partition),

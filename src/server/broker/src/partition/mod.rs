@@ -6,6 +6,7 @@ pub(crate) mod batch_chunks;
 pub(crate) mod condition;
 pub(crate) mod counters;
 pub(crate) mod deletion;
+pub(crate) mod fetcher_link;
 pub(crate) mod flush;
 pub(crate) mod metadata_changes;
 mod padding;
@@ -25,7 +26,7 @@ use milena_log::{Log, LogView};
 use milena_machine::React;
 use milena_probe::always;
 use milena_replica::{Action, ActiveBrokers, Alteration, Event, OpenedLog, Replica};
-use milena_runtime::sync::{Mutex, Notify};
+use milena_runtime::sync::Mutex;
 use milena_runtime::{Runtime, Shared, Signal};
 use milena_types::{
     DirectoryId, ErrorCode, HighWatermark, LeaderEpoch, LogEndOffset, NodeId, PartitionEpoch,
@@ -38,6 +39,7 @@ use crate::log_directories::log_directory::LogDirectory;
 use crate::replication_throttles::{Throttled, Throttles};
 use condition::{Completeness, Repair};
 use counters::PartitionCounters;
+use fetcher_link::FetcherLink;
 use flush::FlushState;
 use metadata_changes::{MetadataChange, PendingChange};
 use report_queue::ReportQueue;
@@ -99,8 +101,8 @@ pub(crate) struct State {
     pub(crate) flush: FlushState,
     /// Whether a task will look at the padding of the log.
     is_padding_watched: bool,
-    /// Wakes the fetcher that fetches for this follower.
-    pub(crate) fetcher: Option<Arc<Notify>>,
+    /// The fetcher that fetches for this follower.
+    pub(crate) fetcher: FetcherLink,
     /// Whether replication is throttled.
     pub(crate) throttled: Throttled,
     pub(crate) completeness: Completeness,
@@ -151,12 +153,15 @@ impl State {
             view.log_start_offset >= self.view.log_start_offset,
             "L17: a log start only grows"
         );
-        self.view = view;
+        self.show_replacement(view);
     }
 
     /// As [`State::show`], for a new log that replaced this one and can start at a lower offset.
     pub(crate) fn show_replacement(&mut self, view: Arc<LogView>) {
         self.view = view;
+
+        // A follower sends its log start and its last epoch to the leader.
+        self.fetcher.notify();
     }
 
     /// The view that readers see.
@@ -216,7 +221,7 @@ impl Partition {
             view: log.view(),
             flush: FlushState::new(settings.flush, log.log_end_offset()),
             is_padding_watched: false,
-            fetcher: None,
+            fetcher: FetcherLink::new(id),
             throttled: settings.throttled,
             completeness: Completeness::Behind,
             repair: Repair::Nothing,
@@ -385,11 +390,7 @@ impl Partition {
                 Action::AlterPartition(alteration) => {
                     self.services.isr_changes.add(self.id, alteration.clone());
                 }
-                Action::ReviewFetch => {
-                    if let Some(fetcher) = &state.fetcher {
-                        fetcher.notify_one();
-                    }
-                }
+                Action::ReviewFetch | Action::AdvanceHighWatermark { .. } => state.fetcher.notify(),
                 _ => {}
             }
         }

@@ -45,8 +45,8 @@ impl FetchBackoff {
         self.0.insert(partition, delay);
     }
 
-    /// Notes that a fetch of `partition` succeeded.
-    pub(crate) fn succeeded(&mut self, partition: TopicIdPartition) {
+    /// Forgets the errors of `partition`: a fetch has succeeded, or it has left the fetcher.
+    pub(crate) fn clear(&mut self, partition: TopicIdPartition) {
         self.0.remove(&partition);
     }
 
@@ -69,11 +69,6 @@ impl FetchBackoff {
             .map(|delay| delay.until)
             .filter(|until| *until > now)
             .min()
-    }
-
-    /// Removes all partitions but those that `is_followed` returns true for.
-    pub(crate) fn retain(&mut self, is_followed: impl Fn(&TopicIdPartition) -> bool) {
-        self.0.retain(|partition, _| is_followed(partition));
     }
 }
 
@@ -114,7 +109,7 @@ mod tests {
             Some(at(40)),
             "another epoch starts with the first delay"
         );
-        backoff.succeeded(ONE);
+        backoff.clear(ONE);
         assert!(!backoff.is_delayed(ONE, later, at(30)));
     }
 }

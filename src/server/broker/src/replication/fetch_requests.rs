@@ -1,7 +1,7 @@
 //! The fetches of a follower and their responses, in versions 12 to 18.
 //! This module only translates; the replica core decides what an answer means.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use milena_config::ReplicationConfig;
@@ -37,13 +37,59 @@ pub(crate) struct PartitionToFetch {
     pub position: FetchPosition,
 }
 
+/// The partitions that a fetcher asks for, named in the request or remembered by the leader.
+pub(crate) type Wanted = BTreeMap<TopicIdPartition, PartitionToFetch>;
+
 /// The state of the fetches from one leader.
 #[derive(Default)]
 pub(crate) struct LeaderSession {
-    /// The partitions that the leader remembers (KIP-227).
+    /// The id and the epoch of the session (KIP-227). It gets no partitions, because it would compare
+    /// all of them for each request.
     pub session: FetchSession<TopicIdPartition, FetchPosition>,
     /// The order of partitions where the leader remembers none.
     pub order: FetchOrder,
+    /// The partitions that were added, moved or removed since the last request.
+    unsent: BTreeSet<TopicIdPartition>,
+}
+
+impl LeaderSession {
+    /// Notes that the leader must be told of a new position of a partition, or of its removal.
+    pub(crate) fn changed(&mut self, id: TopicIdPartition) {
+        if self.session.is_kept() {
+            self.unsent.insert(id);
+        }
+    }
+
+    /// What the next request must say, so that the leader knows `partitions`.
+    fn next_request(
+        &mut self,
+        partitions: &Wanted,
+        by_id: bool,
+    ) -> SessionRequest<TopicIdPartition, FetchPosition> {
+        let unsent = std::mem::take(&mut self.unsent);
+        let mut request = self.session.next_request(Vec::new());
+        if !by_id {
+            // Older versions cannot name the partitions to remove from a session.
+            request = SessionRequest::without_session(Vec::new());
+        }
+
+        if request.is_whole() {
+            for (id, wanted) in partitions {
+                request.wanted.push((*id, wanted.position));
+            }
+            // Within a session the leader changes the order itself.
+            self.order.sort(&mut request.wanted, |(id, _)| *id);
+            return request;
+        }
+
+        for id in unsent {
+            match partitions.get(&id) {
+                Some(wanted) => request.wanted.push((id, wanted.position)),
+                None => request.forgotten.push(id),
+            }
+        }
+        request
+    }
 }
 
 /// Why a leader did not answer.
@@ -65,13 +111,13 @@ pub(crate) struct Follower<'a> {
     pub config: &'a ReplicationConfig,
 }
 
-/// Fetches all `partitions`, which are in order of their ids, with one request. The leader has
-/// nothing new for partitions without an answer.
+/// Fetches all `partitions` with one request. The leader has nothing new for partitions without
+/// an answer.
 pub(crate) async fn fetch(
     follower: &Follower<'_>,
     client: &RpcClient,
-    LeaderSession { session, order }: &mut LeaderSession,
-    partitions: &[PartitionToFetch],
+    leader: &mut LeaderSession,
+    partitions: &Wanted,
 ) -> Result<BTreeMap<TopicIdPartition, LeaderAnswer>, FetchError> {
     let version = client.versions().pick::<FetchRequest>()?;
     if version < OLDEST {
@@ -79,28 +125,12 @@ pub(crate) async fn fetch(
     }
 
     let by_id = version >= TOPIC_IDS_SINCE;
-    let wanted = partitions
-        .iter()
-        .map(|wanted| (wanted.partition.id, wanted.position))
-        .collect();
-
-    // older versions cannot name the partitions to remove from a session
-    let mut changes = if by_id {
-        session.next_request(wanted)
-    } else {
-        SessionRequest::without_session(wanted)
-    };
-
-    if changes.is_whole() {
-        // within a session the leader changes the order itself
-        order.sort(&mut changes.wanted, |(id, _)| *id);
-    }
-
+    let changes = leader.next_request(partitions, by_id);
     let request = request(follower, partitions, &changes, version);
     let response = client.call_at(version, &request).await?;
     let error = code(response.error_code);
     if by_id {
-        let is_session_valid = session.handle_response(response.session_id, error);
+        let is_session_valid = leader.session.handle_response(response.session_id, error);
         if !is_session_valid {
             sometimes!("a leader had lost a follower's fetch session");
             return Ok(BTreeMap::new());
@@ -118,7 +148,7 @@ fn request(
         registration,
         config,
     }: &Follower<'_>,
-    partitions: &[PartitionToFetch],
+    partitions: &Wanted,
     changes: &SessionRequest<TopicIdPartition, FetchPosition>,
     version: i16,
 ) -> FetchRequest {
@@ -128,10 +158,7 @@ fn request(
 
     // the order counts, so a topic can be in the request more than once, as in Kafka
     for (id, position) in &changes.wanted {
-        let index = partitions
-            .binary_search_by_key(id, |wanted| wanted.partition.id)
-            .expect("the session has only these partitions");
-        let partition = &partitions[index].partition;
+        let partition = &partitions[id].partition;
         let data = FetchPartition {
             partition: id.partition.get(),
             current_leader_epoch: position.next.leader_epoch.get(),
@@ -198,7 +225,7 @@ fn request(
 }
 
 fn answers(
-    partitions: &[PartitionToFetch],
+    partitions: &Wanted,
     response: FetchResponse,
     version: i16,
 ) -> BTreeMap<TopicIdPartition, LeaderAnswer> {
@@ -208,7 +235,7 @@ fn answers(
             Some(topic.topic_id)
         } else {
             partitions
-                .iter()
+                .values()
                 .find(|wanted| wanted.partition.name.topic.as_str() == topic.topic.as_str())
                 .map(|wanted| wanted.partition.id.topic_id)
         };

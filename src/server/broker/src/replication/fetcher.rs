@@ -2,10 +2,10 @@
 //! 1. fetch for every partition whose appended records are synced, because a fetch tells the leader
 //!    that everything below it is durable;
 //! 2. pass the answers to the partitions, whose replica cores decide what they mean;
-//! 3. wait until the appended records are synced, but not long, because one slow disk must not
+//! 3. wait until the appended records are synced, but not long, because one slow log must not
 //!    delay all partitions.
 //!
-//! A fetcher never has two requests under way.
+//! A fetcher never has two requests under way. A round visits only the partitions that have changed.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,20 +15,22 @@ use milena_history::EventKind;
 use milena_machine::exponential_backoff;
 use milena_probe::{buggify, sometimes};
 use milena_rpc::{RpcClient, RpcConfig};
-use milena_runtime::{Lane, Runtime, select};
+use milena_runtime::{Lane, Runtime, Shared, select};
 use milena_types::{Instant, LeaderEpoch, NodeId, TopicIdPartition};
 
 use crate::broker_config::BrokerConfig;
+use crate::log_directories::LogDirectories;
 use crate::metadata_view::MetadataView;
 use crate::partition::Partition;
+use crate::partition::fetcher_link::FetcherChanges;
 use crate::recorder::Recorder;
 use crate::registration::Registration;
 use crate::replication::fetch_backoff::{self, FetchBackoff};
 use crate::replication::fetch_requests::{
-    self, FetchError, Follower, LeaderSession, PartitionToFetch,
+    self, FetchError, Follower, LeaderSession, PartitionToFetch, Wanted,
 };
-use crate::replication::followed_partitions::FollowedPartitions;
-use crate::replication::follower::{LeaderAnswer, NextStep};
+use crate::replication::followed_partitions::{FollowedPartitions, Inbox};
+use crate::replication::follower::NextStep;
 use crate::replication::leader_offsets::LeaderOffsets;
 use crate::replication::tiered_start::TieredStarts;
 use crate::replication_throttles::Throttle;
@@ -44,19 +46,23 @@ pub(crate) struct FetcherContext {
     pub(crate) config: Arc<BrokerConfig>,
     pub(crate) metadata: MetadataView,
     pub(crate) registration: Registration,
+    pub(crate) directories: LogDirectories,
     /// The throttle of followers.
     pub(crate) throttle: Throttle,
     pub(crate) recorder: Recorder,
+    /// The logged failure of each leader that does not answer. Another fetcher than the one that failed
+    /// may be the first to reach it again.
+    pub(crate) unreachable: Shared<BTreeMap<NodeId, String>>,
     pub(crate) tier: Option<Tier>,
 }
 
 struct Fetcher {
     context: FetcherContext,
     leader: NodeId,
-    followed: Arc<FollowedPartitions>,
+    followed: FollowedPartitions,
+    /// Those of them that can be fetched now.
+    wanted: Wanted,
     client: Option<RpcClient>,
-    /// Why the last attempt failed, if it did. That was logged.
-    failure: Option<String>,
     session: LeaderSession,
     backoff: FetchBackoff,
     tiered_starts: TieredStarts,
@@ -66,17 +72,16 @@ struct Fetcher {
     failures: u32,
 }
 
-type Answers = BTreeMap<TopicIdPartition, LeaderAnswer>;
-
-/// Starts a fetcher that fetches the `followed` partitions from `leader`.
-pub(crate) fn start(context: &FetcherContext, leader: NodeId, followed: Arc<FollowedPartitions>) {
-    let changed = followed.changed.clone();
+/// Starts a fetcher for partitions of `leader`.
+pub(crate) fn start(context: &FetcherContext, leader: NodeId) -> Inbox {
+    let inbox = Inbox::new(&context.runtime);
+    let changed = inbox.changes.clone();
     let mut fetcher = Fetcher {
         context: context.clone(),
         leader,
-        followed,
+        followed: FollowedPartitions::new(inbox.clone()),
+        wanted: Wanted::new(),
         client: None,
-        failure: None,
         session: LeaderSession::default(),
         backoff: FetchBackoff::default(),
         tiered_starts: TieredStarts::new(&context.runtime, context.tier.clone(), changed),
@@ -91,22 +96,27 @@ pub(crate) fn start(context: &FetcherContext, leader: NodeId, followed: Arc<Foll
                 fetcher.run_round().await;
             }
         });
+    inbox
 }
 
 impl Fetcher {
     async fn run_round(&mut self) {
-        let partitions = self.fetchable().await;
-        if partitions.is_empty() {
-            return self.until_fetchable().await;
+        let now = self.context.runtime.clock.now();
+        self.update_wanted(now).await;
+        if self.followed.is_empty() {
+            self.client = None;
+            self.failures = 0;
+        }
+        if self.wanted.is_empty() {
+            return self.until_fetchable(now).await;
         }
 
-        match self.fetch(partitions).await {
+        let was_connected = self.client.is_some();
+        match self.fetch().await {
             Ok(appended) => {
                 self.failures = 0;
-                if self.failure.take().is_some() {
-                    tracing::info!(leader = %self.leader, "a leader answers fetches again");
-                    let what = format!("fetches from broker {} again", self.leader);
-                    self.record(EventKind::Other, &what);
+                if !was_connected && self.client.is_some() {
+                    self.log_recovery();
                 }
                 self.until_synced(appended).await;
             }
@@ -128,9 +138,13 @@ impl Fetcher {
 
     /// Logs the first of several failures as a warning. The history gets each new reason: a leader
     /// that was down may come back with a wrong address.
-    fn log_failure(&mut self, reason: &FetchError) {
+    fn log_failure(&self, reason: &FetchError) {
         sometimes!("a fetch from a leader failed");
-        if self.failure.is_some() {
+        let what = format!("cannot fetch from broker {}: {reason}", self.leader);
+        let unreachable = &self.context.unreachable;
+        let earlier = unreachable.with_now(|leaders| leaders.insert(self.leader, what.clone()));
+
+        if earlier.is_some() {
             tracing::debug!(leader = %self.leader, %reason, "a leader does not answer fetches")
         } else {
             tracing::warn!(
@@ -140,10 +154,18 @@ impl Fetcher {
             );
         }
 
-        let what = format!("cannot fetch from broker {}: {reason}", self.leader);
-        if self.failure.as_ref() != Some(&what) {
+        if earlier.as_ref() != Some(&what) {
             self.record(EventKind::FetchFailed, &what);
-            self.failure = Some(what);
+        }
+    }
+
+    fn log_recovery(&self) {
+        let unreachable = &self.context.unreachable;
+        let failure = unreachable.with_now(|leaders| leaders.remove(&self.leader));
+        if failure.is_some() {
+            tracing::info!(leader = %self.leader, "a leader answers fetches again");
+            let what = format!("fetches from broker {} again", self.leader);
+            self.record(EventKind::Other, &what);
         }
     }
 
@@ -152,55 +174,67 @@ impl Fetcher {
         recorder.record_own(kind, Some(self.leader), what);
     }
 
-    /// The partitions that can be fetched now, in order of their ids.
-    async fn fetchable(&mut self) -> Vec<PartitionToFetch> {
-        let now = self.context.runtime.clock.now();
-        let throttle_delay = self.context.throttle.delay().await;
+    /// Looks at the partitions that are due, and notes what the leader must be told.
+    async fn update_wanted(&mut self, now: Instant) {
         self.throttled_until = None;
 
-        let partitions = self.followed.all().await;
-        self.backoff.retain(|id| {
-            partitions
-                .binary_search_by_key(id, |partition| partition.id)
-                .is_ok()
-        });
-
-        let mut fetchable = Vec::new();
-        for partition in partitions {
-            let Some(position) = partition.fetch_position().await else {
-                continue;
+        for id in self.followed.take_due(&self.context.directories).await {
+            let fetchable = self.fetchable(id, now).await;
+            let position = fetchable.as_ref().map(|wanted| wanted.position);
+            let before = match fetchable {
+                Some(wanted) => self.wanted.insert(id, wanted),
+                None => self.wanted.remove(&id),
             };
 
-            if throttle_delay > Duration::ZERO && partition.is_throttled().await {
+            if before.map(|wanted| wanted.position) != position {
+                self.session.changed(id);
+            }
+        }
+    }
+
+    /// The partition `id` with its position, if it can be fetched now.
+    async fn fetchable(&mut self, id: TopicIdPartition, now: Instant) -> Option<PartitionToFetch> {
+        let Some(partition) = self.followed.claim(id).await else {
+            self.backoff.clear(id);
+            return None;
+        };
+
+        let position = partition.fetch_position().await?;
+        if position.next.leader != self.leader || self.tiered_starts.is_downloading(id) {
+            return None;
+        }
+
+        // A partition reports neither the end of a backoff nor the state of the throttle.
+        if self.backoff.is_delayed(id, position.next.leader_epoch, now) {
+            self.followed.look_again(id);
+            return None;
+        }
+        if partition.is_throttled().await {
+            self.followed.look_again(id);
+
+            let delay = self.context.throttle.delay().await;
+            if delay > Duration::ZERO {
                 sometimes!("a follower throttled its own fetches");
                 // the rate may change meanwhile
-                self.throttled_until = Some(now.after(throttle_delay.min(THROTTLED_MAX)));
-                continue;
-            }
-
-            let is_delayed = self
-                .backoff
-                .is_delayed(partition.id, position.next.leader_epoch, now);
-            let is_downloading = self.tiered_starts.is_downloading(partition.id);
-            if position.next.leader == self.leader && !is_delayed && !is_downloading {
-                fetchable.push(PartitionToFetch {
-                    partition,
-                    position,
-                });
+                self.throttled_until = Some(now.after(delay.min(THROTTLED_MAX)));
+                return None;
             }
         }
 
-        fetchable
+        Some(PartitionToFetch {
+            partition,
+            position,
+        })
     }
 
-    /// Waits until the partitions change, or the first backoff or throttle ends.
-    async fn until_fetchable(&self) {
-        let now = self.context.runtime.clock.now();
+    /// Waits until the partitions change, or the first backoff or throttle ends. `now` is when they
+    /// were looked at: with a later time, a backoff that has ended since would wake nobody.
+    async fn until_fetchable(&self, now: Instant) {
         let wakes_at = [self.backoff.next(now), self.throttled_until]
             .into_iter()
             .flatten()
             .min();
-        let changed = self.followed.changed.notified();
+        let changed = self.followed.inbox.changes.until_any();
 
         match wakes_at {
             None => changed.await,
@@ -215,14 +249,20 @@ impl Fetcher {
     }
 
     /// Fetches and applies the answers. Returns the partitions with new records.
-    async fn fetch(
-        &mut self,
-        partitions: Vec<PartitionToFetch>,
-    ) -> Result<Vec<Arc<Partition>>, FetchError> {
-        let followed = self.followed.clone();
+    async fn fetch(&mut self) -> Result<Vec<Arc<Partition>>, FetchError> {
+        let request = async {
+            let client = connect(&self.context, self.leader, &mut self.client).await?;
+            let follower = Follower {
+                registration: &self.context.registration,
+                config: &self.context.config.server.replication,
+            };
+            let answers =
+                fetch_requests::fetch(&follower, &client, &mut self.session, &self.wanted).await?;
+            Ok::<_, FetchError>((client, answers))
+        };
         let answered = select! {
-            answered = self.answers(&partitions) => Some(answered?),
-            () = until_obsolete(&followed, &partitions) => None,
+            answered = request => Some(answered?),
+            () = until_obsolete(&self.followed.inbox.changes, &self.wanted) => None,
         };
         let Some((client, answers)) = answered else {
             // a leader that lost its power never answers earlier requests, even after it is back
@@ -235,13 +275,13 @@ impl Fetcher {
         let mut out_of_range = Vec::new();
         let mut moved_to_tier = Vec::new();
         for (id, answer) in answers {
-            let Ok(index) = partitions.binary_search_by_key(&id, |wanted| wanted.partition.id)
-            else {
+            let Some(wanted) = self.wanted.get(&id) else {
                 continue;
             };
 
-            let partition = partitions[index].partition.clone();
-            let position = partitions[index].position;
+            let partition = wanted.partition.clone();
+            let position = wanted.position;
+            self.followed.look_again(id);
 
             // Within a session, the leader rotates the partitions itself.
             if !answer.records.is_empty() && !self.session.session.is_kept() {
@@ -249,9 +289,9 @@ impl Fetcher {
             }
 
             match partition.apply_answer(position.next, answer).await {
-                NextStep::Fetch => self.backoff.succeeded(partition.id),
+                NextStep::Fetch => self.backoff.clear(partition.id),
                 NextStep::Sync => {
-                    self.backoff.succeeded(partition.id);
+                    self.backoff.clear(partition.id);
                     appended.push(partition);
                 }
                 NextStep::BackOff => self.back_off(&partition, position.next.leader_epoch),
@@ -355,60 +395,48 @@ impl Fetcher {
             sometimes!("a fetcher went on without a partition that the disk was slow with");
         }
     }
+}
 
-    /// Sends one fetch. Also returns the connection that it used.
-    async fn answers(
-        &mut self,
-        partitions: &[PartitionToFetch],
-    ) -> Result<(RpcClient, Answers), FetchError> {
-        let client = self.client().await?;
-        let follower = Follower {
-            registration: &self.context.registration,
-            config: &self.context.config.server.replication,
-        };
-        let answers =
-            fetch_requests::fetch(&follower, &client, &mut self.session, partitions).await?;
-        Ok((client, answers))
+/// The connection to the leader, which is opened if there is none that works.
+async fn connect(
+    context: &FetcherContext,
+    leader: NodeId,
+    kept: &mut Option<RpcClient>,
+) -> Result<RpcClient, FetchError> {
+    if let Some(client) = kept.as_ref()
+        && client.broken().is_none()
+    {
+        return Ok(client.clone());
     }
 
-    /// The connection to the leader, which is opened if there is none that works.
-    async fn client(&mut self) -> Result<RpcClient, FetchError> {
-        if let Some(client) = &self.client
-            && client.broken().is_none()
-        {
-            return Ok(client.clone());
-        }
+    let server = &context.config.server;
+    let listener = server.inter_broker_listener_name.as_str();
+    let snapshot = context.metadata.snapshot().await;
+    let leader = snapshot.image.broker(leader);
+    let endpoint = leader.and_then(|leader| leader.endpoint(listener)).cloned();
+    let endpoint = endpoint.ok_or_else(|| FetchError::NoAddress(listener.to_owned()))?;
 
-        let server = &self.context.config.server;
-        let listener = server.inter_broker_listener_name.as_str();
-        let snapshot = self.context.metadata.snapshot().await;
-        let leader = snapshot.image.broker(self.leader);
-        let endpoint = leader.and_then(|leader| leader.endpoint(listener)).cloned();
-        let endpoint = endpoint.ok_or_else(|| FetchError::NoAddress(listener.to_owned()))?;
+    let config = RpcConfig {
+        connect_timeout: server.replication.socket_timeout,
+        // the leader may wait for records before it answers
+        request_timeout: server.replication.socket_timeout + server.replication.fetch_wait_max,
+        lane: Lane::Data,
+        security: context.config.inter_broker.clone(),
+        ..RpcConfig::new(&format!("broker-{}-fetcher", server.node_id))
+    };
 
-        let config = RpcConfig {
-            connect_timeout: server.replication.socket_timeout,
-            // the leader may wait for records before it answers
-            request_timeout: server.replication.socket_timeout + server.replication.fetch_wait_max,
-            lane: Lane::Data,
-            security: self.context.config.inter_broker.clone(),
-            ..RpcConfig::new(&format!("broker-{}-fetcher", server.node_id))
-        };
-
-        let runtime = &self.context.runtime;
-        let client =
-            RpcClient::connect_with(runtime, &endpoint.host, endpoint.port, &config).await?;
-        self.client = Some(client.clone());
-        Ok(client)
-    }
+    let runtime = &context.runtime;
+    let client = RpcClient::connect_with(runtime, &endpoint.host, endpoint.port, &config).await?;
+    *kept = Some(client.clone());
+    Ok(client)
 }
 
 /// Waits until the answer to a fetch of `partitions` cannot be used any more, because all their
 /// positions have changed.
-async fn until_obsolete(followed: &FollowedPartitions, partitions: &[PartitionToFetch]) {
+async fn until_obsolete(fetcher: &FetcherChanges, partitions: &Wanted) {
     loop {
-        followed.changed.notified().await;
-        if !is_any_current(followed, partitions).await {
+        fetcher.until_added().await;
+        if !is_any_current(fetcher, partitions).await {
             return;
         }
     }
@@ -416,9 +444,10 @@ async fn until_obsolete(followed: &FollowedPartitions, partitions: &[PartitionTo
 
 /// Whether any of `partitions` is still followed, from the position that was fetched. Usually the
 /// first one is, so that the others need not be checked.
-async fn is_any_current(followed: &FollowedPartitions, partitions: &[PartitionToFetch]) -> bool {
-    for fetched in partitions {
-        if followed.contains(fetched.partition.id).await
+async fn is_any_current(fetcher: &FetcherChanges, partitions: &Wanted) -> bool {
+    for fetched in partitions.values() {
+        let state = &fetched.partition.state;
+        if state.with(|state| state.fetcher.is_active(fetcher)).await
             && let Some(position) = fetched.partition.fetch_position().await
             && position.next == fetched.position.next
         {

@@ -1,140 +1,127 @@
-//! Assigns the followers on this node to fetchers. There are up to `num.replica.fetchers` for each
-//! leader, each with its own connection, so that one that waits does not delay the others. A
-//! partition never has two fetchers. When it moves to another one, a late answer to the first is
-//! stale, or has the records that the second asks for.
+//! Assigns the followers on this node to fetchers. Each fetcher has its own task and connection, and
+//! is as slow as its slowest partition. So partitions share a fetcher only if they have the same
+//! leader and the same log directory, and are all in the ISR or all outside it. Then neither a slow
+//! disk nor a replica that catches up on cold records holds back the fetches of the others.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use milena_probe::always;
-use milena_runtime::{Runtime, Shared};
-use milena_types::{NodeId, TopicIdPartition};
+use milena_runtime::Shared;
+use milena_types::{DirectoryId, NodeId, TopicIdPartition};
 
 use crate::partition::Partition;
 use crate::replication::fetcher::{self, FetcherContext};
-use crate::replication::followed_partitions::FollowedPartitions;
+use crate::replication::followed_partitions::Inbox;
+use crate::snapshot::Snapshot;
 
-/// A leader, and the number of one of its fetchers.
-type Slot = (NodeId, usize);
+/// A node starts one fetcher for this many cores. The other cores serve requests.
+const CORES_PER_FETCHER: usize = 4;
 
 /// All fetchers on this node.
 pub(crate) struct Fetchers {
-    assignment: Shared<Assignment>,
-    /// `num.replica.fetchers`.
-    per_leader: Shared<usize>,
+    /// Every fetcher that was ever started. Those without partitions wait, and have no connection.
+    started: Shared<BTreeMap<Slot, Inbox>>,
     context: FetcherContext,
 }
 
-#[derive(Default)]
-struct Assignment {
-    /// Every fetcher that was ever started. Those without partitions wait.
-    fetchers: BTreeMap<Slot, Arc<FollowedPartitions>>,
-    /// The fetcher of each partition.
-    slots: BTreeMap<TopicIdPartition, Slot>,
-}
-
-/// The fetcher that gets a partition.
-struct Target {
+/// What the partitions of one fetcher have in common.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Slot {
     leader: NodeId,
-    followed: Arc<FollowedPartitions>,
-    /// Whether its task must still be started.
-    is_new: bool,
+    directory: DirectoryId,
+    is_in_sync: bool,
+    number: usize,
 }
 
 impl Fetchers {
     /// No fetchers yet.
     pub(crate) fn new(context: FetcherContext) -> Fetchers {
-        let per_leader = context.metadata.snapshot_now().config.replica_fetchers;
         Fetchers {
-            per_leader: context.runtime.shared(per_leader),
-            assignment: context.runtime.shared(Assignment::default()),
+            started: context.runtime.shared(BTreeMap::new()),
             context,
         }
     }
 
-    /// Changes the number of fetchers for each leader. A partition moves when it is assigned again.
-    pub(crate) fn resize(&self, per_leader: usize) {
-        self.per_leader.with_now(|current| *current = per_leader);
-    }
+    /// Fetches `partition` from its leader in `snapshot` from now on, if that is another broker.
+    pub(crate) async fn assign(&self, partition: &Arc<Partition>, snapshot: &Snapshot) {
+        let Some(slot) = self.slot(partition, snapshot) else {
+            return self.release(partition).await;
+        };
 
-    /// Fetches `partition` from `leader` from now on; from no broker if that is `None`. This comes
-    /// before the core learns the leader, so that it wakes the right fetcher.
-    pub(crate) async fn assign(&self, partition: &Arc<Partition>, leader: Option<NodeId>) {
-        let id = partition.id;
-        let slot = leader.map(|leader| (leader, self.fetcher_number(id)));
-        let (previous, target, has_same_leader) = self
-            .assignment
-            .with(|assignment| {
-                let previous_slot = match slot {
-                    Some(slot) => assignment.slots.insert(id, slot),
-                    None => assignment.slots.remove(&id),
-                };
-                if previous_slot == slot {
-                    return (None, None, true);
-                }
-
-                let previous =
-                    previous_slot.and_then(|slot| assignment.fetchers.get(&slot).cloned());
-                let target = slot.map(|slot| assignment.target(slot, &self.context.runtime));
-                let previous_leader = previous_slot.map(|(leader, _)| leader);
-                (previous, target, previous_leader == leader)
-            })
+        let start = || fetcher::start(&self.context, slot.leader);
+        let inbox = self
+            .started
+            .with(|started| started.entry(slot).or_insert_with(start).clone())
             .await;
-
-        if let Some(previous) = previous {
-            previous.remove(id).await;
-            partition.state.with(|state| state.fetcher = None).await;
-            // That fetcher may wait for an answer that is not needed any more.
-            previous.changed.notify_one();
-        }
-
-        if let Some(Target {
-            leader,
-            followed,
-            is_new,
-        }) = target
-        {
-            let changed = followed.changed.clone();
-            partition
-                .state
-                .with(|state| state.fetcher = Some(changed))
-                .await;
-
-            let was_followed = followed.insert(partition).await;
-            always!(!was_followed, "{} is fetched twice", partition.name);
-
-            if is_new {
-                fetcher::start(&self.context, leader, followed);
-            } else if has_same_leader {
-                // The core learns nothing new, so it will not wake the fetcher.
-                followed.changed.notify_one();
-            }
-        }
+        inbox.assign(partition).await;
     }
 
-    /// The number of the fetcher for a partition. It changes only with the number of fetchers.
-    fn fetcher_number(&self, id: TopicIdPartition) -> usize {
-        let fetchers = self.per_leader.with_now(|current| *current);
-        let topic_hash = id.topic_id.0.iter().fold(0u32, |hash, byte| {
-            hash.wrapping_mul(31).wrapping_add(u32::from(*byte))
-        });
-        topic_hash.wrapping_add(id.partition.get() as u32) as usize % fetchers
+    /// Stops fetching `partition`.
+    pub(crate) async fn release(&self, partition: &Partition) {
+        partition.state.with(|state| state.fetcher.release()).await;
+    }
+
+    fn slot(&self, partition: &Partition, snapshot: &Snapshot) -> Option<Slot> {
+        let id = partition.id;
+        let node = self.context.registration.node_id;
+        let registered = snapshot.image.partition(id.topic_id, id.partition)?;
+        let leader = registered.leader.filter(|leader| *leader != node)?;
+
+        let fetchers = per_leader_and_directory(
+            snapshot.config.replica_fetchers,
+            self.context.runtime.tasks.parallelism(),
+            snapshot.image.brokers().count().saturating_sub(1),
+            self.context.directories.online().count(),
+        );
+        Some(Slot {
+            leader,
+            directory: partition.directory_id(),
+            is_in_sync: registered.isr.contains(&node),
+            number: hash(id) % fetchers,
+        })
     }
 }
 
-impl Assignment {
-    /// The fetcher in `slot`, which is added if there is none yet.
-    fn target(&mut self, slot: Slot, runtime: &Runtime) -> Target {
-        let (leader, _) = slot;
-        let is_new = !self.fetchers.contains_key(&slot);
-        let followed = self
-            .fetchers
-            .entry(slot)
-            .or_insert_with(|| Arc::new(FollowedPartitions::new(runtime)));
-        Target {
-            leader,
-            followed: followed.clone(),
-            is_new,
+/// The number of fetchers for one leader and one log directory. Each leader gets at least the
+/// `configured` number, `num.replica.fetchers`.
+fn per_leader_and_directory(
+    configured: usize,
+    cores: usize,
+    leaders: usize,
+    directories: usize,
+) -> usize {
+    let for_cores = cores / CORES_PER_FETCHER / leaders.max(1);
+    configured.max(for_cores).div_ceil(directories.max(1))
+}
+
+/// Leaders and directories get the partitions of a topic in turn. So the index is mixed: otherwise
+/// all partitions of one leader could fall to the same fetcher.
+fn hash(id: TopicIdPartition) -> usize {
+    const GOLDEN_RATIO: u32 = 0x9e37_79b9;
+
+    let topic_hash = id.topic_id.0.iter().fold(0u32, |hash, byte| {
+        hash.wrapping_mul(31).wrapping_add(u32::from(*byte))
+    });
+    let sum = topic_hash.wrapping_add(id.partition.get() as u32);
+    (sum.wrapping_mul(GOLDEN_RATIO) >> 16) as usize
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn spare_cores_add_fetchers_to_the_configured_ones() {
+        for (configured, cores, leaders, directories, expected) in [
+            (1, 2, 2, 1, 1),
+            (1, 2, 2, 8, 1),
+            (3, 2, 2, 2, 2),
+            (1, 32, 2, 1, 4),
+            (1, 32, 2, 4, 1),
+            (1, 32, 29, 1, 1),
+        ] {
+            let fetchers = per_leader_and_directory(configured, cores, leaders, directories);
+            assert_eq!(fetchers, expected, "{cores} cores, {leaders} leaders");
         }
     }
 }

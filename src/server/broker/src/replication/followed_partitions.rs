@@ -1,56 +1,115 @@
-//! The partitions that one fetcher follows.
+//! The partitions that one fetcher follows, and which of them it must look at before its next
+//! request. All others are idle: they keep their position, and cost nothing.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use milena_runtime::sync::Notify;
 use milena_runtime::{Runtime, Shared};
 use milena_types::TopicIdPartition;
 
+use crate::fetch::changes::Changes;
+use crate::log_directories::LogDirectories;
 use crate::partition::Partition;
+use crate::partition::fetcher_link::FetcherChanges;
+
+/// How other tasks reach a fetcher. Clones share it.
+#[derive(Clone)]
+pub(crate) struct Inbox {
+    pub(crate) changes: FetcherChanges,
+    /// The partitions that were assigned since the fetcher looked last.
+    arrivals: Shared<BTreeMap<TopicIdPartition, Arc<Partition>>>,
+}
 
 /// The partitions of one fetcher.
 pub(crate) struct FollowedPartitions {
-    partitions: Shared<BTreeMap<TopicIdPartition, Arc<Partition>>>,
-    /// Notified when there may be something new to fetch.
-    pub(crate) changed: Arc<Notify>,
+    pub(crate) inbox: Inbox,
+    partitions: BTreeMap<TopicIdPartition, Arc<Partition>>,
+    /// The partitions to look at even if they report no change.
+    due: BTreeSet<TopicIdPartition>,
+    /// The number of failed log directories when the fetcher looked last.
+    failed_directories: usize,
+}
+
+impl Inbox {
+    pub(crate) fn new(runtime: &Runtime) -> Inbox {
+        Inbox {
+            changes: Arc::new(Changes::new(runtime)),
+            arrivals: runtime.shared(BTreeMap::new()),
+        }
+    }
+
+    /// Assigns `partition` to this fetcher.
+    pub(crate) async fn assign(&self, partition: &Arc<Partition>) {
+        let is_new = partition
+            .state
+            .with(|state| state.fetcher.assign(&self.changes))
+            .await;
+        if is_new {
+            self.arrivals
+                .with(|arrivals| arrivals.insert(partition.id, partition.clone()))
+                .await;
+            self.changes.add(partition.id);
+        }
+    }
 }
 
 impl FollowedPartitions {
     /// No partitions.
-    pub(crate) fn new(runtime: &Runtime) -> FollowedPartitions {
+    pub(crate) fn new(inbox: Inbox) -> FollowedPartitions {
         FollowedPartitions {
-            partitions: runtime.shared(BTreeMap::new()),
-            changed: Arc::new(Notify::new()),
+            inbox,
+            partitions: BTreeMap::new(),
+            due: BTreeSet::new(),
+            failed_directories: 0,
         }
     }
 
-    /// All partitions, in order of their ids.
-    pub(crate) async fn all(&self) -> Vec<Arc<Partition>> {
-        self.partitions
-            .with(|partitions| partitions.values().cloned().collect())
+    pub(crate) fn is_empty(&self) -> bool {
+        self.partitions.is_empty()
+    }
+
+    /// Takes the partitions that are new, have changed, or were passed to [`FollowedPartitions::look_again`].
+    pub(crate) async fn take_due(
+        &mut self,
+        directories: &LogDirectories,
+    ) -> BTreeSet<TopicIdPartition> {
+        let mut due = self.inbox.changes.take();
+        due.append(&mut self.due);
+
+        for (id, partition) in self.inbox.arrivals.with(std::mem::take).await {
+            self.partitions.insert(id, partition);
+            due.insert(id);
+        }
+
+        // An idle partition does not notice that its disk has failed. It must leave the session,
+        // or its leader would go on taking it for a working replica.
+        let failed_directories = directories.failed_ids().len();
+        if failed_directories != self.failed_directories {
+            self.failed_directories = failed_directories;
+            due.extend(self.partitions.keys());
+        }
+
+        due
+    }
+
+    /// Makes a partition due in the next round, without waking the fetcher.
+    pub(crate) fn look_again(&mut self, id: TopicIdPartition) {
+        self.due.insert(id);
+    }
+
+    /// The partition `id`, if it belongs to this fetcher. Otherwise it is forgotten.
+    pub(crate) async fn claim(&mut self, id: TopicIdPartition) -> Option<Arc<Partition>> {
+        let partition = self.partitions.get(&id)?.clone();
+        let fetcher = &self.inbox.changes;
+        if partition
+            .state
+            .with(|state| state.fetcher.claim(fetcher))
             .await
-    }
+        {
+            return Some(partition);
+        }
 
-    /// Whether `partition` is one of them.
-    pub(crate) async fn contains(&self, partition: TopicIdPartition) -> bool {
-        self.partitions
-            .with(|partitions| partitions.contains_key(&partition))
-            .await
-    }
-
-    /// Adds `partition`. Returns whether it was there already.
-    pub(crate) async fn insert(&self, partition: &Arc<Partition>) -> bool {
-        let added = self
-            .partitions
-            .with(|partitions| partitions.insert(partition.id, partition.clone()));
-        added.await.is_some()
-    }
-
-    /// Removes `partition`.
-    pub(crate) async fn remove(&self, partition: TopicIdPartition) {
-        self.partitions
-            .with(|partitions| partitions.remove(&partition))
-            .await;
+        self.partitions.remove(&id);
+        None
     }
 }

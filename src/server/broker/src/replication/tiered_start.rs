@@ -13,13 +13,13 @@ use std::sync::Arc;
 use milena_probe::{reachable, sometimes};
 use milena_replica::{EpochEnd, NextFetch, epoch_before};
 use milena_rpc::RpcError;
-use milena_runtime::sync::Notify;
 use milena_runtime::{Lane, Runtime, Shared};
 use milena_tier::{TierError, read_end_state};
 use milena_tiering::{Catalogue, RemoteSegment};
 use milena_types::{LeaderEpoch, Offset, TopicIdPartition};
 
 use crate::partition::Partition;
+use crate::partition::fetcher_link::FetcherChanges;
 use crate::replication::leader_offsets::{EARLIEST, EARLIEST_LOCAL, LATEST_TIERED, LeaderOffsets};
 use crate::tier::restore::end_state_of;
 use crate::tier::{StoreCall, Tier, TierCount, key_of};
@@ -34,11 +34,15 @@ pub(crate) struct TieredStarts {
     tier: Option<Tier>,
     downloading: Shared<BTreeSet<TopicIdPartition>>,
     /// Wakes the fetcher.
-    ended: Arc<Notify>,
+    ended: FetcherChanges,
 }
 
 impl TieredStarts {
-    pub(crate) fn new(runtime: &Runtime, tier: Option<Tier>, ended: Arc<Notify>) -> TieredStarts {
+    pub(crate) fn new(
+        runtime: &Runtime,
+        tier: Option<Tier>,
+        ended: FetcherChanges,
+    ) -> TieredStarts {
         TieredStarts {
             runtime: runtime.clone(),
             tier,
@@ -123,7 +127,7 @@ impl TieredStarts {
         self.runtime.spawn(Lane::Data, "tiered-start", async move {
             job.await;
             downloading.with_now(|downloading| downloading.remove(&partition));
-            ended.notify_one();
+            ended.add(partition);
         });
     }
 }
