@@ -170,6 +170,7 @@ impl Broker {
             isr_changes: ReportQueue::new(runtime),
             directory_reports: ReportQueue::new(runtime),
             throttles: Throttles::new(runtime),
+            cache_memory: Default::default(),
             counters: Arc::new(PartitionCounters::new(runtime)),
         };
 

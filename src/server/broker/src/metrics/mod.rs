@@ -77,6 +77,7 @@ impl BrokerMetrics {
         let snapshot = self.metadata.snapshot().await;
         self.report_cluster(report, &snapshot.image);
         self.report_purgatory(report);
+        self.services.cache_memory.report_metrics(report);
         traffic::report(report, &snapshot.image, counters);
         partitions::report(report, runtime, &snapshot, server.node_id).await;
         replicas::report(report, runtime, &snapshot, server, &self.directories).await;

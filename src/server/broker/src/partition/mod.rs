@@ -8,6 +8,7 @@ pub(crate) mod counters;
 pub(crate) mod deletion;
 pub(crate) mod fetcher_link;
 pub(crate) mod flush;
+pub(crate) mod follower_cache;
 pub(crate) mod metadata_changes;
 mod padding;
 pub(crate) mod read;
@@ -41,6 +42,7 @@ use condition::{Completeness, Repair};
 use counters::PartitionCounters;
 use fetcher_link::FetcherLink;
 use flush::FlushState;
+use follower_cache::{CacheMemory, FollowerCache};
 use metadata_changes::{MetadataChange, PendingChange};
 use report_queue::ReportQueue;
 use settings::PartitionSettings;
@@ -72,6 +74,9 @@ pub struct Partition {
     /// Locked while another task than the writer works on the files of the log: compaction, or a
     /// copy to another directory.
     pub(crate) maintenance: Mutex<()>,
+    /// Locked while records are read into the cache for followers. An append wakes all followers at
+    /// once, and without it each would find the cache empty.
+    pub(crate) cache_fill: Mutex<()>,
     /// Whether the log was created although this node should have had one already, so that it may
     /// lack committed records.
     pub(crate) is_recreated: bool,
@@ -91,6 +96,7 @@ pub(crate) struct PartitionServices {
     /// The partitions whose log directory may differ from the metadata.
     pub(crate) directory_reports: ReportQueue<()>,
     pub(crate) throttles: Throttles,
+    pub(crate) cache_memory: CacheMemory,
     pub(crate) counters: Arc<PartitionCounters>,
 }
 
@@ -103,6 +109,7 @@ pub(crate) struct State {
     is_padding_watched: bool,
     /// The fetcher that fetches for this follower.
     pub(crate) fetcher: FetcherLink,
+    pub(crate) follower_cache: FollowerCache,
     /// Whether replication is throttled.
     pub(crate) throttled: Throttled,
     pub(crate) completeness: Completeness,
@@ -170,7 +177,7 @@ impl State {
     }
 
     /// The size of the ISR, if this replica leads.
-    fn isr_size(&self) -> Option<usize> {
+    pub(crate) fn isr_size(&self) -> Option<usize> {
         self.replica.leadership().map(|leads| leads.isr.len())
     }
 }
@@ -222,6 +229,7 @@ impl Partition {
             flush: FlushState::new(settings.flush, log.log_end_offset()),
             is_padding_watched: false,
             fetcher: FetcherLink::new(id),
+            follower_cache: FollowerCache::default(),
             throttled: settings.throttled,
             completeness: Completeness::Behind,
             repair: Repair::Nothing,
@@ -248,6 +256,7 @@ impl Partition {
             synced: Signal::new(),
             place: runtime.shared(Arc::new(directory.clone())),
             maintenance: Mutex::new(()),
+            cache_fill: Mutex::new(()),
             is_recreated: false,
             traffic,
             services: services.clone(),
@@ -383,6 +392,14 @@ impl Partition {
 
         let counters = &self.services.counters;
         counters.isr_resized(isr_before, state.isr_size());
+
+        if state.replica.is_leader() {
+            let high_watermark = state.replica.high_watermark().offset();
+            state.follower_cache.drop_below(high_watermark);
+        } else {
+            // A follower may truncate its log, and get other records for the same offsets.
+            state.follower_cache = FollowerCache::default();
+        }
 
         for action in &actions {
             tracing::trace!(partition = %self.name, ?action, "replica");

@@ -15,6 +15,7 @@ use milena_types::{
 };
 
 use crate::metadata_view::MetadataView;
+use crate::partition::follower_cache::CachedBatches;
 use crate::partition::read::Readable;
 use crate::partition::{Partition, State};
 use crate::snapshot::Hosted;
@@ -41,7 +42,7 @@ pub(crate) struct FollowerAnswer {
     /// The point where the logs differ. Then there are no records.
     pub diverging: Option<EpochEnd>,
     /// Complete batches.
-    pub records: Bytes,
+    pub records: Vec<Bytes>,
     /// Whether there are more records.
     pub more: bool,
     /// Whether there are no records because the leader is throttled.
@@ -61,6 +62,8 @@ struct NotedFetch {
     /// Whether the leader is throttled for followers that are not in sync (KIP-73).
     throttles_followers: bool,
     is_in_sync: bool,
+    /// Whether this follower and another one are in the ISR, and so need the same records.
+    shares_records: bool,
 }
 
 impl Partition {
@@ -93,7 +96,7 @@ impl Partition {
 
         let mut answer = FollowerAnswer {
             diverging: noted.diverging,
-            records: Bytes::new(),
+            records: Vec::new(),
             more: false,
             is_throttled: false,
             is_idle,
@@ -135,24 +138,62 @@ impl Partition {
             error.code()
         };
 
-        let slice = view
-            .read(request.from, limit, end, at_least_one_batch)
-            .await
-            .map_err(read_failed)?;
-        answer.more = slice.more;
-        answer.records = slice
-            .bytes()
-            .await
-            .map_err(|error| read_failed(error.into()))?;
-        if is_throttled {
-            throttle.spend(answer.records.len()).await;
+        let mut reads = Vec::new();
+        let _filling;
+        if noted.shares_records {
+            _filling = self.cache_fill.lock().await;
+            reads = self
+                .state
+                .with(|state| {
+                    state
+                        .follower_cache
+                        .reads_for(request.replica, request.from)
+                })
+                .await;
+        }
+        let cached = CachedBatches::collect(&reads, request.from, limit);
+        sometimes!(
+            "a follower got records that were read for another",
+            cached.len > 0
+        );
+        answer.records = cached.pieces;
+
+        let mut from_file = None;
+        if cached.next < end {
+            let needs_batch = at_least_one_batch && cached.len == 0;
+            let slice = view
+                .read(cached.next, limit - cached.len, end, needs_batch)
+                .await
+                .map_err(read_failed)?;
+            let bytes = slice
+                .bytes()
+                .await
+                .map_err(|error| read_failed(error.into()))?;
+            if is_throttled {
+                throttle.spend(bytes.len()).await;
+            }
+
+            answer.more = slice.more;
+            if !bytes.is_empty() {
+                answer.records.push(bytes.clone());
+                from_file = Some((cached.next..slice.next_offset, bytes));
+            }
         }
 
         // a leader never truncates its log, so the records are valid if this broker still leads
         self.state
-            .with(|state| state.replica.check_leader(leader_epoch))
-            .await?;
-        Ok(answer)
+            .with(|state| {
+                state.replica.check_leader(leader_epoch)?;
+                if noted.shares_records
+                    && let Some((offsets, bytes)) = from_file
+                {
+                    state
+                        .follower_cache
+                        .add(offsets, &bytes, &self.services.cache_memory);
+                }
+                Ok(answer)
+            })
+            .await
     }
 
     /// Notes the position of a follower, unless the logs differ.
@@ -221,6 +262,7 @@ impl Partition {
             diverging,
             throttles_followers: state.throttled.as_leader,
             is_in_sync,
+            shares_records: is_in_sync && state.isr_size() > Some(2),
         })
     }
 

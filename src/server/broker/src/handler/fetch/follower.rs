@@ -1,7 +1,6 @@
 //! Reads partitions for followers: all records up to the end of the log, copied into memory.
 
 use milena_types::{BrokerEpoch, ErrorCode, LogStartOffset, NodeId, Offset};
-use milena_wire::Records;
 use milena_wire::messages::fetch_request::FetchRequest;
 use milena_wire::messages::fetch_response::{EpochEndOffset, PartitionData};
 
@@ -72,7 +71,6 @@ impl Follower {
         let is_outdated = known >= Offset::ZERO && known.get() < high_watermark;
         results.has_newer_watermark |= is_outdated && !answer.is_throttled;
         results.has_more |= answer.more || answer.diverging.is_some();
-        results.bytes += answer.records.len();
 
         let diverging_epoch = match answer.diverging {
             Some(diverging) => EpochEndOffset {
@@ -88,7 +86,7 @@ impl Follower {
             last_stable_offset: high_watermark,
             log_start_offset: answer.log_start.offset().get(),
             diverging_epoch,
-            records: Some(Records::from(answer.records)),
+            records: Some(results.add_pieces(answer.records)),
             ..blank(params)
         };
         Ok(PartitionRead {
