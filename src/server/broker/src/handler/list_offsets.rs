@@ -10,7 +10,7 @@ use milena_rpc::{Reply, ReplyFuture, Request};
 use milena_runtime::BoxFuture;
 use milena_security::acl::{Access, Operation};
 use milena_tier::FoundRecord;
-use milena_types::{ErrorCode, Isolation, LeaderEpoch, Offset, Timestamp};
+use milena_types::{ErrorCode, HighWatermark, Isolation, LeaderEpoch, Offset, Timestamp};
 use milena_wire::messages::list_offsets_request::{
     ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
 };
@@ -45,6 +45,15 @@ const OFFSET_NOT_AVAILABLE_SINCE: i16 = 5;
 const TIMEOUT_SINCE: i16 = 10;
 /// The most partitions of one request that are searched in the object store at a time.
 const SEARCHES_AT_ONCE: usize = 8;
+
+/// What a request says for all its partitions.
+#[derive(Clone, Copy)]
+struct Asker {
+    isolation: Isolation,
+    version: i16,
+    /// Whether a follower answers too, with its own offsets.
+    accepts_followers: bool,
+}
 
 /// The result for a partition.
 enum Lookup {
@@ -81,7 +90,11 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     let open = Access::OPEN;
     let access = if is_broker { &open } else { access };
 
-    let isolation = Isolation::from_code(body.isolation_level);
+    let asker = Asker {
+        isolation: Isolation::from_code(body.isolation_level),
+        version: request.version,
+        accepts_followers: body.replica_id == DEBUGGING_REPLICA,
+    };
     let snapshot = broker.snapshot().await;
     let mut response = ListOffsetsResponse::default();
     let ranks = ranks(&body.topics);
@@ -115,15 +128,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
                 }
                 Ok((hosted, settings)) => {
                     let is_tiered = settings.tiering.is_enabled;
-                    find(
-                        broker,
-                        &hosted,
-                        is_tiered,
-                        partition,
-                        isolation,
-                        request.version,
-                    )
-                    .await
+                    find(broker, &hosted, is_tiered, partition, asker).await
                 }
                 Err(code) => Err(code),
             };
@@ -265,24 +270,27 @@ async fn find(
     partition: &Arc<Partition>,
     is_tiered: bool,
     query: &ListOffsetsPartition,
-    isolation: Isolation,
-    version: i16,
+    asker: Asker,
 ) -> Result<Lookup, ErrorCode> {
-    if !is_supported(query.timestamp, version) {
+    if !is_supported(query.timestamp, asker.version) {
         return Err(ErrorCode::UnsupportedVersion);
     }
 
-    let readable = partition
-        .readable(LeaderEpoch(query.current_leader_epoch))
-        .await?;
+    let current = LeaderEpoch(query.current_leader_epoch);
+    let readable = match partition.readable(current).await {
+        Err(ErrorCode::NotLeaderOrFollower) if asker.accepts_followers => {
+            partition.readable_at_any_replica(current).await?
+        }
+        as_leader => as_leader?,
+    };
     let view = &readable.view;
     let log_start = view.log_start_offset.offset();
-    let below = readable.limit(isolation);
+    let below = readable.limit(asker.isolation);
 
     let found = match query.timestamp {
         LATEST => {
-            let latest = partition.latest().await?.offset();
-            let offset = match isolation {
+            let latest = latest(partition, asker).await?.offset();
+            let offset = match asker.isolation {
                 Isolation::ReadUncommitted => latest,
                 Isolation::ReadCommitted => below,
             };
@@ -299,9 +307,22 @@ async fn find(
             let search = tiered_end(broker, partition, readable, query.timestamp);
             return Ok(Lookup::Remote(search));
         }
-        time => return search(broker, partition, &readable, time, below).await,
+        time => return search(broker, partition, &readable, time, below, asker).await,
     };
     Ok(Lookup::Found(found))
+}
+
+/// The high watermark that `asker` may be told.
+async fn latest(partition: &Partition, asker: Asker) -> Result<HighWatermark, ErrorCode> {
+    match partition.latest().await {
+        Err(ErrorCode::NotLeaderOrFollower) if asker.accepts_followers => {
+            let readable = partition
+                .readable_at_any_replica(LeaderEpoch::UNKNOWN)
+                .await?;
+            Ok(readable.high_watermark)
+        }
+        as_leader => as_leader,
+    }
 }
 
 /// Finds [`LATEST_TIERED`] or [`EARLIEST_PENDING_UPLOAD`].
@@ -341,17 +362,18 @@ async fn search(
     readable: &Readable,
     time: i64,
     below: Offset,
+    asker: Asker,
 ) -> Result<Lookup, ErrorCode> {
     if time == MAX_TIMESTAMP {
         // This fails until a new leader knows what is committed: an earlier leader may have shown a
         // newer record.
-        partition.latest().await?;
+        latest(partition, asker).await?;
     }
 
     let view = &readable.view;
     if has_remote_part(view) {
         // By the end of the search the leader may know more than it did for `below`.
-        let latest = partition.latest().await;
+        let latest = latest(partition, asker).await;
         let remote = broker.remote_reads.clone();
         let partition = partition.clone();
         let view = view.clone();
@@ -380,7 +402,7 @@ async fn search(
     let Some(record) = record.map_err(|error| error.code())? else {
         // This fails until a new leader knows what is committed: an earlier leader may have shown
         // such a record above the current high watermark.
-        partition.latest().await?;
+        latest(partition, asker).await?;
         return Ok(Lookup::Found(NOTHING));
     };
     Ok(Lookup::Found(record.into()))

@@ -5,15 +5,16 @@ use std::sync::Arc;
 
 use milena_config::ServerConfig;
 use milena_log::txn_index::AbortedTxn;
-use milena_log::{FileSlice, ReadError};
+use milena_log::{FileSlice, LogView, ReadError};
 use milena_metadata::Image;
 use milena_probe::{buggify, reachable, sometimes};
+use milena_replica::{EpochEnd, divergence};
 use milena_types::{ErrorCode, Isolation, NodeId, Offset};
 use milena_wire::messages::fetch_response::{AbortedTransaction, PartitionData};
 use milena_wire::{Records, Str};
 
 use super::remote::{RemoteFetch, RemoteRecords};
-use super::results::{FetchResults, PartitionRead, ReadLimit, blank};
+use super::results::{FetchResults, PartitionRead, ReadLimit, blank, diverging_epoch};
 use crate::fetch::session_partitions::PartitionFetch;
 use crate::partition::Partition;
 use crate::partition::read::Readable;
@@ -38,6 +39,7 @@ pub(super) struct Sources<'a> {
 }
 
 /// The records for a consumer.
+#[derive(Default)]
 struct ReadRecords {
     records: Records,
     /// The aborted transactions in the records, for consumers that read committed records only;
@@ -79,7 +81,10 @@ impl Consumer {
 
         let view = &readable.view;
         let remote_offsets = view.log_start_offset.offset()..view.local_start();
-        let read = if remote_offsets.contains(&params.from) {
+        let diverging = find_divergence(view, params)?;
+        let read = if diverging.is_some() {
+            ReadRecords::default()
+        } else if remote_offsets.contains(&params.from) {
             let read = RemoteRead {
                 from: params.from,
                 below: readable.limit(self.isolation),
@@ -103,7 +108,7 @@ impl Consumer {
                 .await?
         };
 
-        results.has_more |= nearest.is_some();
+        results.has_more |= nearest.is_some() || diverging.is_some();
 
         let data = PartitionData {
             preferred_read_replica: nearest.unwrap_or(NodeId::NONE).get(),
@@ -111,6 +116,7 @@ impl Consumer {
             last_stable_offset: readable.last_stable_offset().offset().get(),
             log_start_offset: readable.view.log_start_offset.offset().get(),
             aborted_transactions: read.aborted,
+            diverging_epoch: diverging_epoch(diverging),
             records: Some(read.records),
             ..blank(params)
         };
@@ -209,6 +215,19 @@ impl Consumer {
             aborted,
         })
     }
+}
+
+/// Where the records of a consumer that names the epoch of its last one differ from the log. As in
+/// Kafka, an offset below the log start is out of range instead.
+fn find_divergence(view: &LogView, params: &PartitionFetch) -> Result<Option<EpochEnd>, ErrorCode> {
+    if params.from < view.log_start_offset.offset() {
+        return Ok(None);
+    }
+
+    let known = view
+        .end_offset_for_epoch(params.last_fetched)
+        .map(|(epoch, end)| EpochEnd { epoch, end });
+    divergence(params.last_fetched, params.from, known)
 }
 
 fn bytes_to_read(params: &PartitionFetch, limit: ReadLimit) -> usize {

@@ -2,9 +2,9 @@
 
 use milena_types::{BrokerEpoch, ErrorCode, LogStartOffset, NodeId, Offset};
 use milena_wire::messages::fetch_request::FetchRequest;
-use milena_wire::messages::fetch_response::{EpochEndOffset, PartitionData};
+use milena_wire::messages::fetch_response::PartitionData;
 
-use super::results::{FetchResults, PartitionRead, ReadLimit, blank};
+use super::results::{FetchResults, PartitionRead, ReadLimit, blank, diverging_epoch};
 use crate::fetch::session_partitions::PartitionFetch;
 use crate::partition::Partition;
 use crate::replication::leader::FollowerRequest;
@@ -72,20 +72,11 @@ impl Follower {
         results.has_newer_watermark |= is_outdated && !answer.is_throttled;
         results.has_more |= answer.more || answer.diverging.is_some();
 
-        let diverging_epoch = match answer.diverging {
-            Some(diverging) => EpochEndOffset {
-                epoch: diverging.epoch.get(),
-                end_offset: diverging.end.get(),
-                ..Default::default()
-            },
-            None => EpochEndOffset::default(),
-        };
-
         let data = PartitionData {
             high_watermark,
             last_stable_offset: high_watermark,
             log_start_offset: answer.log_start.offset().get(),
-            diverging_epoch,
+            diverging_epoch: diverging_epoch(answer.diverging),
             records: Some(results.add_pieces(answer.records)),
             ..blank(params)
         };

@@ -4,9 +4,12 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use milena_log::FileSlice;
+use milena_replica::EpochEnd;
 use milena_rpc::FileRange;
 use milena_types::ErrorCode;
-use milena_wire::messages::fetch_response::{FetchResponse, FetchableTopicResponse, PartitionData};
+use milena_wire::messages::fetch_response::{
+    EpochEndOffset, FetchResponse, FetchableTopicResponse, PartitionData,
+};
 use milena_wire::{Piece, Records};
 
 use crate::fetch::session_partitions::{NamedTopic, PartitionFetch};
@@ -129,5 +132,17 @@ pub(super) fn blank(params: &PartitionFetch) -> PartitionData {
         aborted_transactions: None,
         records: Some(Records::default()),
         ..Default::default()
+    }
+}
+
+/// The field that tells a client where its records differ from this log, if they do.
+pub(super) fn diverging_epoch(diverging: Option<EpochEnd>) -> EpochEndOffset {
+    match diverging {
+        Some(diverging) => EpochEndOffset {
+            epoch: diverging.epoch.get(),
+            end_offset: diverging.end.get(),
+            ..Default::default()
+        },
+        None => EpochEndOffset::default(),
     }
 }
