@@ -10,7 +10,7 @@ use syn::{
 };
 
 /// The names of modules, functions, fields and variables that only observe.
-const OBSERVERS: [&str; 14] = [
+const OBSERVERS: [&str; 16] = [
     "warn",
     "audit",
     "shadow",
@@ -25,6 +25,8 @@ const OBSERVERS: [&str; 14] = [
     "assert_valid",
     "is_consistent",
     "has_same_state",
+    "keeps_its_records",
+    "stored_form",
 ];
 /// Logging, assertions, audits and marks.
 const OBSERVING_MACROS: [&str; 14] = [
