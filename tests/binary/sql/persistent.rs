@@ -48,6 +48,9 @@ impl Node {
             "group.streams.initial.rebalance.delay.ms=0",
             "offsets.topic.num.partitions=1",
             "transaction.state.log.num.partitions=1",
+            // Results keep the old times of their rows. The first check of retention, after 30
+            // seconds, would delete them on a slow machine.
+            "log.retention.ms=-1",
             &config,
         ];
 
