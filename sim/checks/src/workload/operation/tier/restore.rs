@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use milena_client::{Client, ClientError, FetchOptions, NewTopic};
+use milena_client::{Client, ClientError, FetchOptions, NewTopic, OffsetSpec};
 use milena_config::RESTORE_FROM;
 use milena_runtime::Runtime;
 use milena_types::{Offset, TopicName};
@@ -186,7 +186,15 @@ async fn read(
             report(context, source, step);
             from = record.offset.next();
         }
-        if from >= fetched.high_watermark.offset() {
+        if from < fetched.high_watermark.offset() {
+            continue;
+        }
+
+        // A follower may have answered, and its high watermark lags. Only the leader knows the end.
+        let end = client
+            .list_offsets(topic, source.index(), OffsetSpec::Latest, options.isolation)
+            .await?;
+        if from >= end.offset {
             report(context, source, RecallStep::End(from));
             return Ok(());
         }
