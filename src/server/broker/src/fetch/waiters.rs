@@ -73,28 +73,25 @@ impl Waiters {
     /// Wakes all waiters, or `only` one kind, after a sync that has brought the partition to
     /// `reached`. Produces that wait for a later sync are left alone.
     pub(crate) fn wake_up_to(&self, reached: Offset, only: Option<Kind>) {
-        let is_affected = |kind: Kind| only.is_none_or(|only| only == kind);
         let mut requests = Vec::new();
-        let mut sessions = Vec::new();
         self.0.with_now(|list| {
+            list.tell_sessions(only);
             for request in list.requests.values() {
-                if is_affected(request.kind) && request.required <= reached {
+                if request.kind.is_among(only) && request.required <= reached {
                     requests.push(request.clone());
                 }
             }
-            sessions.extend(
-                list.sessions
-                    .extract_if(.., |_, session| is_affected(session.kind)),
-            );
         });
 
         // They are woken outside the lock, which each of them needs as soon as it runs.
         for request in requests {
             request.changed.notify_one();
         }
-        for (_, session) in sessions {
-            session.changes.add(session.key);
-        }
+    }
+
+    /// Makes the partition due in all fetch sessions, and leaves the requests alone.
+    pub(crate) fn tell_sessions(&self) {
+        self.0.with_now(|list| list.tell_sessions(None));
     }
 
     /// Wakes `request` at every change.
@@ -127,6 +124,26 @@ impl Waiters {
     }
 }
 
+impl List {
+    /// This runs under the lock of the list. Otherwise a second thread could find a session neither
+    /// here nor told, and acknowledge a record that the session's next fetch then skips.
+    fn tell_sessions(&mut self, only: Option<Kind>) {
+        let affected = self
+            .sessions
+            .extract_if(.., |_, session| session.kind.is_among(only));
+        for (_, session) in affected {
+            session.changes.add(session.key);
+        }
+    }
+}
+
+impl Kind {
+    /// Whether it is the `only` kind, if there is one.
+    fn is_among(self, only: Option<Kind>) -> bool {
+        only.is_none_or(|only| only == self)
+    }
+}
+
 impl Request {
     pub(super) fn new(kind: Kind, required: Offset) -> Arc<Request> {
         Arc::new(Request {
@@ -149,6 +166,8 @@ impl Drop for Watch {
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeSet;
+    use std::sync::OnceLock;
+    use std::task::{Context, Wake, Waker};
 
     use futures_util::FutureExt;
     use milena_world::SteppedWorld;
@@ -178,6 +197,40 @@ mod tests {
 
         drop(watches);
         assert_eq!(woken(None), [false; 3]);
+    }
+
+    /// Stands for a client that fetches as soon as its produce is answered.
+    struct FetchWhenWoken {
+        changes: Arc<Changes<u64>>,
+        due: OnceLock<BTreeSet<u64>>,
+    }
+
+    impl Wake for FetchWhenWoken {
+        fn wake(self: Arc<Self>) {
+            self.due.get_or_init(|| self.changes.take());
+        }
+    }
+
+    #[test]
+    fn a_session_knows_of_a_change_before_a_produce_is_woken() {
+        let world = SteppedWorld::new();
+        let runtime = world.runtime();
+        let waiters = Waiters::new(&runtime);
+        let client = Arc::new(FetchWhenWoken {
+            changes: Arc::new(Changes::new(&runtime)),
+            due: OnceLock::new(),
+        });
+        let _session = waiters.add_session(Kind::ConsumerFetch, &client.changes, 7);
+
+        let produce = Request::new(Kind::Replication, Offset(1));
+        let _request = waiters.add_request(&produce);
+        let waker = Waker::from(client.clone());
+        let mut answer = Box::pin(produce.changed.notified());
+        let polled = answer.poll_unpin(&mut Context::from_waker(&waker));
+        assert!(polled.is_pending());
+
+        waiters.wake_all();
+        assert_eq!(client.due.get(), Some(&BTreeSet::from([7])));
     }
 
     #[test]

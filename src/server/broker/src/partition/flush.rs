@@ -241,7 +241,14 @@ impl Partition {
         let (before, after) = self.state.with_now(|state| {
             let before = state.replica.high_watermark().offset();
             self.react_without_waking(state, Event::Durable { log_end });
-            (before, state.replica.high_watermark().offset())
+            let after = state.replica.high_watermark().offset();
+
+            // A produce can be answered as soon as the state is unlocked, and the next fetch of a
+            // session must then find its records.
+            if after != before {
+                self.waiters.tell_sessions();
+            }
+            (before, after)
         });
 
         // Only a new high watermark changes anything for a fetch.
