@@ -713,6 +713,11 @@ const SECTIONS: &[Section] = &[
         ],
     },
     Section {
+        name: "kafka-suite",
+        shows: "the integration tests of Apache Kafka 4.3.1 pass, but for the listed differences",
+        command: &["tests/kafka_suite/run"],
+    },
+    Section {
         name: "kafka-aged",
         shows: "a cluster lives through Apache Kafka 2.8 on ZooKeeper, 3.9 and 4.3; Milena \
                 replicates it in both directions, takes it over, compacts it, and gives it back",

@@ -1,0 +1,1 @@
+"""Runs the unchanged integration tests of Apache Kafka on Milena. README.md explains how."""
