@@ -1,9 +1,9 @@
 //! One fetcher: fetches the records of several partitions from one leader. Steps of a round:
-//! 1. fetch for every partition whose appended records are synced, because a fetch tells the leader
+//! 1. wait until appended records are synced, but not long, because one slow log must not delay
+//!    all partitions;
+//! 2. fetch for every partition whose appended records are synced, because a fetch tells the leader
 //!    that everything below it is durable;
-//! 2. pass the answers to the partitions, whose replica cores decide what they mean;
-//! 3. wait until the appended records are synced, but not long, because one slow log must not
-//!    delay all partitions.
+//! 3. pass the answers to the partitions, whose replica cores decide what they mean.
 //!
 //! A fetcher never has two requests under way. A round visits only the partitions that have changed.
 
@@ -16,7 +16,7 @@ use milena_machine::exponential_backoff;
 use milena_probe::{buggify, sometimes};
 use milena_rpc::{RpcClient, RpcConfig};
 use milena_runtime::{Lane, Runtime, Shared, select};
-use milena_types::{Instant, LeaderEpoch, NodeId, TopicIdPartition};
+use milena_types::{Instant, LeaderEpoch, NodeId};
 
 use crate::broker_config::BrokerConfig;
 use crate::log_directories::LogDirectories;
@@ -30,7 +30,7 @@ use crate::replication::fetch_requests::{
     self, FetchError, Follower, LeaderSession, PartitionToFetch, Wanted,
 };
 use crate::replication::followed_partitions::{FollowedPartitions, Inbox};
-use crate::replication::follower::NextStep;
+use crate::replication::follower::{FetchPosition, NextStep};
 use crate::replication::leader_offsets::LeaderOffsets;
 use crate::replication::tiered_start::TieredStarts;
 use crate::replication_throttles::Throttle;
@@ -101,8 +101,17 @@ pub(crate) fn start(context: &FetcherContext, leader: NodeId) -> Inbox {
 
 impl Fetcher {
     async fn run_round(&mut self) {
-        let now = self.context.runtime.clock.now();
-        self.update_wanted(now).await;
+        // A partition that misses this fetch cannot acknowledge its records until the leader answers
+        // for the others, which may be idle. So every sync is waited for, also one that the
+        // partition's previous fetcher has begun.
+        let mut now = self.context.runtime.clock.now();
+        let without_position = self.update_wanted(now).await;
+        if !without_position.is_empty() {
+            self.until_synced(without_position).await;
+            now = self.context.runtime.clock.now();
+            self.update_wanted(now).await;
+        }
+
         if self.followed.is_empty() {
             self.client = None;
             self.failures = 0;
@@ -113,12 +122,11 @@ impl Fetcher {
 
         let was_connected = self.client.is_some();
         match self.fetch().await {
-            Ok(appended) => {
+            Ok(()) => {
                 self.failures = 0;
                 if !was_connected && self.client.is_some() {
                     self.log_recovery();
                 }
-                self.until_synced(appended).await;
             }
             Err(reason) => {
                 self.client = None;
@@ -174,12 +182,22 @@ impl Fetcher {
         recorder.record_own(kind, Some(self.leader), what);
     }
 
-    /// Looks at the partitions that are due, and notes what the leader must be told.
-    async fn update_wanted(&mut self, now: Instant) {
+    /// Looks at the partitions that are due, and notes what the leader must be told. Returns those that
+    /// have no position to fetch from, usually because of a sync. They are due again when they have one.
+    async fn update_wanted(&mut self, now: Instant) -> Vec<Arc<Partition>> {
         self.throttled_until = None;
 
+        let mut without_position = Vec::new();
         for id in self.followed.take_due(&self.context.directories).await {
-            let fetchable = self.fetchable(id, now).await;
+            let mut fetchable = None;
+            match self.followed.claim(id).await {
+                Some(partition) => match partition.fetch_position().await {
+                    Some(position) => fetchable = self.fetchable(partition, position, now).await,
+                    None => without_position.push(partition),
+                },
+                None => self.backoff.clear(id),
+            }
+
             let position = fetchable.as_ref().map(|wanted| wanted.position);
             let before = match fetchable {
                 Some(wanted) => self.wanted.insert(id, wanted),
@@ -190,16 +208,18 @@ impl Fetcher {
                 self.session.changed(id);
             }
         }
+
+        without_position
     }
 
-    /// The partition `id` with its position, if it can be fetched now.
-    async fn fetchable(&mut self, id: TopicIdPartition, now: Instant) -> Option<PartitionToFetch> {
-        let Some(partition) = self.followed.claim(id).await else {
-            self.backoff.clear(id);
-            return None;
-        };
-
-        let position = partition.fetch_position().await?;
+    /// The `partition` with its `position`, if it can be fetched now.
+    async fn fetchable(
+        &mut self,
+        partition: Arc<Partition>,
+        position: FetchPosition,
+        now: Instant,
+    ) -> Option<PartitionToFetch> {
+        let id = partition.id;
         if position.next.leader != self.leader || self.tiered_starts.is_downloading(id) {
             return None;
         }
@@ -248,8 +268,8 @@ impl Fetcher {
         }
     }
 
-    /// Fetches and applies the answers. Returns the partitions with new records.
-    async fn fetch(&mut self) -> Result<Vec<Arc<Partition>>, FetchError> {
+    /// Fetches and applies the answers.
+    async fn fetch(&mut self) -> Result<(), FetchError> {
         let request = async {
             let client = connect(&self.context, self.leader, &mut self.client).await?;
             let follower = Follower {
@@ -268,10 +288,9 @@ impl Fetcher {
             // a leader that lost its power never answers earlier requests, even after it is back
             sometimes!("a fetcher waited no longer for a leader that was replaced");
             self.client = None;
-            return Ok(Vec::new());
+            return Ok(());
         };
 
-        let mut appended = Vec::new();
         let mut out_of_range = Vec::new();
         let mut moved_to_tier = Vec::new();
         for (id, answer) in answers {
@@ -290,10 +309,6 @@ impl Fetcher {
 
             match partition.apply_answer(position.next, answer).await {
                 NextStep::Fetch => self.backoff.clear(partition.id),
-                NextStep::Sync => {
-                    self.backoff.clear(partition.id);
-                    appended.push(partition);
-                }
                 NextStep::BackOff => self.back_off(&partition, position.next.leader_epoch),
                 NextStep::FindLogBounds => out_of_range.push(PartitionToFetch {
                     partition,
@@ -313,7 +328,7 @@ impl Fetcher {
             self.start_from_tier(&client, fetched).await?;
         }
 
-        Ok(appended)
+        Ok(())
     }
 
     /// Asks the leader for the bounds of its log after a fetch was out of range, and moves the
@@ -377,16 +392,16 @@ impl Fetcher {
         self.backoff.failed(partition.id, epoch, now, max);
     }
 
-    /// Waits until the records of the `appended` partitions are synced. Partitions that take too
+    /// Waits until the records of `partitions` are synced. Partitions that take too
     /// long are left out of the next fetch.
-    async fn until_synced(&self, appended: Vec<Arc<Partition>>) {
+    async fn until_synced(&self, partitions: Vec<Arc<Partition>>) {
         // a fetch may leave out any partition
         if buggify!("fetcher: the next request does not wait for the disk") {
             return;
         }
 
         let all = async {
-            for partition in &appended {
+            for partition in &partitions {
                 partition.until_fetchable().await;
             }
         };

@@ -50,8 +50,6 @@ pub(crate) struct LeaderAnswer {
 pub(crate) enum NextStep {
     /// Fetch again: the answer was used, or does not fit the current state.
     Fetch,
-    /// Wait until the appended records are synced.
-    Sync,
     /// Fetch again after a delay.
     BackOff,
     /// Ask the leader for the start and the end of its log.
@@ -512,7 +510,6 @@ impl Partition {
         self.release_reserve_for(appended.as_ref().err()).await;
         match appended {
             Err(error) => self.append_failed(&error),
-            Ok(()) if log_end > end_before => NextStep::Sync,
             Ok(()) => NextStep::Fetch,
         }
     }
