@@ -28,7 +28,7 @@ use crate::share::BatchPlace;
 use crate::share::Session;
 use crate::share::delivery::{Delivery, ShareError};
 use crate::share::read::{Delivered, Demand};
-use crate::snapshot::Hosted;
+use crate::snapshot::{Hosted, Snapshot};
 use crate::work_budget::WorkBudget;
 
 /// The parameters of a fetch. They do not refer to the memory of the request.
@@ -246,8 +246,7 @@ fn acknowledgements(body: &ShareFetchRequest) -> Acknowledgements<'_> {
 }
 
 /// Adds `fetch` to the waiters of its partitions. One that is not open here ends it with an error.
-async fn watch(broker: &Broker, fetch: &ShareFetch) -> WaitingRequest {
-    let snapshot = broker.snapshot().await;
+async fn watch(broker: &Broker, snapshot: &Snapshot, fetch: &ShareFetch) -> WaitingRequest {
     let mut watched = Vec::new();
     for id in &fetch.partitions {
         if let Some(Hosted::Online(partition)) = snapshot.hosted.get(id) {
@@ -262,13 +261,16 @@ async fn watch(broker: &Broker, fetch: &ShareFetch) -> WaitingRequest {
 }
 
 async fn read_or_wait(broker: &Broker, fetch: &ShareFetch) -> Answers {
-    let waiting = watch(broker, fetch).await;
+    // The first read uses the same snapshot. In a later one it could find a partition that has just
+    // opened, and then wait for it without being among its waiters.
+    let mut snapshot = broker.snapshot().await;
+    let waiting = watch(broker, &snapshot, fetch).await;
 
     let mut deliveries = Deliveries::new();
     let mut is_expired = false;
     while broker.shares.is_open(&fetch.session) {
         is_expired |= broker.runtime.clock.now() >= fetch.deadline;
-        let answers = read(broker, fetch, &mut deliveries, is_expired).await;
+        let answers = read(broker, snapshot, fetch, &mut deliveries, is_expired).await;
         if answers.records > 0 || answers.has_errors || is_expired {
             return answers;
         }
@@ -279,6 +281,7 @@ async fn read_or_wait(broker: &Broker, fetch: &ShareFetch) -> Answers {
             is_expired = waiting.changed().await.is_err();
             sometimes!("a share fetch waited and read again");
         }
+        snapshot = broker.snapshot().await;
     }
 
     sometimes!("the session of a share fetch ended while it waited");
@@ -288,11 +291,11 @@ async fn read_or_wait(broker: &Broker, fetch: &ShareFetch) -> Answers {
 /// Reads all partitions once. Until the wait is over, it locks nothing unless there are `min_bytes`.
 async fn read(
     broker: &Broker,
+    snapshot: Arc<Snapshot>,
     fetch: &ShareFetch,
     known: &mut Deliveries,
     is_expired: bool,
 ) -> Answers {
-    let snapshot = broker.snapshot().await;
     let group_id = &fetch.session.key.group_id;
     let mut answers = Answers::default();
 
