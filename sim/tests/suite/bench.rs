@@ -40,6 +40,18 @@ fn a_run_fails_if_it_stays_slow_after_a_pause() {
 }
 
 #[test]
+fn a_node_with_200_partitions_is_fast_again_after_a_pause() {
+    // The pause leaves a backlog of 5 MB. A sync for each batch would take almost all operations of
+    // this disk, so the node catches up only if it stays with the journal.
+    let load = "-p 200 --request-batches 10 --rate 50000 --iops 6500";
+    let report = passed(&format!("{load} --warm-up 2s -d 1s --pause 100ms"));
+
+    // A node that was slow before the pause would pass too.
+    let median = &report["load"]["latency_ms"]["acknowledgement"]["p50"];
+    assert!(median.as_f64().unwrap() < 10.0, "{median}");
+}
+
+#[test]
 fn a_run_that_cannot_work_says_why() {
     for (flags, expected) in [
         ("--pause 100ms", "--rate"),
