@@ -34,6 +34,9 @@ pub struct Fetch {
     pub max_records: u32,
     /// How strict that limit is.
     pub mode: AcquireMode,
+    /// How many records the member would like in each range of the answer; 0: any number. Only
+    /// [`AcquireMode::BatchOptimized`] follows it, and splits no batch of the log for it.
+    pub batch_size: u32,
 }
 
 /// A batch that was read from the log.
@@ -81,8 +84,12 @@ impl SharePartition {
 
         let is_exact = fetch.mode == AcquireMode::RecordLimit || self.key_order.is_some();
         let max_records = self.free_locks().min(fetch.max_records.into());
-        let mut selection =
-            Selection::new(max_records, is_exact, self.settings.delivery_count_limit);
+        let range_size = match fetch.mode {
+            AcquireMode::BatchOptimized if fetch.batch_size > 0 => fetch.batch_size.into(),
+            _ => u64::MAX,
+        };
+        let delivery_count_limit = self.settings.delivery_count_limit;
+        let mut selection = Selection::new(max_records, is_exact, range_size, delivery_count_limit);
         let mut key_error = None;
 
         let mut position = fetch.read_from;

@@ -23,6 +23,8 @@ pub(super) struct Selection {
     max_records: u64,
     /// Whether to stop at `max_records` even in the middle of a batch.
     is_exact: bool,
+    /// A range with this many records is not extended.
+    range_size: u64,
     delivery_count_limit: i16,
     /// If these are suspects, their delivery count.
     suspects: Option<i16>,
@@ -32,10 +34,16 @@ pub(super) struct Selection {
 }
 
 impl Selection {
-    pub(super) fn new(max_records: u64, is_exact: bool, delivery_count_limit: i16) -> Selection {
+    pub(super) fn new(
+        max_records: u64,
+        is_exact: bool,
+        range_size: u64,
+        delivery_count_limit: i16,
+    ) -> Selection {
         Selection {
             max_records,
             is_exact,
+            range_size,
             delivery_count_limit,
             suspects: None,
             is_closed: false,
@@ -86,7 +94,8 @@ impl Selection {
         match self.chosen.last_mut() {
             Some(last)
                 if last.last_offset.next() == offsets.start
-                    && last.delivery_count == delivery_count =>
+                    && last.delivery_count == delivery_count
+                    && count(&(last.first_offset..offsets.start)) < self.range_size =>
             {
                 last.last_offset = last_offset;
             }

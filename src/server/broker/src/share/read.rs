@@ -35,6 +35,7 @@ pub(crate) struct Demand<'a> {
     /// Whether to read a batch that is larger than `max_bytes` (KIP-74).
     pub(crate) at_least_one_batch: bool,
     pub(crate) mode: AcquireMode,
+    pub(crate) batch_size: u32,
     pub(crate) isolation: Isolation,
 }
 
@@ -178,6 +179,7 @@ impl Delivery {
             read_from: from,
             max_records: demand.max_records,
             mode: demand.mode,
+            batch_size: demand.batch_size,
         };
 
         let acquired = self.with_active(|active, now, actions| {

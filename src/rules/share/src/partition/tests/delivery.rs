@@ -27,6 +27,16 @@ fn only_a_batch_optimized_fetch_gets_the_rest_of_its_last_batch() {
 }
 
 #[test]
+fn a_range_ends_with_the_batch_in_which_it_reaches_the_batch_size() {
+    let mut rig = Rig::new(DEFAULTS, &["..", "..", ".", ".", ".", "...", "."]);
+    rig.batch_size = 2;
+    assert_eq!(rig.fetch("a", 4), [(0, 3, 1)]);
+
+    rig.mode = AcquireMode::BatchOptimized;
+    assert_eq!(rig.fetch("b", 100), [(4, 5, 1), (6, 9, 1), (10, 10, 1)]);
+}
+
+#[test]
 fn each_record_can_have_a_verdict_of_its_own() {
     let mut rig = Rig::new(DEFAULTS, &["......"]);
     rig.fetch("a", 6);

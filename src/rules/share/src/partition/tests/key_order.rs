@@ -140,6 +140,7 @@ fn nothing_passes_a_batch_whose_keys_were_not_read() {
         read_from: Offset::ZERO,
         max_records: 10,
         mode: AcquireMode::RecordLimit,
+        batch_size: 0,
     };
 
     let read_keys = |index| {

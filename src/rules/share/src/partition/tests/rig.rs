@@ -137,6 +137,7 @@ pub(super) struct Rig {
     pub(super) coordinator: Coordinator,
     pub(super) now: Now,
     pub(super) mode: AcquireMode,
+    pub(super) batch_size: u32,
     /// The write in progress.
     pub(super) write: Option<StateWrite>,
     /// The dead letters in progress.
@@ -166,6 +167,7 @@ impl Rig {
             coordinator: Coordinator::default(),
             now,
             mode: AcquireMode::RecordLimit,
+            batch_size: 0,
             write: None,
             letters: None,
             wakes: 0,
@@ -223,6 +225,7 @@ impl Rig {
             read_from,
             max_records,
             mode: self.mode,
+            batch_size: self.batch_size,
         };
         let read_keys = |index: usize| {
             self.key_reads += 1;

@@ -39,6 +39,7 @@ struct ShareFetch {
     mode: AcquireMode,
     isolation: Isolation,
     max_records: u32,
+    batch_size: u32,
     min_bytes: usize,
     max_bytes: usize,
     deadline: Instant,
@@ -105,6 +106,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         mode,
         isolation: config.share.isolation_level,
         max_records: u32::try_from(body.max_records).unwrap_or(0),
+        batch_size: u32::try_from(body.batch_size).unwrap_or(0),
         min_bytes: usize::try_from(body.min_bytes).unwrap_or(0).min(max_bytes),
         max_bytes,
         deadline,
@@ -339,6 +341,7 @@ async fn read(
             max_bytes: fetch.max_bytes - answers.bytes,
             at_least_one_batch: answers.bytes == 0,
             mode: fetch.mode,
+            batch_size: fetch.batch_size,
             isolation: fetch.isolation,
         };
         match delivery.fetch(&demand).await {
