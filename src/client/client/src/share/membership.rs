@@ -26,6 +26,8 @@ const LEAVE: i32 = -1;
 /// The first interval between heartbeats after a change of the member epoch.
 const FIRST_INTERVAL: Duration = Duration::from_millis(50);
 
+const NOT_ENABLED: &str = "Share groups need the feature share.version=1 or higher.";
+
 /// Stays in the group until the consumer closes and its sessions have ended. Then leaves it.
 pub(super) async fn run(inner: Arc<Inner>) {
     let has_finished = || {
@@ -107,7 +109,12 @@ async fn heartbeat(inner: &Inner, epoch: i32) -> Result<ShareGroupHeartbeatRespo
     let attempt = async {
         let reply = client.coordinator(group).await?.call(&request).await?;
         let what = || format!("sending a heartbeat to share group {group:?}");
-        check(what, reply.error_code, reply.error_message.as_ref())?;
+
+        // Brokers send this error without a message.
+        let is_disabled = reply.error_code == ErrorCode::UnsupportedVersion.code();
+        let hint = is_disabled.then(|| Str::from(NOT_ENABLED));
+        let message = reply.error_message.as_ref().or(hint.as_ref());
+        check(what, reply.error_code, message)?;
         Ok(reply)
     };
 

@@ -103,8 +103,12 @@ impl Share {
             Some(metadata) => self.put_member(decision, config, &member_id, metadata)?,
             None => false,
         };
+        let has_missed_epoch = request.member_epoch != self.hard.members[&member_id].current.epoch;
+
+        let group_epoch = self.hard.epoch;
         self.update_target(decision, config, is_changed);
-        let has_news = self.reconcile(decision, &member_id, is_changed);
+        let is_new_epoch = self.hard.epoch != group_epoch;
+        let has_news = self.reconcile(decision, &member_id, is_new_epoch);
         self.renew(&member_id, decision.time().after(config.session_timeout));
 
         let is_waiting = self.lacks_state || self.hard.assignment_epoch < self.hard.epoch;
@@ -118,7 +122,7 @@ impl Share {
         // response.
         let current = &self.hard.members[&member_id].current;
         let is_full = request.subscribed_topic_names.is_some();
-        let needs_assignment = is_full || has_news || request.member_epoch != current.epoch;
+        let needs_assignment = is_full || has_news || has_missed_epoch;
 
         Ok(ShareGroupHeartbeatResponse {
             member_id: Some(member_id),
@@ -207,18 +211,18 @@ impl Share {
         Ok(is_changed)
     }
 
-    /// Gives the member its target, as far as it still subscribes to it. Returns whether that is
-    /// news.
+    /// Gives the member its target, without the topics that it has dropped or that were deleted.
+    /// Returns whether its partitions have changed.
     fn reconcile(
         &mut self,
         decision: &mut Decision<'_>,
         member_id: &Str,
-        is_changed: bool,
+        is_new_epoch: bool,
     ) -> bool {
         let member = &self.hard.members[member_id];
         let epoch = self.hard.assignment_epoch;
         let is_behind = member.current.epoch != epoch;
-        if !is_behind && !is_changed {
+        if !is_behind && !is_new_epoch {
             return false;
         }
 
@@ -242,9 +246,10 @@ impl Share {
             return false;
         }
 
+        let has_other_partitions = next.assigned != member.current.assigned;
         let record = record::current(decision.group_id, member_id, Some(&next));
         self.hard.write(decision, record);
-        true
+        has_other_partitions
     }
 
     /// Removes members, with a reason for operators.

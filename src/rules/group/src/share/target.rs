@@ -35,12 +35,17 @@ impl Share {
             let missing = self.missing_state(decision);
             self.lacks_state = !missing.is_empty();
             if self.lacks_state && may_initialize {
-                // The targets wait for the next heartbeat. Computed now, they would lack the new
-                // partitions for a whole assignment interval.
-                return self.change_state(decision, missing, Sequel::Nothing);
-            }
+                self.change_state(decision, missing, Sequel::Nothing);
 
-            if is_changed || hash != self.hard.metadata_hash || self.is_target_outdated(decision) {
+                // Targets that are computed now would lack the new partitions for a whole assignment
+                // interval. So if there is one, they wait for the next heartbeat.
+                if !config.assignment_interval.is_zero() {
+                    return;
+                }
+            } else if is_changed
+                || hash != self.hard.metadata_hash
+                || self.is_target_outdated(decision)
+            {
                 self.next_epoch(decision, hash);
             }
         }

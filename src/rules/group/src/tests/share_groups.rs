@@ -35,8 +35,11 @@ fn world() -> World {
 /// A [`world`] in which member `a` has both partitions of `jobs` in epoch 2.
 fn world_with_member() -> World {
     let mut world = world();
+    world.change_cluster(|cluster| cluster.config.share.assignment_interval = SECOND);
     world.share_step(join("a")).unwrap();
     world.report(&[]);
+
+    world.change_cluster(|cluster| cluster.config.share.assignment_interval = Duration::ZERO);
     assert_eq!(world.share_step(brief("a", 1)), Ok((2, Some(vec![0, 1]))));
     world
 }
@@ -139,20 +142,21 @@ impl World {
 #[test]
 fn partitions_are_assigned_only_when_their_state_is_initialized() {
     let mut world = world();
-    assert_eq!(world.share_step(join("a")), Ok((1, Some(vec![]))));
+    assert_eq!(world.share_step(join("a")), Ok((2, Some(vec![]))));
     assert_eq!(
         names(&world.log),
         [
             "MemberMetadata",
             "Metadata",
             "StatePartitionMetadata",
+            "TargetAssignmentMetadata",
             "CurrentMemberAssignment"
         ]
     );
 
-    let waiting = world.share_response(brief("a", 1));
+    let waiting = world.share_response(brief("a", 2));
     assert_eq!(waiting.heartbeat_interval_ms, 500);
-    assert_eq!(waiting.assignment.unwrap().topic_partitions, []);
+    assert_eq!(waiting.assignment, None);
     assert_eq!(world.state_changes.len(), 1);
 
     let change = world.report(&[]);
@@ -204,6 +208,25 @@ fn a_dropped_topic_goes_at_once_and_keeps_its_state() {
     let unsubscribe = subscribe("a", 2, &[]);
     assert_eq!(world.share_step(unsubscribe), Ok((2, Some(vec![]))));
     assert_eq!(world.share_partitions()[&JOBS], [0, 1]);
+}
+
+#[test]
+fn a_deleted_topic_goes_before_the_next_assignment() {
+    let mut world = world_with_member();
+    world.change_cluster(|cluster| {
+        cluster.config.share.assignment_interval = SECOND;
+        cluster.topics.remove("jobs");
+    });
+    let deleted = (TopicName::new("jobs").unwrap(), JOBS);
+    world.ask(Request::TopicsDeleted(vec![deleted]));
+    assert_eq!(world.share_step(brief("a", 2)), Ok((2, Some(vec![]))));
+}
+
+#[test]
+fn a_new_epoch_with_the_same_partitions_comes_without_an_assignment() {
+    let mut world = world_with_member();
+    world.share_step(subscribe("b", 0, &["other"])).unwrap();
+    assert_eq!(world.share_step(brief("a", 2)), Ok((3, None)));
 }
 
 #[test]
@@ -260,8 +283,8 @@ fn an_added_partition_is_consumed_from_its_beginning() {
 
     assert_eq!(start_offsets(&world.report(&[])), [(2, Some(0))]);
     assert_eq!(
-        world.share_step(brief("a", 2)),
-        Ok((3, Some(vec![0, 1, 2])))
+        world.share_step(brief("a", 3)),
+        Ok((4, Some(vec![0, 1, 2])))
     );
 }
 
@@ -271,11 +294,11 @@ fn a_failed_topic_is_tried_again_in_a_higher_epoch_and_holds_no_other_back() {
     let both = subscribe("a", 0, &["jobs", "mails"]);
     world.share_step(both).unwrap();
     let first = world.report(&[JOBS]);
-    assert_eq!(world.share_step(brief("a", 1)), Ok((2, Some(vec![0]))));
+    assert_eq!(world.share_step(brief("a", 2)), Ok((3, Some(vec![0]))));
     assert_eq!(world.state_changes, []);
 
     world.pass(SECOND);
-    world.share_step(brief("a", 2)).unwrap();
+    world.share_step(brief("a", 3)).unwrap();
     let second = world.report(&[]);
     assert!(second.state_epoch > first.state_epoch);
     assert_eq!(start_offsets(&second), [(0, Some(-1)), (1, Some(-1))]);
@@ -287,7 +310,7 @@ fn after_a_failover_only_the_report_of_the_new_attempt_counts() {
     let mut world = world();
     world.share_step(join("a")).unwrap();
     world.fail_over();
-    world.share_step(brief("a", 1)).unwrap();
+    world.share_step(brief("a", 2)).unwrap();
 
     world.report(&[]);
     assert!(world.share_partitions().is_empty());
@@ -308,7 +331,7 @@ fn a_deleted_topic_is_forgotten_and_its_successor_is_new() {
 
     world.share_step(brief("a", 2)).unwrap();
     assert_eq!(start_offsets(&world.report(&[])), [(0, Some(-1))]);
-    assert_eq!(world.share_step(brief("a", 2)), Ok((3, Some(vec![0]))));
+    assert_eq!(world.share_step(brief("a", 3)), Ok((4, Some(vec![0]))));
 }
 
 #[test]

@@ -5,15 +5,12 @@ use std::sync::Arc;
 use milena_group::{Reply as GroupReply, Request as GroupRequest};
 use milena_rpc::{Reply, ReplyFuture, Request};
 use milena_security::acl::{Access, Operation};
-use milena_types::ErrorCode;
 use milena_wire::messages::share_group_heartbeat_request::ShareGroupHeartbeatRequest;
 use milena_wire::messages::share_group_heartbeat_response::ShareGroupHeartbeatResponse;
 
 use super::{ask, caller, check_share_group, check_topics, refusal};
 use crate::broker::Broker;
 use crate::handler::undecodable;
-
-const NOT_ENABLED: &str = "Share groups need the feature share.version=1 or higher.";
 
 /// Answers.
 pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
@@ -31,11 +28,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     let allowed = check_share_group(&snapshot, access, Operation::Read, &body.group_id)
         .and_then(|()| check_topics(access, topics));
     if let Err(code) = allowed {
-        let mut response = refused(code.code());
-        if code == ErrorCode::UnsupportedVersion {
-            response.error_message = Some(NOT_ENABLED.into());
-        }
-        return Reply::of(&request, &response).ready();
+        return Reply::of(&request, &refused(code.code())).ready();
     }
 
     let ticket = request.ticket();
