@@ -3,12 +3,15 @@
 
 use std::ops::RangeInclusive;
 
+use bytes::Bytes;
+use milena_batch::Batch;
 use milena_quorum::{Change, ChangeVotersRequest, Request as CoreRequest};
 use milena_rpc::{Reply as RpcReply, Request, Ticket};
 use milena_types::ErrorCode;
 use milena_wire::messages::add_raft_voter_request::AddRaftVoterRequest;
 use milena_wire::messages::describe_quorum_request::DescribeQuorumRequest;
 use milena_wire::messages::describe_quorum_response::DescribeQuorumResponse;
+use milena_wire::messages::fetch_request::FetchRequest;
 use milena_wire::messages::fetch_snapshot_request::FetchSnapshotRequest;
 use milena_wire::{ApiKey, DecodeError, Message, Request as WireRequest};
 
@@ -75,8 +78,11 @@ async fn answer(
             exchange(metalog, ticket, request, end_epoch::error_response, to_wire).await
         }
         ApiKey::Fetch => {
-            let request = fetch::request_from_wire(context, version, &decode(request)?);
-            let to_wire = |reply: Reply| {
+            let request: FetchRequest = decode(request)?;
+            let max_bytes = usize::try_from(request.max_bytes).unwrap_or(0);
+            let request = fetch::request_from_wire(context, version, &request);
+            let to_wire = |mut reply: Reply| {
+                limit_batches(&mut reply.records, max_bytes);
                 fetch::response_to_wire(context, version, reply, metalog.log_start_offset())
             };
             exchange(metalog, ticket, request, fetch::error_response, to_wire).await
@@ -132,6 +138,21 @@ async fn answer(
             reason: format!("{other:?} is not an API of the metadata log"),
         },
     })
+}
+
+/// Drops the batches that end after `max_bytes`. The first one always stays, or the replica would
+/// never get past it.
+fn limit_batches(batches: &mut Bytes, max_bytes: usize) {
+    let mut rest = batches.clone();
+    let mut kept = 0;
+    while let Ok(Some(_)) = Batch::split_first(&mut rest) {
+        let end = batches.len() - rest.len();
+        if kept > 0 && end > max_bytes {
+            batches.truncate(kept);
+            return;
+        }
+        kept = end;
+    }
 }
 
 async fn describe(
