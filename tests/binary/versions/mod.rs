@@ -4,6 +4,8 @@
 mod admin;
 mod cluster;
 mod groups;
+mod refusals;
+mod replicas;
 mod sessions;
 mod share;
 mod share_state;

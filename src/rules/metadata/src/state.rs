@@ -6,7 +6,7 @@ use milena_probe::{always, expensive, sometimes};
 use milena_security::Identity;
 use milena_security::acl::{self, Access};
 use milena_security::quota::MutationUsage;
-use milena_types::{BrokerEpoch, Instant, NodeId, Offset};
+use milena_types::{BrokerEpoch, ErrorCode, Instant, NodeId, Offset};
 use milena_wire::metadata_record::MetadataRecord;
 
 use crate::api_error::ApiError;
@@ -245,8 +245,13 @@ impl Metadata {
                 let decided = decide::create_topics(image, settings, access, quota, body, &entropy);
                 with_reply(decided, Reply::CreateTopics)
             }
+            Request::DeleteTopics(_) if !settings.delete_topics => {
+                let message = "Topic deletion is disabled.";
+                let error = ApiError::new(ErrorCode::TopicDeletionDisabled, message);
+                rejected(&request, &error)
+            }
             Request::DeleteTopics(body) => {
-                let decided = decide::delete_topics(image, settings, access, quota, body);
+                let decided = decide::delete_topics(image, access, quota, body);
                 with_reply(decided, Reply::DeleteTopics)
             }
             Request::CreatePartitions(body) => {

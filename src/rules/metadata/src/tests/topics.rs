@@ -488,6 +488,27 @@ fn a_topic_that_is_named_twice_is_not_deleted() {
 }
 
 #[test]
+fn disabled_deletion_is_the_error_of_known_and_unknown_topics() {
+    let mut world = World::with(Settings {
+        delete_topics: false,
+        ..settings()
+    });
+    world.start(1);
+    world.create(vec![topic("t", 1, 1)]);
+
+    let Reply::DeleteTopics(response) = world.ask(delete(&["t", "other"], &[Uuid::ONE])) else {
+        panic!("another reply")
+    };
+    let codes: Vec<i16> = response
+        .responses
+        .iter()
+        .map(|topic| topic.error_code)
+        .collect();
+    assert_eq!(codes, [code(ErrorCode::TopicDeletionDisabled); 3]);
+    assert!(world.controller.image().topic("t").is_some());
+}
+
+#[test]
 fn producer_id_blocks_are_consecutive_and_stale_brokers_get_none() {
     let mut world = World::new();
     let epoch = world.start(1);

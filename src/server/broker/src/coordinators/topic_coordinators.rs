@@ -158,6 +158,12 @@ impl<R: Rules> TopicCoordinators<R> {
             .await
     }
 
+    /// The coordinator of `key`, if it is on this broker.
+    pub(crate) async fn of_key(&self, snapshot: &Snapshot, key: &str) -> Option<Coordinator<R>> {
+        let topic = snapshot.image.topic(self.topic)?;
+        self.of_partition(partition_of(key, topic)).await
+    }
+
     /// Sends a request about `key` to its coordinator. When this returns, the request is sent, and
     /// dropping the future in the result does not cancel it. Fails with `NOT_COORDINATOR` if the
     /// coordinator is not on this broker.
@@ -167,11 +173,7 @@ impl<R: Rules> TopicCoordinators<R> {
         key: &str,
         request: Request<R>,
     ) -> impl Future<Output = Answer<R>> + Send + use<R> {
-        let coordinator = match snapshot.image.topic(self.topic) {
-            Some(topic) => self.of_partition(partition_of(key, topic)).await,
-            None => None,
-        };
-
+        let coordinator = self.of_key(snapshot, key).await;
         let sent = coordinator.map(|coordinator| coordinator.call(request));
         async move {
             match sent {

@@ -90,11 +90,11 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     let open = Access::OPEN;
     let access = if is_broker { &open } else { access };
 
-    let asker = Asker {
-        isolation: Isolation::from_code(body.isolation_level),
+    let asker = super::isolation(body.isolation_level).map(|isolation| Asker {
+        isolation,
         version: request.version,
         accepts_followers: body.replica_id == DEBUGGING_REPLICA,
-    };
+    });
     let snapshot = broker.snapshot().await;
     let mut response = ListOffsetsResponse::default();
     let ranks = ranks(&body.topics);
@@ -128,7 +128,10 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
                 }
                 Ok((hosted, settings)) => {
                     let is_tiered = settings.tiering.is_enabled;
-                    find(broker, &hosted, is_tiered, partition, asker).await
+                    match asker {
+                        Ok(asker) => find(broker, &hosted, is_tiered, partition, asker).await,
+                        Err(code) => Err(code),
+                    }
                 }
                 Err(code) => Err(code),
             };

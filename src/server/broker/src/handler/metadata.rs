@@ -299,11 +299,21 @@ impl View<'_> {
     fn partition(&self, partition_index: i32, partition: &Partition) -> MetadataResponsePartition {
         let leader = leader(self.image, partition, self.listener);
 
+        // Clients of version 0 expect to find each replica in the list of brokers.
+        let mut replica_nodes = ids(&partition.replicas);
+        let mut isr_nodes = ids(&partition.isr);
+        if self.version == 0 {
+            let is_listed = |id: &i32| is_reachable(self.image, NodeId(*id), self.listener);
+            replica_nodes.retain(is_listed);
+            isr_nodes.retain(is_listed);
+        }
+
         // If the partition has a leader that this client cannot reach, newer clients are told so.
         let blames_listener = partition.leader.is_some() && self.version >= LISTENERS_SINCE;
         let code = match leader {
             NodeId::NONE if blames_listener => ErrorCode::ListenerNotFound,
             NodeId::NONE => ErrorCode::LeaderNotAvailable,
+            _ if replica_nodes.len() < partition.replicas.len() => ErrorCode::ReplicaNotAvailable,
             _ => ErrorCode::None,
         };
 
@@ -312,8 +322,8 @@ impl View<'_> {
             partition_index,
             leader_id: leader.get(),
             leader_epoch: partition.leader_epoch.get(),
-            replica_nodes: ids(&partition.replicas),
-            isr_nodes: ids(&partition.isr),
+            replica_nodes,
+            isr_nodes,
             offline_replicas: offline_replicas(self.image, partition, self.listener),
             ..Default::default()
         }

@@ -22,7 +22,7 @@ pub(crate) mod unopened;
 
 use milena_rpc::{Reply, ReplyFuture};
 use milena_security::acl::{Access, Operation, ResourceType};
-use milena_types::ErrorCode;
+use milena_types::{ErrorCode, Isolation};
 use milena_wire::DecodeError;
 
 /// Whether the client may have `topic` created for it. Only a denial is logged; the controller logs
@@ -42,4 +42,14 @@ fn undecodable(error: &DecodeError) -> ReplyFuture {
         reason: error.to_string(),
     }
     .ready()
+}
+
+/// The isolation level in a request. Kafka has no error of its own for an unknown one.
+fn isolation(level: i8) -> Result<Isolation, ErrorCode> {
+    let isolation = Isolation::from_code(level);
+    if isolation.code() == level {
+        Ok(isolation)
+    } else {
+        Err(ErrorCode::UnknownServerError)
+    }
 }

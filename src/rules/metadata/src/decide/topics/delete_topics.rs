@@ -17,7 +17,6 @@ use crate::decide::Decision;
 use crate::image::{Image, Topic};
 use crate::mutation_quota::MutationQuota;
 use crate::permissions::denied;
-use crate::settings::Settings;
 
 /// Kafka's messages for unknown topics.
 const UNKNOWN_NAME: &str = "This server does not host this topic-partition.";
@@ -26,7 +25,6 @@ const UNKNOWN_ID: &str = "This server does not host this topic ID.";
 /// Deletes each topic that can be deleted. Each has its own result.
 pub(crate) fn delete_topics(
     image: &Image,
-    settings: &Settings,
     access: &Access,
     quota: &mut MutationQuota<'_>,
     request: DeleteTopicsRequest,
@@ -67,7 +65,6 @@ pub(crate) fn delete_topics(
 
     let mut deletion = Deletion {
         image,
-        settings,
         access,
         quota,
         removed: BTreeSet::new(),
@@ -104,7 +101,6 @@ pub(crate) fn delete_topics(
 /// The state of one request while its topics are decided.
 struct Deletion<'a, 'q> {
     image: &'a Image,
-    settings: &'a Settings,
     access: &'a Access,
     quota: &'a mut MutationQuota<'q>,
     removed: BTreeSet<TopicId>,
@@ -180,16 +176,6 @@ impl<'a> Deletion<'a, '_> {
     fn remove(&mut self, topic: &Topic) -> DeletableTopicResult {
         let name = Str::from(&topic.name);
         let topic_id = topic.id;
-
-        if !self.settings.delete_topics {
-            let message = "Topic deletion is disabled.";
-            return failure(
-                Some(&name),
-                topic_id,
-                ErrorCode::TopicDeletionDisabled,
-                message,
-            );
-        }
 
         if topic.name.as_str() == METADATA_TOPIC && has_tiered_topic(self.image) {
             let message = "Tiered topics exist, and this topic says where their records are.";

@@ -14,7 +14,7 @@ use milena_rpc::{Call, Reply, Request, Response, Ticket};
 use milena_runtime::select;
 use milena_security::acl::{Access, Operation};
 use milena_security::quota::FetchVerdict;
-use milena_types::{ErrorCode, Isolation};
+use milena_types::ErrorCode;
 use milena_wire::TOPIC_IDS_SINCE;
 use milena_wire::messages::fetch_request::FetchRequest;
 use milena_wire::messages::fetch_response::FetchResponse;
@@ -88,6 +88,11 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         Err(error) => return undecodable(&error).into(),
     };
 
+    let isolation = match super::isolation(body.isolation_level) {
+        Ok(isolation) => isolation,
+        Err(code) => return Call::ready(Reply::of(&request, &results::reject_all(&body, code))),
+    };
+
     let owner = access.caller().map(|caller| &caller.principal);
     let opened = broker
         .fetch_sessions
@@ -107,7 +112,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     let client = match Follower::of(&body) {
         Some(follower) => Client::Follower(follower),
         None => Client::Consumer(Consumer {
-            isolation: Isolation::from_code(body.isolation_level),
+            isolation,
             rack: body.rack_id.detached(),
             version: request.version,
         }),

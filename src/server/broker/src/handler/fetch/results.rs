@@ -7,6 +7,7 @@ use milena_log::FileSlice;
 use milena_replica::EpochEnd;
 use milena_rpc::FileRange;
 use milena_types::ErrorCode;
+use milena_wire::messages::fetch_request::FetchRequest;
 use milena_wire::messages::fetch_response::{
     EpochEndOffset, FetchResponse, FetchableTopicResponse, PartitionData,
 };
@@ -120,6 +121,28 @@ impl FetchResults {
         });
         Records::hole(id, len)
     }
+}
+
+/// The response to an invalid request. Old versions have an error code only for each partition.
+pub(super) fn reject_all(request: &FetchRequest, code: ErrorCode) -> FetchResponse {
+    let mut response = FetchResponse {
+        error_code: code.code(),
+        ..Default::default()
+    };
+
+    for topic in &request.topics {
+        let partitions = topic.partitions.iter().map(|partition| PartitionData {
+            error_code: code.code(),
+            ..blank(&partition.into())
+        });
+        response.responses.push(FetchableTopicResponse {
+            topic: topic.topic.clone(),
+            topic_id: topic.topic_id,
+            partitions: partitions.collect(),
+            ..Default::default()
+        });
+    }
+    response
 }
 
 /// An answer without records and offsets.

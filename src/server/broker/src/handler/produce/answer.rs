@@ -20,6 +20,9 @@ const RECORD_ERRORS_MAX: usize = 1000;
 /// The size of all error messages in one response, enough for a thousand errors.
 const MESSAGES_MAX: usize = 128 * 1024;
 
+/// Kafka's message for this error. The errors of the records have the details.
+const INVALID_TIMESTAMPS: &str = "One or more records have been rejected due to invalid timestamp";
+
 /// The rest of the limits for one response.
 #[derive(Debug)]
 pub(super) struct MessageBudget {
@@ -81,8 +84,12 @@ pub(super) fn rejected(
     refused: &Refused,
     messages: &mut MessageBudget,
 ) -> PartitionProduceResponse {
-    let error_message = messages.message(|| refused.message());
     let faults = refused.records();
+    let error_message = messages.message(|| match refused.code {
+        ErrorCode::InvalidTimestamp if !faults.is_empty() => Some(INVALID_TIMESTAMPS.into()),
+        _ => refused.message(),
+    });
+
     let named = faults.len().min(messages.records);
     messages.records -= named;
 

@@ -28,6 +28,16 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         return Reply::of(&request, &refused(code)).ready();
     }
 
+    // A request at the wrong broker uses up no producer id, and needs no controller.
+    if let Some(transactional_id) = &body.transactional_id {
+        let snapshot = broker.snapshot().await;
+        let coordinators = &broker.coordinators.transactions;
+        let coordinator = coordinators.of_key(&snapshot, transactional_id).await;
+        if coordinator.is_none() {
+            return Reply::of(&request, &refused(ErrorCode::NotCoordinator)).ready();
+        }
+    }
+
     // a producer without a transactional id that wants to keep its id gets a new one: the used
     // epochs of the old id are not known (KIP-360)
     let id = match broker.producer_ids.next().await {
