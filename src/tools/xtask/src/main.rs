@@ -9,6 +9,7 @@ mod docs;
 mod layers;
 mod module_loops;
 mod qualify;
+mod request_fields;
 mod shared_build;
 mod sweeps;
 mod test;
@@ -27,7 +28,7 @@ usage: cargo xtask <tool>
   check                the checks that every change must pass: format, tidy, codegen, clippy, tests, seeds
     --no-tests         leaves out the tests
     --build-only       stops after the build
-  tidy                 checks the layers of crates, loops between modules, and paths in docs
+  tidy                 checks the layers of crates, loops between modules, unread fields of requests, and paths in docs
   codegen [--check]    generates src/protocol/wire/src/generated and docs/reference/protocol.md from src/protocol/wire/schema, or compares them
   dist                 builds the static binary, the Debian package, the container image and the Helm chart into target/dist
   qualify [SECTION…]   longer tests and benchmarks; --help lists them, results are in target/qualify";

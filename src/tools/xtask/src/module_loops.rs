@@ -182,7 +182,7 @@ fn test_modules(module: &[String], text: &str) -> Vec<Module> {
 }
 
 /// The text up to the unit tests, without comments.
-fn without_tests(text: &str) -> String {
+pub fn without_tests(text: &str) -> String {
     let code = text
         .split("#[cfg(test)]\nmod tests {")
         .next()

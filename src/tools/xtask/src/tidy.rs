@@ -4,7 +4,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::{docs, layers, module_loops, shared_build, test_targets};
+use crate::{docs, layers, module_loops, request_fields, shared_build, test_targets};
 
 /// The files that may use plain locks, atomics or thread-locals, because they implement the
 /// replacement for them, or because the order of their accesses changes no answer.
@@ -70,6 +70,7 @@ pub fn problems(root: &Path) -> Vec<String> {
         found.extend(test_targets::problems(root, &member.folder, &files));
     }
 
+    found.extend(request_fields::problems(root, &files));
     found.extend(shared_build::problems(root));
     found.extend(docs::dead_paths(root));
     found.extend(docs::unlisted_pages(root));
