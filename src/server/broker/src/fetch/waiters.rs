@@ -166,7 +166,6 @@ impl Drop for Watch {
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeSet;
-    use std::sync::OnceLock;
     use std::task::{Context, Wake, Waker};
 
     use futures_util::FutureExt;
@@ -202,12 +201,12 @@ mod tests {
     /// Stands for a client that fetches as soon as its produce is answered.
     struct FetchWhenWoken {
         changes: Arc<Changes<u64>>,
-        due: OnceLock<BTreeSet<u64>>,
+        due: Shared<BTreeSet<u64>>,
     }
 
     impl Wake for FetchWhenWoken {
         fn wake(self: Arc<Self>) {
-            self.due.get_or_init(|| self.changes.take());
+            self.due.with_now(|due| *due = self.changes.take());
         }
     }
 
@@ -218,7 +217,7 @@ mod tests {
         let waiters = Waiters::new(&runtime);
         let client = Arc::new(FetchWhenWoken {
             changes: Arc::new(Changes::new(&runtime)),
-            due: OnceLock::new(),
+            due: runtime.shared(BTreeSet::new()),
         });
         let _session = waiters.add_session(Kind::ConsumerFetch, &client.changes, 7);
 
@@ -230,7 +229,7 @@ mod tests {
         assert!(polled.is_pending());
 
         waiters.wake_all();
-        assert_eq!(client.due.get(), Some(&BTreeSet::from([7])));
+        assert_eq!(client.due.with_now(std::mem::take), BTreeSet::from([7]));
     }
 
     #[test]
