@@ -157,6 +157,7 @@ def own_rules(cluster, clients, ids):
     """What Apache Kafka 4.3.1 does not have, or does differently. Returns the number of failures."""
     admin, ann = clients["admin"], clients["ann"]
     keys = {definition(api, "Request")["apiKey"] for api in [api for api, _, _ in cases.cases(ids)] + cases.NOT_COMPARED}
+    keys.update(cases.ONLY_SIMULATED.values())
     failures = check("every API that Milena serves has a case", set(versions_of(admin)) == keys)
     codes = [clients[user].ask("UnregisterController", 0, BrokerId=77)["ErrorCode"] for user in ("withoutClusterAlter", "onlyClusterAlter")]
     failures += check("UnregisterController needs Alter on the cluster", [code == CLUSTER_DENIED for code in codes] == [True, False])

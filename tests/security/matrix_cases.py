@@ -274,6 +274,8 @@ def administration(ids):
 # SaslHandshake is sent by every user when it logs in. UnregisterController is not in Apache Kafka 4.3.1, see matrix.py.
 # GetTelemetrySubscriptions and PushTelemetry need no permission, and these clusters do not offer them.
 NOT_COMPARED = ["SaslHandshake", "UnregisterController"]
+# Not in Apache Kafka 4.3.1 either. `cargo sim security` checks their permissions.
+ONLY_SIMULATED = {"StreamsGroupTopologyDescriptionUpdate": 93}
 
 
 def cases(ids):

@@ -741,3 +741,40 @@ impl Member<'_> {
         reply.results[0].error_code
     }
 }
+
+#[test]
+fn a_broker_that_coordinates_no_group_names_the_mistakes_of_requests() {
+    with_settings("versions-no-coordinator", &[], async |runtime, port| {
+        let client = connect(&runtime, port, "member").await;
+        for (group, session_timeout_ms, expected) in [
+            ("", 10_000, ErrorCode::InvalidGroupId),
+            ("g", 1, ErrorCode::InvalidSessionTimeout),
+            ("g", 10_000, ErrorCode::NotCoordinator),
+        ] {
+            let join = JoinGroupRequest {
+                group_id: group.into(),
+                session_timeout_ms,
+                ..Default::default()
+            };
+            let refused = client.call(&join).await.expect(ANSWERED);
+            assert_eq!(refused.error_code, expected.code());
+        }
+
+        let synced = client.call_at(0, &SyncGroupRequest::default()).await;
+        let heard = client.call(&HeartbeatRequest::default()).await;
+        let left = client.call(&LeaveGroupRequest::default()).await;
+        let deleted = client.call(&OffsetDeleteRequest::default()).await;
+        let describe = ConsumerGroupDescribeRequest {
+            group_ids: vec![Str::new()],
+            ..Default::default()
+        };
+        let codes = [
+            synced.expect(ANSWERED).error_code,
+            heard.expect(ANSWERED).error_code,
+            left.expect(ANSWERED).error_code,
+            deleted.expect(ANSWERED).error_code,
+            client.call(&describe).await.expect(ANSWERED).groups[0].error_code,
+        ];
+        assert_eq!(codes, [ErrorCode::InvalidGroupId.code(); 5]);
+    });
+}

@@ -11,12 +11,17 @@ use milena_wire::messages::streams_group_heartbeat_request::{
     StreamsGroupHeartbeatRequest, Subtopology, TopicInfo, Topology,
 };
 use milena_wire::messages::streams_group_heartbeat_response::StreamsGroupHeartbeatResponse as Response;
+use milena_wire::messages::streams_group_topology_description_update_request::StreamsGroupTopologyDescriptionUpdateRequest;
 use milena_wire::{ApiKey, Str};
 
 use super::{PATIENCE, TOPIC, connect, create, with_settings};
 
 /// The APIs that are tested here.
-pub(super) const ASKED: [ApiKey; 2] = [ApiKey::StreamsGroupHeartbeat, ApiKey::StreamsGroupDescribe];
+pub(super) const ASKED: [ApiKey; 3] = [
+    ApiKey::StreamsGroupHeartbeat,
+    ApiKey::StreamsGroupDescribe,
+    ApiKey::StreamsGroupTopologyDescriptionUpdate,
+];
 
 /// Joins `group`, whose changelog topic has the same name, until the reply `is_expected`.
 async fn join_until(
@@ -82,6 +87,10 @@ fn every_version_of_the_apis_for_streams_groups() {
     with_settings("versions-streams", &at_once, async |runtime, port| {
         let client = connect(&runtime, port, "member").await;
         create(&client, TOPIC, 7).await;
+
+        let update = StreamsGroupTopologyDescriptionUpdateRequest::default();
+        let refused = client.call(&update).await.expect("it is answered");
+        assert_eq!(refused.error_code, ErrorCode::UnsupportedVersion.code());
 
         for version in ApiKey::StreamsGroupHeartbeat.versions() {
             let line = (&runtime, &client, version);

@@ -98,6 +98,12 @@ pub(crate) const BROKER: &[Section<Plan>] = &[
             Row("remote.log.storage.system.enable=true"),
         ],
     },
+    Section {
+        applies: |plan| !plan.services.is_empty(),
+        rows: &[Row(
+            "group.streams.rack.aware.assignment.tags=zone|zone,row",
+        )],
+    },
 ];
 
 /// The settings of the topics that a plan creates with CreateTopics.
@@ -142,5 +148,5 @@ pub(crate) const SHARE_GROUP: &[Row] = &[
 pub(crate) const STREAMS_GROUP: Row = Row(
     "streams.assignment.interval.ms=0|0|500 streams.heartbeat.interval.ms=5000|15000 \
      streams.initial.rebalance.delay.ms=0|0|100 streams.num.standby.replicas=0|2 \
-     streams.session.timeout.ms=45000|60000",
+     streams.session.timeout.ms=45000|60000 streams.rack.aware.assignment.tags=zone",
 );

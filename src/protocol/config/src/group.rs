@@ -2,7 +2,7 @@
 //! (KIP-1071): its own settings over the `group.consumer.*`, `group.share.*` and `group.streams.*`
 //! keys of the broker.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use milena_types::{Isolation, TopicName, parse_iso_duration};
@@ -12,6 +12,7 @@ use crate::settings::long;
 use crate::{Settings, Value, broker_key};
 
 const DEAD_LETTER_TOPIC: &str = "errors.deadletterqueue.topic.name";
+const RACK_AWARE_TAGS: &str = "streams.rack.aware.assignment.tags";
 
 /// The settings in effect for a group, for each type that it can have.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -123,6 +124,8 @@ pub struct StreamsGroupConfig {
     pub max_size: usize,
     /// `streams.num.standby.replicas`.
     pub num_standby_replicas: usize,
+    /// `streams.rack.aware.assignment.tags`.
+    pub rack_aware_tags: Vec<String>,
     /// `streams.acceptable.recovery.lag`, in records.
     pub acceptable_recovery_lag: i64,
 }
@@ -183,6 +186,14 @@ impl GroupConfig {
             assignors.push(Assignor::Uniform);
         }
 
+        let rack_aware_tags = match own_value(own, RACK_AWARE_TAGS) {
+            Some(tags) => tags.list().to_vec(),
+            None => settings
+                .value("group.streams.rack.aware.assignment.tags")
+                .list()
+                .to_vec(),
+        };
+
         GroupConfig {
             consumer: ConsumerGroupConfig {
                 session_timeout: ms("consumer.session.timeout.ms"),
@@ -202,6 +213,7 @@ impl GroupConfig {
                 task_offset_interval: ms("streams.task.offset.interval.ms"),
                 max_size: count("streams.max.size"),
                 num_standby_replicas: count("streams.num.standby.replicas"),
+                rack_aware_tags,
                 acceptable_recovery_lag: number("streams.acceptable.recovery.lag"),
             },
         }
@@ -224,6 +236,12 @@ impl GroupConfig {
             let value = Value::parse(key, text).map_err(|error| error.to_string())?;
             if name == DEAD_LETTER_TOPIC {
                 check_dead_letter_topic(value.text().unwrap_or_default())?;
+            }
+            if name == RACK_AWARE_TAGS {
+                let mut seen = BTreeSet::new();
+                if !text.split(',').all(|tag| seen.insert(tag.trim())) {
+                    return Err(format!("{name} must not contain duplicate tag keys."));
+                }
             }
 
             let Some(number) = value.number() else {
@@ -407,6 +425,21 @@ mod tests {
     }
 
     #[test]
+    fn a_key_that_inherits_nothing_has_its_default_as_a_synonym() {
+        const RESET: &str = "share.auto.offset.reset";
+        let none = BTreeMap::new();
+        let dynamic = crate::Dynamic {
+            own: &none,
+            cluster: &none,
+        };
+
+        let all = describe_group(&Settings::default(), &own(RESET, "earliest"), dynamic);
+        let reset = all.iter().find(|entry| entry.name == RESET).unwrap();
+        let values = reset.synonyms.iter().map(|entry| entry.value.as_deref());
+        assert!(values.eq([Some("earliest"), Some("latest")]));
+    }
+
+    #[test]
     fn a_share_group_has_defaults_for_missing_and_invalid_values() {
         let share = |name, text| GroupConfig::new(&Settings::default(), &own(name, text)).share;
         let reset = |text| share("share.auto.offset.reset", text).auto_offset_reset;
@@ -437,6 +470,7 @@ mod tests {
 
         for (name, text, end) in [
             ("colour", "red", "Unknown group config name: colour"),
+            (RACK_AWARE_TAGS, "zone, zone", "duplicate tag keys."),
             (DEAD_LETTER_TOPIC, "__dead", "must not start with '__'"),
             (
                 "share.auto.offset.reset",

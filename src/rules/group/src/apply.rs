@@ -64,7 +64,7 @@ impl Groups {
                 let group = self.group_mut(&key.group);
                 // If the group had another type, it was converted.
                 group.typed = None;
-                if !std::mem::take(&mut group.is_downgrading) {
+                if !std::mem::take(&mut group.is_ahead_of_record) {
                     group.classic.apply(value);
                 }
             }

@@ -41,8 +41,6 @@ pub(crate) struct Decision<'a> {
     pub settings: &'a Settings,
     pub cluster: &'a dyn Cluster,
     pub now: Now,
-    /// Whether the log contains offsets of the group, so that the group must be recorded too.
-    pub has_offsets: bool,
     pub outcome: &'a mut GroupsOutcome,
 }
 

@@ -105,7 +105,6 @@ impl Groups {
                     settings: &self.settings,
                     cluster: &*self.cluster,
                     now,
-                    has_offsets: !group.offsets.is_empty(),
                     outcome: &mut outcome,
                 });
             }
@@ -178,7 +177,6 @@ impl Groups {
             settings: &self.settings,
             cluster: &*self.cluster,
             now,
-            has_offsets: !group.offsets.is_empty(),
             outcome,
         };
         let epoch_before = group.epoch();
@@ -300,7 +298,6 @@ impl Groups {
                 settings: &self.settings,
                 cluster: &*self.cluster,
                 now,
-                has_offsets: !group.offsets.is_empty(),
                 outcome,
             };
             group.delete_expired(&mut decision);

@@ -1,6 +1,9 @@
 //! What a group coordinator is asked, and its replies.
 
-use milena_types::{TopicId, TopicName};
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+use milena_types::{ErrorCode, TopicId, TopicName};
 use milena_wire::Str;
 use milena_wire::messages::alter_share_group_offsets_request::AlterShareGroupOffsetsRequest;
 use milena_wire::messages::alter_share_group_offsets_response::AlterShareGroupOffsetsResponse;
@@ -35,6 +38,7 @@ use milena_wire::messages::streams_group_heartbeat_response::StreamsGroupHeartbe
 use milena_wire::messages::sync_group_request::SyncGroupRequest;
 use milena_wire::messages::sync_group_response::SyncGroupResponse;
 
+use crate::classic::millis;
 use crate::record::Transaction;
 use crate::share::StateReport;
 
@@ -164,6 +168,42 @@ pub enum Request {
     /// Deletes the offsets of topics that were deleted. The ids keep the offsets of topics that
     /// were created again under the same names.
     TopicsDeleted(Vec<(TopicName, TopicId)>),
+}
+
+impl Request {
+    /// Finds the mistakes that any broker can name, also one that is not the coordinator. The shell
+    /// sends no request that fails here. `sessions` are the allowed timeouts of classic members.
+    pub fn check(&self, sessions: RangeInclusive<Duration>) -> Result<(), ErrorCode> {
+        match self {
+            Request::JoinGroup { request, .. } => check_join(request, sessions),
+            Request::SyncGroup(request) => check_group_id(&request.group_id),
+            Request::Heartbeat(request) => check_group_id(&request.group_id),
+            Request::LeaveGroup { request, .. } => check_group_id(&request.group_id),
+            Request::OffsetDelete(request) => check_group_id(&request.group_id),
+            Request::DescribeConsumer(id) | Request::StreamsDescribe(id) => check_group_id(id),
+            // Old clients commit offsets with the empty group id, and heartbeats of the newer
+            // protocols have errors of their own.
+            _ => Ok(()),
+        }
+    }
+}
+
+pub(crate) fn check_join(
+    request: &JoinGroupRequest,
+    sessions: RangeInclusive<Duration>,
+) -> Result<(), ErrorCode> {
+    check_group_id(&request.group_id)?;
+    if !sessions.contains(&millis(request.session_timeout_ms)) {
+        return Err(ErrorCode::InvalidSessionTimeout);
+    }
+    Ok(())
+}
+
+fn check_group_id(group_id: &str) -> Result<(), ErrorCode> {
+    if group_id.is_empty() {
+        return Err(ErrorCode::InvalidGroupId);
+    }
+    Ok(())
 }
 
 /// The reply to the request of the same name.

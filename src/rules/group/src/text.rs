@@ -4,6 +4,9 @@ use std::fmt;
 
 use bytes::Bytes;
 
+/// The most characters of a group id in a message, which must fit into a string of the protocol.
+pub(crate) const SHOWN_ID_MAX: usize = 1000;
+
 /// The most characters of a client's text in a log message.
 const QUOTED_MAX: usize = 200;
 

@@ -65,6 +65,7 @@ pub const SERVED: &[ApiKey] = &[
     ApiKey::DescribeGroups,
     ApiKey::StreamsGroupHeartbeat,
     ApiKey::StreamsGroupDescribe,
+    ApiKey::StreamsGroupTopologyDescriptionUpdate,
     ApiKey::ShareGroupHeartbeat,
     ApiKey::ShareGroupDescribe,
     ApiKey::ShareFetch,
@@ -249,6 +250,9 @@ impl BrokerService {
             }
             ApiKey::StreamsGroupDescribe => {
                 groups::streams_group_describe::handle(broker, access, request).await
+            }
+            ApiKey::StreamsGroupTopologyDescriptionUpdate => {
+                groups::streams_topology_description::handle(access, &request)
             }
             ApiKey::ShareFetch => handler::share::fetch::handle(broker, access, request).await,
             ApiKey::ShareAcknowledge => {

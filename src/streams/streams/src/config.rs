@@ -1,6 +1,7 @@
 //! The settings of an instance, under the names of Kafka Streams, and how its memory is divided.
 //! Pure.
 
+use std::collections::BTreeMap;
 use std::str::FromStr;
 use std::time::Duration;
 
@@ -57,6 +58,9 @@ pub struct StreamsConfig {
     /// `num.standby.replicas`. If it is given, the instance sets `streams.num.standby.replicas` of
     /// its group.
     pub standby_replicas: Option<u16>,
+    /// `client.tag.KEY`, by key: where the instance runs, for groups that spread standbys over
+    /// racks.
+    pub tags: BTreeMap<String, String>,
     /// `replication.factor` of internal topics. `None`: the default of the cluster.
     pub replication_factor: Option<i16>,
     /// `max.task.idle.ms`: how long a task waits for producers when one of its inputs is read to
@@ -108,6 +112,7 @@ impl Default for StreamsConfig {
             memory_bytes: 128 << 20,
             cache_bytes: 10 << 20,
             standby_replicas: None,
+            tags: BTreeMap::new(),
             replication_factor: None,
             max_task_idle: Some(Duration::ZERO),
             offset_reset: OffsetReset::Earliest,
@@ -137,6 +142,11 @@ impl StreamsConfig {
             value: value.trim(),
         };
         let handler = || text.one_of(&[("fail", Handler::Fail), ("continue", Handler::Continue)]);
+
+        if let Some(tag) = key.strip_prefix("client.tag.") {
+            self.tags.insert(tag.to_owned(), text.value.to_owned());
+            return Ok(());
+        }
 
         match key {
             "processing.guarantee" => {

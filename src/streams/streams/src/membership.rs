@@ -77,6 +77,7 @@ impl Membership {
             thread: thread.clone(),
             last_change: instance.runtime.clock.now(),
             missing_since: None,
+            lacks_tags: false,
         };
         let task = instance
             .runtime
@@ -139,6 +140,7 @@ struct Heartbeats {
     thread: Arc<Notify>,
     last_change: Instant,
     missing_since: Option<Instant>,
+    lacks_tags: bool,
 }
 
 impl Heartbeats {
@@ -237,11 +239,20 @@ impl Heartbeats {
     }
 
     /// Hands the assignment to the thread. Returns the time until the next heartbeat.
-    fn on_assignment(&mut self, answer: StreamsAssignment) -> Duration {
+    fn on_assignment(&mut self, mut answer: StreamsAssignment) -> Duration {
         let now = self.instance.runtime.clock.now();
         if let Err(error) = self.check_statuses(&answer, now) {
             self.instance.control.fail(error);
         }
+
+        // Missing tags delay nothing, and every answer repeats them.
+        let missing_tags = answer.statuses.remove(&StreamsStatus::MissingClientTags);
+        if let Some(detail) = &missing_tags
+            && !self.lacks_tags
+        {
+            tracing::warn!("{detail}");
+        }
+        self.lacks_tags = missing_tags.is_some();
 
         // No tasks together with a status mean that the group is not ready to assign any.
         let is_settled = answer.statuses.is_empty() || answer.tasks != Tasks::default();

@@ -114,6 +114,7 @@ pub(crate) fn needs(asked: &Asked) -> Vec<Need> {
         // Groups
         (Api::FindCoordinator, Form::Transactional) => vec![transaction(Describe)],
         (Api::FindCoordinator | Api::DescribeGroups, _) => vec![group(Describe)],
+        (Api::StreamsGroupTopologyDescriptionUpdate, _) => vec![group(Read)],
         (Api::JoinGroup | Api::SyncGroup | Api::Heartbeat | Api::LeaveGroup, _) => {
             vec![group(Read)]
         }
@@ -223,9 +224,6 @@ pub(crate) fn needs(asked: &Asked) -> Vec<Need> {
             | Api::Envelope,
             _,
         ) => vec![cluster(ClusterAction)],
-
-        // A new API fails every run in which it is answered, until it has a line above.
-        _ => vec![nobody(ErrorCode::UnsupportedVersion)],
     }
 }
 

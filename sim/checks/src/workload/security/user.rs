@@ -276,10 +276,9 @@ impl User {
             controllers_know: controllers_must_know(&self.context),
             committed: self.context.cluster.metadata().end(),
         };
-        let result = match (form, sender(api)) {
-            (Form::InSession, _) => session.fetch(probe.asked.version).await,
-            (_, Some(send)) => send(&probe).await,
-            (_, None) => panic!("a node offers {}, and no user can send it", api.name()),
+        let result = match form {
+            Form::InSession => session.fetch(probe.asked.version).await,
+            _ => sender(api)(&probe).await,
         };
 
         let outcome = match result {

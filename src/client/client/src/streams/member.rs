@@ -41,6 +41,8 @@ pub struct StreamsMemberConfig {
     pub endpoint: Option<HostPort>,
     /// `max.poll.interval.ms`: a member that takes longer to give up a task is removed.
     pub rebalance_timeout: Duration,
+    /// `client.tag.*`: where the process runs, for groups that spread standbys over racks.
+    pub tags: BTreeMap<String, String>,
 }
 
 impl StreamsMemberConfig {
@@ -54,6 +56,7 @@ impl StreamsMemberConfig {
             member_id: None,
             endpoint: None,
             rebalance_timeout: Duration::from_secs(300),
+            tags: BTreeMap::new(),
         }
     }
 }
@@ -74,6 +77,8 @@ pub enum StreamsStatus {
     ShutdownApplication,
     /// The next assignment waits for more members.
     AssignmentDelayed,
+    /// The member lacks a tag by which the group spreads standbys. It gets tasks nevertheless.
+    MissingClientTags,
     /// A code that this client does not know.
     Unknown(i8),
 }
@@ -87,6 +92,7 @@ impl StreamsStatus {
             3 => StreamsStatus::MissingInternalTopics,
             4 => StreamsStatus::ShutdownApplication,
             5 => StreamsStatus::AssignmentDelayed,
+            6 => StreamsStatus::MissingClientTags,
             other => StreamsStatus::Unknown(other),
         }
     }
@@ -301,6 +307,11 @@ impl StreamsMember {
             ..Default::default()
         });
         let rack = self.client.config.rack.as_deref();
+        let tags = self.config.tags.iter().map(|(key, value)| KeyValue {
+            key: Str::copy_from(key),
+            value: Str::copy_from(value),
+            ..Default::default()
+        });
 
         StreamsGroupHeartbeatRequest {
             rack_id: rack.filter(|rack| !rack.is_empty()).map(Str::copy_from),
@@ -312,7 +323,7 @@ impl StreamsMember {
             }),
             process_id: Some(Str::copy_from(&self.config.process)),
             user_endpoint,
-            client_tags: Some(Vec::new()),
+            client_tags: Some(tags.collect()),
             ..self.heartbeat_request(&Tasks::default())
         }
     }

@@ -233,6 +233,18 @@ fn resource_value(
         }
     }
 
+    // Kafka lists the default of a key that inherits nothing only for groups.
+    if own_source == ConfigSource::DynamicGroup
+        && key.broker_synonyms().is_empty()
+        && let Some(text) = key.default().text()
+    {
+        synonyms.push(Synonym {
+            name: key.name().into(),
+            value: Some(text.to_owned()),
+            source: ConfigSource::Default,
+        });
+    }
+
     let (value, source) = match in_effect {
         Some((_, ConfigSource::Default)) | None => (
             key.default().text().map(str::to_owned),

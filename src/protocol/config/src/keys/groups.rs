@@ -508,6 +508,10 @@ pub(super) static KEYS: &[Key] = &[
         Kind::List,
         Text(""),
         Items,
+    )
+    .supported(
+        "The keys of the client tags in which the copies of a task of a streams group should \
+         differ.",
     ),
     key(
         "group.streams.session.timeout.ms",

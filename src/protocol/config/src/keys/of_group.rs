@@ -241,6 +241,10 @@ pub(super) static KEYS: &[Key] = &[
         Text(""),
         Items,
     )
+    .supported(
+        "The keys of the client tags in which the copies of a task of a streams group should \
+         differ.",
+    )
     .broker(&[("group.streams.rack.aware.assignment.tags", 1)]),
     key(
         "streams.session.timeout.ms",

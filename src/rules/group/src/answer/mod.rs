@@ -26,7 +26,7 @@ use milena_wire::messages::offset_fetch_request::OffsetFetchRequestGroup;
 use milena_wire::messages::offset_fetch_response::OffsetFetchResponseGroup;
 use milena_wire::messages::sync_group_request::SyncGroupRequest;
 
-use crate::classic::{Join, join_error, left_result, millis, sync_error};
+use crate::classic::{Join, join_error, left_result, sync_error};
 use crate::consumer::Refusal;
 use crate::decision::{Decision, GroupsOutcome, Token};
 use crate::group::offsets::{
@@ -35,6 +35,8 @@ use crate::group::offsets::{
 };
 use crate::groups::Groups;
 use crate::membership::GroupType;
+use crate::request::check_join;
+use crate::text::SHOWN_ID_MAX;
 use crate::{Record, Reply, Request, Transaction};
 
 /// The first version of LeaveGroup with several members.
@@ -42,9 +44,6 @@ const SEVERAL_MEMBERS_SINCE: i16 = 3;
 
 /// The first version of DescribeGroups with an error for groups that do not exist (KIP-1043).
 const DESCRIBE_NOT_FOUND_SINCE: i16 = 6;
-
-/// The most characters of a group id in a message, which must fit into a string of the protocol.
-const SHOWN_ID_MAX: usize = 1000;
 
 impl Groups {
     /// Decides `request`, whose reply may come later.
@@ -179,14 +178,8 @@ impl Groups {
     }
 
     fn check_join(&self, request: &JoinGroupRequest) -> Result<(), ErrorCode> {
-        if request.group_id.as_bytes().is_empty() {
-            return Err(ErrorCode::InvalidGroupId);
-        }
-
-        let allowed = self.settings.min_session_timeout..=self.settings.max_session_timeout;
-        if !allowed.contains(&millis(request.session_timeout_ms)) {
-            return Err(ErrorCode::InvalidSessionTimeout);
-        }
+        let sessions = self.settings.min_session_timeout..=self.settings.max_session_timeout;
+        check_join(request, sessions)?;
 
         // Only a new member, which has no id yet, may create the group.
         let has_member_id = !request.member_id.as_bytes().is_empty();
@@ -216,12 +209,9 @@ impl Groups {
         });
 
         if found.is_none() {
-            let error = if group_id.as_bytes().is_empty() {
-                ErrorCode::InvalidGroupId
-            } else {
-                ErrorCode::UnknownMemberId
-            };
-            outcome.replies.push((token, sync_error(error)));
+            outcome
+                .replies
+                .push((token, sync_error(ErrorCode::UnknownMemberId)));
         }
     }
 
@@ -231,14 +221,11 @@ impl Groups {
         now: Now,
         outcome: &mut GroupsOutcome,
     ) -> HeartbeatResponse {
-        let result = if request.group_id.as_bytes().is_empty() {
-            Err(ErrorCode::InvalidGroupId)
-        } else {
-            self.with_group(&request.group_id, now, outcome, |group, decision| {
+        let result = self
+            .with_group(&request.group_id, now, outcome, |group, decision| {
                 group.heartbeat(decision, request)
             })
-            .unwrap_or(Err(ErrorCode::UnknownMemberId))
-        };
+            .unwrap_or(Err(ErrorCode::UnknownMemberId));
 
         HeartbeatResponse {
             error_code: code(result),
@@ -253,13 +240,6 @@ impl Groups {
         now: Now,
         outcome: &mut GroupsOutcome,
     ) -> LeaveGroupResponse {
-        if request.group_id.as_bytes().is_empty() {
-            return LeaveGroupResponse {
-                error_code: ErrorCode::InvalidGroupId.code(),
-                ..LeaveGroupResponse::default()
-            };
-        }
-
         let members = match version {
             SEVERAL_MEMBERS_SINCE.. => request.members,
             _ => vec![MemberIdentity {
@@ -315,7 +295,6 @@ impl Groups {
                 settings: &self.settings,
                 cluster: &*self.cluster,
                 now,
-                has_offsets: false,
                 outcome,
             };
             return commit(&mut decision, request);
@@ -353,7 +332,6 @@ impl Groups {
                 settings: &self.settings,
                 cluster: &*self.cluster,
                 now,
-                has_offsets: false,
                 outcome,
             };
             return commit_in_transaction(&mut decision, transaction, request);
@@ -407,14 +385,11 @@ impl Groups {
         now: Now,
         outcome: &mut GroupsOutcome,
     ) -> OffsetDeleteResponse {
-        let result = if request.group_id.as_bytes().is_empty() {
-            Err(ErrorCode::InvalidGroupId)
-        } else {
-            self.with_group(&request.group_id, now, outcome, |group, decision| {
+        let result = self
+            .with_group(&request.group_id, now, outcome, |group, decision| {
                 group.delete_offsets(decision, request)
             })
-            .unwrap_or(Err(ErrorCode::GroupIdNotFound))
-        };
+            .unwrap_or(Err(ErrorCode::GroupIdNotFound));
 
         result.unwrap_or_else(|code| OffsetDeleteResponse {
             error_code: code as i16,
@@ -440,7 +415,6 @@ impl Groups {
                 settings: &self.settings,
                 cluster: &*self.cluster,
                 now,
-                has_offsets: true,
                 outcome,
             };
             group.offsets.delete_topics(&mut decision, &topics);

@@ -2,7 +2,6 @@
 //! errors.
 
 use milena_machine::Now;
-use milena_types::ErrorCode;
 use milena_wire::Str;
 use milena_wire::messages::streams_group_describe_response::DescribedGroup;
 use milena_wire::messages::streams_group_heartbeat_request::StreamsGroupHeartbeatRequest;
@@ -70,10 +69,6 @@ impl Groups {
         let found = self.groups.get(&group_id);
         let (code, message) = match found.and_then(|group| group.typed.as_deref()) {
             Some(Typed::Streams(group)) => return group.described(group_id, &*self.cluster),
-            _ if group_id.is_empty() => (
-                ErrorCode::InvalidGroupId,
-                "The group id is empty.".to_owned(),
-            ),
             _ => not_found(&group_id, GroupType::Streams, found.is_some()),
         };
 

@@ -54,7 +54,7 @@ impl Classic {
 
         match &self.leader {
             Some(leader) => ensure(members.contains(leader), "leader")?,
-            None => ensure(members.is_empty(), "no leader")?,
+            None => ensure(!matches!(self.phase, Phase::Completing { .. }), "no leader")?,
         }
 
         self.check_phase_of_members()

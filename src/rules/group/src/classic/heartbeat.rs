@@ -10,7 +10,7 @@ impl Classic {
     /// Handles a Heartbeat request.
     pub(crate) fn heartbeat(
         &mut self,
-        decision: &Decision<'_>,
+        decision: &mut Decision<'_>,
         request: &HeartbeatRequest,
     ) -> Result<(), ErrorCode> {
         self.check_member(&request.member_id, request.group_instance_id.as_ref())?;
@@ -19,6 +19,7 @@ impl Classic {
         }
 
         self.renew_session(&request.member_id, decision.time());
+        self.rebalance_if_leaderless(decision);
         match self.phase {
             Phase::Preparing { .. } => Err(ErrorCode::RebalanceInProgress),
             _ => Ok(()),

@@ -3,7 +3,7 @@
 use milena_types::ErrorCode;
 use milena_wire::messages::group_metadata_value::GroupMetadataValue;
 
-use super::{Classic, refuse};
+use super::{Classic, Phase, refuse};
 use crate::decision::Decision;
 
 impl Classic {
@@ -14,13 +14,28 @@ impl Classic {
         }
     }
 
-    /// The group that follows a consumer group. It rebalances, since its leader must know that it
-    /// leads and watch the topics from now on.
-    pub(crate) fn take_over(decision: &mut Decision<'_>, value: &GroupMetadataValue) -> Classic {
+    /// The group that follows a consumer group. If that `was_stable`, a member that has just joined
+    /// can still get its assignment.
+    pub(crate) fn take_over(
+        decision: &mut Decision<'_>,
+        value: &GroupMetadataValue,
+        was_stable: bool,
+    ) -> Classic {
         let mut group = Classic::default();
         group.apply(value);
         group.renew_all_sessions(decision.time());
-        group.rebalance(decision, format_args!("it is a classic group again"));
+        if !was_stable {
+            group.rebalance_if_leaderless(decision);
+        }
         group
+    }
+
+    /// A former consumer group must rebalance: partitions may have no owner, and a member must
+    /// learn that it leads and watch the topics. A failover forgets a rebalance that has begun, so
+    /// the missing leader in the group's record stands for it.
+    pub(super) fn rebalance_if_leaderless(&mut self, decision: &mut Decision<'_>) {
+        if self.leader.is_none() && matches!(self.phase, Phase::Stable { .. }) {
+            self.rebalance(decision, format_args!("it is a classic group again"));
+        }
     }
 }

@@ -75,6 +75,7 @@ pub(crate) struct Classic {
     pub protocol_type: Option<Str>,
     /// The selected protocol.
     pub protocol: Option<Str>,
+    /// A former consumer group has members, but no leader until its first rebalance.
     pub leader: Option<Str>,
     members: FlatMap<Str, Box<Member>>,
     /// The member id of each static member, by instance id.

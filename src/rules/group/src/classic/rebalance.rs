@@ -161,12 +161,9 @@ impl Classic {
         self.protocol = None;
         self.leader = None;
 
-        // A group that never had an assignment needs no record.
-        if self.is_recorded || decision.has_offsets {
-            decision.note(format_args!("is empty in generation {}", self.generation));
-            let record = self.to_record(decision.now.wall, |_, _| Bytes::new());
-            decision.write_classic(Some(record));
-        }
+        decision.note(format_args!("is empty in generation {}", self.generation));
+        let record = self.to_record(decision.now.wall, |_, _| Bytes::new());
+        decision.write_classic(Some(record));
     }
 
     /// Tells the members about the new generation.

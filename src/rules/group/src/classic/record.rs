@@ -11,7 +11,7 @@ use super::{Classic, Member, NEVER, Phase};
 
 impl Classic {
     /// The record of the group, with an assignment for each member.
-    pub(super) fn to_record(
+    pub(crate) fn to_record(
         &self,
         since: Timestamp,
         assignment: impl Fn(&Str, &Member) -> Bytes,
@@ -96,11 +96,9 @@ impl Classic {
             self.insert_member(member_id, member);
         }
 
-        let has_leader = self
-            .leader
-            .as_ref()
-            .is_some_and(|leader| self.members.contains(leader));
-        if !has_leader {
+        if let Some(leader) = &self.leader
+            && !self.members.contains(leader)
+        {
             self.leader = self.members.keys().next().cloned();
         }
     }

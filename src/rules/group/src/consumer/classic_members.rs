@@ -50,9 +50,7 @@ impl Consumer {
         let now = decision.time();
         let instance_id = request.group_instance_id.as_ref();
 
-        let is_known = self.hard.members.contains_key(&request.member_id)
-            || self.static_member(instance_id).is_some();
-        let may_join = is_known || config.allows_upgrade || config.allows_downgrade;
+        let may_join = config.allows_upgrade || config.allows_downgrade;
         let has_common_protocol = request
             .protocols
             .iter()
@@ -60,11 +58,6 @@ impl Consumer {
         if request.protocol_type != CONSUMER || !has_common_protocol || !may_join {
             return Err(ErrorCode::InconsistentGroupProtocol);
         }
-
-        let joining = classic::Member::joining(&join.caller, request);
-        let Some((metadata, owned)) = embedded::subscription(decision.cluster, &joining) else {
-            return Err(ErrorCode::InconsistentGroupProtocol);
-        };
 
         let mut member_id = request.member_id.clone();
         if member_id.is_empty() {
@@ -75,6 +68,17 @@ impl Consumer {
         } else if instance_id.is_some() {
             self.member(decision.group_id, &member_id, instance_id)
                 .map_err(|(code, _)| code)?;
+        }
+
+        let joining = classic::Member::joining(&join.caller, request);
+        let (mut metadata, owned) = embedded::subscription(decision.cluster, &joining)
+            .ok_or(ErrorCode::InconsistentGroupProtocol)?;
+
+        // A static member need not repeat its instance id.
+        if let Some(known) = self.hard.members.get(&member_id)
+            && instance_id.is_none()
+        {
+            metadata.instance_id.clone_from(&known.metadata.instance_id);
         }
 
         let is_changed = self

@@ -21,7 +21,8 @@ use crate::Caller;
 use crate::decision::Decision;
 
 /// The heartbeat interval of a member that waits for partitions. A partition is not read from its
-/// revocation until the next heartbeat of its new owner.
+/// revocation until the next heartbeat of its new owner. A group with classic members keeps the
+/// configured interval, as in Kafka.
 pub(crate) const WAITING_INTERVAL: Duration = Duration::from_millis(500);
 
 impl Consumer {
@@ -74,7 +75,8 @@ impl Consumer {
         let current = &self.hard.members[member_id].current;
         let is_waiting =
             current.state == State::Unreleased || self.hard.assignment_epoch < self.hard.epoch;
-        let interval = if is_waiting {
+        let is_migrating = self.hard.index.classic_members > 0;
+        let interval = if is_waiting && !is_migrating {
             config.heartbeat_interval.min(WAITING_INTERVAL)
         } else {
             config.heartbeat_interval

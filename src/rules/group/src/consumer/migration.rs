@@ -8,14 +8,16 @@ use milena_probe::sometimes;
 use milena_wire::Str;
 use milena_wire::messages::group_metadata_value::{GroupMetadataValue, MemberMetadata};
 
-use super::member::{Member, State, fit_into_decision, normalized};
+use super::member::{Current, Member, State, fit_into_decision, normalized};
 use super::{Consumer, embedded, record};
-use crate::classic::{CONSUMER, Classic};
+use crate::classic::{CONSUMER, Classic, NEVER};
 use crate::cluster::metadata_hash;
 use crate::decision::Decision;
 use crate::membership::Membership;
 
 const MALFORMED: &str = "the embedded consumer protocol is malformed";
+const CUSTOM_ASSIGNOR: &str = "an unsupported custom assignor is in use. Please refer to the \
+    documentation or switch to a default assignor before re-attempting the upgrade";
 
 impl Consumer {
     /// Takes over the members of `classic`. An error has the reason, and changes nothing.
@@ -47,7 +49,6 @@ impl Consumer {
         std::mem::take(classic).hand_over(decision);
         decision.write_classic(None);
 
-        // The classic assignment may be out of date or incomplete, so the group epoch rises.
         let topics: BTreeSet<&Str> = members
             .iter()
             .flat_map(|member| &member.metadata.subscribed_topic_names)
@@ -56,8 +57,8 @@ impl Consumer {
         let group_id = decision.group_id;
 
         let mut group = Consumer::default();
-        let next_epoch = record::group_epoch(group_id, epoch.saturating_add(1), hash);
-        group.hard.write(decision, next_epoch);
+        let group_epoch = record::group_epoch(group_id, epoch, hash);
+        group.hard.write(decision, group_epoch);
         for member in members {
             group.write_member(decision, member);
         }
@@ -87,7 +88,7 @@ impl Consumer {
             let (target, has_own_data) =
                 embedded::read_assignment(decision.cluster, &old.assignment).ok_or(MALFORMED)?;
             if has_own_data || !target.iter().all(|partition| taken.insert(*partition)) {
-                return Err("an unsupported custom assignor is in use");
+                return Err(CUSTOM_ASSIGNOR);
             }
 
             let mut member = Member::new(member_id);
@@ -116,22 +117,39 @@ impl Consumer {
 
     /// The record of the group as a classic one, if it should become one now.
     pub(crate) fn to_classic(&self, decision: &Decision<'_>) -> Option<GroupMetadataValue> {
+        // A classic group has one generation. A member in another epoch could not commit any more,
+        // and the record has no place for the partitions that it is revoking.
+        let generation = self.hard.assignment_epoch;
+        let is_ready =
+            |current: &Current| current.epoch == generation && current.revoking.is_empty();
+
         let is_due = self.hard.index.classic_members == self.hard.members.len()
             && self.hard.members.len() <= decision.settings.max_size
             && decision.config().consumer.allows_downgrade
-            && self.hard.is_stable();
+            && self
+                .hard
+                .members
+                .values()
+                .all(|member| is_ready(&member.current));
         if !is_due {
             return None;
         }
 
-        let leader = self.hard.members.values().next()?;
-        let common = leader
+        let first = self.hard.members.values().next()?;
+        let common = first
             .protocols()
             .iter()
             .find(|protocol| self.is_common(&protocol.name))?;
 
         let mut members = Vec::new();
         for member in self.hard.members.values() {
+            // JoinGroup has told each member its own first protocol. A client fails if SyncGroup
+            // then names another.
+            let may_sync = self.deadlines.get(&member.id)?.action_until != NEVER;
+            if may_sync && member.protocols().first()?.name != common.name {
+                return None;
+            }
+
             let metadata = &member.metadata;
             let classic = metadata.classic_member_metadata.as_ref()?;
             let protocol = member
@@ -153,9 +171,9 @@ impl Consumer {
 
         Some(GroupMetadataValue {
             protocol_type: Str::from(CONSUMER),
-            generation: self.hard.epoch,
+            generation,
             protocol: Some(common.name.clone()),
-            leader: Some(leader.id.clone()),
+            leader: None,
             current_state_timestamp: decision.now.wall.get(),
             members,
             ..GroupMetadataValue::default()

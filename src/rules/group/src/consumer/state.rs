@@ -12,6 +12,9 @@ use super::member::{Current, Member, Metadata, State, normalized};
 use super::record::{self, of_topic, read_current};
 use crate::recorded::HardState;
 
+/// Epochs begin at 1, since 0 in a heartbeat means that the member joins.
+pub(super) const FIRST_EPOCH: i32 = 1;
+
 /// What the records of a consumer group add up to.
 #[derive(Clone, PartialEq, Debug)]
 pub(crate) struct ConsumerState {
@@ -30,12 +33,11 @@ pub(crate) struct ConsumerState {
 }
 
 impl Default for ConsumerState {
-    /// Epochs begin at 1, since 0 in a heartbeat means that the member joins.
     fn default() -> ConsumerState {
         ConsumerState {
-            epoch: 1,
+            epoch: FIRST_EPOCH,
             metadata_hash: 0,
-            assignment_epoch: 1,
+            assignment_epoch: FIRST_EPOCH,
             assigned_at: 0,
             members: BTreeMap::new(),
             resolved: BTreeMap::new(),
@@ -116,7 +118,7 @@ impl HardState for ConsumerState {
 
 impl ConsumerState {
     /// Whether all members have their part of an up-to-date target assignment.
-    pub(super) fn is_stable(&self) -> bool {
+    pub(crate) fn is_stable(&self) -> bool {
         self.assignment_epoch == self.epoch
             && self.members.values().all(|member| {
                 member.current.epoch == self.epoch && member.current.state == State::Stable

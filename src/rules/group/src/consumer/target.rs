@@ -8,6 +8,7 @@ use milena_probe::expensive;
 use milena_wire::Str;
 
 use super::assignors::{Subscriber, Topic, assign, is_complete};
+use super::state::FIRST_EPOCH;
 use super::{Consumer, Member, record};
 use crate::cluster::metadata_hash;
 use crate::decision::Decision;
@@ -48,9 +49,22 @@ impl Consumer {
         metadata_hash(decision.cluster, self.hard.subscribed_topics().into_iter())
     }
 
-    pub(super) fn next_epoch(&mut self, decision: &mut Decision<'_>) {
+    pub(crate) fn next_epoch(&mut self, decision: &mut Decision<'_>) {
         let hash = self.hash(decision);
+        if self.waits_for_first_match() {
+            let record = record::group_epoch(decision.group_id, FIRST_EPOCH, hash);
+            return self.hard.write(decision, record);
+        }
         self.write_next_epoch(decision, hash);
+    }
+
+    /// Whether the group is new, and has only patterns that match nothing yet. Its empty assignment
+    /// is still right, so it stays in its first epoch, as in Kafka.
+    fn waits_for_first_match(&self) -> bool {
+        self.hard.epoch == FIRST_EPOCH
+            && self.hard.index.owned.is_empty()
+            && !self.hard.index.subscribed.patterns.is_empty()
+            && self.hard.subscribed_topics().is_empty()
     }
 
     /// Begins the next group epoch, for the topics with `metadata_hash`.

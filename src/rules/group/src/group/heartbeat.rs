@@ -1,6 +1,5 @@
 //! The heartbeats of consumers in both protocols. Either may change the type of the group.
 
-use milena_probe::sometimes;
 use milena_types::ErrorCode;
 use milena_wire::messages::consumer_group_heartbeat_request::ConsumerGroupHeartbeatRequest;
 use milena_wire::messages::consumer_group_heartbeat_response::ConsumerGroupHeartbeatResponse;
@@ -9,10 +8,9 @@ use milena_wire::messages::heartbeat_request::HeartbeatRequest;
 use super::Group;
 use super::typed::Typed;
 use crate::Caller;
-use crate::classic::Classic;
 use crate::consumer::{Consumer, Refusal, check_assignor, check_pattern};
 use crate::decision::Decision;
-use crate::membership::GroupType;
+use crate::membership::{GroupType, Membership};
 
 impl Group {
     /// The group, if it is a consumer group.
@@ -41,19 +39,33 @@ impl Group {
             self.convert_empty(decision, GroupType::Consumer);
         }
         if joins && self.typed.is_none() {
-            let group =
+            let mut group =
                 Consumer::upgrade(&mut self.classic, decision, config).map_err(|reason| {
                     let message = format!(
                         "Cannot upgrade classic group {id} to consumer group because {reason}."
                     );
                     (ErrorCode::GroupIdNotFound, message)
                 })?;
+
+            // The classic assignment may be out of date or incomplete. So the epoch must rise even
+            // if the member is refused, or only replaces a static member.
+            let classic_epoch = group.epoch();
+            let response = group.heartbeat(decision, config, caller, request);
+            if group.epoch() == classic_epoch {
+                group.next_epoch(decision);
+            }
+
             self.typed = Some(Box::new(Typed::Consumer(group)));
+            return response;
         }
 
         let is_classic = self.typed.is_none();
         match self.consumer() {
-            Some(group) => group.heartbeat(decision, config, caller, request),
+            Some(group) => {
+                let response = group.heartbeat(decision, config, caller, request);
+                self.downgrade_if_due(decision);
+                response
+            }
             // The removal of this member may have caused a downgrade, and the other error would
             // stop it for good.
             None if is_classic && request.member_epoch > 0 => Err((
@@ -67,31 +79,19 @@ impl Group {
         }
     }
 
-    /// Answers Heartbeat. A consumer group of classic members becomes a classic group when it is
-    /// stable. All members are then in one generation and all partitions have owners, so the one
-    /// record of a classic group loses nothing.
+    /// Answers Heartbeat.
     pub(crate) fn heartbeat(
         &mut self,
         decision: &mut Decision<'_>,
         request: &HeartbeatRequest,
     ) -> Result<(), ErrorCode> {
-        let Some(group) = self.consumer() else {
-            return self.classic.heartbeat(decision, request);
-        };
+        // A timeout that removes the last member of the consumer protocol leaves the downgrade to
+        // this request, since a failover may keep only the first records of a timeout.
+        self.downgrade_if_due(decision);
 
-        group.classic_heartbeat(decision, request)?;
-        let Some(value) = group.to_classic(decision) else {
-            return Ok(());
-        };
-
-        sometimes!("a consumer group with members became a classic group");
-        if let Some(typed) = self.typed.take() {
-            typed.delete(decision);
+        match self.consumer() {
+            Some(group) => group.classic_heartbeat(decision, request),
+            None => self.classic.heartbeat(decision, request),
         }
-
-        self.classic = Classic::take_over(decision, &value);
-        self.is_downgrading = true;
-        decision.write_classic(Some(value));
-        Err(ErrorCode::RebalanceInProgress)
     }
 }

@@ -4,9 +4,12 @@ mod heartbeat;
 pub(crate) mod offsets;
 pub(crate) mod typed;
 
+use bytes::Bytes;
+use milena_probe::sometimes;
 use milena_types::{ErrorCode, Instant, ProducerId};
 use milena_wire::Str;
 use milena_wire::messages::describe_groups_response::{DescribedGroup, DescribedGroupMember};
+use milena_wire::messages::group_metadata_value::GroupMetadataValue;
 use milena_wire::messages::list_groups_response::ListedGroup;
 
 use crate::classic::{Classic, Join, NEVER, Phase, join_error};
@@ -25,7 +28,7 @@ pub(crate) struct Group {
     pub typed: Option<Box<Typed>>,
     /// Whether `classic` is ahead of the record that makes the group a classic one, which is about
     /// to be applied.
-    pub is_downgrading: bool,
+    pub is_ahead_of_record: bool,
     pub offsets: Offsets,
     /// When the index of deadlines lists the group.
     pub listed_at: Instant,
@@ -38,7 +41,7 @@ impl Group {
             id,
             classic: Classic::default(),
             typed: None,
-            is_downgrading: false,
+            is_ahead_of_record: false,
             offsets: Offsets::default(),
             listed_at: NEVER,
         }
@@ -114,8 +117,9 @@ impl Group {
     pub(crate) fn join(&mut self, decision: &mut Decision<'_>, join: Join) {
         if let Some(group) = self.consumer().filter(|group| group.has_members()) {
             let result = group.classic_join(decision, &join);
-            let reply = result.unwrap_or_else(|code| join_error(&join.request.member_id, code));
-            return decision.reply(join.token, reply);
+            let reply = result.unwrap_or_else(|code| join_error(&Str::new(), code));
+            decision.reply(join.token, reply);
+            return self.downgrade_if_due(decision);
         }
 
         if let Some(typed) = &self.typed
@@ -125,13 +129,39 @@ impl Group {
             return decision.reply(join.token, reply);
         }
 
-        // The group of the other type ends only if the classic group has admitted the member.
         self.classic.join(decision, join);
-        if let Some(typed) = &self.typed
-            && !self.classic.is_empty()
-        {
+
+        // The classic group begins with its first member. A client that is refused, or only asks
+        // for an id, leaves nothing in the log.
+        if !self.classic.is_empty() && !self.classic.is_recorded {
+            let empty = Classic::default().to_record(decision.now.wall, |_, _| Bytes::new());
+            self.classic.is_recorded = true;
+            self.record_as_classic(decision, empty);
+        }
+    }
+
+    /// Makes a consumer group a classic one if it has only classic members, and they are ready.
+    fn downgrade_if_due(&mut self, decision: &mut Decision<'_>) {
+        let Some(group) = self.consumer() else {
+            return;
+        };
+        let Some(value) = group.to_classic(decision) else {
+            return;
+        };
+
+        sometimes!("a consumer group with members became a classic group");
+        let is_stable = group.hard_state().is_stable();
+        self.classic = Classic::take_over(decision, &value, is_stable);
+        self.record_as_classic(decision, value);
+    }
+
+    /// Writes the first record of the classic group, and ends the group of another type.
+    fn record_as_classic(&mut self, decision: &mut Decision<'_>, value: GroupMetadataValue) {
+        if let Some(typed) = self.typed.take() {
             typed.delete(decision);
         }
+        self.is_ahead_of_record = true;
+        decision.write_classic(Some(value));
     }
 
     /// Deletes the group with its offsets, unless it has members.

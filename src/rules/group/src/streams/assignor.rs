@@ -1,14 +1,18 @@
 //! The sticky assignor. Members get equally many active tasks, give or take one. Within that, a
 //! task stays where it is, or goes to a process that has its state. No process gets a task twice,
-//! because its threads share one state directory.
+//! because its threads share one state directory. For standbys, another rack counts more than
+//! balance or state.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use milena_config::StreamsGroupConfig;
 use milena_probe::always;
 use milena_wire::Str;
+use milena_wire::messages::streams_group_metadata_value::LastAssignmentConfig;
 
 use super::layout::TaskSet;
 use super::member::{Member, Role, Session, Task, Tasks};
+use super::racks::Racks;
 
 /// Kafka's name of the assignor.
 pub(super) const NAME: &str = "sticky";
@@ -22,6 +26,8 @@ struct Placement {
     warm: Vec<usize>,
     /// The processes that have got it. The first one runs the active task.
     processes: Vec<usize>,
+    /// How many tags the process of the next copy must share with those processes.
+    least_overlap: usize,
 }
 
 /// The members while they get tasks.
@@ -30,30 +36,48 @@ struct Assigner {
     places: Vec<(usize, usize)>,
     /// The members of each process.
     threads: Vec<Vec<usize>>,
+    racks: Racks,
     targets: Vec<Tasks>,
     /// Load, number in the process, member. Of equally loaded members, each process offers one in
     /// turn.
     by_load: BTreeSet<(usize, usize, usize)>,
 }
 
-/// The next target of each of `members`, with `standbys` copies of each stateful task if there are
+/// The settings on which an assignment depends, as the record of a group has them.
+pub(super) fn recorded_settings(config: &StreamsGroupConfig) -> Vec<LastAssignmentConfig> {
+    let setting = |key: &'static str, value: String| LastAssignmentConfig {
+        key: key.into(),
+        value: value.into(),
+        ..Default::default()
+    };
+
+    let standbys = config.num_standby_replicas.to_string();
+    let mut settings = vec![setting("num.standby.replicas", standbys)];
+    if !config.rack_aware_tags.is_empty() {
+        let keys = config.rack_aware_tags.join(",");
+        settings.push(setting("rack.aware.assignment.tags", keys));
+    }
+    settings
+}
+
+/// The next target of each of `members`, with the standbys of each stateful task if there are
 /// enough processes. `sessions` are those of the members, in the same order.
 pub(super) fn assign(
     members: &[&Member],
     sessions: &[&Session],
     sets: &BTreeMap<Str, TaskSet>,
-    standbys: usize,
+    config: &StreamsGroupConfig,
 ) -> Vec<Tasks> {
     if members.is_empty() {
         return Vec::new();
     }
 
-    let mut assigner = Assigner::new(members);
+    let mut assigner = Assigner::new(members, &config.rack_aware_tags);
     let mut tasks = placements(members, sessions, sets);
     assigner.place_active(&mut tasks);
 
     // Only stateful tasks have standbys, and each copy needs a process of its own.
-    let standbys = standbys.min(assigner.threads.len() - 1);
+    let standbys = config.num_standby_replicas.min(assigner.threads.len() - 1);
     let active = tasks.len();
     tasks.retain(|(_, placement)| placement.is_stateful);
     let share = (active + tasks.len() * standbys).div_ceil(members.len());
@@ -108,7 +132,7 @@ fn placements(
 }
 
 impl Assigner {
-    fn new(members: &[&Member]) -> Assigner {
+    fn new(members: &[&Member], tag_keys: &[String]) -> Assigner {
         let mut processes: BTreeMap<&Str, Vec<usize>> = BTreeMap::new();
         for (index, member) in members.iter().enumerate() {
             processes
@@ -130,7 +154,9 @@ impl Assigner {
             .enumerate()
             .map(|(member, (_, number))| (0, *number, member))
             .collect();
+        let first_threads: Vec<&Member> = threads.iter().map(|all| members[all[0]]).collect();
         Assigner {
+            racks: Racks::new(&first_threads, tag_keys),
             places,
             threads,
             targets: vec![Tasks::new(); members.len()],
@@ -158,11 +184,14 @@ impl Assigner {
         };
         self.targets[member].insert(task.clone(), role);
         placement.processes.push(process);
+        placement.least_overlap = self.racks.least_overlap(&placement.processes);
         self.by_load.insert((self.load(member), number, member));
     }
 
     fn can_take(&self, member: usize, placement: &Placement) -> bool {
-        !placement.processes.contains(&self.places[member].0)
+        let (process, _) = self.places[member];
+        !placement.processes.contains(&process)
+            && self.racks.overlap(process, &placement.processes) == placement.least_overlap
     }
 
     fn least_loaded(&self, placement: &Placement) -> Option<usize> {
@@ -257,10 +286,20 @@ impl Assigner {
 
 #[cfg(test)]
 mod tests {
+    use milena_config::GroupConfig;
+    use milena_wire::messages::streams_group_member_metadata_value::KeyValue;
     use proptest::collection::vec;
     use proptest::prelude::*;
 
     use super::*;
+
+    fn config(standbys: usize) -> StreamsGroupConfig {
+        StreamsGroupConfig {
+            num_standby_replicas: standbys,
+            rack_aware_tags: vec!["zone".to_owned()],
+            ..GroupConfig::default().streams
+        }
+    }
 
     fn member(process: usize) -> Member {
         let mut member = Member::default();
@@ -276,7 +315,12 @@ mod tests {
         let sets = sets.iter().enumerate().map(set).collect();
         let session = Session::default();
         let sessions = vec![&session; members.len()];
-        let targets = assign(&Vec::from_iter(&*members), &sessions, &sets, standbys);
+        let targets = assign(
+            &Vec::from_iter(&*members),
+            &sessions,
+            &sets,
+            &config(standbys),
+        );
         let mut active = BTreeMap::new();
         for (index, target) in targets.into_iter().enumerate() {
             for (task, _) in target.iter().filter(|(_, role)| **role == Role::Active) {
@@ -294,6 +338,30 @@ mod tests {
     }
 
     proptest! {
+        #[test]
+        fn the_copies_of_a_task_are_in_as_many_zones_as_possible(
+            zones in vec(0..3usize, 1..8),
+            standbys in 1..3usize,
+        ) {
+            let mut members = Vec::new();
+            for (newest, zone) in zones.iter().enumerate() {
+                members.push(member(newest));
+                members[newest].profile.client_tags.push(KeyValue {
+                    key: "zone".into(),
+                    value: zone.to_string().into(),
+                    ..Default::default()
+                });
+
+                let available = BTreeSet::from_iter(&zones[..=newest]).len();
+                for task in run(&mut members, &[(7, true)], standbys).keys() {
+                    let holders = (0..=newest).filter(|at| members[*at].target.contains_key(task));
+                    let used: Vec<usize> = holders.map(|at| zones[at]).collect();
+                    prop_assert_eq!(used.len(), members.len().min(standbys + 1));
+                    prop_assert_eq!(BTreeSet::from_iter(used).len(), available.min(standbys + 1));
+                }
+            }
+        }
+
         #[test]
         fn targets_are_complete_balanced_and_sticky(
             processes in vec(0..4usize, 1..8),
@@ -365,7 +433,12 @@ mod tests {
         };
 
         let sets = BTreeMap::from([(task.subtopology.clone(), set)]);
-        let targets = assign(&members, &[&Session::default(), &restarted], &sets, 0);
+        let targets = assign(
+            &members,
+            &[&Session::default(), &restarted],
+            &sets,
+            &config(0),
+        );
         assert_eq!(targets[1].get(&task), Some(&Role::Active));
     }
 

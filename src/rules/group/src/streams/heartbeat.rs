@@ -17,16 +17,15 @@ use milena_wire::messages::streams_group_heartbeat_response::{
 use milena_wire::messages::streams_group_member_metadata_value::{
     Endpoint, KeyValue, StreamsGroupMemberMetadataValue as Profile,
 };
-use milena_wire::messages::streams_group_metadata_value::{
-    LastAssignmentConfig, StreamsGroupMetadataValue,
-};
+use milena_wire::messages::streams_group_metadata_value::StreamsGroupMetadataValue;
 
 use super::layout::{Layout, StatusCode};
 use super::member::{Current, Member, Role, Session, Task, Tasks, from_lists, to_lists};
+use super::racks::{MISSING_TAGS_SINCE, missing_tags};
 use super::topology::Topology;
 use super::{AWAY, JOIN, Refusal, Streams, assignor};
 use crate::decision::Decision;
-use crate::text::{NamedMember, Quoted};
+use crate::text::{NamedMember, Quoted, SHOWN_ID_MAX};
 use crate::{Caller, StreamsHeartbeatReply};
 
 impl StreamsHeartbeatReply {
@@ -35,8 +34,7 @@ impl StreamsHeartbeatReply {
         let code = StatusCode::MissingInternalTopics as i8;
         let mut statuses = self.response.status.iter_mut().flatten();
         if let Some(status) = statuses.find(|status| status.status_code == code) {
-            status.status_detail =
-                format!("{} The last attempt: {reason}", status.status_detail).into();
+            status.status_detail = format!("{}; {reason}", status.status_detail).into();
         }
     }
 }
@@ -68,8 +66,11 @@ impl Streams {
         self.take_shutdown(decision, request);
 
         // Members report their tasks after every error, which may be a lost reply with an
-        // assignment.
-        let response = self.response(decision, request, has_moved || owned.is_some());
+        // assignment. So a member that reports another epoch or other tasks is told its own again.
+        let current = &self.hard.members[member_id].current;
+        let is_behind = request.member_epoch != current.epoch
+            || owned.is_some_and(|owned| owned != current.tasks());
+        let response = self.response(decision, caller, request, has_moved || is_behind);
         let missing_topics = self
             .layout
             .as_ref()
@@ -118,19 +119,16 @@ impl Streams {
 
     /// The member that sent `request`.
     fn sender(&self, request: &StreamsGroupHeartbeatRequest) -> Result<&Member, Refusal> {
-        let unknown = |id: &Str| {
-            (
-                ErrorCode::UnknownMemberId,
-                format!("The group has no member {}.", Quoted(id)),
-            )
+        let unknown = || {
+            let member_id = &request.member_id;
+            let group_id = request.group_id.as_str();
+            let problem =
+                format!("Member {member_id} is not a member of group {group_id:.SHOWN_ID_MAX$}.");
+            (ErrorCode::UnknownMemberId, problem)
         };
 
         if let Some(instance) = &request.instance_id {
-            let holder = self
-                .hard
-                .instances
-                .get(instance)
-                .ok_or_else(|| unknown(instance))?;
+            let holder = self.hard.instances.get(instance).ok_or_else(unknown)?;
             if *holder != request.member_id {
                 return Err((ErrorCode::FencedInstanceId, instance_in_use(instance)));
             }
@@ -139,7 +137,7 @@ impl Streams {
         self.hard
             .members
             .get(&request.member_id)
-            .ok_or_else(|| unknown(&request.member_id))
+            .ok_or_else(unknown)
     }
 
     /// Checks the epoch and the tasks that a member reports.
@@ -166,8 +164,15 @@ impl Streams {
             }
 
             reachable!("group: a member of a streams group was fenced");
+            let relation = if epoch > current.epoch {
+                "greater"
+            } else {
+                "smaller"
+            };
             let problem = format!(
-                "The member's epoch is {}, not {epoch}: it must join again.",
+                "The streams group member has a {relation} member epoch ({epoch}) than the one \
+                 known by the group coordinator ({}). The member must abandon all its partitions \
+                 and rejoin.",
                 current.epoch
             );
             return Err((ErrorCode::FencedMemberEpoch, problem));
@@ -269,7 +274,9 @@ impl Streams {
             .map(|member| &member.profile);
         let before = known.cloned().unwrap_or_else(|| Member::default().profile);
         let profile = updated(before, caller, request);
-        let has_changed = known.is_none_or(|known| known.process_id != profile.process_id);
+        let has_changed = known.is_none_or(|known| {
+            known.process_id != profile.process_id || known.client_tags != profile.client_tags
+        });
 
         if known.is_none() {
             let member = NamedMember {
@@ -334,12 +341,6 @@ impl Streams {
             return;
         };
 
-        let standbys = LastAssignmentConfig {
-            key: Str::from("num.standby.replicas"),
-            value: Str::from(decision.config().streams.num_standby_replicas.to_string()),
-            ..Default::default()
-        };
-
         let metadata = StreamsGroupMetadataValue {
             metadata_hash: layout.hash,
             validated_topology_epoch: if layout.problem.is_none() {
@@ -347,7 +348,7 @@ impl Streams {
             } else {
                 -1
             },
-            last_assignment_configs: Some(vec![standbys]),
+            last_assignment_configs: Some(assignor::recorded_settings(&decision.config().streams)),
             ..self.hard.metadata.clone()
         };
         if !has_member_changed && metadata.metadata_hash != self.hard.metadata.metadata_hash {
@@ -370,8 +371,7 @@ impl Streams {
         let config = decision.config();
         let members: Vec<&Member> = self.hard.members.values().collect();
         let sessions: Vec<&Session> = self.sessions.values().collect();
-        let standbys = config.streams.num_standby_replicas;
-        let targets = assignor::assign(&members, &sessions, &layout.tasks, standbys);
+        let targets = assignor::assign(&members, &sessions, &layout.tasks, &config.streams);
 
         let mut changed: Vec<(Str, Tasks)> = Vec::new();
         for ((member_id, member), target) in self.hard.members.iter().zip(targets) {
@@ -461,6 +461,7 @@ impl Streams {
     fn response(
         &self,
         decision: &Decision<'_>,
+        caller: &Caller,
         request: &StreamsGroupHeartbeatRequest,
         with_tasks: bool,
     ) -> StreamsGroupHeartbeatResponse {
@@ -477,6 +478,11 @@ impl Streams {
             [None, None, None]
         };
 
+        let mut statuses = self.statuses(member);
+        if caller.version >= MISSING_TAGS_SINCE {
+            statuses.extend(missing_tags(member, &config.streams.rack_aware_tags));
+        }
+
         let in_millis = |span: Duration| i32::try_from(span.as_millis()).unwrap_or(i32::MAX);
         let lacks_endpoints = request.endpoint_information_epoch != self.endpoints_epoch;
         StreamsGroupHeartbeatResponse {
@@ -485,7 +491,7 @@ impl Streams {
             heartbeat_interval_ms: in_millis(config.streams.heartbeat_interval),
             task_offset_interval_ms: in_millis(config.streams.task_offset_interval),
             acceptable_recovery_lag: config.streams.acceptable_recovery_lag,
-            status: Some(self.statuses(member)),
+            status: Some(statuses),
             active_tasks,
             standby_tasks,
             warmup_tasks,

@@ -27,6 +27,7 @@ pub(super) enum StatusCode {
     MissingInternalTopics = 3,
     ShutdownApplication = 4,
     AssignmentDelayed = 5,
+    MissingClientTags = 6,
 }
 
 impl StatusCode {
@@ -86,10 +87,7 @@ impl Layout {
             .filter(|name| cluster.topic(name).is_none())
             .collect();
         if !absent.is_empty() {
-            let detail = format!(
-                "These source topics do not exist: {}.",
-                named(absent.into_iter())
-            );
+            let detail = format!("Source topics {} are missing.", named(absent.into_iter()));
             return Err(StatusCode::MissingSourceTopics.with(detail));
         }
 
@@ -120,7 +118,7 @@ impl Layout {
 
         if !missing.is_empty() {
             let detail = format!(
-                "These internal topics do not exist yet: {}.",
+                "Internal topics are missing: {}",
                 named(missing.keys().copied())
             );
             self.missing = missing.into_values().collect();
@@ -196,10 +194,18 @@ impl Sizes<'_> {
         for name in picked(&subtopology.source_topics, &group.source_topics) {
             fixed.push((name, self.partitions(name)));
         }
-        for topic in &repartitions {
-            if topic.partitions > 0 {
-                fixed.push((&topic.name, topic.partitions));
+        let source_count = fixed.first().map(|(_, count)| *count);
+        for topic in repartitions.iter().filter(|topic| topic.partitions > 0) {
+            if let Some(count) = source_count
+                && count != topic.partitions
+            {
+                return Err(format!(
+                    "Number of partitions [{}] of repartition topic [{}] doesn't match number of \
+                     partitions [{count}] of the source topic.",
+                    topic.partitions, topic.name
+                ));
             }
+            fixed.push((&topic.name, topic.partitions));
         }
 
         for pair in fixed.windows(2) {
@@ -267,6 +273,6 @@ fn named<'a>(names: impl ExactSizeIterator<Item = &'a Str>) -> String {
     if more == 0 {
         first
     } else {
-        format!("{first} and {more} more")
+        format!("{first} and {more} additional topics")
     }
 }

@@ -22,7 +22,7 @@ pub(super) enum Role {
     Active,
     /// Keeps a copy of its state.
     Standby,
-    /// Builds up its state in order to take it over. Only records of Apache Kafka have this role.
+    /// Builds up its state in order to take it over. No assignor gives this role yet.
     Warmup,
 }
 

@@ -9,6 +9,7 @@ mod describe;
 mod heartbeat;
 mod layout;
 mod member;
+mod racks;
 mod records;
 mod state;
 mod topology;

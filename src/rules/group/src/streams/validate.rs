@@ -34,16 +34,16 @@ pub(crate) fn validate(
 fn check_form(request: &StreamsGroupHeartbeatRequest) -> Result<(), &'static str> {
     let is_blank = |text: &Str| text.trim().is_empty();
     if is_blank(&request.member_id) {
-        return Err("The member id is empty.");
+        return Err("MemberId can't be empty.");
     }
     if is_blank(&request.group_id) {
-        return Err("The group id is empty.");
+        return Err("GroupId can't be empty.");
     }
     if request.instance_id.as_ref().is_some_and(is_blank) {
-        return Err("The instance id is empty.");
+        return Err("InstanceId can't be empty.");
     }
     if request.rack_id.as_ref().is_some_and(is_blank) {
-        return Err("The rack id is empty.");
+        return Err("RackId can't be empty.");
     }
 
     if request.member_epoch < AWAY {

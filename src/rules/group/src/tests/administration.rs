@@ -163,10 +163,6 @@ fn offsets_of_topics_that_a_group_consumes_are_not_deleted() {
         delete_offset(&mut world, "nothing", "orders"),
         (ErrorCode::GroupIdNotFound as i16, None)
     );
-    assert_eq!(
-        delete_offset(&mut world, "", "orders"),
-        (ErrorCode::InvalidGroupId as i16, None)
-    );
     assert_eq!(delete_offset(&mut world, "tool", "orders"), (0, Some(0)));
     assert_eq!(
         listed(&mut world, &[], &[]).len(),

@@ -322,9 +322,9 @@ fn by_pattern(pattern: &'static str) -> Beat {
 #[test]
 fn a_pattern_follows_the_topics() {
     let mut world = world();
-    assert_eq!(world.step(by_pattern("new-.*")), Ok((2, vec![])));
+    assert_eq!(world.step(by_pattern("new-.*")), Ok((1, vec![])));
 
-    for (epoch, partitions) in [(2, 1), (3, 2)] {
+    for (epoch, partitions) in [(1, 1), (2, 2)] {
         world.change_cluster(|cluster| {
             _ = cluster
                 .topics
@@ -338,11 +338,11 @@ fn a_pattern_follows_the_topics() {
     }
 
     world.fail_over();
-    assert_eq!(world.response(brief("a", 4)).member_epoch, 4);
+    assert_eq!(world.response(brief("a", 3)).member_epoch, 3);
     world.change_cluster(|cluster| _ = cluster.topics.remove("new-1"));
     world.pass(SECOND);
     assert_eq!(
-        world.response(brief("a", 4)).assignment,
+        world.response(brief("a", 3)).assignment,
         Some(Default::default())
     );
 }
@@ -379,12 +379,12 @@ fn a_pattern_matches_only_topics_that_its_subscriber_may_describe() {
     world.change_cluster(|cluster| cluster.denied = denied("orders"));
     assert_eq!(
         partitions_of_ann(&mut world, by_pattern("ord.*")),
-        (2, Some(0))
+        (1, Some(0))
     );
 
     world.change_cluster(|cluster| cluster.denied = denied("orders-2"));
     world.pass(SECOND);
-    assert_eq!(partitions_of_ann(&mut world, brief("a", 2)), (3, Some(1)));
+    assert_eq!(partitions_of_ann(&mut world, brief("a", 1)), (2, Some(1)));
 
     // a new coordinator does not know the subscriber until its next heartbeat
     world.fail_over();
@@ -399,8 +399,8 @@ fn a_pattern_matches_only_topics_that_its_subscriber_may_describe() {
             .insert("orders-3".to_owned(), (Uuid([3; 16]), 1))
     });
     world.pass(SECOND);
-    assert_eq!(world.response(brief("a", 3)).member_epoch, 3);
-    assert_eq!(partitions_of_ann(&mut world, brief("a", 3)), (4, Some(2)));
+    assert_eq!(world.response(brief("a", 2)).member_epoch, 2);
+    assert_eq!(partitions_of_ann(&mut world, brief("a", 2)), (3, Some(2)));
 }
 
 #[test]
@@ -409,9 +409,9 @@ fn a_costly_pattern_is_matched_in_slices() {
     let topics =
         (0..1000u128).map(|number| (format!("topic-{number}"), (Uuid(number.to_be_bytes()), 1)));
     world.change_cluster(|cluster| cluster.topics.extend(topics));
-    assert_eq!(world.step(by_pattern("(.?){300}7")), Ok((2, vec![])));
+    assert_eq!(world.step(by_pattern("(.?){300}7")), Ok((1, vec![])));
     world.pass(5 * SECOND);
-    assert_eq!(world.step(brief("a", 2)), Ok((3, vec![0; 100])));
+    assert_eq!(world.step(brief("a", 1)), Ok((2, vec![0; 100])));
 }
 
 #[test]

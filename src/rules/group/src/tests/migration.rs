@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use milena_types::ErrorCode;
+use milena_wire::messages::consumer_group_heartbeat_request::ConsumerGroupHeartbeatRequest;
 use milena_wire::messages::consumer_protocol_assignment::{
     ConsumerProtocolAssignment, TopicPartition as Assigned,
 };
@@ -27,6 +28,7 @@ use crate::{Record, Reply, Request};
 #[derive(Clone, Default, Debug)]
 struct Client {
     id: Str,
+    instance: Option<Str>,
     epoch: i32,
     owned: Vec<i32>,
 }
@@ -47,6 +49,7 @@ impl Client {
         let request = JoinGroupRequest {
             group_id: "g".into(),
             member_id: self.id.clone(),
+            group_instance_id: self.instance.clone(),
             session_timeout_ms: 45_000,
             rebalance_timeout_ms: 30_000,
             protocol_type: "consumer".into(),
@@ -160,32 +163,105 @@ fn type_and_state(world: &World) -> (&'static str, &'static str) {
 fn a_group_changes_its_protocol_in_both_directions_while_a_member_keeps_partitions() {
     let world = &mut world();
     let mut old = classic_leader(world);
-    assert_eq!(world.step(join("new")), Ok((3, vec![])));
+    assert_eq!(world.step(join("new")), Ok((2, vec![])));
     world.fail_over();
     assert_eq!(old.rejoin(world), (1, vec![0, 1]));
-    assert_eq!(world.step(full("new", 3, &[])), Ok((3, vec![])));
-    assert_eq!(old.rejoin(world), (3, vec![0, 1]));
-    assert_eq!(world.step(full("new", 3, &[])), Ok((3, vec![2, 3])));
+    assert_eq!(world.step(full("new", 2, &[])), Ok((2, vec![])));
+    assert_eq!(old.rejoin(world), (2, vec![0, 1]));
+    assert_eq!(world.step(full("new", 2, &[])), Ok((2, vec![2, 3])));
     assert_eq!(
         (old.heartbeat(world), type_and_state(world)),
         (Ok(()), ("consumer", "Stable"))
     );
 
     world.step(full("new", -1, &[])).unwrap();
-    assert_eq!(old.rejoin(world), (4, vec![0, 1, 2, 3]));
-    assert_eq!(old.heartbeat(world), Err(ErrorCode::RebalanceInProgress));
     assert_eq!(type_and_state(world), ("classic", "PreparingRebalance"));
     assert_eq!(
-        world.step(full("new", 3, &[2, 3])),
+        world.step(full("new", 2, &[2, 3])),
         Err(ErrorCode::UnknownMemberId)
     );
+
+    // The next coordinator must not forget that two partitions have no owner.
     world.fail_over();
-    assert_eq!(
-        (old.sync(world, &[]), type_and_state(world)),
-        (Ok(vec![0, 1, 2, 3]), ("classic", "Stable"))
-    );
+    assert_eq!(old.sync(world, &[]), Ok(vec![0, 1]));
+    assert_eq!(old.heartbeat(world), Err(ErrorCode::RebalanceInProgress));
     let joined = old.join(world);
-    assert_eq!((joined.leader, joined.generation_id), (old.id, 5));
+    assert_eq!((&joined.leader, joined.generation_id), (&old.id, 3));
+    old.sync(world, &[0, 1, 2, 3]).unwrap();
+    assert_eq!(old.heartbeat(world), Ok(()));
+}
+
+#[test]
+fn a_downgrade_waits_for_a_member_in_an_older_epoch() {
+    let world = &mut world();
+    let mut old = classic_leader(world);
+    world.step(join("new")).unwrap();
+    world.step(full("new", -1, &[])).unwrap();
+    assert_eq!(type_and_state(world), ("consumer", "Assigning"));
+
+    assert_eq!(old.rejoin(world), (3, vec![0, 1, 2, 3]));
+    assert_eq!(type_and_state(world), ("classic", "Stable"));
+}
+
+/// A classic client and a request to join with the consumer protocol, with the same instance id.
+fn static_pair() -> (Client, ConsumerGroupHeartbeatRequest) {
+    let old = Client {
+        instance: Some("seat".into()),
+        ..Client::default()
+    };
+    let mut new = join("new");
+    new.instance_id.clone_from(&old.instance);
+    (old, new)
+}
+
+#[test]
+fn a_static_member_changes_its_protocol_and_keeps_its_partitions() {
+    let world = &mut world();
+    let (mut old, new) = static_pair();
+    old.join(world);
+    old.sync(world, &[0, 1]).unwrap();
+
+    // The upgrade also completes the classic assignment.
+    assert_eq!(world.step(new), Ok((1, vec![0, 1])));
+    assert_eq!(
+        world.step(full("new", 1, &[0, 1])),
+        Ok((2, vec![0, 1, 2, 3]))
+    );
+
+    old.id = Str::new();
+    old.join(world);
+    assert_eq!(type_and_state(world), ("classic", "Stable"));
+    assert_eq!(old.sync(world, &[]), Ok(vec![0, 1, 2, 3]));
+    assert_eq!(old.heartbeat(world), Err(ErrorCode::RebalanceInProgress));
+}
+
+#[test]
+fn without_migration_a_classic_client_does_not_replace_a_static_member() {
+    let world = &mut world();
+    world.change_cluster(|cluster| {
+        cluster.config.consumer.allows_upgrade = false;
+        cluster.config.consumer.allows_downgrade = false;
+    });
+    let (mut old, new) = static_pair();
+    world.step(new).unwrap();
+
+    assert_eq!(
+        result(old.join(world).error_code),
+        Err(ErrorCode::InconsistentGroupProtocol)
+    );
+    assert_eq!(world.step(full("new", 2, &[])), Ok((2, vec![0, 1, 2, 3])));
+}
+
+#[test]
+fn a_group_exists_from_its_first_member_on() {
+    let world = &mut world();
+    let mut old = Client::default();
+    old.join(world);
+    assert_eq!(world.log, []);
+
+    old.join(world);
+    world.fail_over();
+    assert_eq!(type_and_state(world), ("classic", "Empty"));
 }
 
 #[test]
@@ -194,10 +270,10 @@ fn an_upgrade_waits_for_a_cooperative_revocation() {
     let mut old = classic_leader(world);
     old.join(world);
     let kept = old.sync(world, &[0, 1]).unwrap();
-    assert_eq!(world.step(join("new")), Ok((4, vec![])));
+    assert_eq!(world.step(join("new")), Ok((3, vec![])));
     old.owned = kept;
     old.rejoin(world);
-    assert_eq!(world.step(full("new", 4, &[])), Ok((4, vec![2, 3])));
+    assert_eq!(world.step(full("new", 3, &[])), Ok((3, vec![2, 3])));
 }
 
 #[test]
@@ -250,7 +326,7 @@ fn a_refused_upgrade_names_its_reason_and_changes_nothing() {
         assert!(response.error_message.unwrap().contains(reason), "{reason}");
         assert_eq!(
             (type_and_state(world), world.log.len()),
-            (("classic", "Stable"), 1)
+            (("classic", "Stable"), 2)
         );
     }
 }

@@ -274,8 +274,11 @@ impl Teller {
         }
 
         for index in self.told_records..self.world.log.len() {
+            // Every story would begin with the record of the new group.
             let told = self.told_record(&self.world.log[index]);
-            writeln!(self.text, "log: {told}").unwrap();
+            if told != "g generation 0 is empty" {
+                writeln!(self.text, "log: {told}").unwrap();
+            }
         }
 
         self.told_records = self.world.log.len();

@@ -9,7 +9,8 @@ use milena_wire::messages::offset_commit_request::{
 };
 use milena_wire::messages::streams_group_describe_response::DescribedGroup;
 use milena_wire::messages::streams_group_heartbeat_request::{
-    Endpoint, StreamsGroupHeartbeatRequest as Beat, Subtopology, TaskIds, TopicInfo, Topology,
+    Endpoint, KeyValue, StreamsGroupHeartbeatRequest as Beat, Subtopology, TaskIds, TopicInfo,
+    Topology,
 };
 use milena_wire::messages::streams_group_heartbeat_response::{
     self as response, StreamsGroupHeartbeatResponse,
@@ -292,6 +293,52 @@ fn an_assignment_whose_reply_is_lost_is_sent_again() {
     send(&mut world, b.request());
     world.fail_over();
     assert_eq!(b.beat(&mut world), "0_0 0_1 1_0 1_1");
+}
+
+#[test]
+fn an_assignment_is_repeated_until_the_member_reports_it() {
+    let (mut world, mut a, mut b) = two_members();
+    a.beat(&mut world);
+    a.beat(&mut world);
+
+    // This reply is lost, and the epoch does not show it.
+    assert_eq!(send(&mut world, b.request()).response.member_epoch, b.epoch);
+    assert_eq!(b.beat(&mut world), "0_1 1_1");
+    assert_eq!(send(&mut world, b.request()).response.active_tasks, None);
+}
+
+#[test]
+fn new_rack_tags_raise_the_epoch_and_missing_ones_are_reported_from_version_1() {
+    let mut world = world_with("words keyed counts");
+    let mut a = Thread::new("a");
+    a.beat(&mut world);
+    world.change_cluster(|cluster| cluster.config.streams.rack_aware_tags = vec!["zone".into()]);
+
+    let zone = KeyValue {
+        key: "zone".into(),
+        value: "east".into(),
+        ..Default::default()
+    };
+    for (version, client_tags, expected) in [
+        (0, None, (3, vec![])),
+        (1, None, (3, vec![6])),
+        (1, Some(vec![zone]), (4, vec![])),
+    ] {
+        let Reply::StreamsHeartbeat(reply) = world.ask(Request::StreamsHeartbeat {
+            caller: caller("c", version),
+            request: Box::new(Beat {
+                client_tags,
+                ..a.request()
+            }),
+        }) else {
+            panic!("another reply")
+        };
+
+        a.take(&reply.response);
+        let statuses = reply.response.status.iter().flatten();
+        let codes: Vec<i8> = statuses.map(|status| status.status_code).collect();
+        assert_eq!((a.epoch, codes), expected);
+    }
 }
 
 #[test]

@@ -168,6 +168,7 @@ fn a_rebalance_timeout_of_zero_harms_only_its_member() {
         > a beats
         a: ok
         > 1 s pass
+        log: g generation 2 is empty
         > a beats
         a: UNKNOWN_MEMBER_ID",
     );

@@ -171,7 +171,8 @@ fn an_empty_consumer_group_becomes_a_classic_one_when_a_classic_member_joins() {
         "ConsumerGroupTargetAssignmentMetadata",
         "ConsumerGroupMetadata",
     ];
-    assert_eq!(names(&world.log[5..]), tombstones);
+    assert_eq!(names(&world.log[5..7]), tombstones);
+    assert_eq!(names(&world.log[7..]), ["GroupMetadata"]);
     assert_eq!(listed(&mut world), ["classic PreparingRebalance"]);
     world.fail_over();
     assert_eq!(listed(&mut world), ["classic Empty"]);

@@ -186,6 +186,7 @@ impl Thread {
         );
         member.member_id = Some(member_id);
         member.endpoint = config.endpoint.clone();
+        member.tags = config.tags.clone();
         member.rebalance_timeout = config.max_poll_interval;
 
         Thread {

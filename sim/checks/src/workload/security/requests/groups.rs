@@ -181,6 +181,17 @@ pub(super) fn streams_group_describe(probe: &Probe) -> Sending {
     })
 }
 
+pub(super) fn update_topology_description(probe: &Probe) -> Sending {
+    use milena_wire::messages::streams_group_topology_description_update_request::*;
+
+    let request = StreamsGroupTopologyDescriptionUpdateRequest {
+        group_id: probe.group(),
+        member_id: probe.mark(),
+        ..Default::default()
+    };
+    probe.ask(request, |_, _| {})
+}
+
 pub(super) fn describe_groups(probe: &Probe) -> Sending {
     use milena_wire::messages::describe_groups_request::*;
 

@@ -21,9 +21,9 @@ use crate::observation::Form;
 /// Builds the request of an API, and sends it.
 type Send = fn(&Probe) -> Sending;
 
-/// How the request of `api` is sent; `None` if no node serves it.
-pub(super) fn sender(api: ApiKey) -> Option<Send> {
-    let send: Send = match api {
+/// How the request of `api` is sent.
+pub(super) fn sender(api: ApiKey) -> Send {
+    match api {
         ApiKey::Produce => records::produce,
         ApiKey::Fetch => records::fetch,
         ApiKey::ListOffsets => records::list_offsets,
@@ -50,6 +50,7 @@ pub(super) fn sender(api: ApiKey) -> Option<Send> {
         ApiKey::ConsumerGroupDescribe => groups::consumer_group_describe,
         ApiKey::StreamsGroupHeartbeat => groups::streams_group_heartbeat,
         ApiKey::StreamsGroupDescribe => groups::streams_group_describe,
+        ApiKey::StreamsGroupTopologyDescriptionUpdate => groups::update_topology_description,
         ApiKey::DescribeGroups => groups::describe_groups,
         ApiKey::ListGroups => groups::list_groups,
         ApiKey::DeleteGroups => groups::delete_groups,
@@ -122,10 +123,7 @@ pub(super) fn sender(api: ApiKey) -> Option<Send> {
         ApiKey::AllocateProducerIds => nodes::allocate_producer_ids,
         ApiKey::AssignReplicasToDirs => nodes::assign_replicas_to_dirs,
         ApiKey::Envelope => nodes::envelope,
-
-        _ => return None,
-    };
-    Some(send)
+    }
 }
 
 /// The requests of `api` that need different permissions.
@@ -182,16 +180,4 @@ pub(super) fn writes_metadata(api: ApiKey) -> bool {
             | ApiKey::AlterUserScramCredentials
             | ApiKey::CreateDelegationToken
     )
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn users_send_every_request_that_brokers_serve() {
-        for api in milena_broker::SERVED {
-            assert!(sender(*api).is_some(), "no user sends {}", api.name());
-        }
-    }
 }

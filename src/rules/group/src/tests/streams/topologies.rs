@@ -87,11 +87,16 @@ fn topics_that_do_not_fit_are_named() {
     let reader = |sources, repartitions| part("0", [sources, repartitions, "", ""]);
     assert_eq!(
         outcome(&[reader("a b c d e two", "")]),
-        "1: These source topics do not exist: a, b, c and 2 more."
+        "1: Source topics a, b, c and 2 additional topics are missing."
     );
     assert_eq!(
         outcome(&[joined(reader("two five", ""))]),
         "2: two and five are joined, but have 2 and 5 partitions."
+    );
+    assert_eq!(
+        outcome(&[fixed(joined(reader("two", "r")), 3)]),
+        "2: Number of partitions [3] of repartition topic [r] doesn't match number of partitions \
+         [2] of the source topic."
     );
 
     let logged = part("0", ["two", "", "", "five"]);

@@ -18,6 +18,7 @@ pub mod share_group_describe;
 pub mod share_group_heartbeat;
 pub mod streams_group_describe;
 pub mod streams_group_heartbeat;
+pub mod streams_topology_description;
 pub mod sync_group;
 pub mod txn_offset_commit;
 
@@ -83,7 +84,12 @@ async fn ask(
 ) -> impl Future<Output = GroupAnswer> + Send + use<> {
     let snapshot = broker.snapshot().await;
     let coordinators = &broker.coordinators.groups;
-    let sent = match access.check(operation, ResourceType::Group, group) {
+    let config = &broker.config.server.groups;
+    let checked = access
+        .check(operation, ResourceType::Group, group)
+        .and_then(|()| request.check(config.min_session_timeout..=config.max_session_timeout));
+
+    let sent = match checked {
         Ok(()) => Ok(coordinators.ask(&snapshot, group, request).await),
         Err(code) => Err(code),
     };

@@ -68,7 +68,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
                 .begin_as_given(requester, &reply.missing_topics)
                 .await
         {
-            reply.explain_missing_topics(&reason);
+            reply.explain_missing_topics(&format!("Creation failed: {reason}"));
         }
 
         Reply::of(ticket, &reply.response)

@@ -88,7 +88,15 @@ fn topology(plan: &Plan) -> Topology {
 }
 
 async fn run(process: Process) -> Result<(), String> {
-    let config = config(&process.settings)?;
+    let mut config = config(&process.settings)?;
+
+    // An instance may come back in another zone. It lacks any other tag that brokers ask for.
+    let properties = process.context.cluster.plan().properties(0, 0);
+    if properties.contains("group.streams.rack.aware.assignment.tags") {
+        let zone = process.runtime.random_below(2).to_string();
+        config.tags.insert("zone".to_owned(), zone);
+    }
+
     let Some(streams) = start(&process, &config).await? else {
         return Ok(());
     };
