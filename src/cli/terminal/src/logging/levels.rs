@@ -22,6 +22,10 @@ const KAFKA_LOGGERS: &[(&str, &[&str])] = &[
     ("kafka", &["milena"]),
     ("kafka.authorizer.logger", &[AUDIT_TARGET]),
     ("kafka.cluster.Partition", &["milena_broker::partition"]),
+    (
+        "kafka.cluster.Replica",
+        &["milena_broker::replication::leader"],
+    ),
     ("kafka.controller", &["milena_controller"]),
     ("kafka.coordinator", COORDINATORS),
     ("kafka.coordinator.group", GROUPS),
@@ -31,10 +35,15 @@ const KAFKA_LOGGERS: &[(&str, &[&str])] = &[
     ("kafka.network", &["milena_rpc"]),
     ("kafka.network.Processor", &["milena_rpc::server"]),
     ("kafka.network.RequestChannel$", &[REQUEST_LOG_TARGET]),
+    ("kafka.network.SocketServer", &["milena_rpc::server"]),
     ("kafka.request.logger", &[REQUEST_LOG_TARGET]),
     ("kafka.server", &["milena_broker"]),
     ("kafka.server.ControllerServer", &["milena_controller"]),
     ("kafka.server.KafkaApis", &["milena_broker::handler"]),
+    (
+        "kafka.server.KafkaRequestHandler",
+        &["milena_broker::handler"],
+    ),
     ("kafka.server.ReplicaFetcherThread", FETCHERS),
     (
         "kafka.server.ReplicaManager",
@@ -45,6 +54,11 @@ const KAFKA_LOGGERS: &[(&str, &[&str])] = &[
     ("org.apache.kafka.coordinator", COORDINATORS),
     ("org.apache.kafka.coordinator.group", GROUPS),
     ("org.apache.kafka.raft", &["milena_metalog"]),
+    ("org.apache.kafka.server.quota.ClientQuotaManager", QUOTAS),
+    (
+        "org.apache.kafka.server.quota.ClientQuotaManager$ThrottledChannelReaper",
+        QUOTAS,
+    ),
     ("org.apache.kafka.storage.internals.log.LogCleaner", CLEANER),
     ("state.change.logger", STATE_CHANGES),
 ];
@@ -56,6 +70,7 @@ const FETCHERS: &[&str] = &[
     "milena_broker::replication::follower",
 ];
 const GROUPS: &[&str] = &["milena_broker::coordinators::group_rules"];
+const QUOTAS: &[&str] = &["milena_broker::quotas"];
 const TRANSACTIONS: &[&str] = &[
     "milena_broker::coordinators::transaction_rules",
     "milena_broker::coordinators::transaction_requests",

@@ -34,6 +34,14 @@ pub(super) struct ThrottledClients {
 impl ThrottledClients {
     /// Notes that `client` must pause for `time` because of its quota of this `kind`.
     pub(super) fn note(&mut self, kind: Kind, client: &Client, time: Duration) {
+        tracing::debug!(
+            quota = label(kind),
+            user = client.user(),
+            client_id = client.id(),
+            ?time,
+            "a client is throttled"
+        );
+
         if let Some(index) = KINDS.iter().position(|known| *known == kind) {
             self.times[index].observe(time);
         }
