@@ -1,24 +1,103 @@
-//! Moves between log directories that a restart interrupts: Milena's own, and those that Apache
-//! Kafka has left.
+//! Moves between log directories: which are accepted, and those that a restart interrupts, both
+//! Milena's own and those that Apache Kafka has left.
 
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use milena_rpc::RpcClient;
-use milena_wire::Str;
+use milena_types::ErrorCode;
 use milena_wire::messages::alter_replica_log_dirs_request::{
     AlterReplicaLogDir, AlterReplicaLogDirTopic, AlterReplicaLogDirsRequest,
 };
+use milena_wire::messages::describe_log_dirs_request::DescribeLogDirsRequest;
+use milena_wire::{Request, Str};
 
 use super::{TOPIC, consume, partitions, produce, start, topic};
 use crate::support::cluster::wait_for;
-use crate::support::{Scratch, Server, host, milena};
+use crate::support::{NO_CONSOLE, Scratch, Server, Starting, host, milena};
 
 const SEGMENT: &str = "00000000000000000000.log";
 /// The name of a copy, without its suffix.
 const COPY: &str = "letters-0.6fa459eaee8a3ca4894edb77e160355e";
 const THROTTLE: &str = "replica.alter.log.dirs.io.max.bytes.per.second";
+
+#[test]
+fn a_replica_is_created_in_the_directory_that_was_requested_for_it() {
+    let one = Scratch::new("preferred-one");
+    let two = Scratch::new("preferred-two");
+    let server = start(&[one.path(), two.path()]);
+
+    let answers = try_moves(&server, TOPIC, &[(&[0, 1], two.path()), (&[2], one.path())]);
+    assert_eq!(answers, [ErrorCode::UnknownTopicOrPartition; 3]);
+
+    topic(&server, &["create", TOPIC, "--partitions", "3"]);
+    for partition in 0..3 {
+        produce(&server, partition, "first");
+    }
+    assert_eq!(partitions(two.path()), BTreeSet::from([0, 1]));
+}
+
+#[test]
+fn a_cordoned_directory_takes_no_replica() {
+    let one = Scratch::new("cordon-one");
+    let two = Scratch::new("cordon-two");
+    let server = start(&[one.path(), two.path()]);
+    let move_to_two = || try_moves(&server, TOPIC, &[(&[0], two.path())]);
+    assert_eq!(move_to_two(), [ErrorCode::UnknownTopicOrPartition]);
+
+    alter_broker(
+        &server,
+        "--set",
+        &format!("cordoned.log.dirs={}", two.path().display()),
+    );
+    topic(&server, &["create", TOPIC, "--partitions", "1"]);
+    produce(&server, 0, "first");
+    assert_eq!(move_to_two(), [ErrorCode::InvalidReplicaAssignment]);
+    assert_eq!(partitions(one.path()), BTreeSet::from([0]));
+
+    alter_broker(&server, "--unset", "cordoned.log.dirs");
+    assert_eq!(move_to_two(), [ErrorCode::None]);
+}
+
+#[test]
+fn relative_directories_are_described_from_the_root_and_found_by_both_paths() {
+    let scratch = Scratch::new("relative");
+    let root = scratch.path().canonicalize().unwrap();
+    let mut command = milena(&["serve", NO_CONSOLE, "--listen", "127.0.0.1:0"]);
+    command
+        .args(["--set", "log.dirs=one,./two"])
+        .current_dir(&root);
+    let server = Starting::of(&mut command).serves();
+
+    let described = call(&server, &DescribeLogDirsRequest::default()).results;
+    let paths = described
+        .iter()
+        .map(|result| Path::new(result.log_dir.as_str()));
+    assert_eq!(Vec::from_iter(paths), [root.join("one"), root.join("two")]);
+
+    topic(&server, &["create", TOPIC, "--partitions", "3"]);
+    request_moves(&server, &[0], &root.join("two"));
+    request_moves(&server, &[2], Path::new("./two"));
+    until_moved(&root.join("one"));
+    assert_eq!(partitions(&root.join("one")), BTreeSet::new());
+}
+
+#[test]
+fn a_topic_with_the_longest_name_can_be_moved() {
+    let one = Scratch::new("longest-one");
+    let two = Scratch::new("longest-two");
+    let server = start(&[one.path(), two.path()]);
+    let name = "x".repeat(249);
+    topic(&server, &["create", &name, "--partitions", "1"]);
+
+    assert_eq!(
+        try_moves(&server, &name, &[(&[0], two.path())]),
+        [ErrorCode::None]
+    );
+    until_moved(one.path());
+    assert!(two.path().join(format!("{name}-0")).exists());
+}
 
 #[test]
 fn running_and_waiting_moves_go_on_after_a_stop_and_a_kill() {
@@ -141,29 +220,39 @@ fn alter_broker(server: &Server, flag: &str, setting: &str) {
 }
 
 fn request_moves(server: &Server, indexes: &[i32], to: &Path) {
-    let topic = AlterReplicaLogDirTopic {
-        name: Str::copy_from(TOPIC),
-        partitions: indexes.to_vec(),
-        ..Default::default()
-    };
-    let dir = AlterReplicaLogDir {
-        path: Str::copy_from(to.to_str().unwrap()),
-        topics: vec![topic],
-        ..Default::default()
-    };
-    let request = AlterReplicaLogDirsRequest {
-        dirs: vec![dir],
-        ..Default::default()
-    };
+    let answers = try_moves(server, TOPIC, &[(indexes, to)]);
+    assert_eq!(answers, vec![ErrorCode::None; indexes.len()]);
+}
 
+/// Asks to move partitions of the topic `name` to directories. Returns the answer for each.
+fn try_moves(server: &Server, name: &str, moves: &[(&[i32], &Path)]) -> Vec<ErrorCode> {
+    let mut request = AlterReplicaLogDirsRequest::default();
+    for (indexes, to) in moves {
+        let topic = AlterReplicaLogDirTopic {
+            name: Str::copy_from(name),
+            partitions: indexes.to_vec(),
+            ..Default::default()
+        };
+        request.dirs.push(AlterReplicaLogDir {
+            path: Str::copy_from(to.to_str().unwrap()),
+            topics: vec![topic],
+            ..Default::default()
+        });
+    }
+
+    let response = call(server, &request);
+    let answers = response.results[0].partitions.iter();
+    answers
+        .map(|answer| ErrorCode::from_wire(answer.error_code).unwrap())
+        .collect()
+}
+
+fn call<R: Request>(server: &Server, request: &R) -> R::Response {
     let (address, port) = server.address.rsplit_once(':').unwrap();
     let host = host();
     let runtime = host.runtime();
-    let response = host.block_on(async {
+    host.block_on(async {
         let client = RpcClient::connect(&runtime, address, port.parse().unwrap(), "moves").await;
-        client.unwrap().call(&request).await.unwrap()
-    });
-    for partition in &response.results[0].partitions {
-        assert_eq!(partition.error_code, 0);
-    }
+        client.unwrap().call(request).await.unwrap()
+    })
 }

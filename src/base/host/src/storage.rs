@@ -49,6 +49,14 @@ impl Storage for FileStorage {
         Some(Arc::new(ConfinedStorage(Arc::new(rules))))
     }
 
+    fn absolute_path(&self, path: &str) -> String {
+        match std::path::absolute(path) {
+            Ok(absolute) => absolute.to_string_lossy().into_owned(),
+            // The path is empty, or the working directory was removed.
+            Err(_) => path.to_owned(),
+        }
+    }
+
     fn descriptor_limit(&self) -> Option<usize> {
         open_files::limit()
     }

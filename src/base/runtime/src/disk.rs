@@ -45,6 +45,11 @@ pub trait Storage: Send + Sync + 'static {
         let _ = path;
         Box::pin(async { Ok(()) })
     }
+    /// `path` from the root, with its links unresolved. It need not exist, and no disk is asked. The
+    /// default is for a storage without a working directory.
+    fn absolute_path(&self, path: &str) -> String {
+        path.to_owned()
+    }
     /// How many files and sockets this process may have open at this moment. `None`: any number.
     fn descriptor_limit(&self) -> Option<usize> {
         None

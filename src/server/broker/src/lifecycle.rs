@@ -289,7 +289,7 @@ impl Lifecycle {
     }
 
     /// Waits for `broker.heartbeat.interval.ms`, or until the controller may have lost track of
-    /// this broker.
+    /// this broker or must learn of a cordon.
     async fn until_next_heartbeat(&self) {
         let interval = self.config.server.broker_heartbeat_interval;
         let shortest_wait = interval.min(HEARTBEAT_INTERVAL_MIN);
@@ -298,6 +298,7 @@ impl Lifecycle {
         select! {
             () = self.runtime.sleep(interval - shortest_wait) => {}
             () = lost => sometimes!("a broker sent a heartbeat early"),
+            () = self.directories.until_cordons_change() => {}
         }
     }
 

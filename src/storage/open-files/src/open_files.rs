@@ -105,6 +105,10 @@ impl Storage for BoundedStorage {
         self.real().check_path(path)
     }
 
+    fn absolute_path(&self, path: &str) -> String {
+        self.real().absolute_path(path)
+    }
+
     fn descriptor_limit(&self) -> Option<usize> {
         self.real().descriptor_limit()
     }

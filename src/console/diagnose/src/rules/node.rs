@@ -1,6 +1,7 @@
 //! What only Milena's nodes tell their clients: clocks, limits, file systems, certificates, and
 //! the services that they supervise.
 
+use std::path::Path;
 use std::time::Duration;
 
 use milena_history::Sample;
@@ -41,8 +42,11 @@ pub(crate) struct ClockReading {
 impl NodeFacts {
     /// Whether the node refuses writes to `directory` for lack of space.
     pub(crate) fn is_full(&self, directory: &str) -> bool {
+        // DescribeLogDirs has absolute paths. Metrics have those of `log.dirs`, which may be relative.
+        let is_directory =
+            |written: &str| Path::new(directory).ends_with(written.trim_start_matches("./"));
         self.series("milena_disk_full")
-            .any(|sample| label(sample, "directory") == directory && sample.value > 0.0)
+            .any(|sample| is_directory(label(sample, "directory")) && sample.value > 0.0)
     }
 
     pub(super) fn series(&self, name: &str) -> impl Iterator<Item = &Sample> {

@@ -240,6 +240,27 @@ fn a_slow_answer_is_not_a_wrong_clock() {
 }
 
 #[test]
+fn a_full_directory_is_recognized_by_its_absolute_path() {
+    for (in_metrics, is_same) in [
+        ("/srv/data", true),
+        ("./data", true),
+        ("/data", false),
+        ("ta", false),
+    ] {
+        let full = Sample {
+            name: "milena_disk_full".to_owned(),
+            labels: BTreeMap::from([("directory".to_owned(), in_metrics.to_owned())]),
+            value: 1.0,
+        };
+        let facts = NodeFacts {
+            clock: None,
+            samples: vec![full],
+        };
+        assert_eq!(facts.is_full("/srv/data"), is_same, "{in_metrics}");
+    }
+}
+
+#[test]
 fn a_full_cache_is_no_finding_but_another_full_limit_is() {
     let found = |limit: &str, used: f64| {
         let sample = |name: &str, value| Sample {

@@ -4,15 +4,19 @@
 
 pub(crate) mod log_directory;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use milena_metadata::directory;
 use milena_probe::{always, sometimes};
+use milena_runtime::sync::Notify;
 use milena_runtime::{Runtime, Shared, Signal};
-use milena_types::DirectoryId;
+use milena_types::{DirectoryId, TopicPartition};
 
 use crate::log_directories::log_directory::LogDirectory;
+
+/// The most future replicas whose directory is remembered.
+const PREFERRED_MAX: usize = 100_000;
 
 /// All log directories. Clones share them.
 #[derive(Clone)]
@@ -28,6 +32,10 @@ pub struct LogDirectories {
     logs: Shared<Vec<usize>>,
     /// The directories that get no new partitions.
     cordoned: Shared<BTreeSet<DirectoryId>>,
+    /// Wakes the task that reports them.
+    cordons_changed: Arc<Notify>,
+    /// The directories that operators have asked for, for replicas that this node does not have yet.
+    preferred: Shared<BTreeMap<TopicPartition, DirectoryId>>,
     /// Why the node must stop, if the reason is not a log directory.
     end: Shared<Option<String>>,
 }
@@ -61,6 +69,8 @@ impl LogDirectories {
             offline_at_start: offline.into(),
             failed,
             cordoned: runtime.shared(BTreeSet::new()),
+            cordons_changed: Arc::new(Notify::new()),
+            preferred: runtime.shared(BTreeMap::new()),
             end: runtime.shared(None),
         }
     }
@@ -145,7 +155,17 @@ impl LogDirectories {
             }
         }
 
-        self.cordoned.with_now(|cordoned| *cordoned = ids);
+        let before = self
+            .cordoned
+            .with_now(|cordoned| std::mem::replace(cordoned, ids.clone()));
+        if before != ids {
+            self.cordons_changed.notify_one();
+        }
+    }
+
+    /// Waits until the cordons have changed since the last such wait. Only one task may call this.
+    pub(crate) async fn until_cordons_change(&self) {
+        self.cordons_changed.notified().await;
     }
 
     /// The ids of the working directories that are cordoned.
@@ -172,6 +192,36 @@ impl LogDirectories {
             .iter()
             .find(|directory| directory.id() == holder)
             .map_or(reported, LogDirectory::id)
+    }
+
+    /// Notes the `directory` for a replica of `partition` that this node may get later (KIP-113).
+    pub(crate) fn prefer(&self, partition: TopicPartition, directory: DirectoryId) {
+        let forgotten = self.preferred.with_now(|preferred| {
+            preferred.remove(&partition);
+            let forgotten = if preferred.len() < PREFERRED_MAX {
+                None
+            } else {
+                preferred.pop_first()
+            };
+            preferred.insert(partition, directory);
+            forgotten
+        });
+
+        if let Some((partition, _)) = forgotten {
+            tracing::warn!(
+                %partition,
+                "the log directory that was requested for a future replica is forgotten: there \
+                 are more than {PREFERRED_MAX} such requests"
+            );
+        }
+    }
+
+    /// Forgets the preferred directory of `partition`. Returns it, unless it was cordoned since.
+    pub(crate) fn take_preferred(&self, partition: &TopicPartition) -> Option<DirectoryId> {
+        let preferred = self
+            .preferred
+            .with_now(|preferred| preferred.remove(partition));
+        preferred.filter(|id| !self.cordoned_ids().contains(id))
     }
 
     /// Chooses the directory of a new log, and counts the log: the one that it is `assigned` to,

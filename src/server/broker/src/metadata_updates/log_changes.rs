@@ -165,8 +165,10 @@ impl MetadataUpdates {
             if !was_here {
                 let reported = registration(next, id).directory_of(node);
                 let assigned = reported.map(|reported| self.directories.resolve(reported));
+                let preferred = self.directories.take_preferred(&task.name);
+                let wanted = assigned.filter(|id| !id.is_reserved()).or(preferred);
                 task.kind = TaskKind::Create;
-                task.directory = self.directories.place(assigned).map(|placed| placed.id());
+                task.directory = self.directories.place(wanted).map(|placed| placed.id());
             }
 
             self.queue_opening(task, next);

@@ -1,17 +1,23 @@
 //! AlterConfigs (KIP-133) and IncrementalAlterConfigs (KIP-339): forwarded to the controller, except
 //! for the log levels of this node.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use milena_metadata::{Reply as ControllerReply, Request as ControllerRequest, alter_loggers};
 use milena_rpc::{Reply, ReplyFuture, Request};
 use milena_security::acl::Access;
+use milena_types::DirectoryId;
 use milena_wire::messages::incremental_alter_configs_response::IncrementalAlterConfigsResponse;
 
 use super::{forward, unexpected_reply};
 use crate::broker::Broker;
 use crate::controller::client::TIMEOUT_MAX;
 use crate::handler::undecodable;
+
+/// How long an answer waits until the controller knows of a cordon.
+const CORDON_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Replaces the whole configuration of resources.
 pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
@@ -56,7 +62,36 @@ pub async fn handle_incremental(
 }
 
 async fn alter(broker: &Broker, request: &Request, change: ControllerRequest) -> ControllerReply {
+    let cordoned_before = broker.directories.cordoned_ids();
+
     // the requests have no timeout, and their responses no error for a change that this broker does
     // not show yet
-    forward(broker, request, change, TIMEOUT_MAX).await
+    let reply = forward(broker, request, change, TIMEOUT_MAX).await;
+
+    let cordoned = broker.directories.cordoned_ids();
+    if cordoned != cordoned_before {
+        until_registered(broker, &cordoned).await;
+    }
+    reply
+}
+
+/// Waits until a heartbeat has put the `cordoned` directories into this broker's registration. Only
+/// then does the controller follow them when it places the client's next topic.
+async fn until_registered(broker: &Broker, cordoned: &[DirectoryId]) {
+    let cordoned = BTreeSet::from_iter(cordoned);
+    let registered = broker.until(|snapshot| {
+        let own = snapshot.image.broker(broker.config.server.node_id);
+        let known = own.and_then(|own| own.cordoned_log_dirs.as_deref());
+        let is_known = BTreeSet::from_iter(known.unwrap_or_default()) == cordoned;
+        is_known || !snapshot.image.supports_cordoned_dirs()
+    });
+
+    if broker
+        .runtime
+        .timeout(CORDON_TIMEOUT, registered)
+        .await
+        .is_err()
+    {
+        tracing::warn!("the controller does not know the cordoned log directories yet");
+    }
 }

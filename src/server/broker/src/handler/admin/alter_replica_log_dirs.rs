@@ -1,12 +1,16 @@
 //! AlterReplicaLogDirs (KIP-113): starts to move replicas to other log directories of this node. It
-//! does not wait for the moves; DescribeLogDirs shows their progress.
+//! does not wait for the moves; DescribeLogDirs shows their progress. A replica that this node does
+//! not have yet is refused, but will be created in the requested directory.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use milena_rpc::{Reply, ReplyFuture, Request};
 use milena_security::acl::{Access, Operation};
-use milena_types::{DirectoryId, ErrorCode, PartitionIndex, TopicIdPartition};
+use milena_types::{
+    DirectoryId, ErrorCode, PartitionIndex, TopicIdPartition, TopicName, TopicPartition,
+};
+use milena_wire::Str;
 use milena_wire::messages::alter_replica_log_dirs_request::AlterReplicaLogDirsRequest;
 use milena_wire::messages::alter_replica_log_dirs_response::{
     AlterReplicaLogDirPartitionResult, AlterReplicaLogDirTopicResult, AlterReplicaLogDirsResponse,
@@ -25,15 +29,14 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     let snapshot = broker.snapshot().await;
     let allowed = access.check_cluster(Operation::Alter);
 
-    let mut results = Vec::new();
-    let mut seen = BTreeSet::new();
+    // A topic is answered once, even if its partitions go to several directories.
+    let mut codes: BTreeMap<&Str, BTreeMap<i32, ErrorCode>> = BTreeMap::new();
     for dir in &body.dirs {
         let to = allowed.and_then(|()| directory(broker, &dir.path));
         for topic in &dir.topics {
-            let mut partitions = Vec::new();
+            let of_topic = codes.entry(&topic.name).or_default();
             for index in &topic.partitions {
-                // once each, so that a small request cannot cause a large response
-                if !seen.insert((topic.name.as_bytes(), *index)) {
+                if of_topic.contains_key(index) {
                     continue;
                 }
 
@@ -41,24 +44,30 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
                     Ok(to) => start_move(broker, &snapshot, &topic.name, *index, to).await,
                     Err(code) => Err(code),
                 };
-                let error_code = moved.err().unwrap_or(ErrorCode::None).code();
-                partitions.push(AlterReplicaLogDirPartitionResult {
-                    partition_index: *index,
-                    error_code,
-                    ..Default::default()
-                });
+                of_topic.insert(*index, moved.err().unwrap_or(ErrorCode::None));
             }
-
-            results.push(AlterReplicaLogDirTopicResult {
-                topic_name: topic.name.detached(),
-                partitions,
-                ..Default::default()
-            });
         }
     }
 
     if allowed.is_ok() {
         broker.moves.store().await;
+    }
+
+    let mut results = Vec::new();
+    for (topic, of_topic) in codes {
+        let partitions =
+            of_topic.into_iter().map(
+                |(partition_index, code)| AlterReplicaLogDirPartitionResult {
+                    partition_index,
+                    error_code: code.code(),
+                    ..Default::default()
+                },
+            );
+        results.push(AlterReplicaLogDirTopicResult {
+            topic_name: topic.detached(),
+            partitions: partitions.collect(),
+            ..Default::default()
+        });
     }
 
     let response = AlterReplicaLogDirsResponse {
@@ -68,10 +77,15 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     Reply::of(&request, &response).ready()
 }
 
-/// The directory that DescribeLogDirs calls `path`.
+/// The directory that DescribeLogDirs or `log.dirs` calls `path`, if it takes replicas.
 fn directory(broker: &Broker, path: &str) -> Result<DirectoryId, ErrorCode> {
+    let storage = &broker.runtime.storage;
+    let path = storage.absolute_path(path);
+    let is_path = |other: &str| {
+        storage.absolute_path(other).trim_end_matches('/') == path.trim_end_matches('/')
+    };
+
     let directories = &broker.directories;
-    let is_path = |other: &str| other.trim_end_matches('/') == path.trim_end_matches('/');
     let offline = directories.offline_at_start();
     if offline.iter().any(|other| is_path(other)) {
         return Err(ErrorCode::KafkaStorageError);
@@ -84,6 +98,8 @@ fn directory(broker: &Broker, path: &str) -> Result<DirectoryId, ErrorCode> {
         .ok_or(ErrorCode::LogDirNotFound)?;
     if found.has_failed() {
         Err(ErrorCode::KafkaStorageError)
+    } else if directories.cordoned_ids().contains(&found.id()) {
+        Err(ErrorCode::InvalidReplicaAssignment)
     } else {
         Ok(found.id())
     }
@@ -96,17 +112,19 @@ async fn start_move(
     index: i32,
     to: DirectoryId,
 ) -> Result<(), ErrorCode> {
-    let topic = snapshot.topic_named(topic)?;
     let partition = PartitionIndex(index);
-    if topic.partition(partition).is_none() {
-        return Err(ErrorCode::UnknownTopicOrPartition);
+    let found = own_replica(snapshot, topic, partition);
+    if let Ok(topic) = TopicName::new(topic) {
+        let name = TopicPartition { topic, partition };
+        if found.is_err() {
+            broker.directories.prefer(name, to);
+        } else {
+            // An earlier request may have come just too late for the creation of the log.
+            broker.directories.take_preferred(&name);
+        }
     }
 
-    let id = TopicIdPartition {
-        topic_id: topic.id,
-        partition,
-    };
-
+    let id = found?;
     match snapshot.hosted.get(&id) {
         Some(Hosted::Online(partition)) if partition.directory().has_failed() => {
             Err(ErrorCode::KafkaStorageError)
@@ -115,11 +133,33 @@ async fn start_move(
             broker.moves.cancel(id).await;
             Ok(())
         }
-        Some(Hosted::Online(_)) => {
+        // The move of a log that is not open yet waits for it.
+        Some(Hosted::Online(_)) | None => {
             broker.moves.add(id, to).await;
             Ok(())
         }
         Some(Hosted::Offline { .. }) => Err(ErrorCode::KafkaStorageError),
-        None => Err(ErrorCode::ReplicaNotAvailable),
+    }
+}
+
+/// The id of a partition whose log this node has, or is about to open.
+fn own_replica(
+    snapshot: &Snapshot,
+    topic: &str,
+    partition: PartitionIndex,
+) -> Result<TopicIdPartition, ErrorCode> {
+    let topic = snapshot.topic_named(topic)?;
+    if topic.partition(partition).is_none() {
+        return Err(ErrorCode::UnknownTopicOrPartition);
+    }
+
+    let id = TopicIdPartition {
+        topic_id: topic.id,
+        partition,
+    };
+    if snapshot.hosted.contains_key(&id) || snapshot.opening.contains(&id) {
+        Ok(id)
+    } else {
+        Err(ErrorCode::ReplicaNotAvailable)
     }
 }

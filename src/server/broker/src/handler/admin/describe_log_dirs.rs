@@ -38,12 +38,13 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
 
     let selection = Selection::of(&body);
     let snapshot = broker.snapshot().await;
+    let absolute = |path: &str| Str::from(broker.runtime.storage.absolute_path(path));
 
     let mut results = Vec::new();
     for path in broker.directories.offline_at_start() {
         results.push(DescribeLogDirsResult {
             error_code: ErrorCode::KafkaStorageError.code(),
-            log_dir: Str::copy_from(path),
+            log_dir: absolute(path),
             ..Default::default()
         });
     }
@@ -55,9 +56,11 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
             continue;
         }
 
-        let is_cordoned = cordoned.contains(&directory.id());
+        let is_cordoned =
+            snapshot.image.supports_cordoned_dirs() && cordoned.contains(&directory.id());
         let described = describe(&snapshot, directory, &copies, &selection).await;
         results.push(DescribeLogDirsResult {
+            log_dir: absolute(directory.disk().path()),
             is_cordoned,
             ..described
         });
@@ -76,11 +79,9 @@ async fn describe(
     copies: &BTreeMap<TopicIdPartition, Move>,
     selection: &Selection<'_>,
 ) -> DescribeLogDirsResult {
-    let log_dir = Str::copy_from(directory.disk().path());
     if directory.has_failed() {
         return DescribeLogDirsResult {
             error_code: ErrorCode::KafkaStorageError.code(),
-            log_dir,
             ..Default::default()
         };
     }
@@ -122,7 +123,6 @@ async fn describe(
     };
 
     DescribeLogDirsResult {
-        log_dir,
         topics: topics.collect(),
         total_bytes: bytes(|space| space.total),
         usable_bytes: bytes(|space| space.free),
