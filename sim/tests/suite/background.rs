@@ -1,9 +1,10 @@
-//! The background work of a node goes on while a disk is full or hangs.
+//! The background work of a node follows its settings, and goes on while a disk is full or hangs.
 
 use std::time::Duration;
 
 use milena_client::{
-    Client, ClientConfig, NewTopic, Producer, ProducerConfig, ProducerRecord, TopicName,
+    Client, ClientConfig, ConfigChange, Configured, NewTopic, Producer, ProducerConfig,
+    ProducerRecord, TopicName,
 };
 use milena_config::{ServerConfig, parse_properties};
 use milena_runtime::Runtime;
@@ -25,6 +26,64 @@ fn a_full_disk_drains_once_the_store_works() {
 fn retention_and_compaction_go_on_while_another_disk_hangs() {
     let result = double_run(0, LIMIT, hanging_disk);
     result.unwrap_or_else(|red| panic!("{red}")).expect();
+}
+
+#[test]
+fn as_many_logs_are_cleaned_at_once_as_there_are_threads() {
+    let result = double_run(0, LIMIT, two_cleaners);
+    result.unwrap_or_else(|red| panic!("{red}")).expect();
+}
+
+#[test]
+fn the_controller_follows_a_cordon_once_it_is_answered() {
+    let result = double_run(0, LIMIT, cordons);
+    result.unwrap_or_else(|red| panic!("{red}")).expect();
+}
+
+async fn two_cleaners(world: World) {
+    const TOPICS: [&str; 3] = ["one", "two", "three"];
+    let (node, client) = boot(&world, "data").await;
+    let disk = node.disk("data");
+
+    alter(&client, "log.cleaner.backoff.ms=1000000").await;
+    alter(&client, "log.cleaner.io.max.bytes.per.second=300000").await;
+    for topic in TOPICS {
+        create(&client, topic, "cleanup.policy=compact").await;
+        assert!(write(&client, topic, 3).await);
+    }
+
+    alter(&client, "log.cleaner.threads=2").await;
+    let mut most_at_once = 0;
+    for _ in 0..600 {
+        world.sleep(Duration::from_millis(100)).await;
+        let mut files = disk.files();
+        files.retain(|file| file.ends_with(".log.cleaned"));
+        most_at_once = most_at_once.max(files.len());
+    }
+
+    assert_eq!(most_at_once, 2);
+    assert_eq!(
+        TOPICS.map(|topic| log_bytes(&disk, topic) / RECORD_BYTES),
+        [2; 3]
+    );
+}
+
+async fn cordons(world: World) {
+    let (_node, client) = boot(&world, "data,data2").await;
+
+    for (setting, has_room) in [
+        ("cordoned.log.dirs=data,data2", false),
+        ("cordoned.log.dirs=data", true),
+    ] {
+        alter(&client, setting).await;
+        let is_created = client.run(|runtime: Runtime| async move {
+            let created = connect(&runtime)
+                .create_topics(&[NewTopic::new("new", 1, 1)])
+                .await;
+            created.unwrap().remove(0).result.is_ok()
+        });
+        assert_eq!(is_created.await.expect("the client runs"), has_room);
+    }
 }
 
 async fn full_disk(world: World) {
@@ -130,6 +189,19 @@ fn connect(runtime: &Runtime) -> Client {
         vec!["n1:9092".parse().unwrap()],
         ClientConfig::default(),
     )
+}
+
+async fn alter(client: &Node, setting: &str) {
+    let (key, value) = setting.split_once('=').unwrap();
+    let change = ConfigChange::Set(key.to_owned(), value.to_owned());
+
+    let asked = client.run(move |runtime: Runtime| async move {
+        connect(&runtime)
+            .alter(Configured::Brokers, &[change])
+            .await
+            .unwrap();
+    });
+    asked.await.expect("the client runs");
 }
 
 async fn create(client: &Node, name: &str, settings: &str) {

@@ -147,7 +147,7 @@ fn connection_limits_apply_at_once_and_after_a_restart() {
 #[test]
 fn a_key_without_effect_is_shown_with_its_source_and_logged_once() {
     let session = Session::new("dynamic-threads");
-    run(&session, "cluster alter --set log.cleaner.threads=2", "");
+    run(&session, "cluster alter --set background.threads=12", "");
     run(
         &session,
         "cluster alter --broker 1 --set num.replica.fetchers=2",
@@ -156,7 +156,7 @@ fn a_key_without_effect_is_shown_with_its_source_and_logged_once() {
 
     let all = run(&session, "cluster settings --broker 1 --all", "");
     for (key, source) in [
-        ("log.cleaner.threads ", "all brokers"),
+        ("background.threads ", "all brokers"),
         ("num.replica.fetchers ", "broker 1"),
         ("listeners ", "its start"),
         ("num.io.threads ", "default"),
@@ -168,5 +168,5 @@ fn a_key_without_effect_is_shown_with_its_source_and_logged_once() {
     session.server.terminate();
     let (_, log) = session.server.ended();
     assert_eq!(log.matches("has no effect").count(), 1, "{log}");
-    assert!(log.contains("`log.cleaner.threads` has no effect"), "{log}");
+    assert!(log.contains("`background.threads` has no effect"), "{log}");
 }

@@ -52,12 +52,16 @@ fn draw(plan: &mut Plan) {
         plan.topics[0].partitions = random.between(2, 8) as u16;
     }
 
+    let cleaners = &mut Stream::new(plan.seed, Salt::Config, "cleaners");
+    let threads = pick(cleaners, &[1, 2, 4]);
+
     // at a load factor of 0.01 about 300 keys fit, and a log with more takes several passes
     for knobs in &mut plan.knobs {
         let load_percent = pick(random, &[1, 1, 1, 90]);
         let load_factor = format!("0.{load_percent:02}");
         *knobs = std::mem::take(knobs)
-            .with("log.cleaner.dedupe.buffer.size", KEY_MEMORY_MIN)
+            .with("log.cleaner.threads", threads)
+            .with("log.cleaner.dedupe.buffer.size", threads * KEY_MEMORY_MIN)
             .with("log.cleaner.io.buffer.load.factor", load_factor);
     }
 

@@ -14,6 +14,7 @@ pub(crate) const BROKER: &[Section<Plan>] = &[
     Section {
         applies: |_| true,
         rows: &[
+            Row("log.cleaner.threads=2|4|8"),
             Row("log.roll.jitter.ms=50|1000"),
             Row("max.request.partition.size.limit=1|2"),
             Row("metadata.log.segment.ms=500|5000"),

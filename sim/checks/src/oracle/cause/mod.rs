@@ -68,8 +68,8 @@ fn subject(call: &Call, code: ErrorCode) -> Option<Subject> {
         // A client sends the requests of brokers only as late copies, which are to be refused.
         (WriteTxnMarkers, InvalidProducerEpoch | TransactionCoordinatorFenced) => Subject::Expected,
 
-        // A broker refuses a number of fetchers that is too far from its own.
-        (IncrementalAlterConfigs, InvalidRequest) if changes_fetchers(call) => Subject::Expected,
+        // A broker refuses a number of threads that is too far from its own.
+        (IncrementalAlterConfigs, InvalidRequest) if changes_threads(call) => Subject::Expected,
 
         (ApiVersions, UnsupportedVersion)
         | (Metadata, RebootstrapRequired)
@@ -139,12 +139,14 @@ fn without_cause(reply: &Reply, code: ErrorCode, although: &str) -> String {
     format!("{} got {}, although {although}", reply.call, code.name())
 }
 
-fn changes_fetchers(call: &Call) -> bool {
+fn changes_threads(call: &Call) -> bool {
     let request = call
         .request::<IncrementalAlterConfigsRequest>()
         .unwrap_or_default();
     let mut changes = request.resources.iter().flat_map(|one| &one.configs);
-    changes.any(|change| change.name.as_str() == "num.replica.fetchers")
+    changes.any(|change| {
+        ["log.cleaner.threads", "num.replica.fetchers"].contains(&change.name.as_str())
+    })
 }
 
 fn has_few_epochs_left(call: &Call) -> bool {

@@ -121,7 +121,10 @@ pub(super) static KEYS: &[Key] = &[
         Text("0"),
         AtLeast(0),
     ),
-    key("log.cleaner.threads", Kind::Int, Text("1"), AtLeast(0)),
+    key("log.cleaner.threads", Kind::Int, Text("1"), AtLeast(0)).supported(
+        "How many partitions are compacted at the same time. Each log directory gets an equal \
+         share, rounded up.",
+    ),
     key(
         "log.cleanup.policy",
         Kind::List,

@@ -133,6 +133,8 @@ const QUEUED_MAX_REQUEST_BYTES: usize = 256 * 1024 * 1024;
 pub struct CleanerConfig {
     /// `log.cleaner.enable`.
     pub enabled: bool,
+    /// `log.cleaner.threads`: how many partitions are compacted at the same time, at least 1.
+    pub threads: usize,
     /// `log.cleaner.backoff.ms`: the pause if no log needs compaction.
     pub backoff: Duration,
     /// `log.cleaner.dedupe.buffer.size`: the most memory for keys.
@@ -159,6 +161,7 @@ impl CleanerConfig {
 
         CleanerConfig {
             enabled: flag(settings, "log.cleaner.enable"),
+            threads: size(settings, "log.cleaner.threads").max(1),
             backoff: millis(settings, "log.cleaner.backoff.ms").max(CLEANER_BACKOFF_MIN),
             dedupe_buffer_bytes: usize::try_from(long(settings, "log.cleaner.dedupe.buffer.size"))
                 .unwrap_or(0),

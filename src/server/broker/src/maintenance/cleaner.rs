@@ -1,9 +1,10 @@
-//! Compacts the partitions of compacted topics, one at a time and the dirtiest first (Kafka's
-//! LogCleaner). An append waits only while a segment is replaced. The cleaner must never clean at
-//! or above the high watermark, and tries a damaged partition only once in a process.
+//! Compacts the partitions of compacted topics, the dirtiest first (Kafka's LogCleaner). An append
+//! waits only while a segment is replaced. The cleaner must never clean at or above the high
+//! watermark, and tries a damaged partition only once in a process.
 //!
-//! Each log directory has a cleaner. They share the rate and divide the memory for keys, as Kafka's
-//! cleaner threads do.
+//! Each log directory has a cleaner with its share of `log.cleaner.threads`, so that a disk that
+//! hangs does not stop the others. The cleaner chooses partitions, and starts a task for each
+//! cleaning. All cleanings share the rate and divide the memory for keys, as in Kafka.
 
 use std::sync::Arc;
 
@@ -12,7 +13,8 @@ use milena_log::clean::{
     CleanError, CleanRules, Cleaning, DirtySection, KeyMemory, KeySecret, TaskContext, Throttle,
 };
 use milena_probe::{always, sometimes};
-use milena_runtime::{Lane, Runtime, select};
+use milena_runtime::sync::Notify;
+use milena_runtime::{Lane, Runtime, Shared, select};
 use milena_types::{DirectoryId, Offset, Timestamp};
 
 use crate::log_directories::LogDirectories;
@@ -40,6 +42,8 @@ impl Candidate {
     }
 }
 
+/// The cleaner of a log directory. Each cleaning has a clone, with the settings of its beginning.
+#[derive(Clone)]
 struct Cleaner {
     runtime: Runtime,
     directories: LogDirectories,
@@ -52,7 +56,9 @@ struct Cleaner {
     config: CleanerConfig,
     throttle: Throttle,
     secret: KeySecret,
-    schedule: CleaningSchedule,
+    schedule: Shared<CleaningSchedule>,
+    /// Wakes the cleaner when one of its cleanings has ended.
+    cleaning_ended: Arc<Notify>,
 }
 
 /// Cleans every partition that is dirty enough, and checks again after `log.cleaner.backoff.ms`.
@@ -80,15 +86,14 @@ pub(crate) fn start(
             config,
             throttle: throttle.clone(),
             secret,
-            schedule: CleaningSchedule::default(),
+            schedule: runtime.shared(CleaningSchedule::default()),
+            cleaning_ended: Arc::new(Notify::new()),
         };
 
         runtime.spawn(Lane::Data, "log-cleaner", async move {
             while cleaner.is_running() {
                 cleaner.pause().await;
-
-                // There is no pause while some partition is dirty enough.
-                while cleaner.is_running() && cleaner.clean_dirtiest().await {}
+                while cleaner.is_running() && cleaner.start_dirtiest().await {}
             }
         });
     }
@@ -99,13 +104,14 @@ impl Cleaner {
         !self.directories.has_failed() && !self.registration.is_stopping()
     }
 
-    /// Waits for the backoff, or until the settings of the cleaner change.
+    /// Waits for the backoff, for the end of a cleaning, or for new settings.
     async fn pause(&self) {
         let changed = self
             .metadata
             .until(|snapshot| snapshot.config.cleaner != self.config);
         select! {
             () = self.runtime.sleep(self.config.backoff) => {}
+            () = self.cleaning_ended.notified() => {}
             () = changed => {}
         }
     }
@@ -121,33 +127,68 @@ impl Cleaner {
         }
     }
 
-    /// Whether the rate was changed. A cleaning then begins again, since at the old rate it could
-    /// take days.
-    fn has_old_rate(&self) -> bool {
-        let newest = self.metadata.snapshot_now().config.cleaner;
-        newest.bytes_per_second != self.config.bytes_per_second
+    /// The most cleanings that run at the same time in the directory.
+    fn cleanings_max(&self) -> usize {
+        self.config.threads.div_ceil(self.cleaners)
     }
 
-    /// Cleans the dirtiest partition that may be cleaned now. Returns false if there is none.
-    async fn clean_dirtiest(&mut self) -> bool {
-        self.configure();
+    /// Whether a cleaning must begin again. At an old rate it could take days, and with an old
+    /// number of threads it has more than its share of the memory or of the disk.
+    fn has_old_limits(&self) -> bool {
+        let newest = self.metadata.snapshot_now().config.cleaner;
+        newest.bytes_per_second != self.config.bytes_per_second
+            || newest.threads != self.config.threads
+    }
 
-        let candidates = self.candidates().await;
-        let measured = candidates.iter().map(|candidate| {
+    /// Starts to clean the dirtiest partition that may be cleaned now. Returns false if there is
+    /// none, or if no further cleaning may run.
+    async fn start_dirtiest(&mut self) -> bool {
+        self.configure();
+        let running = self.schedule.with_now(|schedule| schedule.running());
+        if running >= self.cleanings_max() {
+            return false;
+        }
+
+        // Partitions that are being cleaned are not measured, and only this task starts cleanings.
+        // So no cleaning changes a log between its measurement and the choice.
+        let mut candidates = self.candidates().await;
+        let measured = candidates.iter().enumerate().map(|(index, candidate)| {
             (
-                candidate,
+                index,
                 candidate.partition.id,
                 &candidate.dirt,
                 &candidate.rules,
             )
         });
         let now = self.runtime.clock.now();
-        let Some(candidate) = self.schedule.next(measured, now) else {
+        let Some(index) = self
+            .schedule
+            .with_now(|schedule| schedule.next(measured, now))
+        else {
             return false;
         };
 
+        let candidate = candidates.swap_remove(index);
+        let id = candidate.partition.id;
+        self.schedule.with_now(|schedule| schedule.begin(id));
+        sometimes!(
+            "logs of one directory were cleaned side by side",
+            running > 0
+        );
+
+        let cleaner = self.clone();
+        self.runtime.spawn(Lane::Data, "log-cleaning", async move {
+            cleaner.clean_or_postpone(&candidate).await;
+            cleaner.schedule.with_now(|schedule| schedule.end(id));
+            cleaner.cleaning_ended.notify_one();
+        });
+        true
+    }
+
+    async fn clean_or_postpone(&self, candidate: &Candidate) {
+        let id = candidate.partition.id;
         match self.clean(candidate).await {
-            Ok(()) => self.schedule.cleaned(candidate.partition.id),
+            Ok(()) => self.schedule.with_now(|schedule| schedule.cleaned(id)),
             // a log can be deleted while it is cleaned, and then its files cannot be written
             Err(CleanError::Write(_)) if candidate.is_gone().await => {
                 sometimes!("a log was deleted while it was cleaned");
@@ -156,21 +197,19 @@ impl Cleaner {
             }
             Err(error) => self.postpone(&candidate.partition, &error),
         }
-
-        true
     }
 
     /// Handles a partition that could not be cleaned.
-    fn postpone(&mut self, partition: &Partition, error: &CleanError) {
+    fn postpone(&self, partition: &Partition, error: &CleanError) {
         let id = partition.id;
         let name = &partition.name;
 
         match after_failure(error) {
             AfterFailure::RetryLater => {
                 let now = self.runtime.clock.now();
-                let is_new_error =
-                    self.schedule
-                        .retry_later(id, now, self.config.backoff, error.to_string());
+                let is_new_error = self.schedule.with_now(|schedule| {
+                    schedule.retry_later(id, now, self.config.backoff, error.to_string())
+                });
                 if matches!(error, CleanError::Stopped(_)) || !is_new_error {
                     tracing::debug!(partition = %name, %error, "cleaning given up");
                 } else {
@@ -194,7 +233,7 @@ impl Cleaner {
                     %error,
                     "not cleaned; not trying again until the next start"
                 );
-                self.schedule.exclude(id);
+                self.schedule.with_now(|schedule| schedule.exclude(id));
                 partition
                     .state
                     .with_now(|state| state.is_uncleanable = true);
@@ -204,9 +243,10 @@ impl Cleaner {
     }
 
     /// The partitions of compacted topics in the directory.
-    async fn candidates(&mut self) -> Vec<Candidate> {
+    async fn candidates(&self) -> Vec<Candidate> {
         let snapshot = self.metadata.snapshot().await;
-        self.schedule.retain(|id| snapshot.hosted.contains_key(id));
+        self.schedule
+            .with_now(|schedule| schedule.retain(|id| snapshot.hosted.contains_key(id)));
         let now = self.runtime.clock.now();
 
         let mut candidates = Vec::new();
@@ -216,8 +256,10 @@ impl Cleaner {
                 continue;
             };
 
-            let is_able =
-                may_be_written(&partition.directory()) && self.schedule.may_be_cleaned(id, now);
+            let is_able = may_be_written(&partition.directory())
+                && self
+                    .schedule
+                    .with_now(|schedule| schedule.may_be_cleaned(id, now));
             let is_wanted = settings.cleanup_policy.compact && !settings.deletes_nothing;
             if is_wanted && is_able {
                 let cleaned_to = partition
@@ -242,8 +284,9 @@ impl Cleaner {
 
     async fn clean(&self, candidate: &Candidate) -> Result<(), CleanError> {
         let partition = &candidate.partition;
-        let is_stopped =
-            || !self.is_running() || self.has_old_rate() || !may_be_written(&partition.directory());
+        let is_stopped = || {
+            !self.is_running() || self.has_old_limits() || !may_be_written(&partition.directory())
+        };
         let context = TaskContext {
             runtime: &self.runtime,
             throttle: &self.throttle,
@@ -259,7 +302,7 @@ impl Cleaner {
         let is_in_sync = self.is_in_sync_everywhere(partition);
         let mut cleaning = partition.begin_cleaning(candidate, is_in_sync).await?;
         let memory = KeyMemory {
-            bytes: self.config.dedupe_buffer_bytes / self.cleaners,
+            bytes: self.config.dedupe_buffer_bytes / (self.cleaners * self.cleanings_max()),
             load_factor: self.config.load_factor,
             secret: self.secret,
         };

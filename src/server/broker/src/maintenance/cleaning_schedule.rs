@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use milena_log::clean::{CleanError, CleanRules, DirtySection, dirtiest};
+use milena_probe::always;
 use milena_types::{Instant, TopicIdPartition};
 
 /// The shortest backoff of a partition that failed. Without it no other partition would be cleaned.
@@ -37,9 +38,11 @@ pub(crate) fn after_failure(error: &CleanError) -> AfterFailure {
     }
 }
 
-/// The partitions that failed in this process.
+/// The partitions that are being cleaned, and those that failed in this process.
 #[derive(Debug, Default)]
 pub(crate) struct CleaningSchedule {
+    /// The partitions that are being cleaned.
+    running: BTreeSet<TopicIdPartition>,
     /// The partitions that are not tried again before the next start, as in Kafka.
     excluded: BTreeSet<TopicIdPartition>,
     /// The partitions in their backoff: its end, and the error.
@@ -49,7 +52,7 @@ pub(crate) struct CleaningSchedule {
 }
 
 impl CleaningSchedule {
-    /// Removes all partitions but those that `exists` returns true for.
+    /// Forgets the failures of all partitions but those that `exists` returns true for.
     pub(crate) fn retain(&mut self, exists: impl Fn(&TopicIdPartition) -> bool) {
         self.excluded.retain(&exists);
         self.delayed.retain(|id, _| exists(id));
@@ -58,7 +61,9 @@ impl CleaningSchedule {
 
     /// Whether it may be cleaned at `now`.
     pub(crate) fn may_be_cleaned(&self, id: &TopicIdPartition, now: Instant) -> bool {
-        !self.excluded.contains(id) && self.delayed.get(id).is_none_or(|(until, _)| *until <= now)
+        !self.running.contains(id)
+            && !self.excluded.contains(id)
+            && self.delayed.get(id).is_none_or(|(until, _)| *until <= now)
     }
 
     /// The dirtiest partition that is due and may be cleaned at `now`.
@@ -86,6 +91,22 @@ impl CleaningSchedule {
 
         failed.sort_by_key(|(until, _)| *until);
         dirtiest(untried).or_else(|| failed.into_iter().find_map(|(_, log)| dirtiest([log])))
+    }
+
+    /// The number of cleanings that have begun and not ended.
+    pub(crate) fn running(&self) -> usize {
+        self.running.len()
+    }
+
+    /// Notes that the cleaning of a partition begins.
+    pub(crate) fn begin(&mut self, id: TopicIdPartition) {
+        let is_new = self.running.insert(id);
+        always!(is_new, "a partition has one cleaning at a time");
+    }
+
+    /// Notes that the cleaning of a partition has ended, with whatever result.
+    pub(crate) fn end(&mut self, id: TopicIdPartition) {
+        self.running.remove(&id);
     }
 
     /// Notes that a partition was cleaned.

@@ -16,10 +16,11 @@ use crate::workload::{RunContext, client};
 /// The time limit of a request.
 const REQUEST: Duration = Duration::from_secs(3);
 
-/// The keys and their values. A broker refuses a number of fetchers that is too far from its own.
+/// The keys and their values. A broker refuses a number of threads that is too far from its own.
 const CHOICES: &[(&str, &[&str])] = &[
     ("num.replica.fetchers", &["1", "2", "2", "3", "4"]),
     ("num.replica.fetchers", &["1", "2"]),
+    ("log.cleaner.threads", &["1", "2", "4"]),
     ("log.cleaner.backoff.ms", &["100", "300", "1000"]),
     (
         "log.cleaner.io.max.bytes.per.second",
