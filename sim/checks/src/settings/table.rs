@@ -18,6 +18,7 @@ pub(crate) const BROKER: &[Section<Plan>] = &[
             Row("log.roll.jitter.ms=50|1000"),
             Row("max.request.partition.size.limit=1|2"),
             Row("metadata.log.segment.ms=500|5000"),
+            Row("metadata.max.idle.interval.ms=500|2000"),
             Row("metadata.max.retention.ms=-1|1|2000"),
             Row("milena.log.scrub.io.max.bytes.per.second=200000|1000000"),
         ],

@@ -71,6 +71,7 @@ impl TestController {
             unclean_leader_election: false,
             unclean_election_interval: Duration::from_secs(300),
             balance_interval: None,
+            no_op_interval: None,
             initial_levels: milena_metadata::initial_levels(),
             delete_topics: true,
             rules: Arc::new(AnyConfig),

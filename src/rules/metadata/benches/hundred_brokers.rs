@@ -80,6 +80,7 @@ impl Controller {
             unclean_leader_election: false,
             unclean_election_interval: Duration::from_secs(300),
             balance_interval: None,
+            no_op_interval: None,
             initial_levels: initial_levels(),
             delete_topics: true,
             rules: Arc::new(Anything),

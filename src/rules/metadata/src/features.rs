@@ -30,6 +30,9 @@ pub(crate) const SCRAM_SINCE: i16 = 11;
 /// The first level of [`METADATA_VERSION`] with delegation tokens.
 pub(crate) const TOKENS_SINCE: i16 = 14;
 
+/// The first level of [`METADATA_VERSION`] at which controllers register (KIP-919).
+pub(crate) const CONTROLLERS_SINCE: i16 = 15;
+
 /// The first level of [`METADATA_VERSION`] at which the host of an ACL can be a CIDR range
 /// (KIP-1276).
 pub(crate) const CIDR_ACLS_SINCE: i16 = 32;

@@ -33,6 +33,7 @@ mod client_quotas;
 mod config_resources;
 mod decide;
 mod describe_configs;
+mod endpoint_type;
 mod error_reply;
 mod events;
 mod feature_needs;
@@ -60,6 +61,7 @@ pub use client_quotas::describe_client_quotas;
 pub use config_resources::list_config_resources;
 pub use decide::BrokerChange;
 pub use describe_configs::{describe_configs, dynamic};
+pub use endpoint_type::EndpointType;
 pub use events::DecisionEvents;
 pub use feature_needs::unmet_feature_needs;
 pub use features::{

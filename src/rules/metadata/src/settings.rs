@@ -34,6 +34,8 @@ pub struct Settings {
     /// `leader.imbalance.check.interval.seconds`: how often preferred leaders are elected. `None`
     /// leaves that to operators (`auto.leader.rebalance.enable`).
     pub balance_interval: Option<Duration>,
+    /// `metadata.max.idle.interval.ms`: how often an empty record is written (KIP-835), if at all.
+    pub no_op_interval: Option<Duration>,
     /// The feature levels for a new cluster: [`initial_levels`](crate::initial_levels), or those
     /// that formatting chose.
     pub initial_levels: Vec<(String, i16)>,

@@ -59,6 +59,8 @@ pub struct Metadata {
     unclean_at: Option<Instant>,
     /// The next removal of expired delegation tokens.
     token_check_at: Option<Instant>,
+    /// The next empty record.
+    no_op_at: Option<Instant>,
     token_index: TokenIndex,
     mutations: MutationUsage,
 }
@@ -88,6 +90,7 @@ impl Metadata {
             balance_at: None,
             unclean_at: None,
             token_check_at: None,
+            no_op_at: None,
         }
     }
 
@@ -107,6 +110,7 @@ impl Metadata {
             .map(|interval| now.monotonic.after(interval));
         self.unclean_at = Some(now.monotonic.after(self.settings.unclean_election_interval));
         self.schedule_token_check(now);
+        self.schedule_no_op(now.monotonic);
 
         let records = decide::activate(&self.image, &self.settings);
         Outcome {
@@ -203,6 +207,21 @@ impl Metadata {
             self.schedule_token_check(now);
         }
         decision
+    }
+
+    fn schedule_no_op(&mut self, now: Instant) {
+        let interval = self.settings.no_op_interval;
+        self.no_op_at = interval.map(|interval| now.after(interval));
+    }
+
+    /// Writes an empty record, if one is due.
+    fn write_no_op(&mut self, now: Instant) -> Decision {
+        if self.no_op_at.is_none_or(|deadline| now < deadline) {
+            return Decision::nothing();
+        }
+
+        self.schedule_no_op(now);
+        Decision::of(vec![MetadataRecord::NoOp(Default::default())])
     }
 
     /// Dispatches a request that has passed [`check_api`] to its decision.
@@ -440,6 +459,7 @@ impl Decide for Metadata {
         let decision = if expired.is_empty() {
             let mut decision = self.elect(now.monotonic);
             decision.join(self.check_tokens(now));
+            decision.join(self.write_no_op(now.monotonic));
             decision
         } else {
             decide::fence_expired(&self.image, &self.settings, &self.sessions, &expired)
@@ -465,6 +485,7 @@ impl Decide for Metadata {
             self.balance_at,
             self.unclean_at,
             self.token_check_at,
+            self.no_op_at,
         ];
         deadlines.into_iter().flatten().min()
     }

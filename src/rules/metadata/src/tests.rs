@@ -115,6 +115,7 @@ fn settings() -> Settings {
         unclean_leader_election: false,
         unclean_election_interval: UNCLEAN,
         balance_interval: Some(BALANCE),
+        no_op_interval: None,
         initial_levels: crate::initial_levels(),
         delete_topics: true,
         rules: Arc::new(Rules),
@@ -147,6 +148,14 @@ fn directory_of(broker: i32) -> Uuid {
 impl World {
     fn new() -> World {
         World::with(settings())
+    }
+
+    /// A cluster with no feature but this level of `metadata.version`.
+    fn at_metadata_version(level: i16) -> World {
+        World::with(Settings {
+            initial_levels: vec![(crate::METADATA_VERSION.to_owned(), level)],
+            ..settings()
+        })
     }
 
     fn with(settings: Settings) -> World {

@@ -2,6 +2,7 @@
 //! registration may have been removed in the meantime (KIP-1312), and a voter without a
 //! registration prevents all feature updates.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use milena_metadata::{Reply, Request, supported_features};
@@ -13,7 +14,7 @@ use milena_wire::messages::controller_registration_request::{
     ControllerRegistrationRequest, Feature, Listener,
 };
 
-use crate::{Channel, Unreachable};
+use crate::{Channel, ControllerService, Unreachable};
 
 /// The maximum time for one attempt.
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -40,13 +41,20 @@ pub struct Registration {
 /// Registers over `channel`, in the background, until the metadata log stops. It first waits until
 /// this node follows `metalog`, so that the leader knows its directory id, which distinguishes two
 /// nodes with the same id.
-pub fn register(runtime: &Runtime, channel: Channel, metalog: MetaLog, registration: Registration) {
-    let task = keep_registered(runtime.clone(), channel, metalog, registration);
+pub fn register(
+    runtime: &Runtime,
+    service: Arc<ControllerService>,
+    channel: Channel,
+    metalog: MetaLog,
+    registration: Registration,
+) {
+    let task = keep_registered(runtime.clone(), service, channel, metalog, registration);
     runtime.spawn(Lane::Control, "controller-registration", task);
 }
 
 async fn keep_registered(
     runtime: Runtime,
+    service: Arc<ControllerService>,
     channel: Channel,
     metalog: MetaLog,
     registration: Registration,
@@ -60,6 +68,10 @@ async fn keep_registered(
 
     let request = Request::RegisterController(request(&registration));
     loop {
+        while service.predates_registrations().await {
+            runtime.sleep(PAUSE).await;
+        }
+
         let sent = channel.send(request.clone(), None, PATIENCE).await;
         if sent == Err(Unreachable::Stopped) {
             return;

@@ -123,6 +123,13 @@ impl ControllerService {
         self.metalog.leadership().is_self
     }
 
+    /// Whether the cluster's `metadata.version` is known, and too old for controllers to register.
+    pub(crate) async fn predates_registrations(&self) -> bool {
+        self.controller
+            .read_summary(|image| !image.is_empty() && !image.supports_controller_registration())
+            .await
+    }
+
     /// The permissions of the sender of `request`, or the reply if it may not use the API.
     pub(crate) async fn admit(
         &self,
@@ -200,6 +207,9 @@ impl ControllerService {
             }
 
             match request.key {
+                ApiKey::DescribeCluster if self.predates_registrations().await => {
+                    Outcome::Reply(handler::describe_cluster::too_old(&self.config, &request))
+                }
                 ApiKey::DescribeCluster => {
                     let active = self.metalog.leadership().leader;
                     let reply = handler::describe_cluster::answer(
@@ -266,12 +276,16 @@ impl ControllerService {
         };
         if !body.resources.is_empty() {
             let rest = Decision::AlterConfigs(body);
-            let reply = match self.call(rest.clone(), Some(requester_of(request))).await {
+            let decided = match self.check_direct(&rest).await {
+                Ok(()) => self
+                    .call(rest.clone(), Some(requester_of(request)))
+                    .await
+                    .map_err(|error| ApiError::new(ErrorCode::NotController, error.to_string())),
+                Err(error) => Err(error),
+            };
+            let reply = match decided {
                 Ok(committed) => committed.reply,
-                Err(not_controller) => {
-                    let message = not_controller.to_string();
-                    rest.error_reply(&ApiError::new(ErrorCode::NotController, message))
-                }
+                Err(error) => rest.error_reply(&error),
             };
             if let Decided::AlterConfigs(decided) = reply {
                 response.responses.extend(decided.responses);
@@ -279,6 +293,26 @@ impl ControllerService {
         }
 
         Outcome::Reply(Reply::of(request, &response))
+    }
+
+    /// Checks a request that no broker has seen. It must not set what only a broker can check:
+    /// nobody would find out whether that broker can apply the setting.
+    async fn check_direct(&self, request: &Decision) -> Result<(), ApiError> {
+        if let Some(key) = request.listener_rule() {
+            let message =
+                format!("Only the broker itself can check {key}: send the request there.");
+            return Err(ApiError::new(ErrorCode::InvalidRequest, message));
+        }
+
+        // Another controller may have an old image, and refuses the request anyway.
+        if !request.sets_cordons() || !self.leads() {
+            return Ok(());
+        }
+        let request = request.clone();
+        let checked = self
+            .controller
+            .read(move |image| request.check_direct_cordons(image));
+        checked.await.unwrap_or(Ok(()))
     }
 
     async fn decide(&self, request: &Request, client: Option<Requester>) -> Outcome {
@@ -297,11 +331,7 @@ impl ControllerService {
             return Outcome::Reply(messages::encode(ticket, decoded.error_reply(&error)));
         }
 
-        // Nobody would find out whether the broker can apply the setting.
-        if is_direct && let Some(key) = decoded.listener_rule() {
-            let message =
-                format!("Only the broker itself can check {key}: send the request there.");
-            let error = ApiError::new(ErrorCode::InvalidRequest, message);
+        if is_direct && let Err(error) = self.check_direct(&decoded).await {
             return Outcome::Reply(messages::encode(ticket, decoded.error_reply(&error)));
         }
 

@@ -64,6 +64,7 @@ fn settings() -> Settings {
         unclean_leader_election: false,
         unclean_election_interval: Duration::from_secs(300),
         balance_interval: None,
+        no_op_interval: None,
         initial_levels: milena_metadata::initial_levels(),
         delete_topics: true,
         rules: Arc::new(NoRules),

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use milena_config::{Endpoint, ServerConfig};
 use milena_log::meta_properties::MetaProperties;
+use milena_metadata::EndpointType;
 use milena_probe::sometimes;
 use milena_rpc::{ClientSecurity, RpcClient, RpcConfig, RpcError};
 use milena_runtime::{Lane, Runtime};
@@ -20,8 +21,6 @@ const TIMEOUT: Duration = Duration::from_secs(1);
 const CONTROLLERS_MAX: usize = 9;
 /// The first version of ApiVersions with the cluster id of the intended receiver (KIP-1242).
 const CLUSTER_ID_SINCE: i16 = 5;
-/// The endpoint type for controllers in DescribeCluster (KIP-919).
-const CONTROLLERS: i8 = 2;
 
 /// Asks the controllers, and fails if only controllers of another cluster answer. `own` has the
 /// addresses of this node's controller.
@@ -109,11 +108,11 @@ async fn cluster_of(
     }
 
     let request = DescribeClusterRequest {
-        endpoint_type: CONTROLLERS,
+        endpoint_type: EndpointType::Controller as i8,
         ..Default::default()
     };
     let response = client.call(&request).await?;
-    if response.error_code != ErrorCode::None.code() {
+    if response.cluster_id.is_empty() {
         let error =
             ErrorCode::from_wire(response.error_code).unwrap_or(ErrorCode::UnknownServerError);
         return Err(RpcError::Refused { error });

@@ -50,6 +50,7 @@ pub(crate) fn start(
         unclean_leader_election: config.topic_defaults.unclean_leader_election,
         unclean_election_interval: config.unclean_election_interval,
         balance_interval: config.leader_balance_interval,
+        no_op_interval: config.no_op_interval,
         initial_levels: bootstrap.levels,
         delete_topics: config.delete_topics,
         rules: Arc::new(TopicRules::new(config)),
@@ -174,6 +175,7 @@ pub(crate) fn channel(
 /// Registers the controller in this process with the active controller.
 pub(crate) fn register(
     runtime: &Runtime,
+    own: &Arc<ControllerService>,
     member: &Member,
     channel: &Channel,
     config: &ServerConfig,
@@ -196,6 +198,7 @@ pub(crate) fn register(
     };
     milena_controller::register(
         runtime,
+        own.clone(),
         channel.clone(),
         member.metalog.clone(),
         registration,

@@ -397,8 +397,8 @@ fn controller_port(
     }
 
     let channel = controllers::channel(runtime, config, &member.metalog, own.cloned(), security);
-    if own.is_some() {
-        controllers::register(runtime, member, &channel, config, advertised);
+    if let Some(own) = own {
+        controllers::register(runtime, own, member, &channel, config, advertised);
     }
     Arc::new(AnyController::new(channel, config))
 }

@@ -79,7 +79,7 @@ impl ConfigRules for TopicRules {
 
         let mut entries = Vec::new();
         for described in describe_topic(&self.settings, overrides, dynamic) {
-            if described.key.is_none_or(|key| key.is_internal()) {
+            if described.key.is_none() {
                 continue;
             }
 
@@ -101,6 +101,22 @@ impl ConfigRules for TopicRules {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_new_topic_shows_an_internal_key_only_if_it_sets_it() {
+        const KEY: &str = "internal.segment.bytes";
+        let rules = TopicRules::new(&ServerConfig::default());
+        let is_shown = |overrides| {
+            let entries = rules.effective_topic(&overrides, &BTreeMap::new());
+            entries.iter().any(|entry| entry.name == KEY)
+        };
+
+        assert!(!is_shown(BTreeMap::new()));
+        assert!(is_shown(BTreeMap::from([(
+            KEY.to_owned(),
+            "1000".to_owned()
+        )])));
+    }
 
     #[test]
     fn the_keys_of_the_object_store_cannot_be_changed_while_brokers_run() {

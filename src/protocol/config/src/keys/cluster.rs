@@ -279,6 +279,11 @@ pub(super) static KEYS: &[Key] = &[
         Kind::Int,
         Text("500"),
         AtLeast(0),
+    )
+    .milena_default("0")
+    .supported(
+        "How often the active controller writes an empty record, in milliseconds, so that the \
+         metadata log of an idle cluster advances. 0 disables this.",
     ),
     key(
         "metadata.max.retention.bytes",
@@ -321,7 +326,7 @@ pub(super) static KEYS: &[Key] = &[
         ),
     key("num.replica.alter.log.dirs.threads", Kind::Int, Null, Any),
     key("num.replica.fetchers", Kind::Int, Text("1"), AtLeast(1)).supported(
-        "The number of fetchers for the partitions of each leader. Each fetcher has its own \
+        "The least number of fetchers for the partitions of each leader. Each fetcher has its own \
          connection.",
     ),
     key(

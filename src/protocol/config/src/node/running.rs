@@ -18,7 +18,7 @@ pub struct RunningConfig {
     pub cleaner: CleanerConfig,
     /// `max.connections` and related keys.
     pub connections: ConnectionsConfig,
-    /// `num.replica.fetchers`: the number of fetchers for each leader, at least 1.
+    /// `num.replica.fetchers`: the least number of fetchers for each leader, 1 or more.
     pub replica_fetchers: usize,
     /// `producer.id.expiration.ms`.
     pub producer_id_expiration_ms: i64,

@@ -93,6 +93,8 @@ pub struct ServerConfig {
     /// `leader.imbalance.check.interval.seconds`. `None` if `auto.leader.rebalance.enable` is
     /// false.
     pub leader_balance_interval: Option<Duration>,
+    /// `metadata.max.idle.interval.ms`. `None` if it is 0.
+    pub no_op_interval: Option<Duration>,
     /// `initial.broker.registration.timeout.ms`.
     pub broker_registration_timeout: Duration,
     /// `request.timeout.ms`.
@@ -291,6 +293,8 @@ impl ServerConfig {
             unclean_election_interval: span(&settings, "unclean.leader.election.interval.ms")?
                 .max(UNCLEAN_ELECTION_MIN),
             leader_balance_interval: leader_balance_interval(&settings),
+            no_op_interval: Some(millis(&settings, "metadata.max.idle.interval.ms"))
+                .filter(|interval| !interval.is_zero()),
             broker_registration_timeout: span(&settings, "initial.broker.registration.timeout.ms")?,
             request_timeout: span(&settings, "request.timeout.ms")?,
             replication: ReplicationConfig::new(&settings)?,

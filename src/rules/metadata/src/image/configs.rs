@@ -81,7 +81,7 @@ impl ConfigResource {
 
 pub(crate) const MIN_INSYNC_REPLICAS: &str = "min.insync.replicas";
 pub(crate) const UNCLEAN_LEADER_ELECTION: &str = "unclean.leader.election.enable";
-const CORDONED_LOG_DIRS: &str = "cordoned.log.dirs";
+pub(crate) const CORDONED_LOG_DIRS: &str = "cordoned.log.dirs";
 const FLUSH_MESSAGES: &str = "flush.messages";
 /// The broker's default for topics without `flush.messages`.
 const LOG_FLUSH_INTERVAL_MESSAGES: &str = "log.flush.interval.messages";

@@ -15,11 +15,15 @@ use std::sync::Arc;
 
 use milena_types::{NodeId, Offset, PartitionIndex, ProducerId, TopicId, TopicName};
 
-use crate::features::{CORDONED_SINCE, DIRECTORIES_SINCE, METADATA_VERSION, TRANSACTIONS_SINCE};
+use crate::features::{
+    CONTROLLERS_SINCE, CORDONED_SINCE, DIRECTORIES_SINCE, METADATA_VERSION, TRANSACTIONS_SINCE,
+};
 
 pub use broker::{Broker, BrokerFeature, Controller, Endpoint};
 pub use configs::ConfigResource;
-pub(crate) use configs::{MIN_INSYNC_REPLICAS, UNCLEAN_LEADER_ELECTION, cluster_config};
+pub(crate) use configs::{
+    CORDONED_LOG_DIRS, MIN_INSYNC_REPLICAS, UNCLEAN_LEADER_ELECTION, cluster_config,
+};
 pub(crate) use online::is_online;
 pub use online::online_directory;
 pub use partition::{LeaderRecovery, Partition, directory};
@@ -94,6 +98,11 @@ impl Image {
     /// Whether partitions store the log directories of their replicas (KIP-858).
     pub fn supports_directories(&self) -> bool {
         self.feature(METADATA_VERSION) >= DIRECTORIES_SINCE
+    }
+
+    /// Whether controllers register, so that tools can find them (KIP-919).
+    pub fn supports_controller_registration(&self) -> bool {
+        self.feature(METADATA_VERSION) >= CONTROLLERS_SINCE
     }
 
     /// Whether log directories can be cordoned (KIP-1066).

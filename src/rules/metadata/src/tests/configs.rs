@@ -435,3 +435,48 @@ fn a_cordon_of_all_directories_applies_before_the_next_heartbeat() {
     assert_eq!(alter(&mut world, vec![lift], false)[0].0, 0);
     assert_eq!(world.create(vec![topic("t", 1, 1)])[0].error_code, 0);
 }
+
+fn set_cordon(world: &mut World, value: &str) -> i16 {
+    let cordon = resource(4, "1", &[("cordoned.log.dirs", SET, Some(value))]);
+    alter(world, vec![cordon], false)[0].0
+}
+
+#[test]
+fn an_old_cluster_cordons_all_directories_or_none() {
+    let mut world = World::at_metadata_version(29);
+    let refused = code(ErrorCode::InvalidConfig);
+
+    for (value, expected) in [
+        ("/a", refused),
+        ("", refused),
+        ("*", 0),
+        ("/a", refused),
+        ("", 0),
+    ] {
+        assert_eq!(set_cordon(&mut world, value), expected, "{value}");
+    }
+}
+
+#[test]
+fn a_request_that_no_broker_has_seen_cordons_no_new_path() {
+    let mut world = World::new();
+    assert_eq!(set_cordon(&mut world, "/a, /b"), 0);
+
+    for (broker, operation, value, is_allowed) in [
+        ("1", SET, "/b", true),
+        ("1", SET, "", true),
+        ("1", SUBTRACT, "/c", true),
+        ("2", SET, "*", true),
+        ("1", SET, "/a,/c", false),
+        ("1", APPEND, "/c", false),
+        ("2", SET, "/a", false),
+    ] {
+        let change = [("cordoned.log.dirs", operation, Some(value))];
+        let request = Request::AlterConfigs(IncrementalAlterConfigsRequest {
+            resources: vec![resource(4, broker, &change)],
+            ..Default::default()
+        });
+        let checked = request.check_direct_cordons(world.controller.image());
+        assert_eq!(checked.is_ok(), is_allowed, "{broker} {change:?}");
+    }
+}

@@ -10,6 +10,10 @@ use super::*;
 impl World {
     /// Registers a controller with the features of this version.
     fn controller_starts(&mut self, controller_id: i32) {
+        assert_eq!(self.register_controller(controller_id), 0);
+    }
+
+    fn register_controller(&mut self, controller_id: i32) -> i16 {
         let features = supported_features().iter().map(|(name, levels)| {
             controller_registration_request::Feature {
                 name: Str::from(*name),
@@ -26,7 +30,7 @@ impl World {
         };
 
         match self.ask(Request::RegisterController(request)) {
-            Reply::RegisterController(response) => assert_eq!(response.error_code, 0),
+            Reply::RegisterController(response) => response.error_code,
             other => panic!("{other:?}"),
         }
     }
@@ -112,4 +116,53 @@ fn only_controllers_that_do_not_vote_can_be_unregistered() {
         world.unregister_controller(removed),
         code(ErrorCode::ControllerIdNotRegistered)
     );
+}
+
+#[test]
+fn a_cluster_that_predates_registrations_is_upgraded_without_them() {
+    let mut world = World::at_metadata_version(14);
+    world.voters = vec![NodeId(101)];
+    assert_eq!(
+        world.register_controller(101),
+        code(ErrorCode::UnsupportedVersion)
+    );
+
+    assert_eq!(world.update(&[("metadata.version", 15, 1)]).error_code, 0);
+    world.controller_starts(101);
+}
+
+#[test]
+fn an_idle_controller_writes_empty_records_only_with_an_interval() {
+    let second = Duration::from_secs(1);
+    for (no_op_interval, count) in [(None, 0), (Some(2 * second), 3)] {
+        let mut world = World::with(Settings {
+            no_op_interval,
+            ..settings()
+        });
+        world.take_fresh();
+
+        for _ in 0..7 {
+            world.pass(second);
+        }
+        assert_eq!(
+            world.take_fresh(),
+            vec![MetadataRecord::NoOp(Default::default()); count]
+        );
+    }
+}
+
+#[test]
+fn a_request_for_another_type_of_endpoint_is_refused() {
+    for (wanted, version, expected) in [
+        (2, 1, None),
+        (1, 1, Some(ErrorCode::MismatchedEndpointType)),
+        (1, 0, Some(ErrorCode::InvalidRequest)),
+        (3, 1, Some(ErrorCode::UnsupportedEndpointType)),
+    ] {
+        let refusal = crate::EndpointType::Controller.refusal(wanted, version);
+        assert_eq!(
+            refusal.map(|refusal| refusal.error_code),
+            expected.map(code)
+        );
+    }
 }

@@ -42,6 +42,10 @@ impl World {
             .expect("the error has a message")
             .to_string();
         message
+            .strip_prefix(
+                "The update failed for all features since the following feature had an error: ",
+            )
+            .expect("the message says that nothing has changed")
             .trim_start_matches(&format!(
                 "Invalid update version {level} for feature {name}. "
             ))

@@ -3,9 +3,10 @@
 
 use std::sync::Arc;
 
+use milena_metadata::EndpointType;
 use milena_rpc::{Reply, ReplyFuture, Request};
 use milena_security::acl::Access;
-use milena_types::{ErrorCode, NodeId};
+use milena_types::NodeId;
 use milena_wire::Str;
 use milena_wire::messages::describe_cluster_request::DescribeClusterRequest;
 use milena_wire::messages::describe_cluster_response::{
@@ -16,8 +17,6 @@ use super::metadata::cluster_operations;
 use super::undecodable;
 use crate::broker::Broker;
 
-/// The endpoint type of brokers.
-const BROKERS: i8 = 1;
 /// The first version that can include fenced brokers.
 const FENCED_SINCE: i16 = 2;
 
@@ -28,15 +27,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         Err(error) => return undecodable(&error),
     };
 
-    if body.endpoint_type != BROKERS {
-        let message = "The request asks for controllers, and this is a broker: name it with \
-         --bootstrap-server";
-        let response = DescribeClusterResponse {
-            error_code: ErrorCode::MismatchedEndpointType.code(),
-            error_message: Some(Str::from(message)),
-            endpoint_type: BROKERS,
-            ..Default::default()
-        };
+    if let Some(response) = EndpointType::Broker.refusal(body.endpoint_type, request.version) {
         return Reply::of(&request, &response).ready();
     }
 
@@ -68,7 +59,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
 
     let operations = body.include_cluster_authorized_operations;
     let response = DescribeClusterResponse {
-        endpoint_type: BROKERS,
+        endpoint_type: EndpointType::Broker as i8,
         cluster_id: Str::copy_from(&broker.config.cluster_id),
         controller_id,
         brokers,

@@ -1,7 +1,7 @@
 //! DescribeCluster at a controller (KIP-919): the registered controllers, and which of them is
 //! active.
 
-use milena_metadata::Image;
+use milena_metadata::{EndpointType, Image};
 use milena_rpc::{Reply, Request};
 use milena_security::acl::{Access, CLUSTER_NAME, ResourceType};
 use milena_types::{ErrorCode, NodeId};
@@ -15,10 +15,6 @@ use super::undecodable;
 use crate::Controller;
 use crate::service_config::ServiceConfig;
 
-/// The endpoint type of controllers.
-const CONTROLLERS: i8 = 2;
-/// The first version with an endpoint type.
-const TYPE_SINCE: i16 = 1;
 /// Kafka's value of the authorized operations when the client did not ask for them.
 const OPERATIONS_OMITTED: i32 = i32::MIN;
 
@@ -35,15 +31,7 @@ pub(crate) async fn answer(
         Err(error) => return undecodable(error),
     };
 
-    if request.version < TYPE_SINCE || body.endpoint_type != CONTROLLERS {
-        let message =
-            "The request is for brokers, but this is a controller: use --bootstrap-controller";
-        let response = DescribeClusterResponse {
-            error_code: ErrorCode::MismatchedEndpointType.code(),
-            error_message: Some(Str::from(message)),
-            endpoint_type: CONTROLLERS,
-            ..Default::default()
-        };
+    if let Some(response) = EndpointType::Controller.refusal(body.endpoint_type, request.version) {
         return Reply::of(request, &response);
     }
 
@@ -58,11 +46,24 @@ pub(crate) async fn answer(
     };
 
     let response = DescribeClusterResponse {
-        endpoint_type: CONTROLLERS,
+        endpoint_type: EndpointType::Controller as i8,
         cluster_id: Str::copy_from(&config.cluster_id),
         controller_id: active.unwrap_or(NodeId::NONE).get(),
         brokers,
         cluster_authorized_operations: operations,
+        ..Default::default()
+    };
+    Reply::of(request, &response)
+}
+
+/// The answer in a cluster whose controllers do not register. It has the cluster id, by which a
+/// node that starts recognizes a foreign controller.
+pub(crate) fn too_old(config: &ServiceConfig, request: &Request) -> Reply {
+    let message = "Tools can use controllers only from metadata.version 3.7-IV0 on: ask a broker.";
+    let response = DescribeClusterResponse {
+        error_code: ErrorCode::UnsupportedVersion.code(),
+        error_message: Some(Str::from(message)),
+        cluster_id: Str::copy_from(&config.cluster_id),
         ..Default::default()
     };
     Reply::of(request, &response)

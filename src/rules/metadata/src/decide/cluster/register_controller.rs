@@ -60,6 +60,12 @@ pub(crate) fn register_controller(
 }
 
 fn check(image: &Image, request: &ControllerRegistrationRequest) -> Result<(), ApiError> {
+    // Brokers of the releases that such a cluster may still have cannot read the record.
+    if !image.supports_controller_registration() {
+        let message = "Controllers register only from metadata.version 3.7-IV0 on.";
+        return Err(ApiError::new(ErrorCode::UnsupportedVersion, message));
+    }
+
     if request.controller_id < 0 {
         let message = format!("Controller id {} is negative", request.controller_id);
         return Err(ApiError::new(ErrorCode::InvalidRequest, message));
@@ -131,9 +137,14 @@ mod tests {
     use milena_types::{Offset, Uuid};
     use milena_wire::Str;
     use milena_wire::messages::controller_registration_request::{Feature, Listener};
-    use milena_wire::messages::feature_level_record::FeatureLevelRecord;
 
     use super::*;
+
+    fn image_at_level(level: i16) -> Image {
+        let mut image = Image::new();
+        image.features.insert("metadata.version".to_owned(), level);
+        image
+    }
 
     fn request(levels: (i16, i16)) -> ControllerRegistrationRequest {
         let (min_supported_version, max_supported_version) = levels;
@@ -159,7 +170,7 @@ mod tests {
 
     #[test]
     fn a_registered_controller_is_in_the_image() {
-        let mut image = Image::new();
+        let mut image = image_at_level(30);
         let (decision, reply) = register_controller(&image, &request((7, 33)));
         assert_eq!(reply.error_code, 0);
         decision
@@ -182,14 +193,7 @@ mod tests {
 
     #[test]
     fn invalid_registrations_are_rejected() {
-        let mut image = Image::new();
-        let level = FeatureLevelRecord {
-            name: Str::from("metadata.version"),
-            feature_level: 30,
-            ..Default::default()
-        };
-        image.apply(&MetadataRecord::FeatureLevel(level), Offset(0));
-
+        let image = image_at_level(30);
         let code = |request| register_controller(&image, &request).1.error_code;
         assert_eq!(code(request((7, 29))), ErrorCode::UnsupportedVersion.code());
         assert_eq!(code(request((7, 30))), 0);

@@ -44,7 +44,14 @@ pub(crate) fn update_features(
 ) -> (Decision, UpdateFeaturesResponse) {
     let records = match records_of(image, settings, request, quorum) {
         Ok(records) => records,
-        Err(error) => return (Decision::nothing(), answer(request, Some(&error))),
+        Err(mut error) => {
+            // Tools print this message for each feature of the request.
+            error.message = format!(
+                "The update failed for all features since the following feature had an error: {}",
+                error.message
+            );
+            return (Decision::nothing(), answer(request, Some(&error)));
+        }
     };
     if request.validate_only {
         return (Decision::nothing(), answer(request, None));
@@ -180,8 +187,9 @@ fn records_of(
     request: &UpdateFeaturesRequest,
     quorum: Option<&Quorum>,
 ) -> Result<Vec<MetadataRecord>, ApiError> {
-    check_voters(image, request, quorum)?;
-    check_kraft_version(request, quorum)?;
+    if image.supports_controller_registration() {
+        check_voters(image, request, quorum)?;
+    }
 
     let updates = &request.feature_updates;
     let distinct: BTreeSet<&Str> = updates.iter().map(|update| &update.feature).collect();
@@ -224,6 +232,7 @@ fn records_of(
         }
     }
 
+    check_kraft_version(request, quorum)?;
     Ok(records)
 }
 

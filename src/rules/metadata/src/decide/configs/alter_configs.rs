@@ -20,11 +20,12 @@ use milena_wire::messages::incremental_alter_configs_response::{
 use milena_wire::messages::partition_change_record::PartitionChangeRecord;
 use milena_wire::metadata_record::MetadataRecord;
 
+use super::cordons;
 use crate::api_error::ApiError;
 use crate::decide::{Decision, RECORDS_MAX};
 use crate::feature_needs::check_dead_letter_topic;
 use crate::features::ELIGIBLE_LEADER_REPLICAS;
-use crate::image::{ConfigResource, Image, MIN_INSYNC_REPLICAS, Topic, ids};
+use crate::image::{CORDONED_LOG_DIRS, ConfigResource, Image, MIN_INSYNC_REPLICAS, Topic, ids};
 use crate::permissions::{check_config, check_dead_letter_change};
 use crate::settings::{ConfigRules, Settings};
 use crate::topic_name::check_topic_name;
@@ -40,7 +41,7 @@ pub(super) const DELETE: i8 = 1;
 /// The wire value of [`Operation::Append`].
 const APPEND: i8 = 2;
 /// The wire value of [`Operation::Subtract`].
-const SUBTRACT: i8 = 3;
+pub(super) const SUBTRACT: i8 = 3;
 
 /// An operation on a configuration key.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -319,6 +320,9 @@ fn alter_broker(
     if name.is_empty() {
         let checked = milena_config::check_cluster_wide(changed.keys().map(String::as_str));
         checked.map_err(|error| invalid_request(error.to_string()))?;
+    }
+    if let Some(value) = changed.get(CORDONED_LOG_DIRS) {
+        cordons::check_level(image, before.get(CORDONED_LOG_DIRS), value)?;
     }
 
     sometimes!("a broker's configuration was altered", after != *before);

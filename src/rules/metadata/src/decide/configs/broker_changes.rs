@@ -4,11 +4,12 @@
 use std::collections::BTreeMap;
 
 use milena_config::is_listener_rule;
-use milena_wire::Str;
 
-use super::alter_configs::{DELETE, altered_under};
+use super::alter_configs::{DELETE, SUBTRACT, altered_under};
+use super::cordons;
 use super::replace_configs::changes;
-use crate::image::{ConfigResource, Image};
+use crate::api_error::ApiError;
+use crate::image::{CORDONED_LOG_DIRS, ConfigResource, Image};
 use crate::requests::Request;
 use crate::settings::ConfigRules;
 
@@ -19,6 +20,14 @@ pub struct BrokerChange {
     pub name: String,
     /// Its dynamic settings afterwards.
     pub after: BTreeMap<String, String>,
+}
+
+/// A key of a broker that a request sets, or whose list it changes.
+struct NamedKey<'a> {
+    broker: &'a str,
+    key: &'a str,
+    /// The value or the items that the key gets; `None` if it only loses items.
+    added: Option<&'a str>,
 }
 
 impl Request {
@@ -71,28 +80,67 @@ impl Request {
 
     /// The first key that it sets for a broker and that `is_wanted`.
     pub fn broker_key(&self, is_wanted: fn(&str) -> bool) -> Option<&str> {
-        let mut set: Vec<(i8, &Str)> = Vec::new();
+        let mut keys = self.broker_keys().into_iter().map(|named| named.key);
+        keys.find(|key| is_wanted(key))
+    }
+
+    /// Whether it sets `cordoned.log.dirs`.
+    pub fn sets_cordons(&self) -> bool {
+        self.broker_key(|key| key == CORDONED_LOG_DIRS).is_some()
+    }
+
+    /// Checks the cordons of a request that no broker has seen.
+    pub fn check_direct_cordons(&self, image: &Image) -> Result<(), ApiError> {
+        for named in self.broker_keys() {
+            if named.key == CORDONED_LOG_DIRS
+                && let Some(added) = named.added
+            {
+                let stored = image.overrides(&ConfigResource {
+                    kind: ConfigResource::BROKER,
+                    name: named.broker.to_owned(),
+                });
+                cordons::check_direct(stored.get(CORDONED_LOG_DIRS), added)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn broker_keys(&self) -> Vec<NamedKey<'_>> {
+        let mut all = Vec::new();
         match self {
             Request::AlterConfigs(request) => {
                 for resource in &request.resources {
-                    let configs = resource
-                        .configs
-                        .iter()
-                        .filter(|config| config.config_operation != DELETE);
-                    set.extend(configs.map(|config| (resource.resource_type, &config.name)));
+                    if resource.resource_type != ConfigResource::BROKER {
+                        continue;
+                    }
+
+                    for config in &resource.configs {
+                        let added = match config.config_operation {
+                            DELETE => continue,
+                            SUBTRACT => None,
+                            _ => config.value.as_deref(),
+                        };
+                        all.push(NamedKey {
+                            broker: &resource.resource_name,
+                            key: &config.name,
+                            added,
+                        });
+                    }
                 }
             }
             Request::ReplaceConfigs(request) => {
                 for resource in &request.resources {
-                    let configs = resource.configs.iter();
-                    set.extend(configs.map(|config| (resource.resource_type, &config.name)));
+                    if resource.resource_type == ConfigResource::BROKER {
+                        all.extend(resource.configs.iter().map(|config| NamedKey {
+                            broker: &resource.resource_name,
+                            key: &config.name,
+                            added: config.value.as_deref(),
+                        }));
+                    }
                 }
             }
             _ => {}
         }
-
-        set.into_iter()
-            .find(|(kind, name)| *kind == ConfigResource::BROKER && is_wanted(name.as_str()))
-            .map(|(_, name)| name.as_str())
+        all
     }
 }

@@ -2,4 +2,5 @@
 
 pub(crate) mod alter_configs;
 pub(super) mod broker_changes;
+mod cordons;
 pub(super) mod replace_configs;
