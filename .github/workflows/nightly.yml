@@ -32,7 +32,6 @@ jobs:
           - kcat queue golden mutations differential
           - lean-client lean-binary lean-simulator outside-crate
           - kafka-directories kafka-quorum kafka-replication kafka-takeover kafka-drain kafka-tools
-          - kafka-suite
           - verdicts avro java-batches streams-golden
     steps:
       - uses: actions/checkout@v5

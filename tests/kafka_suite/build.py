@@ -19,12 +19,6 @@ TARGET = (programs.ROOT / os.environ.get("CARGO_TARGET_DIR", "target")).resolve(
 POM = HERE / "pom.xml"
 SOURCES = sorted(HERE.glob("java/*/*.java"))
 JARS_WITH_CLUSTERS = ["kafka_2.13", "kafka-*-integration-tests", "kafka-tools", "kafka-server", "kafka-storage", "connect-runtime"]
-RESOURCES = {
-    "META-INF/services/org.junit.jupiter.api.extension.Extension": "runner.FewerRuns",
-    # Mockito's defaults attach an agent, which takes seconds in each JVM.
-    "mockito-extensions/org.mockito.plugins.MockMaker": "mock-maker-subclass",
-    "mockito-extensions/org.mockito.plugins.MemberAccessor": "member-accessor-reflection",
-}
 
 
 def milena() -> Path:
@@ -80,9 +74,9 @@ def _compile(folder: Path) -> None:
     for package in ("kafka/server", "org/apache/kafka/controller", "org/apache/kafka/raft"):
         os.renames(common / package, folder / "servers" / package)
 
-    for name, text in RESOURCES.items():
-        (common / name).parent.mkdir(parents=True, exist_ok=True)
-        (common / name).write_text(text)
+    services = common / "META-INF/services"
+    services.mkdir(parents=True)
+    (services / "org.junit.jupiter.api.extension.Extension").write_text("runner.FewerRuns")
 
 
 def _list_tests(folder: Path) -> None:

@@ -6,8 +6,8 @@ import re
 from .build import HERE
 from .verdicts import Difference, parse_expected
 
-# About two minutes on two cores.
-TESTS_PER_PART = 90
+# Aims at two minutes on two cores: a test takes about a CPU second, and the start of a JVM ten.
+TESTS_PER_PART = 80
 
 
 def expected() -> dict[str, Difference]:

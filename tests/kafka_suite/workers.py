@@ -34,6 +34,8 @@ def java_command(milena: Path | None) -> list[str]:
         # Verifying thousands of classes would slow down each start.
         "-XX:+UnlockDiagnosticVMOptions",
         "-XX:-BytecodeVerificationRemote",
+        # Mockito would otherwise start another JVM to attach it.
+        f"-javaagent:{next(build.jars().glob('byte-buddy-agent-*.jar'))}",
         "--add-opens=java.base/java.lang=ALL-UNNAMED",
         "-Djava.security.manager=allow",
         "-Djava.net.preferIPv4Stack=true",

@@ -17,6 +17,7 @@ import kafka.server.KafkaConfig;
 import kafka.server.SharedServer;
 import org.apache.kafka.common.network.ListenerName;
 import org.apache.kafka.common.utils.Time;
+import org.apache.kafka.metadata.BrokerState;
 import org.apache.kafka.metadata.KRaftMetadataCache;
 import org.apache.kafka.metadata.bootstrap.BootstrapDirectory;
 import org.apache.kafka.metadata.bootstrap.BootstrapMetadata;
@@ -104,6 +105,14 @@ public final class Node {
     public boolean isAlive() {
         var current = process;
         return current != null && current.isAlive();
+    }
+
+    /** A Java broker stays in SHUTTING_DOWN after its shutdown. */
+    public BrokerState state() {
+        if (log == null) {
+            return BrokerState.NOT_RUNNING;
+        }
+        return isAlive() ? BrokerState.RUNNING : BrokerState.SHUTTING_DOWN;
     }
 
     /** The port of each listener. The first call releases the sockets that Kafka's harness has reserved. */

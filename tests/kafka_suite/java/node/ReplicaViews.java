@@ -28,7 +28,7 @@ public final class ReplicaViews {
     }
 
     public static LogManager logManager(Node node) {
-        var directories = node.config.logDirs().stream().map(File::new).toList();
+        var directories = node.config.logDirs().stream().map(File::new).map(File::getAbsoluteFile).toList();
         return View.of(LogManager.class)
             .on("liveLogDirs", call -> CollectionConverters.asScala(directories).toList())
             .on("getLog", call -> {

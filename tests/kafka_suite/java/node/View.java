@@ -2,6 +2,7 @@ package node;
 
 import java.util.HashMap;
 import java.util.Map;
+import org.mockito.MockMakers;
 import org.mockito.Mockito;
 import org.mockito.invocation.InvocationOnMock;
 
@@ -44,7 +45,7 @@ final class View<T> {
     }
 
     T otherwise(Answer fallback) {
-        var settings = Mockito.withSettings().stubOnly().defaultAnswer(call -> {
+        var settings = Mockito.withSettings().mockMaker(MockMakers.SUBCLASS).stubOnly().defaultAnswer(call -> {
             String method = call.getMethod().getName();
             // Scala compiles the default value of a parameter to such a method.
             return method.contains("$default$") ? call.callRealMethod() : answers.getOrDefault(method, fallback).to(call);

@@ -35,7 +35,7 @@ public class BrokerServer implements KafkaBroker {
     /** The shutdown has already waited. */
     public void awaitShutdown() {}
     public boolean isShutdown() { return !node.isAlive(); }
-    public BrokerState brokerState() { return node.isAlive() ? BrokerState.RUNNING : BrokerState.NOT_RUNNING; }
+    public BrokerState brokerState() { return node.state(); }
 
     public SharedServer sharedServer() { return shared; }
     public KafkaConfig config() { return Settings.current(node); }
