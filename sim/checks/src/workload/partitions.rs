@@ -103,7 +103,17 @@ pub(crate) fn report_files(context: &RunContext, plan: &Plan) {
         }
 
         for member in context.cluster.members().filter(|member| member.hosts(tp)) {
-            let batches = whole_log(&member, tp);
+            let mut batches = whole_log(&member, tp);
+
+            // A power loss can bring back a deleted segment without its unsynced end. The next
+            // start removes it again, but this node may be unable to start.
+            if !context.cluster.serves()
+                && let Some(start) = begins(&member.disk_of(tp), tp)
+                && batches.last().is_some_and(|last| last.next < start)
+            {
+                batches.clear();
+            }
+
             context
                 .judge
                 .observe(&member.node, &Observation::Log { tp, batches });
