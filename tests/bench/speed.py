@@ -65,12 +65,20 @@ class Row(NamedTuple):
     # For `milena bench`; None: Kafka's own producer.
     flags: str | None
     nodes: int = 1
+    # Whether a consumer reads all records while they are written.
+    has_reader: bool = False
+    # Records a second, the same for all servers; None: as many as each takes.
+    rate: int | None = None
 
 
 SINGLE = "--batch-records 1 --in-flight 1"
 ROWS = {
     "three-batches": Row("three batches of 16 KiB a request", "batches", "--request-batches 3"),
     "one-batch": Row("one batch a request", "batches", ""),
+    "reading": Row(
+        "three batches a request, and a consumer", "batches", "--request-batches 3", has_reader=True
+    ),
+    "steady": Row("p99 at 20 MB/s, one batch a request", "batches", "", rate=200_000),
     "large": Row(
         "1 KiB records, 64 KiB batches",
         "batches",
@@ -209,13 +217,14 @@ class Cluster:
         return False
 
     def bench(self, row: str, seconds: float, rate: int | None = None) -> Run:
+        read_back = "live" if ROWS[row].has_reader else f"after --check-last {CHECKED_BYTES}"
         flags = (
             f"{ROWS[row].flags or ''} -r {len(self.pids)} --set {RETENTION} --threads 1 --json "
-            f"--read-back after --check-last {CHECKED_BYTES} "
+            f"--read-back {read_back} "
             f"--warm-up {LEAD_IN_SECONDS * 1000:.0f}ms --duration {seconds * 1000:.0f}ms"
         )
-        if rate is not None:
-            flags += f" --rate {rate}"
+        if limit := rate or ROWS[row].rate:
+            flags += f" --rate {limit}"
         with self.topic() as topic:
             finished = self.watch(self.command("bench", "--topic", topic, *flags.split()))
 
@@ -355,7 +364,7 @@ def measure_row(
             else:
                 results.add(cluster.bench(row, options.seconds))
 
-    if is_java or options.p99_seconds == 0:
+    if is_java or ROWS[row].rate or options.p99_seconds == 0:
         return
     for cluster in clusters:
         if not cluster.server.is_extra:
@@ -395,6 +404,8 @@ def summary_cell(row: str, server: str, results: Results) -> str:
         return ""
     if row == LATENCY_ROW:
         return f"{median(runs, 'p50_ms') * 1000:,.0f} µs"
+    if ROWS[row].rate:
+        return f"{median(runs, 'p99_ms'):,.1f} ms"
     if server == KAFKA or not kafka:
         return f"{median(runs, 'rate'):,.0f}/s"
     return f"{ratio(runs, kafka, 'rate')} ({ratio(runs, kafka, 'cpu_seconds_per_gb')})"
