@@ -38,7 +38,7 @@ mod recover;
 mod replay;
 mod ring;
 mod turn;
-mod units;
+pub(crate) mod units;
 mod upkeep;
 
 pub(crate) use handle::Journaled;

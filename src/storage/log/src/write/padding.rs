@@ -9,10 +9,13 @@
 //! segments after them, and expects none after a clean stop. So they are cut off durably before a
 //! roll, and before the log leaves the journal.
 
+use std::ops::Range;
+
 use bytes::Bytes;
 use milena_probe::{always, reachable};
 use milena_runtime::io;
 
+use crate::journal::units;
 use crate::{AppendError, Log};
 
 /// A write into a cached piece goes through all its blocks. That is not worth it for appends so
@@ -60,18 +63,14 @@ impl Log {
     pub(crate) async fn write_padded(&mut self, pieces: &[Bytes], bytes: u64) -> io::Result<()> {
         let position = u64::from(self.active.size);
         let end = position + bytes;
-        let Some(unit) = self.plan_padding(position, end) else {
+        let padding_unit = self.plan_padding(position, end);
+
+        // This comes first, because the kernel takes a while to prepare the memory for the padding.
+        self.write_back_full_units(position..end, padding_unit);
+
+        let Some(unit) = padding_unit else {
             return self.active.file.write_at(position, pieces).await;
         };
-
-        // The disk can write full units between two commits. Left to the journal's upkeep, they would
-        // hold up a commit all at once. Their write starts first, because the kernel takes a while to
-        // prepare the memory for the padding. If the last padded append was larger than this one,
-        // some of its units are left to the upkeep.
-        let full_to = position - position % unit;
-        let full_from = full_to.saturating_sub(bytes.next_multiple_of(unit));
-        self.active.file.start_write_back(full_from..full_to);
-
         always!(
             self.is_in_journal(),
             "only a log with a marker is padded, since leaving the journal cuts that off"
@@ -85,6 +84,21 @@ impl Log {
             missing -= len;
         }
         self.active.file.write_at(position, &padded).await
+    }
+
+    /// Lets the disk write full units between two commits, also those of a log without padding. Left
+    /// to the journal's upkeep, they would hold up a commit all at once.
+    fn write_back_full_units(&self, append: Range<u64>, padding_unit: Option<u64>) {
+        let Some(journaling) = &self.journaling else {
+            return;
+        };
+
+        let unit = padding_unit.unwrap_or_else(|| journaling.journal.unit_bytes());
+        if self.is_in_journal()
+            && let Some(full) = units::full_before(append, unit)
+        {
+            self.active.file.start_write_back(full);
+        }
     }
 
     /// The unit to which an append from `position` to `end` is padded, if it is. Notes the new length.
