@@ -35,6 +35,12 @@ fn as_many_logs_are_cleaned_at_once_as_there_are_threads() {
 }
 
 #[test]
+fn a_cleaning_ends_when_its_topic_is_no_longer_compacted() {
+    let result = double_run(0, LIMIT, compaction_taken_back);
+    result.unwrap_or_else(|red| panic!("{red}")).expect();
+}
+
+#[test]
 fn the_controller_follows_a_cordon_once_it_is_answered() {
     let result = double_run(0, LIMIT, cordons);
     result.unwrap_or_else(|red| panic!("{red}")).expect();
@@ -66,6 +72,25 @@ async fn two_cleaners(world: World) {
         TOPICS.map(|topic| log_bytes(&disk, topic) / RECORD_BYTES),
         [2; 3]
     );
+}
+
+async fn compaction_taken_back(world: World) {
+    let (node, client) = boot(&world, "data").await;
+    let disk = node.disk("data");
+
+    alter(&client, "log.cleaner.backoff.ms=1000000").await;
+    alter(&client, "log.cleaner.io.max.bytes.per.second=100000").await;
+    create(&client, "one", "cleanup.policy=compact").await;
+    assert!(write(&client, "one", 3).await);
+
+    alter(&client, "log.cleaner.backoff.ms=1000").await;
+    while !disk.files().iter().any(|file| file.ends_with(".cleaned")) {
+        world.sleep(Duration::from_millis(100)).await;
+    }
+
+    alter_resource(&client, Configured::Topic("one"), "cleanup.policy=delete").await;
+    world.sleep(3 * PAUSE).await;
+    assert_eq!(log_bytes(&disk, "one") / RECORD_BYTES, 3);
 }
 
 async fn cordons(world: World) {
@@ -192,14 +217,15 @@ fn connect(runtime: &Runtime) -> Client {
 }
 
 async fn alter(client: &Node, setting: &str) {
+    alter_resource(client, Configured::Brokers, setting).await;
+}
+
+async fn alter_resource(client: &Node, resource: Configured<'static>, setting: &str) {
     let (key, value) = setting.split_once('=').unwrap();
     let change = ConfigChange::Set(key.to_owned(), value.to_owned());
 
     let asked = client.run(move |runtime: Runtime| async move {
-        connect(&runtime)
-            .alter(Configured::Brokers, &[change])
-            .await
-            .unwrap();
+        connect(&runtime).alter(resource, &[change]).await.unwrap();
     });
     asked.await.expect("the client runs");
 }

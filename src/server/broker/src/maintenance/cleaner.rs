@@ -260,8 +260,7 @@ impl Cleaner {
                 && self
                     .schedule
                     .with_now(|schedule| schedule.may_be_cleaned(id, now));
-            let is_wanted = settings.cleanup_policy.compact && !settings.deletes_nothing;
-            if is_wanted && is_able {
+            if is_compacted(settings) && is_able {
                 let cleaned_to = partition
                     .directory()
                     .points()
@@ -282,10 +281,26 @@ impl Cleaner {
         registered.is_some_and(|registered| registered.isr.len() == registered.replicas.len())
     }
 
+    /// Whether the topic must now keep records that the cleaning of `candidate` may remove. A
+    /// cleaning can take hours, and an operator who takes back a wrong setting must not lose more.
+    fn must_keep_more(&self, candidate: &Candidate) -> bool {
+        let snapshot = self.metadata.snapshot_now();
+        let Some(settings) = snapshot.settings.get(&candidate.partition.id.topic_id) else {
+            return false;
+        };
+
+        !is_compacted(settings)
+            || settings.min_compaction_lag_ms > candidate.rules.min_lag_ms
+            || settings.delete_retention_ms > candidate.rules.delete_retention_ms
+    }
+
     async fn clean(&self, candidate: &Candidate) -> Result<(), CleanError> {
         let partition = &candidate.partition;
         let is_stopped = || {
-            !self.is_running() || self.has_old_limits() || !may_be_written(&partition.directory())
+            !self.is_running()
+                || self.has_old_limits()
+                || self.must_keep_more(candidate)
+                || !may_be_written(&partition.directory())
         };
         let context = TaskContext {
             runtime: &self.runtime,
@@ -308,6 +323,10 @@ impl Cleaner {
         };
         let end = cleaning.prepare(&context, memory).await?;
         while let Some(new) = cleaning.next_group(&context).await? {
+            if self.must_keep_more(candidate) {
+                new.discard().await;
+                return Err(CleanError::Stopped("the topic's settings have changed"));
+            }
             partition.swap_in(new).await?;
         }
 
@@ -446,6 +465,10 @@ impl Partition {
             .await
             .map_err(CleanError::of_write)
     }
+}
+
+fn is_compacted(settings: &TopicConfig) -> bool {
+    settings.cleanup_policy.compact && !settings.deletes_nothing
 }
 
 fn rules(settings: &TopicConfig) -> CleanRules {
