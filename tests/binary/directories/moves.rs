@@ -56,6 +56,10 @@ fn a_cordoned_directory_takes_no_replica() {
     assert_eq!(move_to_two(), [ErrorCode::InvalidReplicaAssignment]);
     assert_eq!(partitions(one.path()), BTreeSet::from([0]));
 
+    // This is how a move out of a cordoned directory is cancelled.
+    alter_broker(&server, "--set", "cordoned.log.dirs=*");
+    request_moves(&server, &[0], one.path());
+
     alter_broker(&server, "--unset", "cordoned.log.dirs");
     assert_eq!(move_to_two(), [ErrorCode::None]);
 }

@@ -77,7 +77,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     Reply::of(&request, &response).ready()
 }
 
-/// The directory that DescribeLogDirs or `log.dirs` calls `path`, if it takes replicas.
+/// The directory that DescribeLogDirs or `log.dirs` calls `path`, if it works.
 fn directory(broker: &Broker, path: &str) -> Result<DirectoryId, ErrorCode> {
     let storage = &broker.runtime.storage;
     let path = storage.absolute_path(path);
@@ -98,8 +98,6 @@ fn directory(broker: &Broker, path: &str) -> Result<DirectoryId, ErrorCode> {
         .ok_or(ErrorCode::LogDirNotFound)?;
     if found.has_failed() {
         Err(ErrorCode::KafkaStorageError)
-    } else if directories.cordoned_ids().contains(&found.id()) {
-        Err(ErrorCode::InvalidReplicaAssignment)
     } else {
         Ok(found.id())
     }
@@ -114,6 +112,14 @@ async fn start_move(
 ) -> Result<(), ErrorCode> {
     let partition = PartitionIndex(index);
     let found = own_replica(snapshot, topic, partition);
+
+    // Tools cancel a move by naming the replica's present directory, which may be cordoned.
+    let hosted = found.ok().and_then(|id| snapshot.hosted.get(&id));
+    let is_there = matches!(hosted, Some(Hosted::Online(replica)) if replica.directory_id() == to);
+    if !is_there && broker.directories.cordoned_ids().contains(&to) {
+        return Err(ErrorCode::InvalidReplicaAssignment);
+    }
+
     if let Ok(topic) = TopicName::new(topic) {
         let name = TopicPartition { topic, partition };
         if found.is_err() {
@@ -125,7 +131,7 @@ async fn start_move(
     }
 
     let id = found?;
-    match snapshot.hosted.get(&id) {
+    match hosted {
         Some(Hosted::Online(partition)) if partition.directory().has_failed() => {
             Err(ErrorCode::KafkaStorageError)
         }
