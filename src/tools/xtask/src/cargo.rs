@@ -45,3 +45,19 @@ pub fn command(root: &Path, program: impl AsRef<OsStr>) -> Command {
     }
     command
 }
+
+/// Fails unless Rust's library for `target` is installed.
+pub fn require_target(target: &str) -> Result<(), String> {
+    let printed = Command::new("rustc")
+        .args(["--print=target-libdir", "--target", target])
+        .output()
+        .map_err(|error| format!("rustc: {error}"))?;
+
+    let library = String::from_utf8_lossy(&printed.stdout);
+    if !Path::new(library.trim()).is_dir() {
+        return Err(format!(
+            "Rust's library for {target} is missing: rustup target add {target}"
+        ));
+    }
+    Ok(())
+}

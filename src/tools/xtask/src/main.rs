@@ -30,7 +30,9 @@ usage: cargo xtask <tool>
     --build-only       stops after the build
   tidy                 checks the layers of crates, loops between modules, unread fields of requests, and paths in docs
   codegen [--check]    generates src/protocol/wire/src/generated and docs/reference/protocol.md from src/protocol/wire/schema, or compares them
-  dist                 builds the static binary, the Debian package, the container image and the Helm chart into target/dist
+  dist [PLATFORM…]     builds the packages into target/dist, for this machine or for platforms such as aarch64-linux
+    PLATFORM=DIRECTORY packs the programs in that directory, and compiles nothing
+    --only KIND,…      builds only these kinds of packages, such as archive,deb
   qualify [SECTION…]   longer tests and benchmarks; --help lists them, results are in target/qualify";
 
 fn main() -> ExitCode {
@@ -53,7 +55,7 @@ fn main() -> ExitCode {
         ["tidy"] => done(check::tidy_step(root)),
         ["codegen"] => done(codegen::run(root, false)),
         ["codegen", "--check"] => done(codegen::run(root, true)),
-        ["dist"] => done(dist::run(root)),
+        ["dist", options @ ..] => done(dist::run(root, options)),
         ["qualify", ..] => qualify::run(root, &arguments[1..]),
         _ => {
             eprintln!("{USAGE}");

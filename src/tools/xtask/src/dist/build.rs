@@ -1,14 +1,15 @@
-//! The checkout, the processor and the time that packages are built for.
+//! The checkout, the platform and the time that packages are built for.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use super::platform::Platform;
 use super::system::{empty_directory, output, read};
 
 /// The version of all packages.
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");
 
-/// What all packages are made from.
+/// What the packages of one platform are made from.
 pub struct Build {
     /// The checkout.
     pub root: PathBuf,
@@ -16,38 +17,17 @@ pub struct Build {
     pub scratch: PathBuf,
     /// The time of all files, in seconds since 1970.
     pub time: u64,
-    /// Rust's name of the processor.
-    pub processor: &'static str,
-    /// Its name in Debian and in images.
-    pub architecture: &'static str,
+    pub platform: Platform,
 }
 
 impl Build {
-    pub fn new(root: &Path) -> Result<Build, String> {
-        let processor = std::env::consts::ARCH;
-        let architecture = match processor {
-            "x86_64" => "amd64",
-            "aarch64" => "arm64",
-            _ => return Err(format!("there are no packages for {processor}")),
-        };
-
+    pub fn new(root: &Path, platform: Platform) -> Result<Build, String> {
         Ok(Build {
             root: root.to_owned(),
             scratch: empty_directory(root.join("target/dist-scratch"))?,
             time: source_time(root)?,
-            processor,
-            architecture,
+            platform,
         })
-    }
-
-    /// The target of the static binary.
-    pub fn target(&self) -> String {
-        format!("{}-unknown-linux-musl", self.processor)
-    }
-
-    /// The target of the simulator, which needs glibc.
-    pub fn simulator_target(&self) -> String {
-        format!("{}-unknown-linux-gnu", self.processor)
     }
 
     /// A file of the checkout.
@@ -57,7 +37,7 @@ impl Build {
 }
 
 /// `SOURCE_DATE_EPOCH`, or else the time of the last commit.
-fn source_time(root: &Path) -> Result<u64, String> {
+pub fn source_time(root: &Path) -> Result<u64, String> {
     let seconds = match std::env::var("SOURCE_DATE_EPOCH") {
         Ok(seconds) => seconds,
         Err(_) => output(

@@ -6,8 +6,9 @@ use super::tree::{Tree, gzip};
 
 const CONFIGURATION: &str = "etc/milena/server.properties";
 
-/// The package that installs `files` and the service.
-pub fn pack(build: &Build, mut files: Tree) -> Result<Vec<u8>, String> {
+/// The package that installs `files` and the service. `glibc` is what the binary needs, if it is
+/// not static.
+pub fn pack(build: &Build, mut files: Tree, glibc: Option<u32>) -> Result<Vec<u8>, String> {
     let source = |name: &str| build.file(&format!("deploy/debian/{name}"));
 
     files.file(CONFIGURATION, source("server.properties")?);
@@ -16,13 +17,19 @@ pub fn pack(build: &Build, mut files: Tree) -> Result<Vec<u8>, String> {
         source("milena.service")?,
     );
 
-    let fields = format!(
+    let mut fields = String::from_utf8_lossy(&source("control")?).into_owned();
+    if let Some(minor) = glibc {
+        let with_libraries = format!("\nDepends: libc6 (>= 2.{minor}), libgcc-s1 | libgcc1, ");
+        fields = fields.replace("\nDepends: ", &with_libraries);
+    }
+    fields += &format!(
         "Version: {VERSION}\nArchitecture: {}\nInstalled-Size: {}\n",
-        build.architecture,
+        build.platform.processor.architecture(),
         files.size().div_ceil(1024),
     );
+
     let mut control = Tree::default();
-    control.file("control", [source("control")?, fields.into()].concat());
+    control.file("control", fields);
     control.file("conffiles", format!("/{CONFIGURATION}\n"));
     for script in ["postinst", "prerm", "postrm"] {
         control.program(script, source(script)?);

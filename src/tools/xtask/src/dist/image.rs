@@ -4,23 +4,17 @@
 //! so the image has bash and BusyBox beside the binary. The scripts are in `deploy/image`, and
 //! `Dockerfile` repeats the settings of [`configuration`].
 
-use std::path::Path;
-use std::process::Command;
-
 use serde_json::{Value, json};
 
 use super::build::{Build, VERSION};
-use super::licenses::DOCUMENTS;
-use super::system::{names_in, output, read, write};
+use super::image_system;
+use super::system::write;
 use super::tree::{Tree, gzip, sha256};
 
 const USER: u64 = 1000;
 
-/// The Debian packages that the image takes files from.
-const PACKAGES: [&str; 3] = ["bash-static", "busybox-static", "ca-certificates"];
-
-/// The packages of the building machine with the libraries that the simulator loads.
-const LIBRARY_PACKAGES: [&str; 2] = ["libc6", "libgcc-s1"];
+const MANIFEST: &str = "manifest.v1+json";
+const INDEX: &str = "index.v1+json";
 
 /// The scripts in `deploy/image`, each with its place.
 const SCRIPTS: [(&str, &str); 6] = [
@@ -41,67 +35,99 @@ const WRITTEN: [&str; 5] = [
     "var/lib/kafka",
 ];
 
-/// The image with `files`.
-pub fn pack(build: &Build, mut files: Tree) -> Result<Vec<u8>, String> {
-    add_scripts(build, &mut files)?;
-    add_system(build, &mut files)?;
+/// The image for one processor.
+pub struct Image {
+    architecture: &'static str,
+    configuration: Vec<u8>,
+    /// Compressed.
+    layer: Vec<u8>,
+}
 
-    let layer = files.tar(build.time);
-    // `Dockerfile` unpacks this
-    write(&build.scratch.join("layer.tar"), &layer)?;
+impl Image {
+    /// The image with `files`, whose programs need `glibc`.
+    pub fn new(build: &Build, mut files: Tree, glibc: Option<u32>) -> Result<Image, String> {
+        add_scripts(build, &mut files)?;
+        image_system::add(build, glibc, &mut files)?;
 
+        let layer = files.tar(build.time);
+        // `Dockerfile` unpacks this
+        write(&build.scratch.join("layer.tar"), &layer)?;
+
+        Ok(Image {
+            architecture: build.platform.processor.architecture(),
+            configuration: configuration(build, &layer).to_string().into(),
+            layer: gzip(&layer),
+        })
+    }
+
+    /// The archive of this image alone.
+    pub fn pack(&self, time: u64) -> Vec<u8> {
+        let mut archive = Tree::default();
+        let manifest = self.add_content(&mut archive);
+
+        let docker_manifest = json!([{
+            "Config": path_of(&manifest["config"]),
+            "Layers": [path_of(&manifest["layers"][0])],
+            "RepoTags": [format!("milena:{VERSION}")],
+        }]);
+        archive.file("manifest.json", docker_manifest.to_string());
+
+        let top = add_blob(&mut archive, MANIFEST, manifest.to_string().into());
+        finish_layout(archive, top, time)
+    }
+
+    /// Adds the configuration and the layer, and returns their manifest.
+    fn add_content(&self, archive: &mut Tree) -> Value {
+        let configuration = add_blob(archive, "config.v1+json", self.configuration.clone());
+        let layer = add_blob(archive, "layer.v1.tar+gzip", self.layer.clone());
+        json!({
+            "schemaVersion": 2,
+            "mediaType": media_type(MANIFEST),
+            "config": configuration,
+            "layers": [layer],
+        })
+    }
+}
+
+/// One archive with `images` under one name, from which an engine takes the image for its processor.
+/// It is only an OCI layout, since Docker's own format cannot express that.
+pub fn pack_together(images: &[Image], time: u64) -> Vec<u8> {
     let mut archive = Tree::default();
-    let configuration = configuration(build, &layer).to_string();
-    let configuration = add_blob(&mut archive, "config.v1+json", configuration.into());
-    let layer = add_blob(&mut archive, "layer.v1.tar+gzip", gzip(&layer));
+    let mut manifests = Vec::new();
+    for image in images {
+        let manifest = image.add_content(&mut archive);
+        let mut descriptor = add_blob(&mut archive, MANIFEST, manifest.to_string().into());
+        descriptor["platform"] = json!({ "architecture": image.architecture, "os": "linux" });
+        manifests.push(descriptor);
+    }
 
-    let docker_manifest = json!([{
-        "Config": path_of(&configuration),
-        "Layers": [path_of(&layer)],
-        "RepoTags": [format!("milena:{VERSION}")],
-    }]);
-    archive.file("manifest.json", docker_manifest.to_string());
-
-    let manifest = json!({
+    let index = json!({
         "schemaVersion": 2,
-        "mediaType": media_type("manifest.v1+json"),
-        "config": configuration,
-        "layers": [layer],
+        "mediaType": media_type(INDEX),
+        "manifests": manifests,
     });
-    let manifest = manifest.to_string();
-    let mut manifest = add_blob(&mut archive, "manifest.v1+json", manifest.into());
-    manifest["annotations"] = json!({
+    let top = add_blob(&mut archive, INDEX, index.to_string().into());
+    finish_layout(archive, top, time)
+}
+
+/// Gives the image's name to the blob with the descriptor `top`, and returns the archive.
+fn finish_layout(mut archive: Tree, mut top: Value, time: u64) -> Vec<u8> {
+    top["annotations"] = json!({
         "org.opencontainers.image.ref.name": VERSION,
         // Docker with containerd's store takes the name from here, in its long form.
         "io.containerd.image.name": format!("docker.io/library/milena:{VERSION}"),
     });
 
-    let index = json!({ "schemaVersion": 2, "manifests": [manifest] });
+    let index = json!({ "schemaVersion": 2, "manifests": [top] });
     archive.file("index.json", index.to_string());
     archive.file("oci-layout", r#"{"imageLayoutVersion":"1.0.0"}"#);
-    Ok(archive.tar(build.time))
-}
-
-/// Adds the dynamic linker and the libraries that `program` was linked with, at their own paths.
-pub fn add_libraries(program: &Path, files: &mut Tree) -> Result<(), String> {
-    let listed = output(Command::new("ldd").arg(program))?;
-    for word in listed.split_whitespace() {
-        if let Some(path) = word.strip_prefix('/') {
-            files.program(path, read(Path::new(word))?);
-        }
-    }
-
-    for package in LIBRARY_PACKAGES {
-        let copyright = read(Path::new(&format!("/usr/share/doc/{package}/copyright")))?;
-        files.file(&format!("{DOCUMENTS}/licenses/{package}"), copyright);
-    }
-    Ok(())
+    archive.tar(time)
 }
 
 /// There is no entry point, because Testcontainers replaces only the command.
 fn configuration(build: &Build, layer: &[u8]) -> Value {
     json!({
-        "architecture": build.architecture,
+        "architecture": build.platform.processor.architecture(),
         "os": "linux",
         "config": {
             "User": format!("{USER}:{USER}"),
@@ -133,113 +159,6 @@ fn add_scripts(build: &Build, files: &mut Tree) -> Result<(), String> {
     files.directory("var/lib/kafka/data", 0o755);
     for directory in WRITTEN {
         files.give(directory, USER);
-    }
-    Ok(())
-}
-
-/// Adds the shell and its tools, the user, and the certificate authorities.
-fn add_system(build: &Build, files: &mut Tree) -> Result<(), String> {
-    let debian = build.scratch.join("debian");
-    let versions = unpack_packages(build, &debian)? + &library_versions()?;
-    add_sources(&versions, &debian, files)?;
-
-    files.link("bin", "usr/bin");
-    files.directory("tmp", 0o1777);
-    for directory in ["dev", "proc", "sys", "usr/sbin"] {
-        files.directory(directory, 0o755);
-    }
-    for name in ["passwd", "group"] {
-        let content = build.file(&format!("deploy/image/{name}"))?;
-        files.file(&format!("etc/{name}"), content);
-    }
-
-    // Debian 13 has moved its programs below /usr.
-    let program = |name: &str| {
-        let moved = debian.join("usr/bin").join(name);
-        if moved.exists() {
-            moved
-        } else {
-            debian.join("bin").join(name)
-        }
-    };
-    files.program("usr/bin/bash", read(&program("bash-static"))?);
-    files.link("usr/bin/sh", "bash");
-
-    let busybox = program("busybox");
-    files.program("usr/bin/busybox", read(&busybox)?);
-    for tool in output(Command::new(&busybox).arg("--list"))?.lines() {
-        let path = format!("usr/bin/{tool}");
-        if !files.contains(&path) {
-            files.link(&path, "busybox");
-        }
-    }
-
-    let authorities = debian.join("usr/share/ca-certificates/mozilla");
-    let mut bundle = Vec::new();
-    for name in names_in(&authorities)? {
-        bundle.extend(read(&authorities.join(name))?);
-    }
-    files.file("etc/ssl/certs/ca-certificates.crt", bundle);
-    Ok(())
-}
-
-/// Downloads [`PACKAGES`] and unpacks them into `directory`, without installing anything. Returns
-/// the versions of each and of its sources.
-fn unpack_packages(build: &Build, directory: &Path) -> Result<String, String> {
-    output(
-        Command::new("apt-get")
-            .args(["download", "-qq", "-o", "APT::Sandbox::User=root"])
-            .args(PACKAGES)
-            .current_dir(&build.scratch),
-    )
-    .map_err(|error| format!("{error}; the image needs Debian or Ubuntu, after apt-get update"))?;
-
-    let mut versions = String::new();
-    for name in names_in(&build.scratch)? {
-        if !name.ends_with(".deb") {
-            continue;
-        }
-
-        let package = build.scratch.join(name);
-        let dpkg = |action: &str| {
-            let mut command = Command::new("dpkg-deb");
-            command.arg(action).arg(&package);
-            command
-        };
-        output(dpkg("--extract").arg(directory))?;
-        versions += &output(dpkg("--field").args(["Package", "Version", "Source", "Built-Using"]))?;
-        versions += "\n";
-    }
-    Ok(versions)
-}
-
-/// The versions of [`LIBRARY_PACKAGES`] and of their sources.
-fn library_versions() -> Result<String, String> {
-    const FIELDS: &str = "Package: ${Package}\nVersion: ${Version}\nSource: ${Source}\n\n";
-    output(
-        Command::new("dpkg-query")
-            .args(["--show", "--showformat", FIELDS])
-            .args(LIBRARY_PACKAGES),
-    )
-}
-
-/// bash, BusyBox and the libraries are under the GPL or the LGPL, so the image has their licences
-/// and names their sources.
-fn add_sources(versions: &str, debian: &Path, files: &mut Tree) -> Result<(), String> {
-    let sources = format!(
-        "This image has unchanged files of the following packages of Debian or Ubuntu. The command\n\
-         `apt-get source NAME=VERSION` fetches the source of each. Whoever distributes the image must\n\
-         offer these sources with it.\n\n{versions}"
-    );
-    files.file(&format!("{DOCUMENTS}/SOURCES"), sources);
-
-    for package in PACKAGES {
-        let copyright = read(&debian.join(format!("usr/share/doc/{package}/copyright")))?;
-        files.file(&format!("{DOCUMENTS}/licenses/{package}"), copyright);
-    }
-    for licence in ["GPL-2", "GPL-3", "LGPL-2.1", "MPL-2.0"] {
-        let path = format!("usr/share/common-licenses/{licence}");
-        files.file(&path, read(&Path::new("/").join(&path))?);
     }
     Ok(())
 }

@@ -8,6 +8,8 @@ use serde_json::Value;
 
 use super::binary::SIMULATOR_FEATURES;
 use super::build::Build;
+use super::platform::System;
+use super::programs::Programs;
 use super::system::{names_in, output, read};
 use super::tree::Tree;
 
@@ -15,12 +17,14 @@ use super::tree::Tree;
 pub const DOCUMENTS: &str = "usr/share/doc/milena";
 
 /// Adds the licences to `tree`.
-pub fn add(build: &Build, tree: &mut Tree) -> Result<(), String> {
+pub fn add(build: &Build, programs: &Programs, tree: &mut Tree) -> Result<(), String> {
     tree.file(&format!("{DOCUMENTS}/copyright"), build.file("LICENSE")?);
     tree.file(&format!("{DOCUMENTS}/NOTICE"), build.file("NOTICE")?);
 
-    let musl = read(Path::new("/usr/share/doc/musl/copyright"))?;
-    tree.file(&format!("{DOCUMENTS}/licenses/musl"), musl);
+    if build.platform.system == System::Linux && programs.milena.glibc.is_none() {
+        let musl = read(Path::new("/usr/share/doc/musl/copyright"))?;
+        tree.file(&format!("{DOCUMENTS}/licenses/musl"), musl);
+    }
     tree.file(&format!("{DOCUMENTS}/licenses/crates"), of_crates(build)?);
     Ok(())
 }
@@ -36,8 +40,8 @@ fn of_crates(build: &Build) -> Result<String, String> {
                 .env("CARGO_ENCODED_RUSTFLAGS", "--cfg=madsim"),
         )
     };
-    let target = build.target();
-    let simulator_target = build.simulator_target();
+    let target = build.platform.target();
+    let simulator_target = build.platform.simulator_target();
 
     let tree = ["tree", "--edges=normal,no-proc-macro", "--prefix=none"];
     let of_milena = ["--package=milena", "--target", &target];

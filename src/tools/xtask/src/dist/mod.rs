@@ -1,19 +1,25 @@
-//! `cargo xtask dist`: builds a static binary, and packs it as an archive, a Debian package and a
-//! container image. The archive and the image also have the simulator. The same commit, compiler and
-//! system packages give the same bytes.
+//! `cargo xtask dist`: compiles the programs for each platform, or takes finished ones, and packs
+//! them. The same commit, compilers and system packages give the same bytes.
 
 mod binary;
 mod build;
 mod debian;
 mod image;
+mod image_system;
 mod licenses;
+mod options;
+mod platform;
+mod programs;
 mod system;
 mod tree;
 
 use std::path::Path;
-use std::process::Command;
 
-use build::{Build, VERSION};
+use build::{Build, VERSION, source_time};
+use image::Image;
+use options::{Kind, Options};
+use platform::System;
+use programs::Programs;
 use system::{empty_directory, names_in, output, read, write};
 use tree::{Tree, gzip, sha256};
 
@@ -24,38 +30,99 @@ const COMPLETIONS: [(&str, &str); 3] = [
     ("zsh", "zsh/vendor-completions/_milena"),
 ];
 
-/// Writes all packages and their checksums to `target/dist`.
-pub fn run(root: &Path) -> Result<(), String> {
-    let build = Build::new(root)?;
-    let binary = binary::compile(&build)?;
-    let simulator = binary::compile_simulator(&build)?;
+/// What has been packed so far.
+#[derive(Default)]
+struct Packages {
+    /// Names and contents.
+    files: Vec<(String, Vec<u8>)>,
+    images: Vec<Image>,
+}
 
-    // The image has no use for completions and manual pages.
-    let mut program = Tree::default();
-    program.program("usr/bin/milena", read(&binary)?);
-    licenses::add(&build, &mut program)?;
-    let mut installed = program.clone();
-    add_help(&build, &binary, &mut installed)?;
+/// Writes the packages and their checksums to `target/dist`.
+pub fn run(root: &Path, arguments: &[&str]) -> Result<(), String> {
+    let options = Options::parse(arguments)?;
+    let time = source_time(root)?;
 
-    // The Debian package is for servers, and depends on no C library.
-    let mut archived = installed.clone();
-    for tree in [&mut archived, &mut program] {
-        tree.program("usr/bin/milena-sim", read(&simulator)?);
+    // A missing tool should not show only after the long build for another platform.
+    for source in &options.sources {
+        if source.prebuilt.is_none() {
+            binary::check_tools(source.platform)?;
+        }
     }
-    image::add_libraries(&simulator, &mut program)?;
 
-    let name = format!("milena-{VERSION}-{}-linux", build.processor);
-    let archive = archived.moved("usr", &name).tar(build.time);
-    let packages = [
-        (format!("{name}.tar.gz"), gzip(&archive)),
-        (format!("{name}.oci.tar"), image::pack(&build, program)?),
-        (
-            format!("milena_{VERSION}_{}.deb", build.architecture),
-            debian::pack(&build, installed)?,
-        ),
-        (format!("milena-{VERSION}-chart.tgz"), chart(&build)?),
-    ];
+    let mut packages = Packages::default();
+    for source in &options.sources {
+        let build = Build::new(root, source.platform)?;
+        let programs = match &source.prebuilt {
+            Some(directory) => Programs::find(source.platform, directory)?,
+            None => Programs::compile(&build)?,
+        };
+        pack_platform(&build, &programs, &options, &mut packages)?;
+    }
 
+    let Packages { mut files, images } = packages;
+    if images.len() > 1 {
+        let together = image::pack_together(&images, time);
+        files.push((format!("milena-{VERSION}-linux.oci.tar"), together));
+    }
+    if options.wants(Kind::Chart) {
+        files.push((format!("milena-{VERSION}-chart.tgz"), chart(root, time)?));
+    }
+
+    if files.is_empty() {
+        return Err("these kinds of packages exist only for Linux".to_owned());
+    }
+    write_with_checksums(root, files)
+}
+
+/// Adds the packages of one platform.
+fn pack_platform(
+    build: &Build,
+    programs: &Programs,
+    options: &Options,
+    packages: &mut Packages,
+) -> Result<(), String> {
+    let name = format!("milena-{VERSION}-{}", build.platform);
+    let is_linux = build.platform.system == System::Linux;
+    if let Some(glibc) = programs.glibc() {
+        println!(
+            "{}: the programs run with glibc 2.{glibc} or newer",
+            build.platform
+        );
+    }
+
+    // The Debian package is for servers, so it has no simulator.
+    let mut server = Tree::default();
+    server.program("usr/bin/milena", programs.milena.bytes.clone());
+    licenses::add(build, programs, &mut server)?;
+    let mut both = server.clone();
+    both.program("usr/bin/milena-sim", programs.simulator.bytes.clone());
+
+    if options.wants(Kind::Archive) {
+        let mut files = both.clone();
+        add_help(build, &programs.milena.path, &mut files)?;
+        let archive = gzip(&files.moved("usr", &name).tar(build.time));
+        packages.files.push((format!("{name}.tar.gz"), archive));
+    }
+
+    if is_linux && options.wants(Kind::Image) {
+        let image = Image::new(build, both, programs.glibc())?;
+        let archive = image.pack(build.time);
+        packages.files.push((format!("{name}.oci.tar"), archive));
+        packages.images.push(image);
+    }
+
+    if is_linux && options.wants(Kind::Debian) {
+        add_help(build, &programs.milena.path, &mut server)?;
+        let package = debian::pack(build, server, programs.milena.glibc)?;
+        let architecture = build.platform.processor.architecture();
+        let name = format!("milena_{VERSION}_{architecture}.deb");
+        packages.files.push((name, package));
+    }
+    Ok(())
+}
+
+fn write_with_checksums(root: &Path, packages: Vec<(String, Vec<u8>)>) -> Result<(), String> {
     let dist = empty_directory(root.join("target/dist"))?;
     let mut checksums = String::new();
     for (name, bytes) in packages {
@@ -71,12 +138,12 @@ pub fn run(root: &Path) -> Result<(), String> {
 /// Adds the completions and the manual pages, which the binary itself writes.
 fn add_help(build: &Build, binary: &Path, tree: &mut Tree) -> Result<(), String> {
     for (shell, path) in COMPLETIONS {
-        let script = output(Command::new(binary).args(["completions", shell]))?;
+        let script = output(build.platform.command(binary).args(["completions", shell]))?;
         tree.file(&format!("usr/share/{path}"), script);
     }
 
     let pages = build.scratch.join("man");
-    output(Command::new(binary).arg("man").arg(&pages))?;
+    output(build.platform.command(binary).arg("man").arg(&pages))?;
     for name in names_in(&pages)? {
         let page = gzip(&read(&pages.join(&name))?);
         tree.file(&format!("usr/share/man/man1/{name}.gz"), page);
@@ -85,10 +152,10 @@ fn add_help(build: &Build, binary: &Path, tree: &mut Tree) -> Result<(), String>
 }
 
 /// The Helm chart as an archive.
-fn chart(build: &Build) -> Result<Vec<u8>, String> {
+fn chart(root: &Path, time: u64) -> Result<Vec<u8>, String> {
     let mut tree = Tree::default();
     for folder in ["milena", "milena/templates"] {
-        let source = build.root.join("deploy/helm").join(folder);
+        let source = root.join("deploy/helm").join(folder);
         for name in names_in(&source)? {
             let path = source.join(&name);
             if path.is_file() {
@@ -96,5 +163,5 @@ fn chart(build: &Build) -> Result<Vec<u8>, String> {
             }
         }
     }
-    Ok(gzip(&tree.tar(build.time)))
+    Ok(gzip(&tree.tar(time)))
 }
