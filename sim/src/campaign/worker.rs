@@ -18,7 +18,10 @@ pub fn serve() -> io::Result<()> {
         current: Some(hard.map_or(MEMORY_MAX, |hard| hard.min(MEMORY_MAX))),
         maximum: hard,
     };
-    setrlimit(Resource::As, limit)?;
+    // On a Mac, every process starts with a larger address space.
+    if cfg!(target_os = "linux") {
+        setrlimit(Resource::As, limit)?;
+    }
 
     for line in io::stdin().lock().lines() {
         let request: Request = serde_json::from_str(&line?)?;

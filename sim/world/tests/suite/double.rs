@@ -63,6 +63,7 @@ async fn act_on(world: &World, order: Vec<u64>) {
 }
 
 #[test]
+#[cfg(target_os = "linux")]
 fn a_planted_real_clock_is_detected() {
     // std's Instant and SystemTime use libc, which madsim overrides; rustix calls the kernel
     // directly
@@ -114,6 +115,7 @@ fn a_planted_hash_map_iteration_is_detected() {
 }
 
 #[test]
+#[cfg(target_os = "linux")]
 fn a_hash_map_keyed_by_the_kernel_is_detected() {
     assert!(is_detected(|world| async move {
         let mut key = [0; 8];

@@ -12,7 +12,9 @@ use milena_runtime::{BoxFuture, Disk, Entry, EntryKind, File, Open, Space, rewor
 use crate::file::{DiskTraits, HostFile};
 use crate::jobs::DiskJobs;
 use crate::lock::{DirectoryLock, LOCK_FILE};
+use crate::spellings::{Effect, Spellings};
 use crate::sync_group::SyncGroups;
+use crate::system;
 
 /// A mounted log directory.
 pub(crate) struct HostDisk {
@@ -21,19 +23,26 @@ pub(crate) struct HostDisk {
     root: PathBuf,
     traits: Arc<DiskTraits>,
     groups: SyncGroups,
-    /// Blocking jobs also hold the lock, so the directory stays locked until they end. An attached
+    /// Blocking jobs also hold this, so the directory stays locked until they end. An attached
     /// one has none.
-    lock: Option<Arc<DirectoryLock>>,
+    mount: Option<Arc<Mount>>,
+}
+
+/// The hold of this process on a log directory.
+pub(crate) struct Mount {
+    pub(crate) _lock: DirectoryLock,
+    /// `None` if the file system tells cases apart.
+    pub(crate) spellings: Option<Spellings>,
 }
 
 impl HostDisk {
-    pub(crate) fn new(path: &str, lock: Option<DirectoryLock>) -> HostDisk {
+    pub(crate) fn new(path: &str, mount: Option<Mount>) -> HostDisk {
         HostDisk {
             shown: path.to_owned(),
             root: PathBuf::from(path),
             traits: Arc::new(DiskTraits::new()),
             groups: SyncGroups::new(Path::new(path)),
-            lock: lock.map(Arc::new),
+            mount: mount.map(Arc::new),
         }
     }
 
@@ -62,27 +71,33 @@ impl HostDisk {
         path: &'a str,
         job: impl FnOnce(&Path) -> io::Result<T> + Send + 'static,
     ) -> BoxFuture<'a, io::Result<T>> {
-        self.run_in(&self.traits.jobs, verb, path, job)
+        self.run_in(&self.traits.jobs, verb, path, Effect::Uses, job)
     }
 
-    /// Like [`HostDisk::run`], as one of `jobs`.
+    /// Like [`HostDisk::run`], as one of `jobs` and with any `effect`.
     fn run_in<'a, T: Send + 'static>(
         &'a self,
         jobs: &'a DiskJobs,
         verb: &'static str,
         path: &'a str,
+        effect: Effect,
         job: impl FnOnce(&Path) -> io::Result<T> + Send + 'static,
     ) -> BoxFuture<'a, io::Result<T>> {
         Box::pin(async move {
-            let path = self.locate(path)?;
-            let lock = self.lock.clone();
+            let located = self.locate(path)?;
+            let path = path.to_owned();
+            let mount = self.mount.clone();
             let work = move || {
-                let result = job(&path).map_err(|error| {
-                    let text = format!("cannot {verb} {}: {error}", path.display());
+                let result = match mount.as_ref().and_then(|mount| mount.spellings.as_ref()) {
+                    Some(spellings) => spellings.guard(&path, &effect, || job(&located)),
+                    None => job(&located),
+                };
+                drop(mount);
+
+                result.map_err(|error| {
+                    let text = format!("cannot {verb} {}: {error}", located.display());
                     reworded(&error, text)
-                });
-                drop(lock);
-                result
+                })
             };
             jobs.run(work).await
         })
@@ -163,7 +178,9 @@ impl Disk for HostDisk {
     }
 
     fn create_dir<'a>(&'a self, path: &'a str) -> BoxFuture<'a, io::Result<()>> {
-        self.run("create the directory", path, |path| fs::create_dir(path))
+        let create = |path: &Path| fs::create_dir(path);
+        let jobs = &self.traits.jobs;
+        self.run_in(jobs, "create the directory", path, Effect::Creates, create)
     }
 
     fn list<'a>(&'a self, dir: &'a str) -> BoxFuture<'a, io::Result<Vec<Entry>>> {
@@ -177,8 +194,10 @@ impl Disk for HostDisk {
 
     fn rename<'a>(&'a self, from: &'a str, to: &'a str) -> BoxFuture<'a, io::Result<()>> {
         Box::pin(async move {
+            let effect = Effect::RenamesTo(to.to_owned());
             let to = self.locate(to)?;
-            self.run("rename", from, move |from| fs::rename(from, to))
+            let rename = move |from: &Path| fs::rename(from, to);
+            self.run_in(&self.traits.jobs, "rename", from, effect, rename)
                 .await
         })
     }
@@ -188,22 +207,25 @@ impl Disk for HostDisk {
     }
 
     fn remove_dir<'a>(&'a self, path: &'a str) -> BoxFuture<'a, io::Result<()>> {
-        self.run("remove the directory", path, |path| {
+        let remove = |path: &Path| {
             if fs::symlink_metadata(path)?.is_symlink() {
                 fs::remove_file(path)
             } else {
                 fs::remove_dir(path)
             }
-        })
+        };
+        let jobs = &self.traits.jobs;
+        self.run_in(jobs, "remove the directory", path, Effect::Removes, remove)
     }
 
     fn sync_dir<'a>(&'a self, dir: &'a str) -> BoxFuture<'a, io::Result<()>> {
-        self.run_in(&self.traits.syncs, "sync the directory", dir, |path| {
+        let syncs = &self.traits.syncs;
+        self.run_in(syncs, "sync the directory", dir, Effect::Uses, |path| {
             let opened = fs::File::open(path)?;
             if !opened.metadata()?.is_dir() {
                 return Err(io::ErrorKind::NotADirectory.into());
             }
-            rustix::fs::fsync(&opened).map_err(io::Error::from)
+            system::sync_all(&opened)
         })
     }
 
@@ -251,35 +273,14 @@ impl Disk for HostDisk {
         })
     }
 
-    #[cfg(target_os = "linux")]
     fn file_system<'a>(&'a self) -> BoxFuture<'a, Option<&'static str>> {
         let asked = self.run("ask for the file system of", "", |path| {
-            // The width of this field depends on the platform. Its values have 32 bits.
-            Ok(rustix::fs::statfs(path)?.f_type as u32)
+            Ok(system::current().file_system_name(path))
         });
-        Box::pin(async move { file_system_name(asked.await.ok()?) })
+        Box::pin(async move { asked.await.ok()? })
     }
 
     fn path(&self) -> &str {
         &self.shown
     }
-}
-
-/// The name for a number of statfs(2).
-#[cfg(target_os = "linux")]
-fn file_system_name(magic: u32) -> Option<&'static str> {
-    Some(match magic {
-        0xef53 => "ext4",
-        0x5846_5342 => "xfs",
-        0x9123_683e => "btrfs",
-        0x2fc1_2fc1 => "zfs",
-        0x0102_1994 => "tmpfs",
-        0x8584_58f6 => "ramfs",
-        0x794c_7630 => "overlay",
-        0x6969 => "nfs",
-        0xff53_4d42 | 0xfe53_4d42 => "smb",
-        0x0102_1997 => "9p",
-        0x6573_5546 => "fuse",
-        _ => return None,
-    })
 }

@@ -4,9 +4,9 @@
 use std::any::Any;
 use std::fmt;
 use std::fs;
-use std::io::{self, IoSlice, IoSliceMut};
+use std::io::{self, IoSlice};
 use std::ops::Range;
-use std::os::fd::{AsFd, AsRawFd, BorrowedFd};
+use std::os::fd::{AsFd, BorrowedFd};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Instant;
@@ -15,16 +15,16 @@ use bytes::{Buf, Bytes};
 use milena_probe::always;
 use milena_runtime::{BoxFuture, File};
 use rustix::buffer::spare_capacity;
-use rustix::io::{Errno, ReadWriteFlags, pread, preadv2, pwritev, retry_on_intr};
+use rustix::io::{Errno, pread, pwritev, retry_on_intr};
 
-use crate::direct::DirectWriter;
 use crate::jobs::{DISK_JOBS_MAX, DiskJobs, REPEATED_SYNCS_MAX, SYNC_JOBS_MAX};
 use crate::own_thread;
 use crate::stalls::Stalls;
+use crate::system::{self, UncachedWriter};
 
 /// The maximum size of a read as a blocking job, which needs an extra buffer.
 const COLD_READ_MAX: usize = 1 << 20;
-/// The maximum number of pieces that Linux accepts in one write (UIO_MAXIOV).
+/// The maximum number of pieces that Linux and macOS accept in one write (UIO_MAXIOV).
 const PIECES_A_WRITE_MAX: usize = 1024;
 /// To check whether a range is cached, one byte is read in each section of this length. The
 /// kernel's read-ahead has at least this size.
@@ -42,7 +42,7 @@ pub(crate) struct DiskTraits {
     /// large groups.
     repeated_syncs: DiskJobs,
     pub(crate) stalls: Stalls,
-    /// Whether the file system does not support RWF_NOWAIT (overlayfs and many network file
+    /// Whether the file system has no non-blocking reads (macOS, overlayfs and many network file
     /// systems). Then all reads run as blocking jobs, because it is unknown whether they would
     /// wait.
     reads_may_wait: AtomicBool,
@@ -72,7 +72,7 @@ struct Opened {
     /// Whether [`HostFile::sync_alone`] has run as a job before.
     was_synced_alone: AtomicBool,
     /// Set once its writes go past the page cache.
-    direct: OnceLock<DirectWriter>,
+    direct: OnceLock<Box<dyn UncachedWriter>>,
 }
 
 /// The result of a non-blocking read.
@@ -107,18 +107,8 @@ impl HostFile {
     /// because the kernel may have dropped the dirty pages, and the next sync would then report
     /// success.
     pub(crate) fn sync(&self) -> io::Result<()> {
-        rustix::fs::fdatasync(&self.0.file).map_err(|error| self.failed_to_sync(error.into()))
-    }
-
-    /// Calls sync_file_range(2). A `len` of 0 means up to the end of the file.
-    #[expect(unsafe_code, reason = "rustix does not support this system call")]
-    pub(crate) fn sync_range(&self, offset: u64, len: u64, flags: libc::c_uint) -> io::Result<()> {
-        let fd = self.0.file.as_raw_fd();
-        // SAFETY: the descriptor stays open while `self` is borrowed, and no memory is passed.
-        match unsafe { libc::sync_file_range(fd, offset.cast_signed(), len.cast_signed(), flags) } {
-            0 => Ok(()),
-            _ => Err(io::Error::last_os_error()),
-        }
+        let synced = system::current().sync_data(&self.0.file);
+        synced.map_err(|error| self.failed_to_sync(error))
     }
 
     /// Syncs this file when it is not part of a group.
@@ -195,8 +185,7 @@ impl Opened {
             return Ok(InPlace::WouldWait);
         }
 
-        let mut buffers = [IoSliceMut::new(buffer)];
-        match preadv2(&self.file, &mut buffers, offset, ReadWriteFlags::NOWAIT) {
+        match system::current().read_cached(&self.file, offset, buffer) {
             // some kernels return 0 for existing data that is not cached, so 0 is valid only at the
             // end of the file
             Ok(0) if offset < self.file.metadata()?.len() => Ok(InPlace::WouldWait),
@@ -363,15 +352,12 @@ impl File for HostFile {
             return;
         }
 
-        // As with the kernel's own write-back, the next sync reports a failure. A flag that waits
-        // for the disk would take that error away from it.
-        let len = range.end - range.start;
-        let start = || self.sync_range(range.start, len, libc::SYNC_FILE_RANGE_WRITE);
-        let _ = stalls.observe(now, start);
+        let start = || system::current().start_write_back(&self.0.file, range);
+        stalls.observe(now, start);
     }
 
     fn bypass_cache(&self) {
-        if let Some(writer) = DirectWriter::switch_on(&self.0.file) {
+        if let Some(writer) = system::current().bypass_cache(&self.0.file) {
             self.0.direct.get_or_init(|| writer);
         }
     }
@@ -402,6 +388,7 @@ mod tests {
     use super::*;
 
     #[test]
+    #[cfg(target_os = "linux")]
     #[allow(clippy::disallowed_macros, reason = "a skipped test says so")]
     fn a_range_dropped_from_the_page_cache_is_cold_until_it_is_loaded() {
         let path = std::env::temp_dir().join(format!("milena-host-warm-{}", std::process::id()));

@@ -10,7 +10,6 @@
 mod application;
 mod clock;
 mod confined;
-mod direct;
 mod disk;
 mod entropy;
 mod file;
@@ -25,11 +24,13 @@ mod own_thread;
 mod panics;
 mod real_path;
 mod signals;
+mod spellings;
 mod stalls;
 mod storage;
 mod stream;
 mod sync_choice;
 mod sync_group;
+mod system;
 mod usage;
 
 pub use application::current;

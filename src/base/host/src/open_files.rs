@@ -3,6 +3,9 @@
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
+/// The limit that every macOS grants (OPEN_MAX). Its hard limit reads as none, which is not true.
+const LIMIT_IF_UNKNOWN: u64 = 10_240;
+
 /// The soft limit at this moment. `None` if there is none.
 pub(crate) fn limit() -> Option<usize> {
     usize::try_from(getrlimit(Resource::Nofile).current?).ok()
@@ -12,9 +15,10 @@ pub(crate) fn limit() -> Option<usize> {
 /// it has.
 pub(crate) fn raise_limit() {
     let limit = getrlimit(Resource::Nofile);
-    if limit.current != limit.maximum {
+    let highest = limit.maximum.unwrap_or(LIMIT_IF_UNKNOWN);
+    if limit.current.is_some_and(|current| current < highest) {
         let raised = Rlimit {
-            current: limit.maximum,
+            current: Some(highest),
             maximum: limit.maximum,
         };
         let _ = setrlimit(Resource::Nofile, raised);

@@ -13,12 +13,18 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Component, Path, PathBuf};
 
 use milena_runtime::{ForbiddenPath, Open, PathRules};
-use rustix::fs::{Mode, OFlags, PROC_SUPER_MAGIC, fstatfs, fsync, mkdirat, openat};
+use rustix::fs::{Mode, OFlags, mkdirat, openat};
 use rustix::io::Errno;
+
+use crate::system;
 
 /// Linux's limits for one path: MAXSYMLINKS and PATH_MAX.
 const LINKS_MAX: usize = 40;
 const PATH_BYTES_MAX: usize = 4096;
+
+/// Here macOS has files under their descriptors and inodes. These are no links, so the rules would
+/// not see the directory that such a file is really in.
+const MAC_ALIASES: [&str; 2] = ["/dev/fd", "/.vol"];
 
 /// Why a path cannot be used.
 pub(crate) enum PathError {
@@ -68,7 +74,9 @@ impl<'r> RealPath<'r> {
         // the node.
         let Resolved { path, links } = resolved;
         let is_denied = |place: &PathBuf| is_within(place, &rules.denied);
-        if links.iter().any(is_denied) || is_denied(&path) {
+        let is_alias =
+            cfg!(target_os = "macos") && is_within(&path, &MAC_ALIASES.map(str::to_owned));
+        if links.iter().any(is_denied) || is_denied(&path) || is_alias {
             return Err(PathError::Forbidden(ForbiddenPath::Denied));
         }
 
@@ -113,7 +121,7 @@ impl<'r> RealPath<'r> {
         let is_denied = self.rules.denied.iter().any(|entry| {
             fs::metadata(entry).is_ok_and(|denied| identity(&denied) == identity(&metadata))
         });
-        if is_denied || fstatfs(&file)?.f_type == PROC_SUPER_MAGIC {
+        if is_denied || system::is_in_procfs(&file)? {
             return Err(PathError::Forbidden(ForbiddenPath::Denied));
         }
         Ok(file)
@@ -142,10 +150,10 @@ impl<'r> RealPath<'r> {
                     Err(error) => return Err(error.into()),
                 }
 
-                // A descriptor that was opened with `PATH` cannot be synced.
+                // A descriptor that was opened only for lookups cannot be synced.
                 let flags = OFlags::RDONLY | OFlags::CLOEXEC;
                 let readable = openat(&directory, ".", flags, Mode::empty())?;
-                fsync(readable)?;
+                system::sync_all(readable)?;
             }
 
             directory = open_directory(&directory, step)?;
@@ -185,18 +193,16 @@ fn identity(metadata: &Metadata) -> Identity {
     (metadata.dev(), metadata.ino())
 }
 
-/// `PATH` needs no right to list a directory, only the right to pass through it.
-const DIRECTORY: OFlags = OFlags::PATH
-    .union(OFlags::DIRECTORY)
-    .union(OFlags::NOFOLLOW)
-    .union(OFlags::CLOEXEC);
+fn directory_flags() -> OFlags {
+    system::current().lookup_access() | OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC
+}
 
 fn open_root() -> Result<OwnedFd, Errno> {
-    rustix::fs::open("/", DIRECTORY, Mode::empty())
+    rustix::fs::open("/", directory_flags(), Mode::empty())
 }
 
 fn open_directory(parent: &OwnedFd, name: &OsStr) -> Result<OwnedFd, Errno> {
-    openat(parent, name, DIRECTORY, Mode::empty())
+    openat(parent, name, directory_flags(), Mode::empty())
 }
 
 /// Where a path leads.

@@ -8,10 +8,13 @@
 //!
 //! A write also takes long if its thread is preempted, and on busy cores more switches would make
 //! that worse. So it has stalled only if its thread has slept. That takes a system call before the
-//! write, which is made only for a while after a slow one.
+//! write, which is made only for a while after a slow one. Where the system does not count sleeps,
+//! every further slow write in that time is a stall.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
+
+use crate::system;
 
 /// A write that takes longer than this is slow.
 const SLOW: Duration = Duration::from_millis(5);
@@ -50,7 +53,8 @@ impl Stalls {
     /// Runs `write`, which starts at `began`, and notes whether it has stalled.
     pub(crate) fn observe<T>(&self, began: Instant, write: impl FnOnce() -> T) -> T {
         let is_suspect = self.since_origin(began) < self.suspect_until.load(Ordering::Relaxed);
-        let sleeps_before = is_suspect.then(sleeps_of_thread);
+        let sleeps = || system::current().sleeps_of_thread();
+        let sleeps_before = if is_suspect { sleeps() } else { None };
 
         let written = write();
 
@@ -61,7 +65,7 @@ impl Stalls {
             let until = self.since_origin(ended + suspect_for);
             self.suspect_until.fetch_max(until, Ordering::Relaxed);
 
-            if sleeps_before.is_some_and(|before| sleeps_of_thread() != before) {
+            if is_suspect && (sleeps_before.is_none() || sleeps() != sleeps_before) {
                 self.note_stall(began, ended);
             }
         }
@@ -82,17 +86,6 @@ impl Stalls {
     }
 }
 
-/// How often this thread has given up its core to wait: its voluntary context switches.
-#[expect(unsafe_code, reason = "rustix does not support this system call")]
-fn sleeps_of_thread() -> libc::c_long {
-    // SAFETY: `rusage` consists of integers, so zeroes are valid, and the call writes only to it.
-    unsafe {
-        let mut usage: libc::rusage = std::mem::zeroed();
-        libc::getrusage(libc::RUSAGE_THREAD, &mut usage);
-        usage.ru_nvcsw
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -106,7 +99,8 @@ mod tests {
 
         // To the write, a start in the past looks like a preemption.
         stalls.observe(stalls.origin, || ());
-        assert!(!stalls.expected(stalls.origin));
+        let counts_sleeps = system::current().sleeps_of_thread().is_some();
+        assert_eq!(stalls.expected(stalls.origin), !counts_sleeps);
 
         let began = Instant::now();
         stalls.observe(began, sleep);

@@ -9,10 +9,11 @@ use milena_runtime::{BoxFuture, Disk, Entry, PathRules, Storage};
 use tokio::task::spawn_blocking;
 
 use crate::confined::ConfinedStorage;
-use crate::disk::{self, HostDisk};
+use crate::disk::{self, HostDisk, Mount};
 use crate::jobs;
 use crate::lock::{self, DirectoryLock};
 use crate::open_files;
+use crate::spellings::Spellings;
 
 /// The file system.
 pub(crate) struct FileStorage;
@@ -21,8 +22,8 @@ impl Storage for FileStorage {
     fn mount<'a>(&'a self, path: &'a str) -> BoxFuture<'a, io::Result<Arc<dyn Disk>>> {
         Box::pin(async move {
             let owned_path = path.to_owned();
-            let lock = jobs::ended(spawn_blocking(move || create_and_lock(&owned_path))).await?;
-            Ok(Arc::new(HostDisk::new(path, Some(lock))) as Arc<dyn Disk>)
+            let mount = jobs::ended(spawn_blocking(move || mount(&owned_path))).await?;
+            Ok(Arc::new(HostDisk::new(path, Some(mount))) as Arc<dyn Disk>)
         })
     }
 
@@ -75,6 +76,16 @@ impl Storage for FileStorage {
             }
         })
     }
+}
+
+fn mount(path: &str) -> io::Result<Mount> {
+    let lock = create_and_lock(path)?;
+    let spellings = Spellings::load(Path::new(path))
+        .map_err(|error| io::Error::new(error.kind(), format!("cannot list {path}: {error}")))?;
+    Ok(Mount {
+        _lock: lock,
+        spellings,
+    })
 }
 
 fn create_and_lock(path: &str) -> io::Result<DirectoryLock> {

@@ -8,11 +8,13 @@ use std::task::{Context, Poll, ready};
 
 use milena_runtime::io::{AsyncRead, AsyncWrite, ReadBuf};
 use milena_runtime::{BoxFuture, File, ReadHalf, WriteHalf};
+use rustix::net::{Shutdown, shutdown};
 use tokio::io::Interest;
 use tokio::net::TcpStream;
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 
 use crate::file::HostFile;
+use crate::system;
 
 /// The maximum number of bytes per sendfile call, so that other tasks of the worker can run.
 const SEND_MAX: usize = 512 << 10;
@@ -21,7 +23,7 @@ const SEND_MAX: usize = 512 << 10;
 pub(crate) fn halves(stream: TcpStream) -> (TcpRead, TcpWrite) {
     let (read, write) = stream.into_split();
     let write = TcpWrite {
-        half: write,
+        half: Some(write),
         warming: None,
     };
     (TcpRead(read), write)
@@ -44,9 +46,18 @@ impl ReadHalf for TcpRead {}
 
 /// The sending half.
 pub(crate) struct TcpWrite {
-    half: OwnedWriteHalf,
+    /// `None` after an abort.
+    half: Option<OwnedWriteHalf>,
     /// The job that loads the next part of a file into the page cache.
     warming: Option<BoxFuture<'static, ()>>,
+}
+
+impl TcpWrite {
+    fn half(&mut self) -> io::Result<&mut OwnedWriteHalf> {
+        self.half
+            .as_mut()
+            .ok_or_else(|| io::ErrorKind::BrokenPipe.into())
+    }
 }
 
 impl AsyncWrite for TcpWrite {
@@ -55,7 +66,7 @@ impl AsyncWrite for TcpWrite {
         cx: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.half).poll_write(cx, bytes)
+        Pin::new(self.half()?).poll_write(cx, bytes)
     }
 
     fn poll_write_vectored(
@@ -67,7 +78,7 @@ impl AsyncWrite for TcpWrite {
         if let [only] = slices {
             return self.poll_write(cx, only);
         }
-        Pin::new(&mut self.half).poll_write_vectored(cx, slices)
+        Pin::new(self.half()?).poll_write_vectored(cx, slices)
     }
 
     fn is_write_vectored(&self) -> bool {
@@ -75,11 +86,11 @@ impl AsyncWrite for TcpWrite {
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.half).poll_flush(cx)
+        Pin::new(self.half()?).poll_flush(cx)
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.half).poll_shutdown(cx)
+        Pin::new(self.half()?).poll_shutdown(cx)
     }
 }
 
@@ -107,7 +118,8 @@ impl WriteHalf for TcpWrite {
                 warmed = true;
             }
 
-            let stream: &TcpStream = self.half.as_ref();
+            let half: &OwnedWriteHalf = self.half()?;
+            let stream: &TcpStream = half.as_ref();
             ready!(stream.poll_write_ready(cx))?;
 
             // without this, sendfile would block the worker until the disk has read the data
@@ -126,24 +138,24 @@ impl WriteHalf for TcpWrite {
     }
 
     fn abort(&mut self) {
-        let stream: &TcpStream = self.half.as_ref();
-        // dissolving the association resets the connection at once, even if another task has the
-        // other half; a zero linger alone would wait for both halves, and shutdown(2) would first
-        // close the connection normally
-        let dissolved = rustix::net::connect_unspec(stream.as_fd());
-        if dissolved.is_err() {
-            // this fails only if the connection has already ended; then at least discard unsent
-            // data
+        let Some(half) = self.half.take() else {
+            return;
+        };
+
+        let stream: &TcpStream = half.as_ref();
+        if system::current().reset(stream.as_fd()).is_err() {
+            // With a zero linger, closing the socket resets the connection. Another task may have
+            // the other half, and drops it when its input ends.
             let _ = stream.set_zero_linger();
+            let _ = shutdown(stream, Shutdown::Read);
         }
+
+        // Dropping this half would first close the connection normally.
+        half.forget();
     }
 }
 
 fn send(stream: &TcpStream, file: &HostFile, offset: u64, len: usize) -> io::Result<usize> {
-    let file = file.fd().expect("a file of the host has a descriptor");
-    let mut position = offset;
-    let sent = rustix::io::retry_on_intr(|| {
-        rustix::fs::sendfile(stream.as_fd(), file, Some(&mut position), len)
-    })?;
-    Ok(sent)
+    let send = || system::current().send_file(stream.as_fd(), file.file(), offset, len);
+    Ok(rustix::io::retry_on_intr(send)?)
 }

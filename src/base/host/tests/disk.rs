@@ -6,9 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use milena_host::Host;
 use milena_runtime::io::ErrorKind;
-use milena_runtime::sync::oneshot;
-use milena_runtime::{Disk, Entry, EntryKind, File, Open, UNCACHED_BLOCK};
-use rustix::fs::{AtFlags, OFlags, StatxFlags, fcntl_getfl, statx};
+use milena_runtime::{Disk, Entry, EntryKind, Open, UNCACHED_BLOCK};
 
 use crate::common::{TempDir, host, pattern};
 
@@ -144,6 +142,7 @@ fn open_respects_its_mode() {
 }
 
 #[test]
+#[cfg(target_os = "linux")]
 fn a_pipe_instead_of_a_file_is_rejected_without_waiting() {
     on_disk(async |dir, disk| {
         let kind = rustix::fs::FileType::Fifo;
@@ -325,6 +324,7 @@ fn reads_stop_at_the_end_of_the_file() {
 }
 
 #[test]
+#[cfg(target_os = "linux")]
 fn data_dropped_from_the_page_cache_can_be_read() {
     on_disk(async |_, disk| {
         let body = pattern(3 << 20);
@@ -342,10 +342,11 @@ fn data_dropped_from_the_page_cache_can_be_read() {
 }
 
 #[test]
+#[cfg(target_os = "linux")]
 fn a_group_sync_has_a_result_for_each_file() {
     on_disk(async |dir, disk| {
         assert!(disk.sync_many(&[]).await.is_empty());
-        let mut files: Vec<Arc<dyn File>> = Vec::new();
+        let mut files = Vec::new();
         for index in 0..20 {
             let file = disk.open(&format!("f{index}"), Open::New).await.unwrap();
             file.write_at(0, &[Bytes::from(pattern(index * 1000))])
@@ -374,13 +375,14 @@ fn a_group_sync_has_a_result_for_each_file() {
 }
 
 #[test]
+#[cfg(target_os = "linux")]
 fn a_task_with_its_own_thread_learns_which_file_of_a_small_group_has_failed() {
     let dir = TempDir::new();
     let host = host();
     let disk = mount(&host, &dir.at("data")).unwrap();
     std::os::unix::fs::symlink("/dev/full", dir.path().join("data/full")).unwrap();
 
-    let (sender, receiver) = oneshot::channel();
+    let (sender, receiver) = milena_runtime::sync::oneshot::channel();
     let task = async move {
         let mut files = Vec::new();
         for name in ["first", "full", "last"] {
@@ -407,10 +409,16 @@ fn writes_past_the_cache_replace_cached_bytes_and_extend_the_file() {
             .unwrap();
 
         file.bypass_cache();
-        let fd = file.fd().unwrap();
-        let status = statx(fd, "", AtFlags::EMPTY_PATH, StatxFlags::DIOALIGN).unwrap();
-        let is_direct = fcntl_getfl(fd).unwrap().contains(OFlags::DIRECT);
-        assert_eq!(is_direct, (1..=4096).contains(&status.stx_dio_offset_align));
+        #[cfg(target_os = "linux")]
+        {
+            use rustix::fs::{AtFlags, OFlags, StatxFlags, fcntl_getfl, statx};
+
+            let fd = file.fd().unwrap();
+            let status = statx(fd, "", AtFlags::EMPTY_PATH, StatxFlags::DIOALIGN).unwrap();
+            let is_direct = fcntl_getfl(fd).unwrap().contains(OFlags::DIRECT);
+            let is_possible = (1..=4096).contains(&status.stx_dio_offset_align);
+            assert_eq!(is_direct, is_possible && !crate::common::is_portable());
+        }
 
         let pieces: [Bytes; 2] = [vec![2; block].into(), pattern(5 << 20).into()];
         file.write_at(UNCACHED_BLOCK, &pieces).await.unwrap();
@@ -422,6 +430,7 @@ fn writes_past_the_cache_replace_cached_bytes_and_extend_the_file() {
 }
 
 #[test]
+#[cfg(target_os = "linux")]
 fn a_full_disk_returns_storage_full() {
     on_disk(async |dir, disk| {
         std::os::unix::fs::symlink("/dev/full", dir.path().join("data/full")).unwrap();
@@ -433,4 +442,78 @@ fn a_full_disk_returns_storage_full() {
         assert_eq!(error.kind(), ErrorKind::StorageFull);
         assert!(error.to_string().contains("/full"), "{error}");
     });
+}
+
+/// A directory that looks as if its file system ignored case, if it does not do so anyway.
+fn directory_that_ignores_case() -> TempDir {
+    let dir = TempDir::new();
+    for name in [".lock", ".LOCK"] {
+        std::fs::write(dir.at(name), "").unwrap();
+    }
+    dir
+}
+
+#[test]
+fn where_case_is_ignored_a_name_has_one_spelling_at_a_time() {
+    let dir = directory_that_ignores_case();
+    std::fs::create_dir(dir.at("old-0")).unwrap();
+    let host = host();
+    let disk = mount(&host, &dir.at("")).unwrap();
+
+    host.block_on(async {
+        disk.create_dir("new-0").await.unwrap();
+        disk.create_dir("copy").await.unwrap();
+
+        for (first, second) in [("old-0", "Old-0"), ("new-0", "NEW-0")] {
+            let refusal = |result: std::io::Result<()>| {
+                let error = result.unwrap_err();
+                assert!(error.to_string().contains(first), "{error}");
+                error.kind()
+            };
+            assert_eq!(
+                refusal(disk.create_dir(second).await),
+                ErrorKind::AlreadyExists
+            );
+            assert_eq!(
+                refusal(disk.rename("copy", second).await),
+                ErrorKind::AlreadyExists
+            );
+
+            let segment = format!("{second}/0.log");
+            for result in [
+                disk.list(second).await.map(drop),
+                disk.open(&segment, Open::Write).await.map(drop),
+                disk.rename(second, "deleted").await,
+                disk.remove_dir(second).await,
+            ] {
+                assert_eq!(refusal(result), ErrorKind::NotFound);
+            }
+        }
+
+        disk.rename("old-0", "deleted").await.unwrap();
+        disk.rename("copy", "Old-0").await.unwrap();
+        assert!(disk.create_dir("old-0").await.is_err());
+
+        // as an operator would
+        std::fs::remove_dir(dir.at("new-0")).unwrap();
+        disk.create_dir("NEW-0").await.unwrap();
+        assert!(disk.create_dir("new-0").await.is_err());
+    });
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn where_case_matters_no_spelling_is_hidden() {
+    on_disk(async |_, disk| {
+        disk.create_dir("a-0").await.unwrap();
+        disk.create_dir("A-0").await.unwrap();
+    });
+
+    let dir = directory_that_ignores_case();
+    std::fs::create_dir(dir.at("a-0")).unwrap();
+    std::fs::create_dir(dir.at("A-0")).unwrap();
+    let host = host();
+    let disk = mount(&host, &dir.at("")).unwrap();
+    host.block_on(disk.list("a-0")).unwrap();
+    host.block_on(disk.list("A-0")).unwrap();
 }

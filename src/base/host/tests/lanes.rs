@@ -120,3 +120,11 @@ fn entropy_does_not_repeat() {
     let drawn: BTreeSet<u64> = (0..1000).map(|_| runtime.entropy.next_u64()).collect();
     assert_eq!(drawn.len(), 1000);
 }
+
+#[test]
+fn the_usage_has_what_the_system_tells() {
+    let usage = host().usage_reader().read();
+    assert!(usage.cpu_time.is_some());
+    assert!(usage.open_descriptors >= Some(3));
+    assert_eq!(usage.threads.is_none(), crate::common::is_portable());
+}

@@ -135,6 +135,7 @@ fn a_refused_connection_error_has_the_address() {
 }
 
 #[test]
+#[cfg(target_os = "linux")]
 fn a_socket_never_connects_to_itself() {
     let host = host();
     let runtime = host.runtime();
@@ -205,6 +206,7 @@ fn cached_and_uncached_file_ranges_are_sent_correctly_to_a_slow_reader() {
             .unwrap();
         disk.sync(&file).await.unwrap();
 
+        #[cfg(target_os = "linux")]
         rustix::fs::fadvise(
             file.fd().unwrap(),
             5_000_000,

@@ -201,6 +201,7 @@ fn child_that_idles() {
 }
 
 #[test]
+#[cfg(target_os = "linux")]
 fn an_idle_host_needs_little_memory() {
     let dir = TempDir::new();
     let output = child("child_that_idles", &dir.at("data"))

@@ -368,6 +368,30 @@ const SECTIONS: &[Section] = &[
         ],
     },
     Section {
+        name: "apple",
+        shows: "the binary and the simulator compile for a Mac, with all their libraries",
+        command: &[
+            "tests/apple-target",
+            "--package=milena",
+            "--package=milena-sim",
+        ],
+    },
+    Section {
+        name: "portable",
+        shows: "the binary passes its tests with kcat and with stored data on the code that a Mac uses",
+        command: &[
+            "env",
+            "MILENA_PORTABLE=1",
+            "cargo",
+            "test",
+            "--package=milena",
+            "--test=binary",
+            "--",
+            "kcat::",
+            "stored_data::",
+        ],
+    },
+    Section {
         name: "served-scenarios",
         shows: "Java, librdkafka, kafkajs and franz-go clients run groups and transactions through \
                 each named scenario of a served cluster",

@@ -15,6 +15,11 @@ pub fn host() -> Host {
     .expect("threads are available")
 }
 
+/// Whether the host does without the calls that only Linux has.
+pub fn is_portable() -> bool {
+    !cfg!(target_os = "linux") || std::env::var("MILENA_PORTABLE").is_ok_and(|value| value == "1")
+}
+
 /// An empty directory, removed when this is dropped.
 pub struct TempDir(PathBuf);
 

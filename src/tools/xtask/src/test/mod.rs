@@ -53,6 +53,10 @@ pub fn jobs(root: &Path, cargo: Cargo, programs: &Programs) -> Result<Vec<Job>, 
     println!("FOUND_PLANS_EIGHTH={eighth}");
     for test in tests {
         jobs.push(test_program(root, test, eighth)?);
+
+        if ["milena-host --lib", "milena-host --test host"].contains(&test.name.as_str()) {
+            jobs.push(without_calls_of_linux(root, test));
+        }
     }
 
     Ok(jobs)
@@ -83,6 +87,18 @@ fn python_tests(root: &Path, programs: &Programs) -> Result<Job, String> {
         .env("MILENA", programs.binary("milena")?)
         .env("MILENA_SIM", programs.binary("sim")?);
     Ok(Job::new("tests/run-pytest", Queue::Python, command))
+}
+
+/// Runs `test` on the code that a Mac uses.
+fn without_calls_of_linux(root: &Path, test: &TestProgram) -> Job {
+    let mut command = test.command(root);
+    // These are slow, and run the same code on every system.
+    command
+        .env("MILENA_PORTABLE", "1")
+        .args(["--skip=objects::", "--skip=connects_to_itself"]);
+
+    let name = format!("{} with MILENA_PORTABLE=1", test.name);
+    Job::new(&name, Queue::RealTime, command)
 }
 
 fn test_program(root: &Path, test: &TestProgram, eighth: u64) -> Result<Job, String> {

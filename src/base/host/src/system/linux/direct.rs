@@ -11,10 +11,12 @@ use bytes::Bytes;
 use milena_runtime::UNCACHED_BLOCK;
 use rustix::fs::{AtFlags, OFlags, StatxFlags, fcntl_getfl, fcntl_setfl, statx};
 
+use crate::system::UncachedWriter;
+
 const HUGE_PAGE: usize = 2 << 20;
 
 /// Writes to one file, one write at a time.
-pub(crate) struct DirectWriter {
+pub(super) struct DirectWriter {
     /// As long as two huge pages, so that it contains one. The rest is never used.
     memory: Mutex<Vec<u8>>,
 }
@@ -22,7 +24,7 @@ pub(crate) struct DirectWriter {
 impl DirectWriter {
     /// Switches `file` to direct writes. `None` if it stays as it is, because the system does not
     /// confirm that it takes them in units of [`UNCACHED_BLOCK`].
-    pub(crate) fn switch_on(file: &fs::File) -> Option<DirectWriter> {
+    pub(super) fn switch_on(file: &fs::File) -> Option<DirectWriter> {
         // The alignments are 0 without support, and before Linux 6.1.
         let status = statx(file, "", AtFlags::EMPTY_PATH, StatxFlags::DIOALIGN).ok()?;
         let fits = |alignment: u32| UNCACHED_BLOCK.is_multiple_of(u64::from(alignment));
@@ -39,14 +41,10 @@ impl DirectWriter {
             memory: Mutex::new(memory),
         })
     }
+}
 
-    /// Writes all `pieces` to `file`. Each of them must consist of whole blocks. Blocks.
-    pub(crate) fn write(
-        &self,
-        file: &fs::File,
-        mut offset: u64,
-        pieces: &[Bytes],
-    ) -> io::Result<()> {
+impl UncachedWriter for DirectWriter {
+    fn write(&self, file: &fs::File, mut offset: u64, pieces: &[Bytes]) -> io::Result<()> {
         let mut memory = self.memory.lock().unwrap_or_else(PoisonError::into_inner);
         let page = aligned_part(&mut memory);
 

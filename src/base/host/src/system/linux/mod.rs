@@ -1,0 +1,128 @@
+//! The calls that only Linux has.
+
+mod direct;
+mod procfs;
+mod syncfs;
+
+use std::fs::File;
+use std::io::{self, IoSliceMut};
+use std::ops::Range;
+use std::os::fd::{AsRawFd, BorrowedFd};
+use std::path::Path;
+use std::sync::{Arc, OnceLock};
+
+use rustix::fs::{OFlags, PROC_SUPER_MAGIC, fdatasync, fstatfs, sendfile, statfs};
+use rustix::io::{Errno, ReadWriteFlags, preadv2, retry_on_intr};
+use rustix::rand::{GetRandomFlags, getrandom};
+
+use super::portable::resources_of;
+use super::{ProcessUsage, System, UncachedWriter, WholeFileSystem};
+
+pub(super) struct Linux;
+
+/// Whether this process uses [`Linux`].
+pub(super) fn is_selected() -> bool {
+    static IS_SELECTED: OnceLock<bool> = OnceLock::new();
+    *IS_SELECTED
+        .get_or_init(|| std::env::var_os("MILENA_PORTABLE").is_none_or(|value| value != "1"))
+}
+
+/// Whether `file` is one of `/proc`, wherever that is mounted.
+pub(crate) fn is_in_procfs(file: &File) -> io::Result<bool> {
+    Ok(fstatfs(file)?.f_type == PROC_SUPER_MAGIC)
+}
+
+impl System for Linux {
+    fn sync_data(&self, file: &File) -> io::Result<()> {
+        Ok(fdatasync(file)?)
+    }
+
+    fn read_cached(&self, file: &File, offset: u64, buffer: &mut [u8]) -> Result<usize, Errno> {
+        let mut buffers = [IoSliceMut::new(buffer)];
+        preadv2(file, &mut buffers, offset, ReadWriteFlags::NOWAIT)
+    }
+
+    fn start_write_back(&self, file: &File, range: Range<u64>) {
+        // As with the kernel's own write-back, the next sync reports a failure. A flag that waits
+        // for the disk would take that error away from it.
+        let len = range.end - range.start;
+        let _ = sync_range(file, range.start, len, libc::SYNC_FILE_RANGE_WRITE);
+    }
+
+    fn bypass_cache(&self, file: &File) -> Option<Box<dyn UncachedWriter>> {
+        Some(Box::new(direct::DirectWriter::switch_on(file)?))
+    }
+
+    fn whole_file_system(&self, directory: &Path) -> Option<Arc<dyn WholeFileSystem>> {
+        let whole = syncfs::Whole::open(directory).ok().flatten()?;
+        Some(Arc::new(whole))
+    }
+
+    fn file_system_name(&self, directory: &Path) -> Option<&'static str> {
+        // The width of this field depends on the platform. Its values have 32 bits.
+        let magic = statfs(directory).ok()?.f_type as u32;
+        Some(match magic {
+            0xef53 => "ext4",
+            0x5846_5342 => "xfs",
+            0x9123_683e => "btrfs",
+            0x2fc1_2fc1 => "zfs",
+            0x0102_1994 => "tmpfs",
+            0x8584_58f6 => "ramfs",
+            0x794c_7630 => "overlay",
+            0x6969 => "nfs",
+            0xff53_4d42 | 0xfe53_4d42 => "smb",
+            0x0102_1997 => "9p",
+            0x6573_5546 => "fuse",
+            _ => return None,
+        })
+    }
+
+    fn lookup_access(&self) -> OFlags {
+        // It needs no right to list a directory, only the right to pass through it.
+        OFlags::PATH
+    }
+
+    fn send_file(
+        &self,
+        socket: BorrowedFd<'_>,
+        file: &File,
+        mut offset: u64,
+        len: usize,
+    ) -> Result<usize, Errno> {
+        sendfile(socket, file, Some(&mut offset), len)
+    }
+
+    fn reset(&self, socket: BorrowedFd<'_>) -> Result<(), Errno> {
+        // This dissolves the association. It fails only if the connection has already ended.
+        rustix::net::connect_unspec(socket)
+    }
+
+    fn random(&self) -> io::Result<[u8; 8]> {
+        let mut bytes = [0; 8];
+        let mut filled = 0;
+        while filled < bytes.len() {
+            filled += retry_on_intr(|| getrandom(&mut bytes[filled..], GetRandomFlags::empty()))?;
+        }
+        Ok(bytes)
+    }
+
+    fn sleeps_of_thread(&self) -> Option<libc::c_long> {
+        // its voluntary context switches
+        Some(resources_of(libc::RUSAGE_THREAD).ru_nvcsw)
+    }
+
+    fn usage(&self) -> ProcessUsage {
+        procfs::usage()
+    }
+}
+
+/// Calls sync_file_range(2). A `len` of 0 means up to the end of the file.
+#[expect(unsafe_code, reason = "rustix does not support this system call")]
+fn sync_range(file: &File, offset: u64, len: u64, flags: libc::c_uint) -> io::Result<()> {
+    let fd = file.as_raw_fd();
+    // SAFETY: the descriptor stays open while `file` is borrowed, and no memory is passed.
+    match unsafe { libc::sync_file_range(fd, offset.cast_signed(), len.cast_signed(), flags) } {
+        0 => Ok(()),
+        _ => Err(io::Error::last_os_error()),
+    }
+}
