@@ -8,7 +8,7 @@ RUN apt-get update \
 WORKDIR /milena
 COPY . .
 ARG SOURCE_DATE_EPOCH=0
-RUN cargo xtask dist \
+RUN cargo xtask dist --only image \
     && mkdir /image \
     && tar --extract --numeric-owner --file target/dist-scratch/layer.tar --directory /image
 

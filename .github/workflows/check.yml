@@ -35,6 +35,29 @@ jobs:
           init-shell: none
       - run: .ci/run
 
+  # The rules do not depend on the platform, so these run only what touches it.
+  platform:
+    strategy:
+      fail-fast: false
+      matrix:
+        runner: [macos-15, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 90
+    env:
+      CARGO_INCREMENTAL: "0"
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
+      - if: runner.os == 'macOS'
+        run: brew install kcat
+      - if: runner.os == 'Linux'
+        run: sudo apt-get update && sudo apt-get install --yes --no-install-recommends kcat
+      - run: cargo test --locked --package milena-host
+      - run: cargo test --locked --package milena --test binary -- "kcat::" "stored_data::"
+      - run: cargo sim run --seeds 10 --nodes 3
+
   lint:
     runs-on: ubuntu-24.04
     timeout-minutes: 15

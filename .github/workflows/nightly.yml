@@ -31,6 +31,7 @@ jobs:
           - sweeps found-plans double-run
           - kcat queue golden mutations differential
           - lean-client lean-binary lean-simulator outside-crate
+          - apple portable
           - kafka-directories kafka-quorum kafka-replication kafka-takeover kafka-drain kafka-tools
           - verdicts avro java-batches streams-golden
     steps:
@@ -44,6 +45,7 @@ jobs:
           apt-get update
           apt-get install --yes --no-install-recommends default-jdk-headless kcat maven python3-venv
           rustup component add clippy
+          rustup target add aarch64-apple-darwin
       - name: Qualify
         shell: bash
         env:

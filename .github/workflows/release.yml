@@ -14,8 +14,8 @@ jobs:
 
   packages:
     runs-on: ubuntu-24.04
-    timeout-minutes: 120
-    # As in the Dockerfile. `milena-sim` needs a glibc at least as new as this image has.
+    timeout-minutes: 240
+    # As in the Dockerfile. The images take their files from this Debian.
     container: rust:1.95-bookworm
     steps:
       - uses: actions/checkout@v5
@@ -31,12 +31,15 @@ jobs:
       - name: Install the tools
         run: |
           apt-get update
-          apt-get install --yes --no-install-recommends musl-tools
-          rustup target add x86_64-unknown-linux-musl
-      - run: cargo xtask dist
+          apt-get install --yes --no-install-recommends musl-tools python3-venv qemu-user-static
+          rustup target add x86_64-unknown-linux-musl aarch64-unknown-linux-musl aarch64-unknown-linux-gnu
+          python3 -m venv /opt/zig
+          /opt/zig/bin/pip install --requirement deploy/build-requirements.txt
+          echo /opt/zig/bin >>"$GITHUB_PATH"
+      - run: cargo xtask dist x86_64-linux aarch64-linux
       - name: Check that the packed binary names this commit
         run: |
-          tar --extract --strip-components=1 --directory /usr/local --file target/dist/milena-*-linux.tar.gz
+          tar --extract --strip-components=1 --directory /usr/local --file target/dist/milena-*-x86_64-linux.tar.gz
           milena --version
           test "$(milena --version)" = "milena ${GITHUB_REF_NAME#v} ($(git rev-parse HEAD | cut -c1-12))"
       - uses: actions/upload-artifact@v6
@@ -45,9 +48,25 @@ jobs:
           path: target/dist
           if-no-files-found: error
 
+  mac-packages:
+    runs-on: macos-15
+    timeout-minutes: 240
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
+      - run: rustup target add x86_64-apple-darwin
+      - run: cargo xtask dist aarch64-macos x86_64-macos
+      - uses: actions/upload-artifact@v6
+        with:
+          name: mac-packages
+          path: target/dist
+          if-no-files-found: error
+
   # The only job that may write. It runs no code of the project or its dependencies.
   draft:
-    needs: [check, packages]
+    needs: [check, packages, mac-packages]
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     permissions:
@@ -56,7 +75,18 @@ jobs:
       - uses: actions/download-artifact@v7
         with:
           name: packages
-      - run: sha256sum --check SHA256SUMS
+      - uses: actions/download-artifact@v7
+        with:
+          name: mac-packages
+          path: mac
+      - name: Check and join the packages
+        run: |
+          sha256sum --check SHA256SUMS
+          (cd mac && sha256sum --check SHA256SUMS)
+          # Both jobs build the packages that are for no particular platform.
+          cp --update=none mac/* .
+          rm -r mac SHA256SUMS
+          sha256sum milena* >SHA256SUMS
       - run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag --generate-notes ./*
         env:
           GH_REPO: ${{ github.repository }}

@@ -8,6 +8,7 @@ umoci, helm, openssl, docker-compose and PyYAML, but no container engine.
 """
 
 import os
+import platform
 import re
 import socket
 import subprocess
@@ -146,14 +147,19 @@ def check_all(packages: Path, scratch: Path) -> None:
         (scratch / name).mkdir(mode=0o755)
         return scratch / name
 
+    # The directory may also have packages for other platforms.
+    native = f"{platform.machine()}-linux"
+    architecture = run("dpkg", "--print-architecture").strip()
+
     subprocess.run(["sha256sum", "--check", "--quiet", "SHA256SUMS"], cwd=packages, check=True)
-    check_archive(one("*-linux.tar.gz"), directory("archive"))
+    check_archive(one(f"*-{native}.tar.gz"), directory("archive"))
     print("ok: the archive")
-    check_debian_package(one("*.deb"), directory("debian"))
+    check_debian_package(one(f"*_{architecture}.deb"), directory("debian"))
     print("ok: the Debian package")
 
-    run("skopeo", "inspect", f"docker-archive:{one('*.oci.tar')}")
-    engine = Engine(one("*.oci.tar"), directory("engine"))
+    image = one(f"*-{native}.oci.tar")
+    run("skopeo", "inspect", f"docker-archive:{image}")
+    engine = Engine(image, directory("engine"))
     print(f"ok: the image, read-only: {check_image(engine):.2f} s to the first record")
     check_mounts(engine)
     print("ok: the image with a properties file and a volume")
