@@ -18,6 +18,7 @@ const COORDINATOR_PARTITIONS: u16 = 3;
 /// Defaults that let tests use short timeouts, and spare them waiting.
 const QUICK: &str = "\
 group.initial.rebalance.delay.ms=0
+group.streams.initial.rebalance.delay.ms=0
 group.min.session.timeout.ms=100
 transaction.abort.timed.out.transaction.cleanup.interval.ms=1000
 ";

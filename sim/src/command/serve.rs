@@ -1,9 +1,11 @@
 //! `serve`: a simulated cluster behind real ports.
 
+use std::io;
 use std::net::IpAddr;
 
 use clap::Args;
 use milena_config::{Setting, parse_set};
+use serde_json::json;
 
 use super::Problem;
 use crate::serve::{Addresses, ServeOptions, TopicOption};
@@ -31,6 +33,9 @@ pub(super) struct Serve {
     /// The port of the HTTP API. 0: a free port.
     #[arg(long, value_name = "PORT", default_value_t = 9091)]
     api_port: u16,
+    /// Take free ports, print them as JSON, and end with standard input.
+    #[arg(long, conflicts_with_all = ["port", "api_port"])]
+    for_tests: bool,
     /// Create a topic. May be repeated.
     #[arg(long = "topic", value_name = "NAME[:PARTITIONS]", value_parser = topic)]
     topics: Vec<TopicOption>,
@@ -76,8 +81,31 @@ pub(super) fn serve(serve: Serve) -> Result<bool, Problem> {
         settings: serve.settings,
         draws_faults: serve.faults,
     };
-    crate::serve::serve(options, print_addresses)?;
+    if serve.for_tests {
+        serve_for_tests(options)?;
+    } else {
+        crate::serve::serve(options, print_addresses)?;
+    }
     Ok(true)
+}
+
+/// Serves the packages in `testkit`, in the way of `milena test-broker`.
+fn serve_for_tests(mut options: ServeOptions) -> Result<(), String> {
+    // The pipe ends with the test's process, even after SIGKILL. All data is in memory.
+    std::thread::spawn(|| {
+        let _ = io::copy(&mut io::stdin(), &mut io::sink());
+        std::process::exit(0);
+    });
+
+    options.port = 0;
+    options.api_port = 0;
+    crate::serve::serve(options, |addresses| {
+        let bootstrap = addresses.nodes.join(",");
+        say!(
+            "{}",
+            json!({ "bootstrap": bootstrap, "api": addresses.api })
+        );
+    })
 }
 
 fn print_addresses(addresses: &Addresses) {
