@@ -109,11 +109,12 @@ impl StrayLogs {
                 .await?;
             partitions += usize::from(outcome == Outcome::Owned);
 
-            // Usually the topic was deleted and created again. But a damaged topic id or a restored
-            // backup looks the same, and then this replica has lost its records.
-            let is_of_other_topic =
-                matches!(found, RootEntry::Log(_)) && outcome == Outcome::Removed;
-            if is_of_other_topic && replica_named(image, self.node_id, &dir).is_some() {
+            // The log of a deleted topic shows that its successor never had a log here: both need
+            // the same name. Any other id may be a damaged one, and then this replica has lost its
+            // records.
+            let has_unexplained_id = outcome == Outcome::Removed
+                && matches!(found, RootEntry::Log(id) if !self.deleted.contains(&id));
+            if has_unexplained_id && replica_named(image, self.node_id, &dir).is_some() {
                 log_directory.note_missing([dir]);
             }
         }
