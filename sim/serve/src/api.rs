@@ -100,7 +100,7 @@ fn not_found(method: &str, path: &str) -> Response {
 /// The nodes, and the partitions as the controller has last decided them.
 fn describe(served: &Served) -> Value {
     let mut nodes = Vec::new();
-    for (member, address) in served.cluster.members().zip(&served.addresses.nodes) {
+    for (member, address) in served.cluster.members().zip(&served.addresses.entrances[0]) {
         nodes.push(json!({
             "id": member.node_id().get(),
             "address": address,
@@ -124,7 +124,7 @@ fn describe(served: &Served) -> Value {
     });
 
     json!({
-        "bootstrap": served.addresses.nodes.join(","),
+        "bootstrap": served.addresses.entrances[0].join(","),
         "seed": served.cluster.plan().seed,
         "controller": served.controller().map(|member| member.node_id().get()),
         "nodes": nodes,

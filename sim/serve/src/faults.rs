@@ -9,6 +9,7 @@ use milena_runtime::sync::oneshot;
 use serde_json::{Map, Value, json};
 
 use super::{BadRequest, Fields, Served};
+use crate::aim::client_faults::{self, CUT_CLIENT, POISON};
 use crate::cluster::Cluster;
 use crate::fault::{FAMILIES, Kind, Target};
 use crate::plan::fault::DISK;
@@ -107,6 +108,7 @@ pub(super) fn list() -> Value {
     for (kind, family) in kinds() {
         all.push(json!({ "kind": kind.name, "family": family, "fields": fields_of(kind) }));
     }
+    all.extend(client_faults::list());
     Value::Array(all)
 }
 
@@ -114,11 +116,16 @@ impl Served {
     /// Causes the fault that `fields` describe, and returns once it has begun.
     pub async fn cause(&self, mut fields: Fields) -> Result<Value, BadRequest> {
         let name = fields.require("kind")?;
-        if name == MOVE {
-            return self.move_leader(fields).await;
+        match name.as_str() {
+            MOVE => return self.move_leader(fields).await,
+            POISON => return client_faults::poison(self, fields).await,
+            CUT_CLIENT => return client_faults::cut_client(self, fields),
+            _ => {}
         }
         let Some((kind, _)) = kinds().find(|(kind, _)| kind.name == name) else {
-            let names = kinds().map(|(kind, _)| kind.name).chain([MOVE]);
+            let names = kinds()
+                .map(|(kind, _)| kind.name)
+                .chain([MOVE, POISON, CUT_CLIENT]);
             return Err(BadRequest::unknown("fault", &name, names));
         };
 
@@ -148,7 +155,11 @@ impl Served {
             return Err(BadRequest::new(message));
         }
 
-        let message = self.strike(&fault).await.0;
+        let has_target = self.watch_fault(&fault, &member, describe(&fault));
+        let mut message = self.strike(&fault).await.0;
+        if !has_target {
+            message.push_str(" struck nothing: no client is connected to the node");
+        }
         Ok(json!({ "message": message, "node": member.node_id().get() }))
     }
 

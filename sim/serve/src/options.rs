@@ -1,14 +1,15 @@
 //! What a user chooses about a served cluster, and the plan and properties that follow from it.
 
 use std::net::IpAddr;
+use std::str::FromStr;
 
 use milena_config::{ServerConfig, Setting, Settings, parse_properties};
 
-use super::{Addresses, FOREVER};
+use super::{AllAddresses, FOREVER};
 use crate::plan::{CONTROLLER_PORT, PORT, Plan};
 use crate::plan_file::NODES_MAX;
 
-/// The simulated port of the listener for real clients. It advertises the real address.
+/// The simulated port of the first listener for real clients. It advertises the real address.
 pub(super) const OUTSIDE_PORT: u16 = 9095;
 /// The most log directories of a node.
 const DISKS_MAX: u16 = 4;
@@ -75,6 +76,52 @@ pub struct TopicOption {
     pub partitions: u16,
 }
 
+/// What a cluster can have besides its nodes.
+#[derive(Clone, Default, Debug)]
+#[non_exhaustive]
+pub struct Extras {
+    /// The port of a Schema Registry. With 0 the system chooses it.
+    pub registry_port: Option<u16>,
+    /// The user as whom clients must log in, with SASL/PLAIN.
+    pub login: Option<Login>,
+    /// The number of copies of a program under test. Each gets an entrance: a listener on each node.
+    /// One more entrance is for the user's scripts.
+    pub(super) copies: Option<u16>,
+}
+
+/// `USER:PASSWORD`.
+#[derive(Clone, Debug)]
+pub struct Login {
+    user: String,
+    password: String,
+}
+
+impl FromStr for Login {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Login, Self::Err> {
+        let (user, password) = text.split_once(':').unwrap_or_default();
+        if user.is_empty() || password.is_empty() {
+            return Err("expected USER:PASSWORD");
+        }
+
+        // Both become part of a JAAS text.
+        if !user
+            .chars()
+            .all(|letter| letter.is_ascii_alphanumeric() || "-_".contains(letter))
+        {
+            return Err("the user may have letters, digits, `-` and `_`");
+        }
+        if password.contains(|letter: char| letter.is_control() || "\"\\".contains(letter)) {
+            return Err("the password may have no `\"`, backslash or control character");
+        }
+        Ok(Login {
+            user: user.to_owned(),
+            password: password.to_owned(),
+        })
+    }
+}
+
 impl ServeOptions {
     /// Refuses invalid options, and warns of settings without an effect.
     pub(super) fn check(&self) -> Result<(), String> {
@@ -117,20 +164,19 @@ impl ServeOptions {
     }
 
     /// The properties of node `index` beyond those of the plan. Fails if they do not fit together.
-    pub(super) fn properties(&self, index: u16, addresses: &Addresses) -> Result<String, String> {
+    pub(super) fn properties(
+        &self,
+        index: u16,
+        extras: &Extras,
+        addresses: &AllAddresses,
+    ) -> Result<String, String> {
         let plan = self.plan();
-        let host = Plan::node_name(index);
-        let advertised = &addresses.nodes[usize::from(index)];
         let replicas = plan.replicas();
         let min_isr = plan.min_insync_replicas();
 
-        let mut text = format!(
-            "listeners=PLAINTEXT://{host}:{PORT},CONTROLLER://{host}:{CONTROLLER_PORT},\
-             OUTSIDE://{host}:{OUTSIDE_PORT}\n\
-             advertised.listeners=PLAINTEXT://{host}:{PORT},OUTSIDE://{advertised}\n\
-             listener.security.protocol.map=\
-             PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,OUTSIDE:PLAINTEXT\n\
-             offsets.topic.num.partitions={COORDINATOR_PARTITIONS}\n\
+        let mut text = listeners(index, extras, addresses);
+        text += &format!(
+            "offsets.topic.num.partitions={COORDINATOR_PARTITIONS}\n\
              offsets.topic.replication.factor={replicas}\n\
              transaction.state.log.num.partitions={COORDINATOR_PARTITIONS}\n\
              transaction.state.log.replication.factor={replicas}\n\
@@ -153,4 +199,40 @@ impl ServeOptions {
 
         Ok(text)
     }
+}
+
+/// The properties for the listeners of node `index`.
+fn listeners(index: u16, extras: &Extras, addresses: &AllAddresses) -> String {
+    let host = Plan::node_name(index);
+    let mut advertised = format!("PLAINTEXT://{host}:{PORT}");
+    let mut bound = format!("{advertised},CONTROLLER://{host}:{CONTROLLER_PORT}");
+    let mut protocols = "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT".to_owned();
+    let mut logins = String::new();
+
+    for (entrance, nodes) in (0..).zip(&addresses.entrances) {
+        let name = match entrance {
+            0 => "OUTSIDE".to_owned(),
+            _ => format!("OUTSIDE{entrance}"),
+        };
+        bound += &format!(",{name}://{host}:{}", OUTSIDE_PORT + entrance);
+        advertised += &format!(",{name}://{}", nodes[usize::from(index)]);
+
+        let Some(Login { user, password }) = &extras.login else {
+            protocols += &format!(",{name}:PLAINTEXT");
+            continue;
+        };
+        let prefix = format!("listener.name.{}", name.to_lowercase());
+        protocols += &format!(",{name}:SASL_PLAINTEXT");
+        logins += &format!(
+            "{prefix}.sasl.enabled.mechanisms=PLAIN\n\
+             {prefix}.plain.sasl.jaas.config=\
+             org.apache.kafka.common.security.plain.PlainLoginModule required \
+             user_{user}=\"{password}\";\n"
+        );
+    }
+
+    format!(
+        "listeners={bound}\nadvertised.listeners={advertised}\n\
+         listener.security.protocol.map={protocols}\n{logins}"
+    )
 }

@@ -20,6 +20,8 @@ const BUSY_TURN: Duration = Duration::from_millis(1);
 const IDLE_TURN: Duration = Duration::from_millis(20);
 /// For how long after a wake-up clients count as active.
 const BUSY_FOR: Duration = Duration::from_millis(100);
+/// How far a world that does not catch up may be behind.
+const LAG_MAX: Duration = Duration::from_millis(300);
 /// The virtual time in which the tasks that were woken run, before the world waits again.
 const MOMENT: Duration = Duration::from_micros(10);
 
@@ -71,7 +73,11 @@ impl Pacer {
     }
 
     /// Holds the world back, so that its time since `began` follows real time. It never returns.
-    pub async fn keep_pace(&self, world: &World, began: Duration) {
+    ///
+    /// Unless it `catches_up`, the world gives up the time that it loses on a busy machine. A wait
+    /// in the world then takes at least as long in real time.
+    pub async fn keep_pace(&self, world: &World, began: Duration, catches_up: bool) {
+        let mut lost = Duration::ZERO;
         let mut busy_until = began + BUSY_FOR;
         loop {
             let now = world.now();
@@ -80,10 +86,13 @@ impl Pacer {
             } else {
                 IDLE_TURN
             };
-            let turn = self.turn(now - began + patience);
+            let turn = self.turn(now - began + lost + patience);
+            if !catches_up {
+                lost = lost.max(turn.elapsed.saturating_sub(now - began + LAG_MAX));
+            }
 
             // A world that has fallen behind catches up in steps, and hears its clients in between.
-            let real_now = began + turn.elapsed;
+            let real_now = began + turn.elapsed - lost;
             world.sleep_until(real_now.min(now + IDLE_TURN)).await;
 
             if !turn.woken.is_empty() {

@@ -15,6 +15,7 @@ use super::options::OUTSIDE_PORT;
 use super::ports::RealClient;
 use super::{Outside, Served, aim};
 use crate::cluster::Cluster;
+use crate::judge::Peer;
 
 /// The limit on a request: the default of `socket.request.max.bytes`.
 const REQUEST_BYTES_MAX: u32 = 100 << 20;
@@ -37,14 +38,17 @@ pub(super) struct BrokerConnection {
 }
 
 impl BrokerConnection {
-    async fn open(served: &Served, index: u16) -> io::Result<BrokerConnection> {
+    async fn open(served: &Served, index: u16, entrance: u16) -> io::Result<BrokerConnection> {
         let member = served.cluster.members().nth(index.into());
         let member = member.expect("each port has a node");
 
         let machine = served.cluster.client(0);
         let runtime = machine.runtime().expect("no fault ends the first client");
         let host = member.node.name();
-        let connection = runtime.network.connect(&host, OUTSIDE_PORT).await?;
+        let connection = runtime
+            .network
+            .connect(&host, OUTSIDE_PORT + entrance)
+            .await?;
 
         Ok(BrokerConnection {
             incarnation: member.node.incarnation(),
@@ -100,6 +104,12 @@ async fn relay(served: Served, outside: Outside, client: RealClient) {
     } = client.connection;
     let (sender, requests) = mpsc::channel(READ_AHEAD);
 
+    let peer = served.peer(client.entrance);
+    let node = NodeId(i32::from(client.node) + 1);
+    let number = served.cluster.world.serial();
+    served.lock().connections.insert(number, (peer, node));
+    *served.lock().connects.entry(node).or_default() += 1;
+
     let reading = async {
         // An invalid length ends the connection, as it does at a broker.
         while let Ok(request) = outside.wait(read_frame(&mut read, REQUEST_BYTES_MAX)).await {
@@ -109,9 +119,10 @@ async fn relay(served: Served, outside: Outside, client: RealClient) {
         }
 
         drop(sender);
+        served.lock().connections.remove(&number);
         served.cluster.world.sleep(LINGER).await;
     };
-    let answering = answer(&served, &outside, client.node, requests, &mut write);
+    let answering = answer(&served, &outside, client.node, peer, requests, &mut write);
 
     let ended = select! {
         ended = answering => ended,
@@ -120,6 +131,7 @@ async fn relay(served: Served, outside: Outside, client: RealClient) {
     if ended.is_err() {
         write.abort();
     }
+    served.lock().connections.remove(&number);
     drop(client.permit);
 }
 
@@ -128,10 +140,11 @@ async fn answer(
     served: &Served,
     outside: &Outside,
     node: u16,
+    peer: Peer,
     mut requests: mpsc::Receiver<Bytes>,
     client: &mut Box<dyn WriteHalf>,
 ) -> io::Result<()> {
-    let mut broker = BrokerConnection::open(served, node).await?;
+    let mut broker = BrokerConnection::open(served, node, peer.copy).await?;
 
     loop {
         let request = select! {
@@ -143,7 +156,13 @@ async fn answer(
         };
 
         let has_left = || requests.is_closed();
-        if let Some(response) = aim::exchange(served, &mut broker, request, has_left).await? {
+        let is_of_script = served.copies == Some(peer.copy);
+        let response = if is_of_script {
+            broker.call(request).await?
+        } else {
+            aim::exchange(served, &mut broker, peer, request, has_left).await?
+        };
+        if let Some(response) = response {
             outside.wait(write_frame(client, &response)).await?;
         }
     }

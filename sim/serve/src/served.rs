@@ -7,12 +7,15 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, UNIX_EPOCH};
 
 use milena_client::{Client, ClientConfig, HostPort, NewTopic};
+use milena_http::Service;
 use milena_runtime::Task;
 use milena_types::NodeId;
 use milena_world::{EPOCH_MS, World};
 
-use super::{Addresses, Pacer, ServeOptions, aim};
+use super::{AllAddresses, Extras, Pacer, ServeOptions, aim, registry};
 use crate::cluster::Cluster;
+use crate::judge::Peer;
+use crate::misses::Misses;
 use crate::plan::{PORT, Plan};
 
 /// How many notes the history keeps.
@@ -31,7 +34,10 @@ const NEARLY_FULL_PERCENT: u64 = 80;
 pub(super) struct Served {
     pub cluster: Cluster,
     pub aim: Arc<aim::State>,
-    pub addresses: Arc<Addresses>,
+    pub addresses: Arc<AllAddresses>,
+    pub registry: Option<Arc<dyn Service>>,
+    /// The number of copies of the program under test, if there is one.
+    pub copies: Option<u16>,
     started_at: Duration,
     /// By how much a wall clock must have jumped to show the real date.
     real_jump_ms: i64,
@@ -47,6 +53,13 @@ pub(super) struct State {
     pub drawing: Option<Task>,
     /// The nodes with a disk that may be out of service until they restart.
     pub need_restart: BTreeSet<NodeId>,
+    pub misses: Misses,
+    /// The two ends of each open connection of a client, by a serial number.
+    pub connections: BTreeMap<u64, (Peer, NodeId)>,
+    /// How often clients have connected to each node.
+    pub connects: BTreeMap<NodeId, u64>,
+    /// How often each copy of the program under test was started.
+    pub starts: BTreeMap<u16, u32>,
 }
 
 /// A line of the history.
@@ -56,6 +69,8 @@ pub(super) struct Note {
     pub at: Duration,
     /// The node that it is about.
     pub node: Option<NodeId>,
+    /// The partition of an election or a truncation.
+    pub partition: Option<String>,
     pub text: String,
 }
 
@@ -64,18 +79,21 @@ impl Served {
     pub async fn start(
         world: &World,
         options: &ServeOptions,
-        addresses: &Addresses,
+        extras: &Extras,
+        addresses: &AllAddresses,
         pacer: &Pacer,
     ) -> Result<Served, String> {
         let mut properties = Vec::new();
         for index in 0..options.nodes {
-            properties.push(options.properties(index, addresses)?);
+            properties.push(options.properties(index, extras, addresses)?);
         }
 
         let mut served = Served {
             cluster: Cluster::served(world, &options.plan(), properties, options.disk_bytes),
             aim: Arc::default(),
             addresses: Arc::new(addresses.clone()),
+            registry: None,
+            copies: extras.copies,
             started_at: Duration::ZERO,
             real_jump_ms: 0,
             state: Arc::default(),
@@ -83,6 +101,9 @@ impl Served {
         served.cluster.supervise();
         served.until_healthy().await?;
         served.create_topics(options).await?;
+        if extras.registry_port.is_some() {
+            served.registry = Some(registry::start(&served).await?);
+        }
         served.until_healthy().await?;
 
         // Brokers compare the timestamps of records with their own clocks.
@@ -106,8 +127,19 @@ impl Served {
         self.started_at
     }
 
-    /// A new client on a machine without faults. Rules and reports do not see its requests.
-    pub fn client(&self) -> Client {
+    /// The time since then.
+    pub fn elapsed(&self) -> Duration {
+        self.cluster.world.now().saturating_sub(self.started_at)
+    }
+
+    /// The newest process of a copy.
+    pub fn peer(&self, copy: u16) -> Peer {
+        let start = self.lock().starts.get(&copy).copied().unwrap_or(0);
+        Peer { copy, start }
+    }
+
+    /// The addresses of the nodes inside the world.
+    pub fn bootstrap(&self) -> Vec<HostPort> {
         // A node that is frozen or without power would let the client wait for its timeout.
         let mut members: Vec<Cluster> = self.cluster.members().collect();
         members.sort_by_key(|member| !member.is_up() || member.node.is_silent());
@@ -116,6 +148,11 @@ impl Served {
             host: member.node.name(),
             port: PORT,
         });
+        bootstrap.collect()
+    }
+
+    /// A new client on a machine without faults. Rules and reports do not see its requests.
+    pub fn client(&self) -> Client {
         let config = ClientConfig {
             client_id: "milena-sim".to_owned(),
             connect_timeout: Duration::from_secs(1),
@@ -125,28 +162,38 @@ impl Served {
             ..ClientConfig::default()
         };
         let runtime = self.cluster.spare_runtime();
-        self.cluster
-            .open_client(&runtime, bootstrap.collect(), config)
+        self.cluster.open_client(&runtime, self.bootstrap(), config)
     }
 
-    /// Adds a line to the history, and prints it.
+    /// Adds a line to the history. Except in a test, it is also printed.
     pub fn note(&self, text: impl Into<String>) {
         self.note_of(None, text.into());
     }
 
     /// As [`Served::note`], about `node`.
     pub fn note_of(&self, node: Option<NodeId>, text: String) {
+        self.note_in(None, node, text);
+    }
+
+    /// As [`Served::note_of`], about `partition`.
+    pub fn note_in(&self, partition: Option<String>, node: Option<NodeId>, text: String) {
+        if self.copies.is_none() {
+            // A closed standard error must not end the cluster.
+            let seconds = self.elapsed().as_secs_f64();
+            let _ = writeln!(std::io::stderr(), "{seconds:9.3}s  {text}");
+        }
+
         let at = self.cluster.world.now();
-        let seconds = at.saturating_sub(self.started_at).as_secs_f64();
-
-        // A closed standard error must not end the cluster.
-        let _ = writeln!(std::io::stderr(), "{seconds:9.3}s  {text}");
-
         let history = &mut self.lock().history;
         if history.len() == NOTES_MAX {
             history.pop_front();
         }
-        history.push_back(Note { at, node, text });
+        history.push_back(Note {
+            at,
+            node,
+            partition,
+            text,
+        });
     }
 
     /// The latest notes, oldest first.
@@ -173,6 +220,7 @@ impl Served {
 
     /// Ends all faults, and waits until the cluster has recovered.
     pub async fn heal(&self) -> Result<(), String> {
+        self.close_misses();
         self.note("heal");
         let faults = std::mem::take(&mut self.lock().faults);
         faults.values().for_each(Task::abort);

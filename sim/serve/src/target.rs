@@ -67,7 +67,7 @@ impl Served {
     }
 
     /// A partition such as `orders-3`.
-    fn named_partition(&self, text: &str) -> Result<TopicPartition, BadRequest> {
+    pub fn named_partition(&self, text: &str) -> Result<TopicPartition, BadRequest> {
         self.cluster.metadata().with_image(|image| {
             let (name, number) = match text.rsplit_once('-') {
                 Some(parts) if image.topic(text).is_none() || image.topic(parts.0).is_some() => {

@@ -71,11 +71,14 @@ enum Action {
     },
     /// List the faults so far, and when nodes went down and came back
     History,
-    /// Show duplicates, records that a group skipped, and open transactions
+    /// Show the records that were lost, doubled or reordered, with causes and cures
     Report {
         /// Only for this topic.
         #[arg(long)]
         topic: Option<String>,
+        /// Exit with status 1 if there are findings, or if the report is incomplete.
+        #[arg(long)]
+        fail: bool,
     },
     /// Print the timeline as an HTML page
     Timeline,
@@ -109,7 +112,30 @@ pub(super) fn ctl(ctl: Ctl) -> Result<bool, Problem> {
         _ if answer["message"].is_string() && !ctl.json => say!("{}", text(&answer["message"])),
         _ => say!("{}", String::from_utf8_lossy(response.body()).trim_end()),
     }
-    Ok(true)
+
+    let may_fail = matches!(ctl.action, Action::Report { fail: true, .. });
+    Ok(!may_fail || is_clean(&answer))
+}
+
+/// Whether a report has judged everything and found nothing. If not, it prints why.
+fn is_clean(report: &Value) -> bool {
+    let (Some(findings), Some(gaps)) = (
+        report["findings"].as_array(),
+        report["incomplete"].as_array(),
+    ) else {
+        eprintln!("not judged: the answer has no list of findings");
+        return false;
+    };
+
+    for finding in findings {
+        let [cause, what, why, cure] =
+            ["cause", "what", "why", "cure"].map(|key| text(&finding[key]));
+        eprintln!("{cause}: {what}\n  why:  {why}\n  cure: {cure}");
+    }
+    for gap in gaps {
+        eprintln!("not judged: {}", text(gap));
+    }
+    findings.is_empty() && gaps.is_empty()
 }
 
 /// The method, the path, and the `KEY=VALUE` words of the body.
@@ -138,7 +164,7 @@ fn request(action: &Action) -> (Method, String, Vec<String>) {
             None => get("/scenarios"),
         },
         Action::History => get("/history"),
-        Action::Report { topic } => match topic {
+        Action::Report { topic, .. } => match topic {
             Some(topic) => get(&format!("/report?topic={}", encode(topic))),
             None => get("/report"),
         },

@@ -1,5 +1,5 @@
 //! The command line: `run`, `hunt`, `replay`, `shrink`, `scenario`, `museum`, `mutants`, `oracles`,
-//! `serve`, `ctl`, `bench`. It only parses and prints.
+//! `test`, `serve`, `ctl`, `bench`. It only parses and prints.
 
 /// `println!` for commands. A closed pipe is no error; a full disk is.
 macro_rules! say {
@@ -22,6 +22,7 @@ mod scenario;
 mod serve;
 mod short_form;
 mod shrink;
+mod test;
 
 use std::path::PathBuf;
 use std::process::{Command as Process, ExitCode};
@@ -32,6 +33,7 @@ use crate::draw::Focus;
 
 const EXAMPLES: &str = "\
 Examples:
+  cargo sim test --input orders -- ./app  find what your application loses under faults
   cargo sim run --seeds 1000              a thousand seeds, on all cores
   cargo sim run --seeds 1000 --floors     the same, and fail if they reached too little
   cargo sim hunt --for 10m                new seeds, for ten minutes
@@ -53,6 +55,7 @@ struct Cli {
 
 #[derive(Subcommand)]
 enum Command {
+    Test(Box<test::Test>),
     /// Run seeds: each draws a plan, which is run and checked
     Run(run::Run),
     /// Run seeds of Schema Registry instances on failing brokers
@@ -119,6 +122,7 @@ fn execute(command: Command) -> Result<bool, Problem> {
         Command::Mutants(options) => mutants::mutants(&options),
         Command::Scenario(play) => scenario::play(&play),
         Command::Oracles(oracles) => oracles::oracles(&oracles),
+        Command::Test(options) => Ok(test::test(*options)),
         Command::Serve(serve) => serve::serve(serve),
         Command::Ctl(ctl) => ctl::ctl(ctl),
         Command::Bench(bench) => bench::bench(&bench),

@@ -8,7 +8,7 @@ use milena_config::{Setting, parse_set};
 use serde_json::json;
 
 use super::Problem;
-use crate::serve::{Addresses, ServeOptions, TopicOption};
+use crate::serve::{Addresses, Extras, Login, ServeOptions, TopicOption};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -59,6 +59,12 @@ pub(super) struct Serve {
     /// The host that clients are told to connect to [default: the address, or 127.0.0.1 for all].
     #[arg(long, value_name = "HOST", value_parser = host)]
     advertise: Option<String>,
+    /// Start a Schema Registry, on this port or on a free one.
+    #[arg(long, value_name = "PORT", num_args = 0..=1, default_missing_value = "0")]
+    registry: Option<u16>,
+    /// Let clients log in with SASL/PLAIN.
+    #[arg(long, value_name = "USER:PASSWORD")]
+    sasl: Option<Login>,
 }
 
 pub(super) fn serve(serve: Serve) -> Result<bool, Problem> {
@@ -81,16 +87,20 @@ pub(super) fn serve(serve: Serve) -> Result<bool, Problem> {
         settings: serve.settings,
         draws_faults: serve.faults,
     };
+    let mut extras = Extras::default();
+    extras.registry_port = serve.registry;
+    extras.login = serve.sasl;
+
     if serve.for_tests {
-        serve_for_tests(options)?;
+        serve_for_tests(options, extras)?;
     } else {
-        crate::serve::serve(options, print_addresses)?;
+        crate::serve::serve_with(options, extras, print_addresses)?;
     }
     Ok(true)
 }
 
 /// Serves the packages in `testkit`, in the way of `milena test-broker`.
-fn serve_for_tests(mut options: ServeOptions) -> Result<(), String> {
+fn serve_for_tests(mut options: ServeOptions, extras: Extras) -> Result<(), String> {
     // The pipe ends with the test's process, even after SIGKILL. All data is in memory.
     std::thread::spawn(|| {
         let _ = io::copy(&mut io::stdin(), &mut io::sink());
@@ -99,21 +109,24 @@ fn serve_for_tests(mut options: ServeOptions) -> Result<(), String> {
 
     options.port = 0;
     options.api_port = 0;
-    crate::serve::serve(options, |addresses| {
-        let bootstrap = addresses.nodes.join(",");
-        say!(
-            "{}",
-            json!({ "bootstrap": bootstrap, "api": addresses.api })
-        );
+    crate::serve::serve_with(options, extras, |addresses, registry| {
+        let mut line = json!({ "bootstrap": addresses.nodes.join(","), "api": addresses.api });
+        if let Some(url) = registry {
+            line["registry"] = url.into();
+        }
+        say!("{line}");
     })
 }
 
-fn print_addresses(addresses: &Addresses) {
+fn print_addresses(addresses: &Addresses, registry: Option<&str>) {
     say!("bootstrap.servers={}", addresses.nodes.join(","));
     say!("api={}", addresses.api);
+    if let Some(url) = registry {
+        say!("registry={url}");
+    }
 }
 
-fn topic(text: &str) -> Result<TopicOption, String> {
+pub(super) fn topic(text: &str) -> Result<TopicOption, String> {
     let (name, partitions) = text.split_once(':').unwrap_or((text, "1"));
     let invalid = |_| "expected a name and a number of partitions, such as orders:6".to_owned();
     Ok(TopicOption {

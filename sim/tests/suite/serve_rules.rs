@@ -205,6 +205,9 @@ fn a_failed_request_is_not_applied_and_one_without_a_reply_is() {
     let duplicates = json!([{"record": "orders-0@2", "copy_of": "orders-0@1"}]);
     assert_eq!(server.get("/report")["duplicates"], duplicates);
 
+    // Two clients have written the copies, so neither has retried.
+    assert!(server.ctl("report --fail").status.success());
+
     let (_, page) = server.http("GET", "/timeline", &format!("Host: {}", server.api), "");
     assert!(page.contains("the reply was dropped"));
     assert!(page.contains("Produce v12 #1 NOT_ENOUGH_REPLICAS"));
@@ -251,7 +254,13 @@ fn the_report_has_what_a_group_skipped_or_fetched_again_and_open_transactions() 
         "open_transactions": [open],
         "incomplete": [],
     });
-    assert_eq!(server.get("/report"), expected);
+    let report = server.get("/report");
+    for (name, list) in expected.as_object().unwrap() {
+        assert_eq!(report[name], *list, "{name}");
+    }
+    assert_eq!(report["findings"][0]["cause"], "skipped-input");
+    assert!(server.ctl("report").status.success());
+    assert!(!server.ctl("report --fail").status.success());
 
     // Now either fetch may have been that of the other group.
     commit(&mut stream, "audit", 4);
@@ -262,6 +271,76 @@ fn the_report_has_what_a_group_skipped_or_fetched_again_and_open_transactions() 
             .to_string()
             .contains("its own client.id")
     );
+}
+
+#[test]
+fn faults_strike_only_their_target_and_say_if_they_found_none() {
+    let server = Server::start(&["--nodes", "1", "--topic", "orders:1"]);
+    cause(&server, &json!({"kind": "reset", "node": 1}));
+    cause(&server, &json!({"kind": "group-coordinator", "node": 1}));
+    cause(&server, &json!({"kind": "poison", "partition": "orders-0"}));
+    cause(
+        &server,
+        &json!({"kind": "cut-client", "client": "shop", "for": "1h"}),
+    );
+    for (topic, error) in [("refunds", 2), ("orders", 19)] {
+        add_rule(
+            &server,
+            &json!({"effect": "fail", "api": "Produce", "topic": topic, "error": error}),
+        );
+    }
+
+    let mut shop = connect(server.node(1));
+    send(&mut shop, "shop", WITH_NAMES, &record("a"));
+    assert!(is_closed(&mut shop));
+
+    // The poison record has offset 0.
+    let mut stream = connect(server.node(1));
+    assert_eq!(produce(&mut stream, "b"), (19, -1));
+    assert_eq!(produce(&mut stream, "b"), (0, 1));
+
+    let report = server.get("/report");
+    let missed = report["struck_nothing"].as_array().unwrap();
+    assert_eq!(missed.len(), 3, "{report}");
+    for (text, part) in missed.iter().zip(["reset", "group-coordinator", "refunds"]) {
+        assert!(text.to_string().contains(part), "{report}");
+    }
+}
+
+#[test]
+fn the_report_names_a_write_that_was_lost_with_its_leader() {
+    let server = Server::start(&["--topic", "orders:1"]);
+    let leader = || server.get("/cluster")["partitions"]["orders-0"]["leader"].as_i64();
+    let first = leader().unwrap();
+    let mut stream = connect(server.node(first));
+    assert_eq!(produce(&mut stream, "kept"), (0, 0));
+
+    cause(
+        &server,
+        &json!({"kind": "node-cut", "node": first, "for": "1h"}),
+    );
+    call(
+        &mut stream,
+        WITH_NAMES,
+        &ProduceRequest {
+            acks: 1,
+            ..record("lost")
+        },
+    );
+    eventually(|| leader().filter(|now| *now != first));
+    assert_eq!(server.post("/heal", &json!({})).0, 200);
+
+    let finding = server.get("/report")["findings"][0].to_string();
+    for part in ["weak-acks", "orders-0@1", "acks=all"] {
+        assert!(finding.contains(part), "{finding}");
+    }
+    let history = server.get("/history").to_string();
+    for part in [
+        "elected leader of orders-0",
+        "orders-0 truncates its log from 2 to 1",
+    ] {
+        assert!(history.contains(part), "{history}");
+    }
 }
 
 #[test]

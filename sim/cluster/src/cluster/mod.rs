@@ -105,6 +105,8 @@ pub struct Cluster {
 struct State {
     members: BTreeMap<u16, NodeState>,
     judge: Option<Arc<dyn Observer>>,
+    /// How often each action was done.
+    done: BTreeMap<&'static str, u64>,
     /// The last state of each partition that was reported.
     standings: BTreeMap<PlanPartition, Observation>,
     /// Something other than the records of topics was corrupted.
@@ -275,7 +277,13 @@ impl Cluster {
 
     /// Counts an action for floors.
     pub fn did(&self, what: &'static str) {
+        *self.lock().done.entry(what).or_default() += 1;
         self.observe(&Observation::Did { what });
+    }
+
+    /// How often [`Cluster::did`] has counted an action.
+    pub fn times_done(&self, what: &str) -> u64 {
+        self.lock().done.get(what).copied().unwrap_or(0)
     }
 
     /// Reports an observation of this node to the judge.

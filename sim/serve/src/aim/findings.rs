@@ -2,13 +2,13 @@
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
-use std::hash::{DefaultHasher, Hash, Hasher};
 
 use milena_batch::Record;
 use milena_types::TopicPartition;
 use serde::Serialize;
 
 use super::ledger::Deliveries;
+use crate::judge::content_of;
 
 /// The most entries in each list of a report.
 pub(super) const LISTED_MAX: usize = 1_000;
@@ -82,13 +82,7 @@ impl Findings {
             return;
         }
 
-        let mut hasher = DefaultHasher::new();
-        (&record.key, &record.value).hash(&mut hasher);
-        for header in &record.headers {
-            (&header.key, &header.value).hash(&mut hasher);
-        }
-
-        match originals.0.entry(hasher.finish()) {
+        match originals.0.entry(content_of(record)) {
             Entry::Vacant(unseen) => {
                 unseen.insert((partition.partition.get(), record.offset.get()));
             }

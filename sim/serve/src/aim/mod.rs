@@ -1,14 +1,17 @@
 //! What a served cluster does about the requests of applications.
 //!
-//! Each request passes `exchange.rs`, where a rule may hit it (`rules.rs`, `failure.rs`). What the
-//! client gets is entered in a ledger (`traffic.rs`, `ledger.rs`) and on a timeline
-//! (`timeline.rs`). The report compares the ledger with the logs (`report.rs`, `findings.rs`).
+//! Each request passes `exchange.rs`, where a rule may hit it (`rules.rs`, `failure.rs`) or a trap
+//! may stop it (`trap.rs`). What the client gets is entered in a ledger (`traffic.rs`, `ledger.rs`),
+//! in the transcript (`listen.rs`) and on a timeline (`timeline.rs`). The report compares them with
+//! the logs (`report.rs`, `findings.rs`).
 //! Scenarios combine rules and faults (`scenarios.rs`, `stage.rs`).
 
+pub(super) mod client_faults;
 mod exchange;
 mod failure;
 mod findings;
 mod ledger;
+mod listen;
 mod report;
 mod rule_routes;
 mod rules;
@@ -16,14 +19,20 @@ mod scenarios;
 mod stage;
 mod timeline;
 mod traffic;
+mod trap;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use milena_http::{Response, StatusCode};
 
 pub(super) use exchange::exchange;
+pub(super) use rules::Effect;
+pub(super) use trap::{Caught, Point, Trap};
 
+use crate::judge::{Finding, Transcript};
 use crate::{BadRequest, Fields, Note, Served, json};
+
+const HTML: &str = "text/html; charset=utf-8";
 
 /// The routes of this module.
 pub(super) const ROUTES: &[&str] = &[
@@ -42,7 +51,9 @@ pub(super) const ROUTES: &[&str] = &[
 pub(super) struct State(Mutex<Inner>);
 
 #[derive(Default)]
-struct Inner {
+pub(super) struct Inner {
+    pub transcript: Transcript,
+    pub trap: Option<Trap>,
     rules: rules::Rules,
     ledger: ledger::Ledger,
     timeline: timeline::Timeline,
@@ -53,7 +64,7 @@ struct Inner {
 }
 
 impl State {
-    fn lock(&self) -> MutexGuard<'_, Inner> {
+    pub fn lock(&self) -> MutexGuard<'_, Inner> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -75,7 +86,10 @@ pub(super) async fn route(
         ("GET", ["scenarios"]) => fields.end(&[]).map(|()| scenarios::list()),
         ("POST", ["scenarios", name]) => scenarios::play(served, name, fields).await,
         ("GET", ["report"]) => report::report(served, fields).await,
-        ("GET", ["timeline"]) => return Some(fields.end(&[]).map(|()| page(served))),
+        ("GET", ["timeline"]) => {
+            let respond = |()| milena_http::response(StatusCode::OK, HTML, page(served, None));
+            return Some(fields.end(&[]).map(respond));
+        }
         _ => return None,
     };
     Some(answer.map(|value| json(&value)))
@@ -83,23 +97,23 @@ pub(super) async fn route(
 
 /// Removes all rules, and ends the scenario that runs.
 pub(super) fn heal(served: &Served) {
-    let mut state = served.aim.lock();
-    state.rules.clear();
-    state.heals += 1;
+    rule_routes::remove_all(served);
+    served.aim.lock().heals += 1;
 }
 
-fn page(served: &Served) -> Response {
+/// The timeline as HTML. It opens at `finding`.
+pub(super) fn page(served: &Served, finding: Option<&Finding>) -> String {
     let mut history = Vec::new();
     for member in served.cluster.members() {
         history.push(Note {
             at: served.started_at(),
             node: Some(member.node_id()),
+            partition: None,
             text: format!("{} serves", member.node.name()),
         });
     }
     history.extend(served.history());
 
     let span = served.started_at()..served.cluster.world.now();
-    let html = served.aim.lock().timeline.page(&history, span);
-    milena_http::response(StatusCode::OK, "text/html; charset=utf-8", html)
+    served.aim.lock().timeline.page(&history, span, finding)
 }

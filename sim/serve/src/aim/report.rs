@@ -5,25 +5,29 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use milena_client::{
-    Client, ClientError, CommittedOffsets, FetchOptions, OffsetSpec, TransactionDescription,
-    TransactionFilter, TransactionState,
+    Client, ClientError, CommittedOffsets, TransactionDescription, TransactionFilter,
+    TransactionState,
 };
+use milena_types::TopicIdPartition;
 use milena_types::internal_topics::is_internal;
-use milena_types::{Isolation, TopicId, TopicIdPartition, TopicPartition};
 use serde_json::{Value, json};
 
-use super::findings::{Findings, OpenTransaction, Originals, Progress};
+use super::findings::{Findings, LISTED_MAX, OpenTransaction, Originals, Progress};
 use super::ledger::{ENTRIES_MAX, Ledger};
+use super::rule_routes;
+use crate::judge::{self, Cause, Evidence, Log, Sender, read_logs};
 use crate::{BadRequest, Fields, Served};
 
-/// The most records that a report reads.
-const RECORDS_MAX: usize = 1_000_000;
-/// How long a report may take to read the logs.
-const PATIENCE: Duration = Duration::from_secs(20);
+/// For how long after a failed write its retry is expected, while any client is connected. This is
+/// librdkafka's `delivery.timeout.ms`; Java's is shorter.
+const RETRIES_END: Duration = Duration::from_secs(300);
 
 /// The report on all topics of applications, or on the one that the field `topic` names.
 pub(super) async fn report(served: &Served, mut fields: Fields) -> Result<Value, BadRequest> {
-    let topics = topics(served, fields.take("topic"))?;
+    let topic = fields.take("topic");
+    if let Some(topic) = &topic {
+        check_topic(served, topic)?;
+    }
     fields.end(&["topic"])?;
 
     let client = served.client();
@@ -40,23 +44,67 @@ pub(super) async fn report(served: &Served, mut fields: Fields) -> Result<Value,
         ));
     }
 
-    let mut reader = Reader {
-        client: &client,
-        ledger: &ledger,
-        committed: &committed,
-        findings: &mut findings,
-        records: 0,
+    let transcript = served.aim.lock().transcript.clone();
+    let settled_until = if served.lock().connections.is_empty() {
+        served.elapsed()
+    } else {
+        served.elapsed().saturating_sub(RETRIES_END)
     };
-    let reading = reader.read_topics(&topics);
-    if client.runtime().timeout(PATIENCE, reading).await.is_err() {
-        findings.lacks(format!("not all partitions were read within {PATIENCE:?}"));
+    let (logs, left_out) = read_logs(served, &client, topic.as_deref()).await;
+    let evidence = Evidence {
+        transcript: &transcript,
+        logs: &logs,
+        settled_until,
+    };
+    let mut judgement = evidence.judge();
+    for sentence in left_out.into_iter().chain(judgement.undecided.drain(..)) {
+        findings.lacks(sentence);
+    }
+    if transcript.has_share_fetches {
+        findings.lacks("share groups are left out".to_owned());
+    }
+
+    let mut originals: BTreeMap<&str, Originals> = BTreeMap::new();
+    for log in &logs {
+        let originals = originals.entry(log.place.topic()).or_default();
+        for record in &log.committed {
+            findings.compare(&log.place.partition, record, originals);
+        }
+
+        let earlier = findings.skipped.len();
+        follow_groups(log, &ledger, &committed, &mut findings);
+        for stretch in &findings.skipped[earlier..] {
+            let is_member = |sender: &Sender| ledger.is_in(&sender.client, &stretch.group);
+            judgement.add(evidence.skipped(log, stretch.first, stretch.records, is_member));
+        }
     }
 
     match open_transactions(&client).await {
         Ok(open) => findings.open_transactions = open.into_iter().map(listed).collect(),
         Err(error) => findings.lacks(format!("transactions are left out: {error}")),
     }
-    Ok(json!(findings))
+
+    let history = served.history();
+    let mut warnings = judge::warnings(&transcript);
+    let mut explained = Vec::new();
+    for mut finding in judgement.findings.into_iter().take(LISTED_MAX) {
+        // A program may abort on purpose.
+        if finding.cause == Cause::AbortedWrite {
+            warnings.push(format!("{}. {}", finding.what, finding.cause.why()));
+        } else {
+            finding.add_history(&history, served.started_at());
+            explained.push(finding.to_json());
+        }
+    }
+    warnings.truncate(LISTED_MAX);
+
+    let mut report = json!(findings);
+    report["findings"] = explained.into();
+    report["warnings"] = warnings.into();
+    report["struck_nothing"] = [served.misses(), rule_routes::without_hits(served)]
+        .concat()
+        .into();
+    Ok(report)
 }
 
 /// The transactions that have begun and are not decided.
@@ -88,39 +136,16 @@ fn listed(transaction: TransactionDescription) -> OpenTransaction {
     }
 }
 
-/// A topic with its partitions.
-struct Topic {
-    id: TopicId,
-    partitions: Vec<TopicPartition>,
-}
-
-/// The topics of applications, or only the `wanted` one.
-fn topics(served: &Served, wanted: Option<String>) -> Result<Vec<Topic>, BadRequest> {
-    let mut topics = BTreeMap::new();
+/// Fails unless `wanted` is a topic of applications.
+fn check_topic(served: &Served, wanted: &str) -> Result<(), BadRequest> {
     served.cluster.metadata().with_image(|image| {
-        for topic in image
-            .topics()
-            .filter(|topic| !is_internal(topic.name.as_str()))
-        {
-            let partitions = topic.partitions.keys().map(|index| TopicPartition {
-                topic: topic.name.clone(),
-                partition: *index,
-            });
-            let found = Topic {
-                id: topic.id,
-                partitions: partitions.collect(),
-            };
-            topics.insert(topic.name.to_string(), found);
+        let names = image.topics().map(|topic| topic.name.as_str());
+        let names: Vec<&str> = names.filter(|name| !is_internal(name)).collect();
+        if !names.contains(&wanted) {
+            return Err(BadRequest::unknown("topic", wanted, names));
         }
-    });
-
-    let Some(wanted) = wanted else {
-        return Ok(topics.into_values().collect());
-    };
-    match topics.remove(&wanted) {
-        Some(topic) => Ok(vec![topic]),
-        None => Err(BadRequest::unknown("topic", &wanted, topics.keys())),
-    }
+        Ok(())
+    })
 }
 
 async fn committed_offsets(
@@ -143,108 +168,55 @@ async fn committed_offsets(
     committed
 }
 
-/// Reads the logs as a consumer with `read_committed` does.
-struct Reader<'r> {
-    client: &'r Client,
-    ledger: &'r Ledger,
-    committed: &'r BTreeMap<String, CommittedOffsets>,
-    findings: &'r mut Findings,
-    /// How many records it has read.
-    records: usize,
-}
-
-impl Reader<'_> {
-    async fn read_topics(&mut self, topics: &[Topic]) {
-        for topic in topics {
-            let mut originals = Originals::default();
-            for partition in &topic.partitions {
-                match self.read(partition, &mut originals).await {
-                    Ok(offsets) => self.follow_groups(topic.id, partition, &offsets),
-                    Err(error) => self
-                        .findings
-                        .lacks(format!("{partition} is left out: {error}")),
-                }
-            }
-        }
+/// Follows each group that has committed an offset in the partition.
+fn follow_groups(
+    log: &Log,
+    ledger: &Ledger,
+    committed: &BTreeMap<String, CommittedOffsets>,
+    findings: &mut Findings,
+) {
+    if ledger.is_incomplete() {
+        return;
     }
 
-    /// Finds the duplicates in a partition, and returns the offsets of its records.
-    async fn read(
-        &mut self,
-        at: &TopicPartition,
-        originals: &mut Originals,
-    ) -> Result<Vec<i64>, ClientError> {
-        let client = self.client;
-        let isolation = Isolation::ReadCommitted;
-        let look_up = |spec| client.list_offsets(&at.topic, at.partition, spec, isolation);
-        let mut position = look_up(OffsetSpec::Earliest).await?.offset;
-        let end = look_up(OffsetSpec::Latest).await?.offset;
-
-        let options = FetchOptions {
-            isolation,
-            ..FetchOptions::default()
-        };
-        let mut offsets = Vec::new();
-        while position < end {
-            if self.records >= RECORDS_MAX {
-                self.findings
-                    .lacks(format!("only {RECORDS_MAX} records were read"));
-                break;
-            }
-
-            let fetched = client
-                .fetch(&at.topic, at.partition, position, &options)
-                .await?;
-            for record in &fetched.records {
-                self.findings.compare(at, record, originals);
-                offsets.push(record.offset.get());
-            }
-            self.records += fetched.records.len();
-            position = fetched.next_offset;
-        }
-        Ok(offsets)
+    let partition = &log.place.partition;
+    let offsets: Vec<i64> = log
+        .committed
+        .iter()
+        .map(|record| record.offset.get())
+        .collect();
+    let by_id = TopicIdPartition {
+        topic_id: log.place.topic_id,
+        partition: partition.partition,
+    };
+    let mut groups = Vec::new();
+    for (group, committed) in committed {
+        groups.extend(committed.get(partition).map(|at| (group, at.offset)));
     }
 
-    /// Follows each group that has committed an offset in the partition.
-    fn follow_groups(&mut self, topic_id: TopicId, partition: &TopicPartition, offsets: &[i64]) {
-        if self.ledger.is_incomplete() {
-            return;
-        }
-
-        let by_id = TopicIdPartition {
-            topic_id,
-            partition: partition.partition,
+    for (group, committed) in &groups {
+        let is_in_another = |client: &&str| {
+            let mut others = groups.iter().filter(|(other, _)| other != group);
+            others.any(|(other, _)| ledger.is_in(client, other))
         };
-        let mut groups = Vec::new();
-        for (group, committed) in self.committed {
-            groups.extend(committed.get(partition).map(|at| (group, at.offset)));
+        let shared = ledger
+            .readers(group, &by_id)
+            .into_iter()
+            .find(is_in_another);
+        if let Some(client) = shared {
+            findings.lacks(format!(
+                "the fetches of group {group:?} cannot be told from those of another group; \
+                 give each its own client.id instead of {client:?}"
+            ));
         }
 
-        for (group, committed) in &groups {
-            let is_in_another = |client: &&str| {
-                let mut others = groups.iter().filter(|(other, _)| other != group);
-                others.any(|(other, _)| self.ledger.is_in(client, other))
-            };
-            let shared = self
-                .ledger
-                .readers(group, &by_id)
-                .into_iter()
-                .find(is_in_another);
-            if let Some(client) = shared {
-                self.findings.lacks(format!(
-                    "the fetches of group {group:?} cannot be told from those of another group; \
-                     give each its own client.id instead of {client:?}"
-                ));
-            }
-
-            let progress = Progress {
-                group,
-                partition,
-                committed: committed.get(),
-                deliveries: self.ledger.of_group(group, &by_id),
-                is_shared: shared.is_some(),
-            };
-            self.findings.follow(&progress, offsets);
-        }
+        let progress = Progress {
+            group,
+            partition,
+            committed: committed.get(),
+            deliveries: ledger.of_group(group, &by_id),
+            is_shared: shared.is_some(),
+        };
+        findings.follow(&progress, &offsets);
     }
 }

@@ -6,9 +6,10 @@ use serde_json::{Value, json};
 
 use super::failure;
 use super::rules::{Effect, Entry, RULES_MAX, Rule};
+use super::traffic::APIS_WITH_TOPICS;
 use crate::{BadRequest, Fields, Served};
 
-const EFFECTS: [&str; 3] = ["fail", "drop-reply", "delay"];
+const EFFECTS: [&str; 4] = ["fail", "drop-request", "drop-reply", "delay"];
 
 /// `POST /rules`.
 pub(super) fn post(served: &Served, fields: Fields) -> Result<Value, BadRequest> {
@@ -24,7 +25,7 @@ pub(super) fn add(served: &Served, rule: Rule) -> Result<Entry, BadRequest> {
         )));
     };
 
-    served.note(format!("rule {}: {}", entry.id, entry.rule));
+    served.note(entry.to_string());
     Ok(entry)
 }
 
@@ -38,9 +39,23 @@ pub(super) fn list(served: &Served) -> Value {
 /// `DELETE /rules`. It answers with the rules as they were.
 pub(super) fn clear(served: &Served) -> Value {
     let removed = list(served);
-    served.aim.lock().rules.clear();
+    remove_all(served);
     served.note("all rules are removed");
     removed
+}
+
+pub(super) fn remove_all(served: &Served) {
+    for rule in without_hits(served) {
+        served.missed(rule);
+    }
+    served.aim.lock().rules.clear();
+}
+
+/// The rules that have hit nothing so far.
+pub(super) fn without_hits(served: &Served) -> Vec<String> {
+    let state = served.aim.lock();
+    let unused = state.rules.entries().iter().filter(|entry| entry.hits == 0);
+    unused.map(Entry::to_string).collect()
 }
 
 /// `DELETE /rules/ID`. It answers with the rule as it was.
@@ -51,6 +66,9 @@ pub(super) fn remove(served: &Served, id: &str) -> Result<Value, BadRequest> {
         return Err(BadRequest::unknown("rule", id, ids));
     };
 
+    if entry.hits == 0 {
+        served.missed(entry.to_string());
+    }
     served.aim.lock().rules.remove(entry.id);
     served.note(format!("rule {id} is removed"));
     Ok(to_json(entry))
@@ -61,7 +79,9 @@ fn to_json(entry: &Entry) -> Value {
 }
 
 fn rule_of(mut fields: Fields) -> Result<Rule, BadRequest> {
-    let mut known = vec!["effect", "api", "client", "times"];
+    let mut known = vec![
+        "effect", "api", "client", "topic", "group", "percent", "times",
+    ];
     let mut apis = ApiKey::ALL.to_vec();
     apis.retain(|api| api.is_served_by(ApiListener::Broker));
 
@@ -71,6 +91,7 @@ fn rule_of(mut fields: Fields) -> Result<Rule, BadRequest> {
             apis = failure::APIS.to_vec();
             Effect::Fail(error_named(&fields.require("error")?)?)
         }
+        "drop-request" => Effect::DropRequest,
         "drop-reply" => Effect::DropReply,
         "delay" => {
             known.push("by");
@@ -85,11 +106,29 @@ fn rule_of(mut fields: Fields) -> Result<Rule, BadRequest> {
         return Err(BadRequest::unknown("API for this effect", &name, apis));
     };
 
+    let topic = fields.take("topic");
+    if topic.is_some() && !APIS_WITH_TOPICS.contains(&api) {
+        return Err(BadRequest::unknown(
+            "API for a topic",
+            &name,
+            APIS_WITH_TOPICS,
+        ));
+    }
+
+    let percent = fields.number("percent")?;
+    if percent.is_some_and(|percent| !(1..=100).contains(&percent)) {
+        return Err(BadRequest::new("`percent` must be from 1 to 100"));
+    }
+    let times = fields.take("times");
+
     let rule = Rule {
         effect,
-        api,
+        api: Some(api),
         client: fields.take("client"),
-        times: times_of(fields.take("times").as_deref())?,
+        topic,
+        group: fields.take("group"),
+        percent: percent.unwrap_or(100),
+        times: times_of(times.as_deref().or(percent.and(Some("always"))))?,
     };
     fields.end(&known)?;
     Ok(rule)

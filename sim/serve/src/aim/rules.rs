@@ -11,11 +11,13 @@ pub(super) const RULES_MAX: usize = 100;
 
 /// What happens to a request.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Effect {
+pub(crate) enum Effect {
     /// It is answered with this error, and never reaches the broker.
     Fail(ErrorCode),
     /// The broker applies it. Its connection is reset instead of the reply.
     DropReply,
+    /// Its connection is reset before it reaches the broker.
+    DropRequest,
     /// It reaches the broker after this time, or when the rule is removed.
     Delay(Duration),
 }
@@ -24,11 +26,24 @@ pub(super) enum Effect {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct Rule {
     pub effect: Effect,
-    pub api: ApiKey,
-    /// The `client.id`; `None`: any.
+    /// For this and the next three, `None` means any.
+    pub api: Option<ApiKey>,
+    /// The `client.id`.
     pub client: Option<String>,
+    pub topic: Option<String>,
+    pub group: Option<String>,
+    /// The chance that it hits a request which it matches.
+    pub percent: u64,
     /// How many requests it hits; `None`: all.
     pub times: Option<u64>,
+}
+
+/// A request as rules see it.
+pub(super) struct Candidate<'c> {
+    pub api: ApiKey,
+    pub client: &'c str,
+    pub topics: Vec<String>,
+    pub groups: Vec<String>,
 }
 
 /// A rule in the list.
@@ -64,11 +79,10 @@ impl Rules {
         self.entries.last()
     }
 
-    /// The oldest rule that hits this request. The hit is counted.
-    pub(super) fn hit(&mut self, api: ApiKey, client: &str) -> Option<&Entry> {
+    /// The oldest rule that hits this request. The hit is counted. `draw` gives a number below 100.
+    pub(super) fn hit(&mut self, request: &Candidate, draw: impl Fn() -> u64) -> Option<&Entry> {
         let entry = self.entries.iter_mut().find(|entry| {
-            let is_of_client = entry.rule.client.as_deref().is_none_or(|id| id == client);
-            entry.rule.api == api && is_of_client && !entry.is_used_up()
+            entry.rule.matches(request) && !entry.is_used_up() && draw() < entry.rule.percent
         })?;
         entry.hits += 1;
         Some(entry)
@@ -91,6 +105,40 @@ impl Rules {
     }
 }
 
+impl Rule {
+    /// A rule for all requests of `api`.
+    pub(super) fn always(effect: Effect, api: Option<ApiKey>) -> Rule {
+        Rule {
+            effect,
+            api,
+            client: None,
+            topic: None,
+            group: None,
+            percent: 100,
+            times: None,
+        }
+    }
+
+    fn matches(&self, request: &Candidate) -> bool {
+        self.api.is_none_or(|api| api == request.api)
+            && self.client.as_ref().is_none_or(|id| id == request.client)
+            && self
+                .topic
+                .as_ref()
+                .is_none_or(|name| request.topics.contains(name))
+            && self
+                .group
+                .as_ref()
+                .is_none_or(|id| request.groups.contains(id))
+    }
+}
+
+impl fmt::Display for Entry {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "rule {}: {}", self.id, self.rule)
+    }
+}
+
 impl Entry {
     fn is_used_up(&self) -> bool {
         self.rule.times == Some(self.hits)
@@ -99,7 +147,7 @@ impl Entry {
 
 impl fmt::Display for Rule {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let api = self.api;
+        let api = self.api.map_or("request", |api| api.name());
         let mut requests = match self.times {
             None => format!("every {api}"),
             Some(1) => format!("the next {api}"),
@@ -108,8 +156,18 @@ impl fmt::Display for Rule {
         if let Some(client) = &self.client {
             requests += &format!(" of {client:?}");
         }
+        if let Some(topic) = &self.topic {
+            requests += &format!(" for topic {topic}");
+        }
+        if let Some(group) = &self.group {
+            requests += &format!(" in group {group:?}");
+        }
+        if self.percent < 100 {
+            requests += &format!(" (at a chance of {}%)", self.percent);
+        }
 
         match self.effect {
+            Effect::DropRequest => write!(f, "drop {requests}"),
             Effect::Fail(error) => write!(f, "fail {requests} with {error}"),
             Effect::DropReply => write!(f, "apply {requests} and drop the reply"),
             Effect::Delay(by) => write!(f, "delay {requests} by {by:?}"),
@@ -123,11 +181,39 @@ mod tests {
 
     fn rule(client: Option<&str>, times: Option<u64>) -> Rule {
         Rule {
-            effect: Effect::DropReply,
-            api: ApiKey::Produce,
             client: client.map(str::to_owned),
             times,
+            ..Rule::always(Effect::DropReply, Some(ApiKey::Produce))
         }
+    }
+
+    fn request(api: ApiKey, client: &str) -> Candidate<'_> {
+        Candidate {
+            api,
+            client,
+            topics: vec!["orders".to_owned()],
+            groups: vec!["billing".to_owned()],
+        }
+    }
+
+    #[test]
+    fn topic_group_and_chance_must_all_fit() {
+        let hits = |topic: &str, group: &str, drawn| {
+            let mut rules = Rules::default();
+            rules.add(Rule {
+                topic: Some(topic.to_owned()),
+                group: Some(group.to_owned()),
+                percent: 30,
+                ..rule(None, None)
+            });
+            rules
+                .hit(&request(ApiKey::Produce, "shop"), || drawn)
+                .is_some()
+        };
+        assert!(hits("orders", "billing", 29));
+        assert!(!hits("orders", "billing", 30));
+        assert!(!hits("orders", "audit", 0));
+        assert!(!hits("refunds", "billing", 0));
     }
 
     #[test]
@@ -136,7 +222,11 @@ mod tests {
         rules.add(rule(Some("shop"), Some(2)));
         rules.add(rule(None, None));
 
-        let mut hit = |api, client| rules.hit(api, client).map(|entry| entry.id);
+        let mut hit = |api, client| {
+            rules
+                .hit(&request(api, client), || 99)
+                .map(|entry| entry.id)
+        };
         assert_eq!(hit(ApiKey::Fetch, "shop"), None);
         assert_eq!(hit(ApiKey::Produce, "bank"), Some(2));
         assert_eq!(hit(ApiKey::Produce, "shop"), Some(1));
@@ -152,7 +242,7 @@ mod tests {
         }
         assert_eq!(rules.add(rule(None, None)), None);
 
-        rules.hit(ApiKey::Produce, "shop");
+        rules.hit(&request(ApiKey::Produce, "shop"), || 99);
         assert!(rules.add(rule(None, None)).is_some());
         assert_eq!(rules.get(1), None);
     }

@@ -279,10 +279,10 @@ async fn groups_with_members(
 
         let mut ids: Vec<String> = listed.into_iter().map(|group| group.id).collect();
         if let Some(wanted) = wanted {
-            if !ids.iter().any(|id| id == wanted) {
+            if stage.now() >= deadline && !ids.iter().any(|id| id == wanted) {
                 return Err(BadRequest::unknown("consumer group", wanted, ids));
             }
-            ids = vec![wanted.to_owned()];
+            ids.retain(|id| id == wanted);
         }
 
         let described = stage.client.describe_groups(&ids).await;

@@ -108,12 +108,7 @@ impl Stage {
 
     /// Keeps all requests of `api` from their brokers, until the scenario ends.
     pub(super) fn hold(&mut self, api: ApiKey) -> Result<(), BadRequest> {
-        let rule = Rule {
-            effect: Effect::Delay(HOLD_MAX),
-            api,
-            client: None,
-            times: None,
-        };
+        let rule = Rule::always(Effect::Delay(HOLD_MAX), Some(api));
         self.rules.push(rule_routes::add(&self.served, rule)?.id);
         Ok(())
     }

@@ -13,16 +13,21 @@ use milena_types::NodeId;
 use super::rules::Entry;
 use super::traffic::Call;
 use crate::Note;
-use crate::view::{self, About, FrameNames, Layer, Moment, View};
+use crate::judge::{Finding, Sender};
+use crate::view::{self, About, Explanation, FrameNames, Layer, Moment, View};
 
 /// How many requests are kept.
 const REQUESTS_MAX: usize = 10_000;
 /// How many characters are kept of a description or a name.
 const TEXT_CHARS_MAX: usize = 400;
 
+/// The kind of the events of a finding.
+const EVIDENCE: &str = "evidence";
+
 /// A request, and what became of it.
 pub(super) struct Exchange<'e> {
     pub call: &'e Call,
+    pub sender: &'e Sender,
     pub broker: NodeId,
     pub request: &'e Bytes,
     pub result: &'e io::Result<Option<Bytes>>,
@@ -73,20 +78,23 @@ impl Timeline {
             self.requests.pop_front();
         }
         self.requests.push_back(Described {
-            client: shortened(exchange.call.client()),
+            client: shortened(&exchange.sender.to_string()),
             broker: exchange.broker,
             partition: shortened(&partition),
             request: shortened(&request),
             result,
-            hit: exchange
-                .hit
-                .map(|hit| shortened(&format!("rule {}: {}", hit.id, hit.rule))),
+            hit: exchange.hit.map(|hit| shortened(&hit.to_string())),
             span: exchange.span.clone(),
         });
     }
 
     /// The page of a cluster that has been served during `span`.
-    pub(super) fn page(&self, history: &[Note], span: Range<Duration>) -> String {
+    pub(super) fn page(
+        &self,
+        history: &[Note],
+        span: Range<Duration>,
+        finding: Option<&Finding>,
+    ) -> String {
         let mut moments = Vec::new();
         for note in history {
             moments.push(moment_of(note));
@@ -95,14 +103,29 @@ impl Timeline {
             request.add_moments(&mut moments);
         }
 
+        if let Some(finding) = finding {
+            add_finding(finding, span.start, &mut moments);
+        }
+
         let view = View {
             moments: in_order(moments, span.start),
         };
+        let is_evidence = |index: &usize| view.moments[*index].kind == EVIDENCE;
+        let broken = finding.map(|finding| Explanation {
+            promise: "The results under faults are those of the quiet run",
+            message: format!(
+                "{}\nwhy:      {}\ncure:     {}",
+                finding.what,
+                finding.cause.why(),
+                finding.cure()
+            ),
+            events: (0..view.moments.len()).filter(is_evidence).collect(),
+        });
         let about = About {
             title: "served cluster".to_owned(),
             plan: String::new(),
             commit: String::new(),
-            broken: None,
+            broken,
             hash: None,
             events: view.moments.len() as u64,
             simulated_ns: nanos(span.end - span.start),
@@ -115,8 +138,7 @@ impl Timeline {
 impl Described {
     /// Adds the way of the request and of its reply. Each moment is the cause of the next.
     fn add_moments(&self, moments: &mut Vec<Moment>) {
-        // The page takes machines with names such as `n1` for nodes.
-        let client: Arc<str> = format!("{:?}", self.client).into();
+        let client: Arc<str> = self.client.as_str().into();
         let broker: Arc<str> = format!("n{}", self.broker).into();
         let Range { start, end } = self.span;
 
@@ -147,7 +169,29 @@ impl Described {
     }
 }
 
+/// Adds the events of a finding, and after the last of them the failure.
+fn add_finding(finding: &Finding, start: Duration, moments: &mut Vec<Moment>) {
+    let mut at = start;
+    for step in &finding.steps {
+        at = start + step.at;
+        moments.push(moment(at, step.actor.as_str().into(), EVIDENCE, &step.text));
+    }
+
+    let text = format!("{}: {}", finding.cause.name(), finding.what);
+    moments.push(moment(at, "world".into(), "failure", &text));
+}
+
 fn moment_of(note: &Note) -> Moment {
+    if let Some(partition) = &note.partition {
+        let lane = note
+            .node
+            .map_or("world".to_owned(), |node| format!("n{node}"));
+        return Moment {
+            subject: partition.clone(),
+            ..moment(note.at, lane.into(), "replicas", &note.text)
+        };
+    }
+
     let Some(node) = note.node else {
         return moment(note.at, "world".into(), "fault", &note.text);
     };

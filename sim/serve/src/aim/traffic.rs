@@ -4,19 +4,38 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use milena_batch::Batch;
+use milena_metadata::Image;
 use milena_types::{PartitionIndex, TopicId, TopicIdPartition};
 use milena_wire::frame::{self, RequestHeader};
+use milena_wire::messages::add_offsets_to_txn_request::AddOffsetsToTxnRequest;
 use milena_wire::messages::consumer_group_heartbeat_request::ConsumerGroupHeartbeatRequest;
 use milena_wire::messages::fetch_request::FetchRequest;
 use milena_wire::messages::fetch_response::FetchableTopicResponse;
 use milena_wire::messages::heartbeat_request::HeartbeatRequest;
 use milena_wire::messages::join_group_request::JoinGroupRequest;
+use milena_wire::messages::leave_group_request::LeaveGroupRequest;
+use milena_wire::messages::list_offsets_request::ListOffsetsRequest;
 use milena_wire::messages::offset_commit_request::OffsetCommitRequest;
+use milena_wire::messages::offset_fetch_request::OffsetFetchRequest;
+use milena_wire::messages::produce_request::ProduceRequest;
+use milena_wire::messages::share_acknowledge_request::ShareAcknowledgeRequest;
+use milena_wire::messages::share_fetch_request::ShareFetchRequest;
+use milena_wire::messages::share_group_heartbeat_request::ShareGroupHeartbeatRequest;
 use milena_wire::messages::streams_group_heartbeat_request::StreamsGroupHeartbeatRequest;
+use milena_wire::messages::sync_group_request::SyncGroupRequest;
 use milena_wire::messages::txn_offset_commit_request::TxnOffsetCommitRequest;
 use milena_wire::{ApiKey, Records, Request, Str, decode_prefix};
 
 use super::ledger::Ledger;
+
+/// The APIs whose topics [`Call::topics`] knows.
+pub(super) const APIS_WITH_TOPICS: [ApiKey; 5] = [
+    ApiKey::Produce,
+    ApiKey::Fetch,
+    ApiKey::ListOffsets,
+    ApiKey::OffsetCommit,
+    ApiKey::TxnOffsetCommit,
+];
 
 /// Finds the id of a topic by its name.
 type TopicIds<'f> = &'f dyn Fn(&str) -> Option<TopicId>;
@@ -54,7 +73,7 @@ impl Call {
     }
 
     /// The response in `reply`, if the request is an `R`.
-    fn response<R: Request>(&self, reply: Option<&Bytes>) -> Option<R::Response> {
+    pub(super) fn response<R: Request>(&self, reply: Option<&Bytes>) -> Option<R::Response> {
         if self.api != R::KEY {
             return None;
         }
@@ -100,7 +119,7 @@ impl Call {
     }
 
     /// The group that the client joins or commits for.
-    fn group(&self) -> Option<Str> {
+    pub(super) fn group(&self) -> Option<Str> {
         let group = match self.api {
             ApiKey::JoinGroup => self.request::<JoinGroupRequest>()?.group_id,
             ApiKey::OffsetCommit => self.request::<OffsetCommitRequest>()?.group_id,
@@ -114,6 +133,61 @@ impl Call {
             _ => return None,
         };
         Some(group)
+    }
+
+    /// The groups that the request names; `None` if its API names none.
+    pub(super) fn named_groups(&self) -> Option<Vec<String>> {
+        let group = match self.api {
+            ApiKey::Heartbeat => self.request::<HeartbeatRequest>()?.group_id,
+            ApiKey::SyncGroup => self.request::<SyncGroupRequest>()?.group_id,
+            ApiKey::LeaveGroup => self.request::<LeaveGroupRequest>()?.group_id,
+            ApiKey::AddOffsetsToTxn => self.request::<AddOffsetsToTxnRequest>()?.group_id,
+            ApiKey::ShareGroupHeartbeat => self.request::<ShareGroupHeartbeatRequest>()?.group_id,
+            ApiKey::ShareFetch => self.request::<ShareFetchRequest>()?.group_id?,
+            ApiKey::ShareAcknowledge => self.request::<ShareAcknowledgeRequest>()?.group_id?,
+            ApiKey::OffsetFetch => {
+                let request = self.request::<OffsetFetchRequest>()?;
+                if !request.groups.is_empty() {
+                    return Some(
+                        request
+                            .groups
+                            .iter()
+                            .map(|one| one.group_id.to_string())
+                            .collect(),
+                    );
+                }
+                request.group_id
+            }
+            _ => self.group()?,
+        };
+        Some(vec![group.to_string()])
+    }
+
+    /// The topics that the request names.
+    pub(super) fn topics(&self, image: &Image) -> Vec<String> {
+        let name = |name: &Str, id| match image.topic_by_id(id) {
+            Some(topic) => topic.name.to_string(),
+            None => name.to_string(),
+        };
+
+        let mut names = Vec::new();
+        if let Some(request) = self.request::<ProduceRequest>() {
+            names.extend(
+                request
+                    .topic_data
+                    .iter()
+                    .map(|at| name(&at.name, at.topic_id)),
+            );
+        } else if let Some(request) = self.request::<FetchRequest>() {
+            names.extend(request.topics.iter().map(|at| name(&at.topic, at.topic_id)));
+        } else if let Some(request) = self.request::<ListOffsetsRequest>() {
+            names.extend(request.topics.iter().map(|at| at.name.to_string()));
+        } else if let Some(request) = self.request::<OffsetCommitRequest>() {
+            names.extend(request.topics.iter().map(|at| name(&at.name, at.topic_id)));
+        } else if let Some(request) = self.request::<TxnOffsetCommitRequest>() {
+            names.extend(request.topics.iter().map(|at| name(&at.name, at.topic_id)));
+        }
+        names
     }
 
     fn enter_fetched(
@@ -154,7 +228,7 @@ impl Call {
 }
 
 /// The offsets of the complete batches in `records`. The last one may be cut off.
-fn offsets_in(records: Records) -> Option<Range<i64>> {
+pub(super) fn offsets_in(records: Records) -> Option<Range<i64>> {
     let mut bytes = records.into_bytes()?;
     let first = Batch::split_first(&mut bytes).ok()??.header;
 

@@ -398,6 +398,12 @@ const SECTIONS: &[Section] = &[
         command: &["tests/served/run"],
     },
     Section {
+        name: "applications",
+        shows: "`milena-sim test` names nine bugs in Python, and three in Java, Go and Node; the \
+                mended programs pass 20 rounds",
+        command: &["tests/applications/run"],
+    },
+    Section {
         name: "outside-crate",
         shows: "a new crate with git dependencies finds the tutorial's bug in `cargo test`, and \
                 replays it ten times",

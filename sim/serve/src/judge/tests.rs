@@ -1,0 +1,177 @@
+//! Each cause beside the harmless case that looks most like it. A record is a letter.
+
+use milena_batch::Record;
+use milena_types::{
+    ErrorCode, LeaderEpoch, NodeId, Offset, PartitionIndex, Timestamp, TopicId, TopicName,
+    TopicPartition,
+};
+
+use super::Answer::{Accepted, Missing, Refused};
+use super::*;
+
+const RETRY: Answer = Refused(ErrorCode::NotEnoughReplicas);
+
+fn records(letters: &str) -> Vec<Record> {
+    let record = |(offset, letter): (i64, char)| Record {
+        offset: Offset(offset),
+        timestamp: Timestamp(0),
+        key: Some("key".into()),
+        value: Some(letter.to_string().into()),
+        headers: Vec::new(),
+    };
+    (0..).zip(letters.chars()).map(record).collect()
+}
+
+/// A log whose first leader was replaced.
+fn log(letters: &str) -> Log {
+    let partition = TopicPartition {
+        topic: TopicName::new("orders").unwrap(),
+        partition: PartitionIndex(0),
+    };
+    Log {
+        place: Place {
+            topic_id: TopicId::ZERO,
+            partition,
+        },
+        start: 0,
+        stable_end: letters.len() as i64,
+        end: letters.len() as i64,
+        committed: records(letters),
+        uncommitted: Vec::new(),
+        is_compacted: false,
+        leader: Some((NodeId(2), LeaderEpoch(1))),
+    }
+}
+
+fn wrote(letters: &str, answer: Answer) -> Action {
+    Action::Wrote(Write {
+        records: records(letters),
+        acks: 1,
+        is_idempotent: false,
+        is_transactional: false,
+        leader_epoch: LeaderEpoch(0),
+        answer,
+    })
+}
+
+/// The names of the causes, and `?` for what is undecided. Only the first action is settled.
+fn judged(actions: &[Action], log: Log) -> String {
+    let mut transcript = Transcript::default();
+    for (second, action) in (0..).zip(actions) {
+        transcript.add(Event {
+            at: Duration::from_secs(second),
+            sender: Sender {
+                peer: Peer::default(),
+                client: "shop".to_owned(),
+            },
+            node: NodeId(1),
+            place: log.place.clone(),
+            action: action.clone(),
+        });
+    }
+
+    let evidence = Evidence {
+        transcript: &transcript,
+        logs: &[log],
+        settled_until: Duration::ZERO,
+    };
+    let judgement = evidence.judge();
+    let causes = judgement.findings.iter().map(|found| found.cause.name());
+    causes
+        .chain(judgement.undecided.iter().map(|_| "?"))
+        .collect()
+}
+
+#[test]
+fn an_acknowledged_record_is_lost_only_if_nothing_else_explains_its_absence() {
+    let write = [wrote("ab", Accepted(0))];
+    assert_eq!(judged(&write, log("ab")), "");
+    assert_eq!(judged(&write, log("a")), "weak-acks");
+    assert_eq!(judged(&write, log("ax")), "weak-acks");
+
+    let leader = Some((NodeId(1), LeaderEpoch(0)));
+    assert_eq!(judged(&write, Log { leader, ..log("a") }), "?");
+    assert_eq!(
+        judged(
+            &write,
+            Log {
+                start: 2,
+                ..log("")
+            }
+        ),
+        ""
+    );
+
+    let mut compacted = log("ab");
+    compacted.is_compacted = true;
+    compacted.committed.remove(0);
+    assert_eq!(judged(&write, compacted), "?");
+}
+
+#[test]
+fn a_failed_write_is_lost_once_no_retry_is_to_come() {
+    assert_eq!(judged(&[wrote("a", RETRY)], log("")), "failed-write");
+    assert_eq!(
+        judged(&[wrote("a", RETRY), wrote("a", RETRY)], log("")),
+        "?"
+    );
+    assert_eq!(judged(&[wrote("a", Missing)], log("a")), "");
+}
+
+#[test]
+fn equal_records_are_doubled_only_by_a_retry() {
+    let retried = [wrote("a", Missing), wrote("a", Accepted(1))];
+    assert_eq!(judged(&retried, log("aa")), "no-idempotence");
+
+    let meant = [RETRY, Accepted(0), Accepted(1)].map(|answer| wrote("a", answer));
+    assert_eq!(judged(&meant, log("aa")), "");
+}
+
+#[test]
+fn a_retry_is_overtaken_unless_the_later_record_comes_again() {
+    let mut writes = vec![
+        wrote("a", RETRY),
+        wrote("b", Accepted(0)),
+        wrote("a", Accepted(1)),
+    ];
+    assert_eq!(judged(&writes, log("ba")), "reordered-retry");
+
+    writes.push(wrote("b", Accepted(2)));
+    assert_eq!(judged(&writes, log("bab")), "");
+}
+
+#[test]
+fn a_record_of_an_open_transaction_is_not_aborted() {
+    let fetch = |is_read_committed| {
+        [Action::Fetched {
+            offsets: 0..1,
+            is_read_committed,
+        }]
+    };
+    let until = |stable_end| Log {
+        uncommitted: records("a"),
+        stable_end,
+        end: 2,
+        ..log("")
+    };
+    assert_eq!(judged(&fetch(false), until(2)), "aborted-read");
+    assert_eq!(judged(&fetch(true), until(2)), "");
+    assert_eq!(judged(&fetch(false), until(0)), "");
+}
+
+#[test]
+fn a_consumer_that_stops_at_deleted_records_skips_none() {
+    let then_at = |offset| {
+        [
+            Action::Began { offset: 1 },
+            Action::OutOfRange { offset: 1 },
+            Action::Began { offset },
+        ]
+    };
+    let trimmed = || Log {
+        start: 5,
+        ..log("")
+    };
+    assert_eq!(judged(&then_at(5), trimmed()), "behind-retention");
+    assert_eq!(judged(&then_at(1), trimmed()), "");
+}
