@@ -7,6 +7,9 @@ import time
 
 from confluent_kafka import Consumer, Message, Producer
 
+# Without a limit, a call may wait for ever after its coordinator has failed.
+TIMEOUT_SECONDS = 30
+
 brokers = os.environ["KAFKA_BOOTSTRAP_SERVERS"]
 producer = Producer({"bootstrap.servers": brokers, "transactional.id": f"shipments-{os.environ['MILENA_COPY']}"})
 producer.init_transactions()
@@ -37,6 +40,7 @@ while True:
     for record in records:
         order = json.loads(record.value() or b"")
         producer.produce("shipments", key=record.key(), value=json.dumps({"order": order["id"], "packed_at": time.time()}))
-    producer.send_offsets_to_transaction(consumer.position(consumer.assignment()), consumer.consumer_group_metadata())
-    producer.commit_transaction()
+    offsets = consumer.position(consumer.assignment())
+    producer.send_offsets_to_transaction(offsets, consumer.consumer_group_metadata(), TIMEOUT_SECONDS)
+    producer.commit_transaction(TIMEOUT_SECONDS)
     records.clear()
