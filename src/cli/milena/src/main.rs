@@ -82,6 +82,7 @@ fn run(cli: Cli) -> Result<(), Problem> {
             #[cfg(feature = "console")]
             Command::Console(options) => milena_services::console::run(&host, options).await,
             Command::Dev(dev) => command::dev::run(&host, dev).await,
+            Command::TestBroker(options) => milena_services::test_broker::run(&host, options).await,
             Command::Probe(options) => command::probe::run(&runtime, options).await,
             Command::Format(options) => command::format::run(&runtime, options).await,
             Command::RandomUuid => {

@@ -55,9 +55,7 @@ pub(crate) fn attach_to_parent() -> Result<Parent, Problem> {
         .unwrap_or_default();
     let message: Value = serde_json::from_str(&line).map_err(|_| SILENT)?;
 
-    // Standard input closes when the parent ends.
-    std::thread::spawn(|| {
-        let _ = io::copy(&mut io::stdin(), &mut io::sink());
+    when_input_closes(|| {
         milena_terminal::logging::flush();
         std::process::exit(0);
     });
@@ -79,6 +77,15 @@ pub(crate) fn attach_to_parent() -> Result<Parent, Problem> {
         #[cfg(feature = "connect")]
         own_secrets: own_secrets.unwrap_or_default(),
     })
+}
+
+/// Calls `action` on another thread once standard input has ended. A pipe from the parent ends with
+/// the parent, on every system and even after SIGKILL.
+pub(crate) fn when_input_closes(action: impl FnOnce() + Send + 'static) {
+    std::thread::spawn(|| {
+        let _ = io::copy(&mut io::stdin(), &mut io::sink());
+        action();
+    });
 }
 
 /// The URL of another service of the same node, which listens at `addresses`.

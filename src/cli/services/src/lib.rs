@@ -1,5 +1,6 @@
 //! The Schema Registry, Connect, the SQL server and the console: the commands that run them, and
-//! how `milena serve` keeps them running as its children.
+//! how `milena serve` keeps them running as its children. `milena test-broker` runs them beside
+//! a temporary broker.
 //!
 //! Users select loggers by name, so each `LOGGER` here lies below the binary's `milena::`.
 
@@ -25,4 +26,6 @@ pub mod sql_server;
 #[cfg(feature = "sql")]
 mod sql_state;
 pub mod supervisor;
+mod temporary;
+pub mod test_broker;
 pub mod usual_ports;

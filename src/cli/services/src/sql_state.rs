@@ -17,14 +17,14 @@ use std::path::{Path, PathBuf};
 use milena_runtime::Runtime;
 use milena_terminal::Problem;
 
-const LOGGER: &str = "milena::services::sql_state";
+use crate::temporary::{OWNER_ONLY, TemporaryDirectory};
 
-const OWNER_ONLY: u32 = 0o700;
+const LOGGER: &str = "milena::services::sql_state";
 
 /// A directory that exists. A temporary one is removed when this is dropped.
 pub struct StateDirectory {
     path: PathBuf,
-    is_temporary: bool,
+    _temporary: Option<TemporaryDirectory>,
 }
 
 impl StateDirectory {
@@ -35,7 +35,7 @@ impl StateDirectory {
             .map_err(|error| format!("ksql.streams.state.dir: {path}: {error}"))?;
         Ok(StateDirectory {
             path: path.into(),
-            is_temporary: false,
+            _temporary: None,
         })
     }
 
@@ -78,7 +78,7 @@ impl StateDirectory {
                 Ok(()) => {
                     return Ok(StateDirectory {
                         path,
-                        is_temporary: false,
+                        _temporary: None,
                     });
                 }
                 Err(error) => format!("{}: {error}", path.display()),
@@ -97,36 +97,13 @@ impl StateDirectory {
     }
 
     fn temporary(runtime: &Runtime) -> Result<StateDirectory, Problem> {
-        let name = format!(
-            "milena-sql-{:016x}{:016x}",
-            runtime.entropy.next_u64(),
-            runtime.entropy.next_u64()
-        );
-        let path = std::env::temp_dir().join(name);
-
-        // This fails if the name is taken.
-        DirBuilder::new()
-            .mode(OWNER_ONLY)
-            .create(&path)
-            .map_err(|error| {
-                format!(
-                    "cannot create {} for the state of SQL: {error}; set ksql.streams.state.dir",
-                    path.display()
-                )
-            })?;
-
+        let temporary = TemporaryDirectory::new(runtime, "sql").map_err(|problem| {
+            format!("the state of SQL: {problem}; set ksql.streams.state.dir")
+        })?;
         Ok(StateDirectory {
-            path,
-            is_temporary: true,
+            path: temporary.path().to_owned(),
+            _temporary: Some(temporary),
         })
-    }
-}
-
-impl Drop for StateDirectory {
-    fn drop(&mut self) {
-        if self.is_temporary {
-            let _ = fs::remove_dir_all(&self.path);
-        }
     }
 }
 

@@ -9,7 +9,8 @@
     reason = "the command line starts processes and threads"
 )]
 
-use std::io::{self, Write};
+use std::collections::BTreeMap;
+use std::io::{self, BufRead, BufReader, Write};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
@@ -22,6 +23,7 @@ use milena_machine::exponential_backoff;
 use milena_node::Node;
 use milena_node::services::{self, ServiceListeners};
 use milena_runtime::Runtime;
+use milena_runtime::sync::oneshot;
 use milena_terminal::Problem;
 use milena_types::{Instant, Timestamp};
 use rustix::process::{Pid, Signal, kill_process};
@@ -54,6 +56,14 @@ struct Service {
     check: fn(&Settings) -> Result<(), Problem>,
 }
 
+impl Service {
+    /// Its name in `http.listeners`.
+    fn name(&self) -> &'static str {
+        self.command.trim_end_matches("-server")
+    }
+}
+
+/// A service calls only those before it.
 const SERVICES: &[Service] = &[
     Service {
         command: "registry",
@@ -120,6 +130,8 @@ struct Companion {
     failures: u32,
     /// Whether it was asked to stop, so that it starts with its current `message`.
     is_restarting: bool,
+    /// Whether its standard output goes to this process, and not to the user.
+    is_output_piped: bool,
     metrics: ChildMetrics,
 }
 
@@ -191,8 +203,9 @@ impl Companions {
                 start: runtime.clock.now(),
                 failures: 0,
                 is_restarting: false,
+                is_output_piped: false,
                 metrics: ChildMetrics {
-                    service: service.command.trim_end_matches("-server"),
+                    service: service.name(),
                     ..ChildMetrics::default()
                 },
             });
@@ -284,7 +297,7 @@ impl Companions {
 
         let caller = services::new_secret(runtime);
         for companion in &mut self.all {
-            let name = companion.service.command.trim_end_matches("-server");
+            let name = companion.service.name();
             companion.message["node"] =
                 node_login::to_json(config, &listeners, &advertised, name, &caller);
         }
@@ -293,16 +306,61 @@ impl Companions {
         Ok(())
     }
 
+    /// Starts the children on loopback, and returns the URL of each by its name once all serve.
+    ///
+    /// Each child binds port 0 itself, since another process could take a port that was chosen for
+    /// it. So they start one after the other, and each is told where the earlier ones listen.
+    pub(crate) async fn start_on_free_ports(
+        &mut self,
+        runtime: &Runtime,
+        node: &Node,
+    ) -> Result<BTreeMap<&'static str, String>, Problem> {
+        let broker = self.broker_address(node);
+        #[cfg(feature = "connect")]
+        self.tell_own_secrets(node);
+
+        let mut urls = BTreeMap::new();
+        let mut earlier = String::new();
+        for companion in &mut self.all {
+            let name = companion.service.name();
+            let title = companion.service.title;
+
+            companion.is_output_piped = true;
+            companion.set_listeners(&format!("{earlier}{name}://127.0.0.1:0"));
+            companion
+                .keep_running(&self.binary, broker, runtime.clock.now())
+                .map_err(|error| format!("{title}: {error}"))?;
+
+            let line = companion.first_line().await;
+            let url = line.strip_prefix(&format!("milena: {name} at "));
+            let url = url.ok_or_else(|| format!("{title} has ended before it served"))?;
+            urls.insert(name, url.to_owned());
+
+            // After a crash, the child comes back at the address that its users know.
+            let (_, address) = url.split_once("://").expect("a child prints a URL");
+            earlier += &format!("{name}://{address}");
+            companion.set_listeners(&earlier);
+            earlier += ",";
+        }
+        Ok(urls)
+    }
+
+    /// Where the children reach `node`.
+    fn broker_address(&self, node: &Node) -> SocketAddr {
+        let listener = node
+            .broker_listeners()
+            .find(|(name, _)| *name == self.listener);
+        let mut address = listener.map_or(node.address(), |(_, address)| address);
+        if address.ip().is_unspecified() {
+            address.set_ip(Ipv4Addr::LOCALHOST.into());
+        }
+        address
+    }
+
     /// Keeps the children running. It never returns.
     pub async fn supervise(&mut self, runtime: &Runtime, node: &Node) {
         while !self.all.is_empty() {
-            let listener = node
-                .broker_listeners()
-                .find(|(name, _)| *name == self.listener);
-            let mut address = listener.map_or(node.address(), |(_, address)| address);
-            if address.ip().is_unspecified() {
-                address.set_ip(Ipv4Addr::LOCALHOST.into());
-            }
+            let address = self.broker_address(node);
 
             #[cfg(feature = "connect")]
             self.tell_own_secrets(node);
@@ -367,6 +425,9 @@ impl Companion {
             &broker.to_string(),
         ]);
         command.stdin(Stdio::piped());
+        if self.is_output_piped {
+            command.stdout(Stdio::piped());
+        }
         // The child gets its own process group, so that Ctrl-C reaches only the parent.
         command.process_group(0);
 
@@ -375,6 +436,29 @@ impl Companion {
 
         let stdin = child.stdin.as_mut().expect("it is piped");
         writeln!(stdin, "{}", self.message)
+    }
+
+    /// Changes `http.listeners` for the child's next start.
+    fn set_listeners(&mut self, listeners: &str) {
+        let settings = self.message["settings"]
+            .as_array_mut()
+            .expect("it is a list");
+        settings.retain(|setting| setting[0] != "http.listeners");
+        settings.push(json!(["http.listeners", listeners]));
+    }
+
+    /// The first line that the child prints. It is empty if the child ends without one.
+    async fn first_line(&mut self) -> String {
+        let child = self.process.as_mut().expect("it was started");
+        let output = child.stdout.take().expect("it is piped");
+
+        let (sender, line) = oneshot::channel();
+        std::thread::spawn(move || {
+            if let Some(Ok(line)) = BufReader::new(output).lines().next() {
+                let _ = sender.send(line);
+            }
+        });
+        line.await.unwrap_or_default()
     }
 
     fn ended(&mut self, reason: &io::Error, now: Instant, wall: Timestamp) {

@@ -40,6 +40,14 @@ pub fn add_all(settings: &mut Vec<Setting>) {
     add(settings, USUAL_PORTS);
 }
 
+/// A value of `http.listeners` with all companions, at ports that the system selects.
+pub(crate) fn all_on_free_ports() -> String {
+    let entries = USUAL_PORTS
+        .iter()
+        .map(|(name, _)| format!("{name}://127.0.0.1:0"));
+    Vec::from_iter(entries).join(",")
+}
+
 /// Adds the console, unless `settings` name the HTTP listeners, even as an empty list. Nor does a
 /// node get it whose port the system selects: many of those can run on one machine.
 pub fn add_console(settings: &mut Vec<Setting>) {

@@ -68,6 +68,8 @@ pub enum Command {
     Serve(serve::Serve),
     /// Run a cluster of several nodes in one process, for trying one out
     Dev(dev::Dev),
+    /// Run a broker for one test, on a free port and with temporary data
+    TestBroker(milena_services::test_broker::RunTestBroker),
     /// Run a Schema Registry beside any Kafka cluster
     #[cfg(feature = "registry")]
     Registry(milena_services::registry::RunRegistry),
