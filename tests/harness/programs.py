@@ -33,15 +33,31 @@ def java() -> str:
     return _in_path("java", remedy)
 
 
+def maven() -> str:
+    return _in_path("mvn", "apt-get install maven")
+
+
+def node() -> str:
+    return _in_path("node", "apt-get install nodejs")
+
+
+def go() -> str:
+    return _in_path("go", "apt-get install golang-go")
+
+
+def ps() -> str:
+    return _in_path("ps", "apt-get install procps")
+
+
 def kafka_jars() -> Path:
     """The folder of Apache Kafka's jars."""
-    _in_path("mvn", "apt-get install maven")
+    maven()
     return _download("Apache Kafka", ROOT / "tests/peer-kafka/fetch")
 
 
 def debezium() -> Path:
     """The `plugin.path` with Debezium's connectors for Postgres and MySQL."""
-    _in_path("mvn", "apt-get install maven")
+    maven()
     return _download("Debezium", ROOT / "tests/peer-kafka/debezium/fetch")
 
 

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
 from confluent_kafka import Producer
-from conftest import Cluster
+from milena_kafka import Cluster
 from payments import Bank, bill
 
 

@@ -83,6 +83,12 @@ const SECTIONS: &[Section] = &[
         command: &["tests/dist/run.py"],
     },
     Section {
+        name: "testkit",
+        shows: "in empty projects, the wheel and the npm packages give each of 50 tests a broker, \
+                and a killed runner leaves no process",
+        command: &["tests/dist/testkit.py"],
+    },
+    Section {
         name: "registry",
         shows: "Confluent's Python client and serialisers work with the registry, beside Milena \
                 and beside Apache Kafka",

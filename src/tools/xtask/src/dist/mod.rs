@@ -6,12 +6,17 @@ mod build;
 mod debian;
 mod image;
 mod image_system;
+#[cfg(test)]
+mod install_tests;
 mod licenses;
+mod npm;
 mod options;
 mod platform;
 mod programs;
 mod system;
 mod tree;
+mod wheel;
+mod zip;
 
 use std::path::Path;
 
@@ -65,6 +70,9 @@ pub fn run(root: &Path, arguments: &[&str]) -> Result<(), String> {
         let together = image::pack_together(&images, time);
         files.push((format!("milena-{VERSION}-linux.oci.tar"), together));
     }
+    if options.wants(Kind::Npm) {
+        files.push(npm::pack_code(root, time)?);
+    }
     if options.wants(Kind::Chart) {
         files.push((format!("milena-{VERSION}-chart.tgz"), chart(root, time)?));
     }
@@ -103,6 +111,15 @@ fn pack_platform(
         add_help(build, &programs.milena.path, &mut files)?;
         let archive = gzip(&files.moved("usr", &name).tar(build.time));
         packages.files.push((format!("{name}.tar.gz"), archive));
+    }
+
+    if options.wants(Kind::Wheel) {
+        let wheel = wheel::pack(build, &both, programs.glibc())?;
+        packages.files.push(wheel);
+    }
+
+    if options.wants(Kind::Npm) {
+        packages.files.push(npm::pack_programs(build, &both));
     }
 
     if is_linux && options.wants(Kind::Image) {

@@ -11,6 +11,8 @@ pub enum Kind {
     Debian,
     Image,
     Chart,
+    Wheel,
+    Npm,
 }
 
 const KINDS: &[(&str, Kind)] = &[
@@ -18,6 +20,8 @@ const KINDS: &[(&str, Kind)] = &[
     ("deb", Kind::Debian),
     ("image", Kind::Image),
     ("chart", Kind::Chart),
+    ("wheel", Kind::Wheel),
+    ("npm", Kind::Npm),
 ];
 
 #[derive(Debug)]

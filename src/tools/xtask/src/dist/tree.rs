@@ -79,13 +79,23 @@ impl Tree {
         Tree { entries }
     }
 
+    /// Adds the entries of `other`.
+    pub fn merge(&mut self, other: Tree) {
+        self.entries.extend(other.entries);
+    }
+
+    /// The path, the mode and the content of each file.
+    pub fn files(&self) -> impl Iterator<Item = (&str, u32, &[u8])> {
+        let entries = self.entries.iter();
+        entries.filter_map(|(path, entry)| match &entry.content {
+            Content::File(bytes) => Some((path.as_str(), entry.mode, bytes.as_slice())),
+            Content::Directory | Content::Link(_) => None,
+        })
+    }
+
     /// The bytes of all files.
     pub fn size(&self) -> usize {
-        let size = |entry: &Entry| match &entry.content {
-            Content::File(bytes) => bytes.len(),
-            Content::Directory | Content::Link(_) => 0,
-        };
-        self.entries.values().map(size).sum()
+        self.files().map(|(_, _, bytes)| bytes.len()).sum()
     }
 
     /// The archive, in which every entry has `time`.

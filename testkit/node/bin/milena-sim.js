@@ -1,0 +1,2 @@
+#!/usr/bin/env node
+require("../programs.js").run("milena-sim");
