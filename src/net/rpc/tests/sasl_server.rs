@@ -176,6 +176,19 @@ fn requests_out_of_order_close_the_connection() {
 }
 
 #[test]
+fn api_versions_in_the_middle_of_a_login_is_refused_with_an_answer() {
+    let test = Secured::new(sasl_only(None));
+    let raw = test.raw();
+    raw.ask(1, &handshake("PLAIN")).unwrap();
+
+    let answer = raw.ask(3, &ApiVersionsRequest::default()).unwrap();
+
+    assert_eq!(answer.error_code, ErrorCode::IllegalSaslState.code());
+    assert!(raw.is_closed());
+    assert_eq!(test.calls(), [""; 0]);
+}
+
+#[test]
 fn an_expired_session_is_closed_at_its_next_request_unless_it_is_renewed() {
     let test = Secured::new(sasl_only(Some(SESSION)));
     let expired = test.ann();

@@ -10,6 +10,8 @@ use milena_runtime::Runtime;
 use milena_security::Identity;
 use milena_security::sasl::{Failure, Mechanism, ServerExchange, ServerStep};
 use milena_types::{ErrorCode, Timestamp};
+use milena_wire::messages::api_versions_request::ApiVersionsRequest;
+use milena_wire::messages::api_versions_response::ApiVersionsResponse;
 use milena_wire::messages::sasl_authenticate_request::SaslAuthenticateRequest;
 use milena_wire::messages::sasl_authenticate_response::SaslAuthenticateResponse;
 use milena_wire::messages::sasl_handshake_request::SaslHandshakeRequest;
@@ -205,6 +207,15 @@ impl Login {
                 let response = SaslHandshakeResponse {
                     error_code: ErrorCode::IllegalSaslState.code(),
                     mechanisms: Vec::new(),
+                };
+                let reply = Reply::of(ticket, &response);
+                Ok(Step::Failed(reply, Rejection::Protocol(unexpected)))
+            }
+            ApiKey::ApiVersions => {
+                decode::<ApiVersionsRequest>(ticket, &mut body)?;
+                let response = ApiVersionsResponse {
+                    error_code: ErrorCode::IllegalSaslState.code(),
+                    ..ApiVersionsResponse::default()
                 };
                 let reply = Reply::of(ticket, &response);
                 Ok(Step::Failed(reply, Rejection::Protocol(unexpected)))
