@@ -11,7 +11,7 @@ use crate::error::failed;
 use crate::names::join;
 
 /// The marker file, which Kafka ignores.
-const MARK: &str = "milena-copied";
+pub(crate) const MARK: &str = "milena-copied";
 
 /// Marks the log in `dir`, durably.
 pub async fn mark(disk: &Arc<dyn Disk>, dir: &str) -> Result<(), LogError> {

@@ -8,6 +8,7 @@ use milena_runtime::{Disk, Entry, EntryKind, Open, io};
 use milena_types::Offset;
 
 use crate::clean::{CLEANED, SWAP};
+use crate::files::copied;
 use crate::journal::marker::is_marker_file;
 use crate::names::{
     ASIDE_SUFFIX, DELETED_SUFFIX, LEADER_EPOCH_CHECKPOINT, PARTITION_METADATA, REMOTE_PART,
@@ -136,7 +137,7 @@ pub(crate) fn is_known(name: &str) -> bool {
     {
         return true;
     }
-    if is_marker_file(name) || [REMOTE_PART, REMOTE_PART_NEXT].contains(&whole) {
+    if is_marker_file(name) || [REMOTE_PART, REMOTE_PART_NEXT, copied::MARK].contains(&whole) {
         return true;
     }
 
@@ -183,6 +184,7 @@ mod tests {
             "leader-epoch-checkpoint",
             "leader-epoch-checkpoint.tmp",
             "partition.metadata",
+            "milena-copied",
         ] {
             assert!(is_known(known), "{known}");
         }
