@@ -164,6 +164,30 @@ impl<R: Rules> TopicCoordinators<R> {
         self.of_partition(partition_of(key, topic)).await
     }
 
+    /// Checks that the coordinator of `key` is on this broker, and that its partition has enough
+    /// in-sync replicas to commit a record.
+    pub(crate) async fn check_writable(
+        &self,
+        snapshot: &Snapshot,
+        key: &str,
+    ) -> Result<(), ErrorCode> {
+        let topic = snapshot
+            .image
+            .topic(self.topic)
+            .ok_or(ErrorCode::NotCoordinator)?;
+        let index = partition_of(key, topic);
+        let led = self
+            .running
+            .with(|running| running.by_partition.get(&index).map(|(led, _)| led.clone()))
+            .await
+            .ok_or(ErrorCode::NotCoordinator)?;
+
+        if led.partition.is_under_min_isr() {
+            return Err(ErrorCode::CoordinatorNotAvailable);
+        }
+        Ok(())
+    }
+
     /// Sends a request about `key` to its coordinator. When this returns, the request is sent, and
     /// dropping the future in the result does not cancel it. Fails with `NOT_COORDINATOR` if the
     /// coordinator is not on this broker.

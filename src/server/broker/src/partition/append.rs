@@ -81,6 +81,14 @@ impl Partition {
             .await
     }
 
+    /// Whether this broker leads with fewer in-sync replicas than `min.insync.replicas`.
+    pub(crate) fn is_under_min_isr(&self) -> bool {
+        let checked = self
+            .state
+            .with_now(|state| state.replica.check_append(Acks::All));
+        checked == Err(ErrorCode::NotEnoughReplicas)
+    }
+
     async fn append_checked(
         self: &Arc<Partition>,
         batches: Vec<Batch>,

@@ -28,13 +28,17 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         return Reply::of(&request, &refused(code)).ready();
     }
 
-    // A request at the wrong broker uses up no producer id, and needs no controller.
+    // A request at the wrong broker uses up no producer id, and needs no controller. One that
+    // cannot be committed must not be decided either: its producer would give up, and the new epoch
+    // would still fence the running producer when the replicas return.
     if let Some(transactional_id) = &body.transactional_id {
         let snapshot = broker.snapshot().await;
         let coordinators = &broker.coordinators.transactions;
-        let coordinator = coordinators.of_key(&snapshot, transactional_id).await;
-        if coordinator.is_none() {
-            return Reply::of(&request, &refused(ErrorCode::NotCoordinator)).ready();
+        if let Err(code) = coordinators
+            .check_writable(&snapshot, transactional_id)
+            .await
+        {
+            return Reply::of(&request, &refused(code)).ready();
         }
     }
 
