@@ -404,6 +404,15 @@ fn unregister_the_first_node(cluster: &mut Cluster) {
         },
     );
 
+    let misspelt = "cordoned.log.dirs=misspelt";
+    wait_for("another broker takes no cordon of a path", || {
+        let told = cluster.command(1, &["cluster", "alter", "--broker", "1", "--set", misspelt]);
+        assert!(!told.status.success(), "{told:?}");
+        String::from_utf8_lossy(&told.stderr)
+            .contains("Only the broker itself can check misspelt")
+            .then_some(())
+    });
+
     for topic in ["by-three", "by-two"] {
         cluster.succeed(1, &["topic", "delete", topic]);
     }

@@ -85,6 +85,11 @@ fn relative_directories_are_described_from_the_root_and_found_by_both_paths() {
     request_moves(&server, &[2], Path::new("./two"));
     until_moved(&root.join("one"));
     assert_eq!(partitions(&root.join("one")), BTreeSet::new());
+
+    let cordon = format!("cordoned.log.dirs={}", described[0].log_dir.as_str());
+    alter_broker(&server, "--set", &cordon);
+    let move_back = try_moves(&server, TOPIC, &[(&[0], Path::new("one"))]);
+    assert_eq!(move_back, [ErrorCode::InvalidReplicaAssignment]);
 }
 
 #[test]

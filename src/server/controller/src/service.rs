@@ -304,15 +304,22 @@ impl ControllerService {
             return Err(ApiError::new(ErrorCode::InvalidRequest, message));
         }
 
-        // Another controller may have an old image, and refuses the request anyway.
-        if !request.sets_cordons() || !self.leads() {
+        if !request.sets_cordons() {
             return Ok(());
         }
+
+        // Another controller may have an old image. It must not leave the refusal to the decision:
+        // by then it may be the active one, and would store a cordon that nobody has checked.
+        let not_active = ApiError::new(ErrorCode::NotController, "This controller is not active.");
+        if !self.leads() {
+            return Err(not_active);
+        }
+
         let request = request.clone();
         let checked = self
             .controller
             .read(move |image| request.check_direct_cordons(image));
-        checked.await.unwrap_or(Ok(()))
+        checked.await.unwrap_or(Err(not_active))
     }
 
     async fn decide(&self, request: &Request, client: Option<Requester>) -> Outcome {

@@ -183,7 +183,7 @@ impl Alteration {
         }
 
         // Kafka refuses every change of another broker. Here a broker that is down can be cordoned,
-        // or freed of a bad setting. But only a broker itself can check the rules of its listeners.
+        // or freed of a bad setting. But only a broker itself can check its listeners and its paths.
         let stored = image.overrides(&ConfigResource {
             kind: ConfigResource::BROKER,
             name: change.name.clone(),
@@ -198,7 +198,10 @@ impl Alteration {
                 file.node_id, change.name
             ));
         }
-        Ok(())
+
+        change
+            .check_foreign_cordon(stored)
+            .map_err(|error| error.message)
     }
 
     /// Waits until the listeners follow the metadata below `offset`, so that the change is in effect

@@ -4,6 +4,8 @@
 use std::collections::BTreeMap;
 
 use milena_config::is_listener_rule;
+use milena_types::NodeId;
+use milena_wire::Str;
 
 use super::alter_configs::{DELETE, SUBTRACT, altered_under};
 use super::cordons;
@@ -20,6 +22,17 @@ pub struct BrokerChange {
     pub name: String,
     /// Its dynamic settings afterwards.
     pub after: BTreeMap<String, String>,
+}
+
+impl BrokerChange {
+    /// Checks the cordon of a change that arrives at another broker than the one that it names.
+    /// `stored` are the dynamic settings of the named broker.
+    pub fn check_foreign_cordon(&self, stored: &BTreeMap<String, String>) -> Result<(), ApiError> {
+        match self.after.get(CORDONED_LOG_DIRS) {
+            Some(value) => cordons::check_direct(stored.get(CORDONED_LOG_DIRS), value),
+            None => Ok(()),
+        }
+    }
 }
 
 /// A key of a broker that a request sets, or whose list it changes.
@@ -103,6 +116,33 @@ impl Request {
             }
         }
         Ok(())
+    }
+
+    /// The values of `cordoned.log.dirs` that it sets, appends or subtracts for `broker`.
+    pub fn cordons_mut(&mut self, broker: NodeId) -> Vec<&mut Str> {
+        let broker = broker.to_string();
+        let is_broker =
+            |kind, name: &Str| kind == ConfigResource::BROKER && name.as_str() == broker;
+
+        match self {
+            Request::AlterConfigs(request) => request
+                .resources
+                .iter_mut()
+                .filter(|resource| is_broker(resource.resource_type, &resource.resource_name))
+                .flat_map(|resource| &mut resource.configs)
+                .filter(|config| config.name.as_str() == CORDONED_LOG_DIRS)
+                .filter_map(|config| config.value.as_mut())
+                .collect(),
+            Request::ReplaceConfigs(request) => request
+                .resources
+                .iter_mut()
+                .filter(|resource| is_broker(resource.resource_type, &resource.resource_name))
+                .flat_map(|resource| &mut resource.configs)
+                .filter(|config| config.name.as_str() == CORDONED_LOG_DIRS)
+                .filter_map(|config| config.value.as_mut())
+                .collect(),
+            _ => Vec::new(),
+        }
     }
 
     fn broker_keys(&self) -> Vec<NamedKey<'_>> {

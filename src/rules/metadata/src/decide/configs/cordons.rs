@@ -25,7 +25,7 @@ pub(super) fn check_level(
     Err(ApiError::new(ErrorCode::InvalidConfig, message))
 }
 
-/// Checks a new `value` that no broker has seen. With a misspelt path, the broker would go on
+/// Checks a new `value` that its broker has not seen. With a misspelt path, the broker would go on
 /// filling the directory that was meant.
 pub(super) fn check_direct(stored: Option<&String>, value: &str) -> Result<(), ApiError> {
     let Some(path) = new_path(stored, value) else {

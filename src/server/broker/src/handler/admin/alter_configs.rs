@@ -1,7 +1,7 @@
 //! AlterConfigs (KIP-133) and IncrementalAlterConfigs (KIP-339): forwarded to the controller, except
 //! for the log levels of this node.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,6 +9,7 @@ use milena_metadata::{Reply as ControllerReply, Request as ControllerRequest, al
 use milena_rpc::{Reply, ReplyFuture, Request};
 use milena_security::acl::Access;
 use milena_types::DirectoryId;
+use milena_wire::Str;
 use milena_wire::messages::incremental_alter_configs_response::IncrementalAlterConfigsResponse;
 
 use super::{forward, unexpected_reply};
@@ -61,7 +62,14 @@ pub async fn handle_incremental(
     Reply::of(&request, &response).ready()
 }
 
-async fn alter(broker: &Broker, request: &Request, change: ControllerRequest) -> ControllerReply {
+async fn alter(
+    broker: &Broker,
+    request: &Request,
+    mut change: ControllerRequest,
+) -> ControllerReply {
+    for paths in change.cordons_mut(broker.config.server.node_id) {
+        *paths = as_in_log_dirs(broker, paths);
+    }
     let cordoned_before = broker.directories.cordoned_ids();
 
     // the requests have no timeout, and their responses no error for a change that this broker does
@@ -73,6 +81,24 @@ async fn alter(broker: &Broker, request: &Request, change: ControllerRequest) ->
         until_registered(broker, &cordoned).await;
     }
     reply
+}
+
+/// Spells a list of `paths` as `log.dirs` does. DescribeLogDirs shows them from the root, but a
+/// stored cordon is valid only in that spelling, for Kafka too.
+fn as_in_log_dirs(broker: &Broker, paths: &str) -> Str {
+    let storage = &broker.runtime.storage;
+    let mut spellings = BTreeMap::new();
+    for configured in &broker.config.server.log_dirs {
+        spellings.insert(storage.absolute_path(configured), configured.as_str());
+    }
+
+    let mut respelled = String::new();
+    for path in paths.split(',') {
+        respelled.push_str(spellings.get(path.trim()).unwrap_or(&path));
+        respelled.push(',');
+    }
+    respelled.pop();
+    Str::from(respelled)
 }
 
 /// Waits until a heartbeat has put the `cordoned` directories into this broker's registration. Only
