@@ -8,6 +8,7 @@ import os
 import subprocess
 import sys
 import tempfile
+import zipfile
 from collections.abc import Callable
 from pathlib import Path
 
@@ -77,6 +78,10 @@ def _compile(folder: Path) -> None:
     services = common / "META-INF/services"
     services.mkdir(parents=True)
     (services / "org.junit.jupiter.api.extension.Extension").write_text("runner.FewerRuns")
+
+    # Connect's tests compile these plug-ins, and cannot read their sources from a jar.
+    with zipfile.ZipFile(next(jars().glob("connect-runtime-*-test.jar"))) as jar:
+        jar.extractall(common, [name for name in jar.namelist() if name.startswith("test-plugins/")])
 
 
 def _list_tests(folder: Path) -> None:
