@@ -33,6 +33,7 @@ jobs:
           - lean-client lean-binary lean-simulator outside-crate
           - apple portable
           - kafka-directories kafka-quorum kafka-replication kafka-takeover kafka-drain kafka-tools
+          - kafka-suite
           - verdicts avro java-batches streams-golden
     steps:
       - uses: actions/checkout@v5
