@@ -146,6 +146,17 @@ def test_a_killed_runner_leaves_no_process_and_no_data(temporary: Path) -> None:
     assert list(temporary.iterdir()) == []
 
 
+def test_a_fork_of_a_killed_runner_does_not_keep_the_broker(temporary: Path) -> None:
+    # Both processes wait for the end of their input, which comes at the end of the `with`.
+    script = "import os, milena_kafka; milena_kafka.Broker(); os.fork() and os.write(1, b'ready\\n'); os.read(0, 1)"
+    with subprocess.Popen([sys.executable, "-B", "-c", script], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as runner:
+        assert runner.stdout and runner.stdout.readline() == b"ready\n"
+        assert len(list(temporary.iterdir())) == 1
+
+        runner.kill()
+        until("the removal of the data", lambda: not list(temporary.iterdir()))
+
+
 def test_the_addresses_are_the_only_output() -> None:
     command = [programs.milena(), "test-broker", "--all"]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0) as broker:

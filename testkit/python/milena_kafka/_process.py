@@ -8,6 +8,7 @@ import subprocess
 import threading
 from contextlib import suppress
 from importlib import metadata
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -34,11 +35,17 @@ class Server:
                 stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE,
                 stderr=subprocess.PIPE,
+                # A buffer has a lock, which another thread could hold at a fork.
+                bufsize=0,
                 # A SIGKILL for the runner's process group must not keep the server from removing its data.
                 start_new_session=True,
             )
         except OSError as error:
             raise MilenaError(f"cannot run {program} ({error}): put it on the PATH, or set {variable}") from error
+
+        # The workers of a process pool outlive a killed runner, and would keep the pipe open.
+        assert self._process.stdin
+        os.register_at_fork(after_in_child=self._process.stdin.close)
 
         self._program = program
         self._log = bytearray()
@@ -83,7 +90,7 @@ class Server:
             self._log += chunk
 
     def _end(self) -> None:
-        # Closing the pipe would not be enough: a child of `multiprocessing` may hold a copy of it.
+        # Closing the pipe would not be enough: a process that C code has forked may hold a copy of it.
         # The `with` closes the pipes.
         with self._process:
             self._process.terminate()
@@ -103,4 +110,7 @@ def _installed(program: str) -> str | None:
         for file in metadata.files("milena-kafka") or []:
             if file.name == program and os.path.isfile(file.locate()):
                 return str(file.locate())
-    return None
+
+    # `pip install --target` moves the programs here after it has recorded their paths.
+    moved = Path(__file__).parents[1] / "bin" / program
+    return str(moved) if moved.is_file() else None

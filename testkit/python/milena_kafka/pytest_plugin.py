@@ -1,5 +1,8 @@
 """Fixtures that give each test a server of its own. pytest finds them through the wheel's entry point."""
 
+# Every pytest in the environment loads this file, and those before version 7 have no `pytest.Config`.
+from __future__ import annotations
+
 import sys
 from collections.abc import Callable, Iterator
 from typing import TypeVar
