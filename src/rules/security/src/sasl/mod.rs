@@ -34,7 +34,7 @@ pub use key_set::{KeySet, KeySource};
 pub use mechanism::{Mechanism, ScramMechanism};
 pub use oauth_settings::{ClientCredentials, Endpoint, KeySetSettings, TokenSettings};
 pub use server::{SaslServer, ServerExchange, ServerParts};
-pub use settings::SettingsError;
+pub use settings::{SettingsError, check_listener_settings};
 pub use step::{ClientError, ClientStep, Failure, ServerStep};
 pub use token::{DelegationToken, TokenKey};
 

@@ -66,6 +66,14 @@ pub(super) const TOKEN_LOGIN_HANDLER: &str = "OAuthBearerLoginCallbackHandler";
 #[error("{0}")]
 pub struct SettingsError(pub String);
 
+/// Checks that the mechanism, the classes and the login module of `settings` are built in.
+pub fn check_listener_settings(
+    listener: &str,
+    settings: &SaslSettings,
+) -> Result<(), SettingsError> {
+    Settings::new(settings, Side::Listener(listener)).map(drop)
+}
+
 pub(super) struct Settings<'a> {
     pub mechanism: Mechanism,
     side: Side<'a>,
