@@ -5,6 +5,7 @@
 
 import fcntl
 import os
+import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -16,7 +17,7 @@ from harness.waiting import until
 
 INVOICES = [sys.executable, str(ROOT / "tests/applications/invoices.py")]
 PATIENT = ["--settle", "1s", "--patience", "5m"]
-ONE_KILL = [*PATIENT, "--input", "orders", "--only", "kill-after-commit"]
+ONE_KILL = ["--input", "orders", "--only", "kill-after-commit"]
 
 
 def sim_test(folder: Path, *arguments: str) -> subprocess.CompletedProcess[str]:
@@ -25,7 +26,8 @@ def sim_test(folder: Path, *arguments: str) -> subprocess.CompletedProcess[str]:
 
 
 def test_a_finding_has_its_cause_its_cure_and_its_files(tmp_path: Path) -> None:
-    done = sim_test(tmp_path, *ONE_KILL, "--", *INVOICES, "commit-first")
+    # This program writes its last results after its last commit, and a busy machine may hold it up in between.
+    done = sim_test(tmp_path, "--settle", "15s", "--patience", "5m", *ONE_KILL, "--", *INVOICES, "commit-first")
 
     assert done.returncode == 1, done.stdout
     for part in ("is missing from invoices", "app1 commits orders-", "`commit()`", "--round 1 --"):
@@ -36,7 +38,7 @@ def test_a_finding_has_its_cause_its_cure_and_its_files(tmp_path: Path) -> None:
 
 
 def test_a_right_program_survives_a_kill(tmp_path: Path) -> None:
-    done = sim_test(tmp_path, *ONE_KILL, "--", *INVOICES)
+    done = sim_test(tmp_path, *PATIENT, *ONE_KILL, "--", *INVOICES)
 
     assert done.returncode == 0, done.stdout
     assert "app1 is started again" in (tmp_path / "milena-test/round-1/timeline.html").read_text()
@@ -70,6 +72,8 @@ producer.flush()
         (["--", "./absent"], ["`./absent` cannot be started"]),
         (["--", "sh", "-c", "echo no config; exit 3"], ["ended before it connected", "| no config"]),
         (["--settle", "1s", "--patience", "2s", "--", "sleep", "600"], ["has not connected"]),
+        (["--out", "my work", "--setup", "ls {dir}", "--", "true"], ['"$MILENA_ROUND_DIR"']),
+        ([*PATIENT, *ONE_KILL, "--query", "echo an old row", "--", *INVOICES], ["before the program has started"]),
         (["--only", "flood", "--", "true"], ["unknown fault `flood`", "lost-leader"]),
         (["--out", ".", "--", "true"], ["files that no test has written"]),
     ],
@@ -84,6 +88,7 @@ def test_bad_input_is_not_judged(tmp_path: Path, arguments: list[str], parts: li
     assert (tmp_path / "round-1").exists()
 
 
+@pytest.mark.skipif(not shutil.which("ps"), reason="only `ps` finds a child in another process group")
 def test_no_process_outlives_sigkill(tmp_path: Path) -> None:
     # Both processes hold the lock for as long as they live, and the child leaves the process group.
     program = """

@@ -8,6 +8,7 @@ use std::time::Duration;
 use milena_client::{MemberRef, TransactionState};
 
 use super::folder::failure;
+use super::options::is_plain;
 use super::process::{Process, with_last_output};
 use super::round::{Life, POLL_INTERVAL, Round};
 use crate::judge::Peer;
@@ -185,6 +186,16 @@ impl Round {
         flag: &str,
         script: &str,
     ) -> Result<Result<String, String>, String> {
+        // In `/home/My Work`, the script `rm -r {dir}/state` would remove `/home/My`.
+        let folder = self.folder.display().to_string();
+        let names_folder = replace_placeholder(script, "{dir}", "") != script;
+        if names_folder && !is_plain(&folder) {
+            return Err(format!(
+                "a shell would misread the path `{folder}`: in --{flag}, write \
+                 \"$MILENA_ROUND_DIR\" with its quotes instead of {{dir}}"
+            ));
+        }
+
         let output = self.folder.join(format!("{flag}.out"));
         let errors = self.folder.join(format!("{flag}.log"));
         let create = |path: &PathBuf| File::create(path).map_err(|error| failure(path, &error));

@@ -19,6 +19,17 @@ pub(super) const WAVES: usize = 10;
 const GENERATED_RECORDS: usize = 60;
 const GENERATED_KEYS: usize = 6;
 const RECORDS_MAX: usize = 100_000;
+/// The fields of a line of `milena consume --json`.
+const RECORD_FIELDS: [&str; 8] = [
+    "key",
+    "value",
+    "headers",
+    "timestamp",
+    "topic",
+    "partition",
+    "offset",
+    "delivery_count",
+];
 
 /// An input topic, as `TOPIC` or `TOPIC=FILE`.
 #[derive(Clone, Debug)]
@@ -100,21 +111,31 @@ impl InputOption {
                 .collect());
         };
 
-        let text = std::fs::read_to_string(path).map_err(|error| failure(path, &error))?;
-        let mut records = Vec::new();
-        for (number, line) in (1..).zip(text.lines()).filter(|(_, line)| !line.is_empty()) {
-            let record = record_of(&topic, line);
-            records.push(record.map_err(|why| format!("{}:{number}: {why}", path.display()))?);
-        }
-
-        if !(1..=RECORDS_MAX).contains(&records.len()) {
-            return Err(format!(
-                "{} must have 1 to {RECORDS_MAX} records",
-                path.display()
-            ));
-        }
-        Ok(records)
+        let bytes = std::fs::read(path).map_err(|error| failure(path, &error))?;
+        records_of(&topic, &bytes).map_err(|why| format!("{}: {why}", path.display()))
     }
+}
+
+/// The records of a file. An editor may have added a byte order mark and blank lines.
+fn records_of(topic: &TopicName, bytes: &[u8]) -> Result<Vec<ProducerRecord>, String> {
+    let text = str::from_utf8(bytes).map_err(|_| "it is not UTF-8, so save it as UTF-8")?;
+    let text = text.trim_start_matches('\u{feff}');
+    if matches!(text.trim().lines().next(), Some("[" | "{")) {
+        return Err("each record must be on one line, as `jq -c` prints it".to_owned());
+    }
+
+    let mut records = Vec::new();
+    for (number, line) in (1..).zip(text.lines()) {
+        if !line.trim().is_empty() {
+            let record = record_of(topic, line);
+            records.push(record.map_err(|why| format!("line {number}: {why}"))?);
+        }
+    }
+
+    if !(1..=RECORDS_MAX).contains(&records.len()) {
+        return Err(format!("it must have 1 to {RECORDS_MAX} records"));
+    }
+    Ok(records)
 }
 
 fn generated(topic: &TopicName, id: usize) -> ProducerRecord {
@@ -124,12 +145,21 @@ fn generated(topic: &TopicName, id: usize) -> ProducerRecord {
 }
 
 /// A line of `milena consume --json`. Any other line is the value of a record without a key.
-fn record_of(topic: &TopicName, line: &str) -> Result<ProducerRecord, &'static str> {
+fn record_of(topic: &TopicName, line: &str) -> Result<ProducerRecord, String> {
     let mut record = ProducerRecord::new(topic.clone(), line.to_owned());
     let object: Value = serde_json::from_str(line).unwrap_or_default();
     let (Some(key), Some(value)) = (object.get("key"), object.get("value")) else {
         return Ok(record);
     };
+
+    // The line may be the user's own event, or a decoded record. Neither must be fed in part.
+    let mut names = object.as_object().expect("it has fields").keys();
+    if let Some(name) = names.find(|name| !RECORD_FIELDS.contains(&name.as_str())) {
+        return Err(format!(
+            "a record has no field `{name}`; put your own fields inside `value`, and copy a topic \
+             without --decode"
+        ));
+    }
 
     record.key = bytes_of(key)?;
     record.value = bytes_of(value)?;
@@ -183,5 +213,16 @@ mod tests {
             Ok((Some("AB".into()), None))
         );
         assert!(read(r#"{"key": null, "value": {"hex": "414"}}"#).is_err());
+        assert!(read(r#"{"key": "colour", "value": "red", "user": 7}"#).is_err());
+    }
+
+    #[test]
+    fn what_an_editor_adds_is_not_fed() {
+        let topic = TopicName::new("orders").unwrap();
+        let records = records_of(&topic, b"\xef\xbb\xbfa\r\n \r\n").unwrap();
+        assert_eq!(records.len(), 1);
+        assert_eq!(records[0].value, Some(Bytes::from("a")));
+
+        assert!(records_of(&topic, b"[\r\n  1\r\n]").is_err());
     }
 }

@@ -196,10 +196,10 @@ fn run_quietly(trial: &Arc<Trial>, say: fn(&str)) -> Result<Arc<Baseline>, Strin
     ));
 
     let began = Instant::now();
-    play::second_quiet(trial, &baseline)?;
+    let of_check = play::second_quiet(trial, &baseline)?;
     say(&line("quiet 2/2", "no fault", began.elapsed(), "the same"));
 
-    for warning in &baseline.warnings {
+    for warning in baseline.warnings.iter().chain(&of_check) {
         say(&format!("warning: {warning}"));
     }
     Ok(baseline)

@@ -15,10 +15,14 @@ use crate::{Extras, ServeOptions, TopicOption};
 const COPIES_MAX: u16 = 8;
 const PARTITIONS: u16 = 3;
 
-/// Settings that spare rounds some waiting.
-const SETTINGS: [&str; 4] = [
+/// The settings of all nodes, unless the user gives others.
+const SETTINGS: [&str; 5] = [
+    // The input may have been copied from a topic long ago, with its timestamps.
+    "log.retention.ms=-1",
+    // These spare rounds some waiting.
     "group.consumer.min.heartbeat.interval.ms=500",
-    "group.consumer.heartbeat.interval.ms=500",
+    // librdkafka drops its connection if a heartbeat is not answered within the interval.
+    "group.consumer.heartbeat.interval.ms=2000",
     "group.streams.min.heartbeat.interval.ms=500",
     "group.streams.heartbeat.interval.ms=500",
 ];
@@ -205,9 +209,14 @@ impl TestOptions {
     }
 }
 
+/// Whether a shell takes `word` as it is.
+pub(super) fn is_plain(word: &str) -> bool {
+    let is_harmless = |letter: char| letter.is_alphanumeric() || "-_./:=,@+".contains(letter);
+    !word.is_empty() && word.chars().all(is_harmless)
+}
+
 fn quoted(word: &str) -> String {
-    let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "-_./:=,@+".contains(letter);
-    if !word.is_empty() && word.chars().all(is_plain) {
+    if is_plain(word) {
         return word.to_owned();
     }
     format!("'{}'", word.replace('\'', "'\\''"))

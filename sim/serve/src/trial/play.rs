@@ -37,10 +37,14 @@ pub(super) fn first_quiet(trial: &Arc<Trial>) -> Result<Baseline, String> {
     })
 }
 
-/// Fails unless the program repeats its results.
-pub(super) fn second_quiet(trial: &Arc<Trial>, baseline: &Arc<Baseline>) -> Result<(), String> {
+/// Fails unless the program repeats its results. It may return a warning.
+pub(super) fn second_quiet(
+    trial: &Arc<Trial>,
+    baseline: &Arc<Baseline>,
+) -> Result<Option<String>, String> {
     let baseline = baseline.clone();
     run(trial, "quiet-2", 0, async move |round| {
+        let warning = round.look_for_leftovers(&baseline).await?;
         round.start_all().await?;
 
         // Faults change the size of fetches, and the order among partitions. So does this run, or
@@ -56,7 +60,7 @@ pub(super) fn second_quiet(trial: &Arc<Trial>, baseline: &Arc<Baseline>) -> Resu
         let results = round.settle(&baseline, &promises).await?.results;
         let difference = results.compare(&baseline.results);
         let Some(breach) = difference.breach(&promises) else {
-            return Ok(());
+            return Ok(warning);
         };
 
         let varying = results.varying_fields(&baseline.results);
@@ -163,6 +167,21 @@ impl Round {
             self.until_disconnected(self.kill(copy)).await?;
         }
         Ok(value)
+    }
+
+    /// Looks at the results before the program starts. If a table keeps the rows of the first run
+    /// and the program only overwrites them, every round would pass, whatever it loses.
+    async fn look_for_leftovers(&self, baseline: &Baseline) -> Result<Option<String>, String> {
+        let results = self.look_now(Some(baseline)).await?.results;
+        let consequence = "before the program has started, so it cannot show a loss; --setup \
+                           clears what a run leaves behind";
+        if results.has_all_lines_of(&baseline.results) {
+            return Err(format!("--query prints all results {consequence}"));
+        }
+
+        // A check that only looks for duplicates is right to pass.
+        let passes = self.options().check.is_some() && results.failed_check.is_none();
+        Ok(passes.then(|| format!("--check passes {consequence}")))
     }
 
     /// Starts all copies, and waits until they are ready for input.

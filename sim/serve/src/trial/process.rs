@@ -12,11 +12,11 @@ use std::process::{Child, Command, ExitStatus, Stdio};
 use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 
 /// The guard reads the program's id, and waits. Wrappers such as `timeout` leave the group, so it
-/// also looks for the descendants in other groups. The kernel sends SIGHUP to a frozen group whose
-/// parent has died.
+/// also looks for the descendants in other groups. Slim images have no `ps`, and there it reaches
+/// only the program's own group. The kernel sends SIGHUP to a frozen group whose parent has died.
 const GUARD: &str = r#"
 trap '' HUP INT TERM
-read -r program
+read -r program || kill -9 0
 read -r _
 kill -9 $(ps -A -o pid= -o ppid= -o pgid= | awk -v own=$$ -v program="$program" '
     { parent[$1] = $2; group[$1] = $3 }
@@ -26,6 +26,7 @@ kill -9 $(ps -A -o pid= -o ppid= -o pgid= | awk -v own=$$ -v program="$program" 
             for (up = ids[i]; group[ids[i]] != own && up + 0 > 1; up = parent[up])
                 if (up in group && (group[up] == own || group[up] == program)) { print ids[i]; break }
     }')
+kill -9 "-$program"
 kill -9 0
 "#;
 
@@ -45,7 +46,8 @@ impl Process {
             .stdin(Stdio::piped())
             .stdout(Stdio::null())
             .stderr(Stdio::null())
-            .spawn()?;
+            .spawn()
+            .map_err(|error| io::Error::other(format!("/bin/sh: {error}")))?;
 
         let started = command
             .process_group(guard.id() as i32)
@@ -87,7 +89,7 @@ impl Drop for Process {
         self.freeze();
         let _ = self.guard.wait();
 
-        // This is for a guard that somebody has killed, or that has no `ps`.
+        // This is for a guard that somebody has killed.
         self.signal(Signal::KILL);
         let _ = self.program.kill();
         let _ = self.program.wait();

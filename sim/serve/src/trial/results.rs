@@ -178,6 +178,12 @@ impl Results {
         difference
     }
 
+    /// Whether the query has printed all the lines that it has in `expected`, and there are some.
+    pub fn has_all_lines_of(&self, expected: &Results) -> bool {
+        let has_line = |items: &[Item]| items.iter().any(|item| item.source == QUERY);
+        has_line(&expected.items) && !has_line(&self.compare(expected).missing)
+    }
+
     /// The items of each source and key.
     pub fn by_key(&self) -> BTreeMap<(&str, &str), Vec<&Item>> {
         let mut by_key: BTreeMap<_, Vec<&Item>> = BTreeMap::new();

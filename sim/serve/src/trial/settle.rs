@@ -170,6 +170,11 @@ impl Round {
         let used = look.logs.iter().filter(|log| !log.committed.is_empty());
         let used_topics: BTreeSet<String> = used.map(|log| log.place.topic().to_owned()).collect();
         let mut warnings = judge::warnings(&look.transcript);
+        if !look.is_done && !look.transcript.commits.is_empty() {
+            let sentence = "the program has not committed the end of its input, so a restart \
+                            repeats work. Commit the offset of the last record plus one.";
+            warnings.push(sentence.to_owned());
+        }
         for topic in outputs.iter().filter(|topic| !used_topics.contains(*topic)) {
             warnings.push(format!(
                 "{topic} has no results, so none can be missed there"

@@ -59,11 +59,17 @@ impl Round {
         let find = |role: &str| self.served.find(role).map(|member| member.node_id());
         let coordinator = || find(&role).map_err(|error| error.message);
 
-        let leader = baseline
-            .outputs
-            .first()
-            .and_then(|topic| find(&format!("leader:{topic}-0")).ok());
-        if leader == Some(coordinator()?) {
+        let Some(output) = baseline.outputs.first() else {
+            return coordinator();
+        };
+
+        // A topic that no --output names is created by the program's first write.
+        let leader = format!("leader:{output}-0");
+        while find(&leader).is_err() && self.silence() < self.options().settle {
+            self.sleep(POLL_INTERVAL).await;
+        }
+
+        if find(&leader).ok() == Some(coordinator()?) {
             let request = json!({ "kind": "move", "node": role }).to_string();
             let fields = Fields::from_json(request.as_bytes()).expect("it is a flat object");
             self.is_quiet.set(false);
