@@ -17,7 +17,10 @@ Record = dict[str, Any]
 class Cluster:
     """Each node is broker and controller, and node 1 also runs `services`. A lab holds one cluster."""
 
-    def __init__(self, lab: Lab, nodes: int = 1, services: tuple[str, ...] = (), settings: Settings | None = None) -> None:
+    def __init__(
+        self, lab: Lab, nodes: int = 1, services: tuple[str, ...] = (), settings: Settings | None = None, cluster_id: str = CLUSTER_ID
+    ) -> None:
+        self.cluster_id = cluster_id
         self.lab = lab
         self.ids = range(1, nodes + 1)
         self.services = services
@@ -93,5 +96,5 @@ class Cluster:
             "milena.sql.config": sql,
         }
         file = self.lab.properties(f"node{node}", {**defaults, **settings})
-        run([programs.milena(), "format", "--config", file, "--cluster-id", CLUSTER_ID])
+        run([programs.milena(), "format", "--config", file, "--cluster-id", self.cluster_id])
         return file

@@ -61,6 +61,10 @@ def debezium() -> Path:
     return _download("Debezium", ROOT / "tests/peer-kafka/debezium/fetch")
 
 
+def openssl() -> str:
+    return _in_path("openssl", "apt-get install openssl")
+
+
 def postgres() -> Path:
     """The folder of postgres, initdb and psql."""
     if folder := os.environ.get("POSTGRES_BIN"):

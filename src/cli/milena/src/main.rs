@@ -98,6 +98,7 @@ fn run(cli: Cli) -> Result<(), Problem> {
             Command::Topic(topic) => command::topic::run(&host, topic).await,
             Command::Group(group) => command::group::run(&runtime, group).await,
             Command::Txn(txn) => command::txn::run(&runtime, txn).await,
+            Command::Mirror(mirror) => command::mirror::run(&runtime, mirror).await,
             Command::Explain(explain) => command::diagnose::explain(&runtime, explain).await,
             Command::Doctor(doctor) => command::diagnose::doctor(&runtime, doctor).await,
             Command::User(user) => command::user::run(&runtime, user).await,

@@ -28,6 +28,14 @@ const DIRECTORY_COLUMNS = [
   { title: "Size", class: "number", cell: (directory) => bytes(directory.bytes) },
 ];
 
+const MIRROR_COLUMNS = [
+  { title: "Mirror", class: "main", cell: (mirror) => mirror.name },
+  { title: "Source", class: "wide", cell: (mirror) => code(mirror.source) },
+  { title: "State", cell: (mirror) => (mirror.problems > 0 ? badge(plural(mirror.problems, "problem"), "bad") : badge(mirror.phase, "info")) },
+  { title: "Topics", class: "number wide", cell: (mirror) => count(mirror.topics) },
+  { title: "Lag", class: "number", cell: (mirror) => count(mirror.lag) },
+];
+
 export async function clusterPage(page) {
   const status = el("span", { class: "status" });
   const figures = el("dl", { class: "figures card" });
@@ -35,6 +43,8 @@ export async function clusterPage(page) {
   const brokers = new Table(BROKER_COLUMNS, { opens: true });
   const topics = new Table(TOPIC_COLUMNS.map((column) => ({ ...column, sort: null })), { opens: true });
   const topicsTitle = el("span");
+  const mirrors = new Table(MIRROR_COLUMNS, {});
+  const mirrorsPlace = el("div");
 
   async function load() {
     const cluster = await page.get("cluster");
@@ -63,6 +73,11 @@ export async function clusterPage(page) {
     );
     plots.show(cluster);
     brokers.show(cluster.brokers);
+    mirrors.show(cluster.mirrors ?? []);
+    mirrorsPlace.hidden = !cluster.mirrors?.length;
+    if (!mirrorsPlace.hidden && !mirrorsPlace.hasChildNodes()) {
+      mirrorsPlace.append(section("Mirrors", mirrors.node));
+    }
     topics.show(leading.items, "There are no topics yet.");
     update(topicsTitle, isHealthy ? "Busiest topics" : "Least healthy topics", el("a", { href: href("topics", query) }, "All topics"));
   });
@@ -72,6 +87,7 @@ export async function clusterPage(page) {
     figures,
     plots.node,
     section("Brokers", brokers.node),
+    mirrorsPlace,
     section(topicsTitle, topics.node),
   ];
 }

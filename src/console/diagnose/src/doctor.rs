@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use futures_util::future::{join, join_all, join3};
+use futures_util::future::{join, join_all, join4};
 use milena_client::Client;
+use milena_mirror_client::control;
 use milena_runtime::BoxFuture;
 use milena_types::{ErrorCode, NodeId};
 use serde::Serialize;
@@ -79,15 +80,17 @@ pub fn doctor(client: &Client, older_than: Duration) -> BoxFuture<'_, Result<Che
         };
         findings.extend(rules::cluster::findings(&facts));
 
-        let (of_groups, connectors, of_queues) = join3(
+        let (of_groups, connectors, of_queues, of_mirrors) = join4(
             groups(observer, older_than),
             observe::connect::failures(observer, &facts.cluster),
             queues(observer, &brokers),
+            mirrors(observer, reached.first().copied()),
         )
         .await;
         findings.extend(of_groups);
         findings.extend(connectors.iter().flat_map(rules::connect::findings));
         findings.extend(of_queues);
+        findings.extend(of_mirrors);
 
         findings.sort_by_key(|finding| finding.severity);
         Ok(Checkup {
@@ -158,4 +161,24 @@ async fn queues(observer: &Observer, brokers: &[BrokerFacts]) -> Vec<Finding> {
         }
     }
     join_all(looks).await.concat()
+}
+
+/// `broker` is one that answers.
+async fn mirrors(observer: &Observer, broker: Option<NodeId>) -> Vec<Finding> {
+    let Some(broker) = broker else {
+        return Vec::new();
+    };
+    let call = Box::pin(async { Ok(control::list_if_used(&observer.client, broker).await) });
+
+    let mut findings = Vec::new();
+    match observer.attempt("the mirrors", call).await {
+        Some(Ok(mirrors)) => {
+            for (name, report) in &mirrors {
+                findings.extend(rules::mirror::findings(name, report));
+            }
+        }
+        Some(Err(error)) => observer.note_unknown(format!("the mirrors: {error}")),
+        None => {}
+    }
+    findings
 }

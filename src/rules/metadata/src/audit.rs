@@ -77,6 +77,8 @@ fn config_change(config: &ConfigRecord) -> String {
     let kind = match config.resource_type {
         ConfigResource::TOPIC => "topic",
         ConfigResource::GROUP => "group",
+        ConfigResource::MIRROR => "mirror",
+        ConfigResource::COPY => "mirrored topic",
         ConfigResource::CLIENT_METRICS => "subscription to client metrics",
         _ => "broker",
     };

@@ -61,15 +61,22 @@ static SUPPORTED: &[(&str, RangeInclusive<i16>)] = &[
     (KRAFT_VERSION, 0..=1),
 ];
 
-/// All features with their supported levels, as in broker registrations and ApiVersions.
+/// Milena's feature for mirrors. Only the first mirror of a cluster turns it on.
+static MIRRORS: (&str, RangeInclusive<i16>) = (milena_mirror::protocol::FEATURE, 0..=1);
+
+/// The features that every node names when it registers.
+pub fn registered_features<'a>() -> impl Iterator<Item = &'a (&'static str, RangeInclusive<i16>)> {
+    SUPPORTED.iter().chain([&MIRRORS])
+}
+
+/// Kafka's features with their supported levels, as in ApiVersions.
 pub fn supported_features() -> &'static [(&'static str, RangeInclusive<i16>)] {
     SUPPORTED
 }
 
 /// The supported levels of a feature; `None` if the feature is unknown.
 pub(crate) fn supported_levels(name: &str) -> Option<RangeInclusive<i16>> {
-    SUPPORTED
-        .iter()
+    registered_features()
         .find(|(known, _)| *known == name)
         .map(|(_, levels)| levels.clone())
 }

@@ -35,6 +35,7 @@ mod controllers;
 mod features;
 mod isr;
 mod loggers;
+mod mirrors;
 mod random;
 mod reassignments;
 mod replace_configs;

@@ -30,6 +30,7 @@ use crate::maintenance::{checkpoints, cleaner, producer_expiry, scrubber};
 use crate::metadata_updates::{MetadataUpdates, Phase};
 use crate::metadata_view::MetadataView;
 use crate::metrics::{BrokerMetrics, Turns};
+use crate::mirror_status::MirrorStatus;
 use crate::partition::PartitionServices;
 use crate::partition::counters::PartitionCounters;
 use crate::partition::report_queue::ReportQueue;
@@ -96,6 +97,8 @@ pub struct Broker {
     pub(crate) recorder: Recorder,
     /// `None` until the node has set it.
     pub(crate) node_metrics: Shared<Option<NodeMetrics>>,
+    /// `None` until the node has set it.
+    pub(crate) mirrors: Shared<Option<Arc<dyn MirrorStatus>>>,
     metrics: BrokerMetrics,
     lifecycle: Arc<Lifecycle>,
     updates: Arc<MetadataUpdates>,
@@ -302,6 +305,7 @@ impl Broker {
             moves,
             recorder,
             node_metrics: runtime.shared(None),
+            mirrors: runtime.shared(None),
             metrics,
             lifecycle: Arc::new(lifecycle),
             updates: Arc::new(updates),
@@ -503,6 +507,9 @@ impl Broker {
         self.telemetry.report_metrics(report);
         self.recorder.report_metrics(report);
         self.remote_reads.report_metrics(report);
+        if let Some(mirrors) = self.mirrors.with_now(|slot| slot.clone()) {
+            mirrors.report_metrics(&self.snapshot_now(), report);
+        }
         if let Some(tier) = &self.tier {
             tier.report_metrics(report);
         }
@@ -516,6 +523,11 @@ impl Broker {
     /// Lets clients ask this broker for some of the metrics that `collect` returns.
     pub fn offer_node_metrics(&self, collect: NodeMetrics) {
         self.node_metrics.with_now(|slot| *slot = Some(collect));
+    }
+
+    /// Lets clients and scrapes ask this broker about its mirrors.
+    pub fn offer_mirrors(&self, status: Arc<dyn MirrorStatus>) {
+        self.mirrors.with_now(|slot| *slot = Some(status));
     }
 
     /// The newest published metadata.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use milena_machine::exponential_backoff;
-use milena_metadata::{Reply, Request, SYNCS_BEFORE_ACK, supported_features};
+use milena_metadata::{Reply, Request, SYNCS_BEFORE_ACK, registered_features};
 use milena_probe::{always, buggify, sometimes};
 use milena_runtime::{Lane, Runtime, select};
 use milena_types::{BrokerEpoch, DirectoryId, ErrorCode, Uuid};
@@ -165,8 +165,7 @@ impl Lifecycle {
         // A broker that syncs every append says so with a feature of its own.
         let syncs_before_ack =
             (config.server.topic_defaults.flush_messages == 1).then_some((SYNCS_BEFORE_ACK, 0..=1));
-        let features = supported_features()
-            .iter()
+        let features = registered_features()
             .chain(&syncs_before_ack)
             .map(|(name, levels)| Feature {
                 name: Str::from(*name),

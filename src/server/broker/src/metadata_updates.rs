@@ -395,6 +395,7 @@ impl MetadataUpdates {
 
         let change = MetadataChange {
             settings: self.opening.settings.with(settings, id.partition),
+            gate: next.image.gate(id.topic_id, id.partition),
             event,
         };
         partition.apply_or_defer(change).await
@@ -525,7 +526,11 @@ impl Unpublished {
                     let topic = self.image.topic(&config.resource_name);
                     self.changed.extend(topic.map(|topic| topic.id));
                 }
-                // a setting of brokers can apply to all topics
+                MetadataRecord::Config(config) if config.resource_type == ConfigResource::COPY => {
+                    self.changed
+                        .extend(config.resource_name.parse::<TopicId>().ok());
+                }
+                // a setting of brokers, or the phase of a mirror, can apply to all topics
                 MetadataRecord::Config(_) => self.all_changed(),
                 // it changes partition epochs, which leaders must know
                 MetadataRecord::ClearElr(_) => self.all_changed(),

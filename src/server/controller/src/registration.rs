@@ -5,7 +5,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use milena_metadata::{Reply, Request, supported_features};
+use milena_metadata::{Reply, Request, registered_features};
 use milena_metalog::MetaLog;
 use milena_runtime::{Lane, Runtime};
 use milena_types::{ErrorCode, NodeId, Uuid};
@@ -108,7 +108,7 @@ fn request(registration: &Registration) -> ControllerRegistrationRequest {
         });
     }
 
-    let features = supported_features().iter().map(|(name, levels)| Feature {
+    let features = registered_features().map(|(name, levels)| Feature {
         name: Str::from(*name),
         min_supported_version: *levels.start(),
         max_supported_version: *levels.end(),

@@ -10,6 +10,7 @@ mod error;
 mod format;
 mod founding;
 mod listeners;
+mod mirrors;
 mod monitor;
 mod node;
 mod quorum;

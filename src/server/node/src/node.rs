@@ -38,6 +38,7 @@ use crate::descriptors::Descriptors;
 use crate::dynamic_settings::{self, Listening, Serving};
 use crate::error::StartError;
 use crate::listeners::{self, Listeners};
+use crate::mirrors::Mirrors;
 use crate::monitor::{Monitor, Phase};
 use crate::quorum::{self, Member};
 use crate::security::{self, BrokerCredentials, NodeSecurity};
@@ -51,6 +52,7 @@ const CHECKPOINT_INTERVAL_MIN: Duration = Duration::from_millis(1);
 /// A running node.
 pub struct Node {
     broker: Option<Arc<Broker>>,
+    mirrors: Option<Arc<Mirrors>>,
     metalog: MetaLog,
     /// The listeners for clients and brokers; empty if the node is not a broker.
     servers: Vec<Server>,
@@ -183,6 +185,7 @@ impl Node {
 
         let mut node = Node {
             broker: None,
+            mirrors: None,
             metalog: member.metalog.clone(),
             servers: Vec::new(),
             controllers,
@@ -200,6 +203,8 @@ impl Node {
                 .start_broker(runtime, &config, directories, port, loggers)
                 .await?;
             broker.offer_node_metrics(node.monitor.node_metrics(runtime, &config));
+            let inter_broker = node.security.inter_broker.clone();
+            node.mirrors = Some(Mirrors::start(runtime, &config, &broker, inter_broker));
             node.serve_clients(runtime, &config, broker, listeners.brokers, quotas)
                 .await?;
         }
@@ -360,6 +365,7 @@ impl Node {
         }
 
         let mut servers = self.servers;
+        servers.extend(self.mirrors.and_then(|mirrors| mirrors.stop()));
         servers.extend(self.listening.stop().await);
         Server::stop_all(servers).await;
 

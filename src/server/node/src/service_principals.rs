@@ -17,6 +17,9 @@ use milena_wire::{ApiKey, Str};
 /// The names of the services.
 pub(crate) const NAMES: [&str; 4] = ["registry", "connect", "sql", "console"];
 
+/// The service that copies for mirrors, in the process of the node.
+pub(crate) const MIRROR: &str = "mirror";
+
 /// Wraps `service`, so that the services of other nodes have their own principals. Without an
 /// authorizer it is returned as it is.
 pub(crate) fn with_service_principals(
@@ -82,7 +85,8 @@ impl Proof {
             }
         };
 
-        (connection.is_authenticated && NAMES.contains(&name)).then_some((name, rest))
+        let is_known = NAMES.contains(&name) || name == MIRROR;
+        (connection.is_authenticated && is_known).then_some((name, rest))
     }
 }
 

@@ -70,32 +70,20 @@ impl ServiceListeners {
     ) -> Result<ServiceListeners, String> {
         let broker = node.broker().ok_or("the node is not a broker")?;
         let service: Arc<dyn Service> = Arc::new(BrokerService(broker.clone()));
-        let serve = async |name: &str, service, sasl| {
-            let listener = runtime
-                .network
-                .listen(LOOPBACK, 0)
-                .await
-                .map_err(|error| error.to_string())?;
-            let limits = Limits {
-                max_frame_bytes: config.socket_request_max_bytes,
-                ..Limits::default()
-            };
-            let security = ListenerSecurity {
-                sasl: Some(sasl),
-                failure_delay: config.security.failed_authentication_delay,
-                ..ListenerSecurity::default()
-            };
-            Ok::<_, String>(milena_rpc::serve_secured(
-                runtime, name, listener, service, limits, security,
-            ))
-        };
 
         let secrets = BTreeMap::from_iter(NAMES.map(|name| (name, new_secret(runtime))));
         let named = for_own_services(service.clone());
 
         // under the name of the inter-broker listener, so that metadata has addresses that this
         // machine can reach
-        let services = serve(&config.inter_broker_listener_name, named, logins(&secrets)?).await?;
+        let services = serve(
+            runtime,
+            config,
+            &config.inter_broker_listener_name,
+            named,
+            logins(&secrets)?,
+        )
+        .await?;
 
         let credentials: Arc<dyn Credentials> = Arc::new(BrokerCredentials(broker.clone()));
         let mut users = None;
@@ -103,7 +91,7 @@ impl ServiceListeners {
             && let Some((name, _)) = user_listener(config)
             && let Some(sasl) = node.security.of_listener(config, name, &credentials).sasl
         {
-            let server = serve(name, service, sasl).await?;
+            let server = serve(runtime, config, name, service, sasl).await?;
             node.listening.share_users(name, server.control()).await;
             users = Some(server);
         }
@@ -133,8 +121,35 @@ impl ServiceListeners {
     }
 }
 
+/// Opens a listener on the loopback address.
+pub(crate) async fn serve(
+    runtime: &Runtime,
+    config: &ServerConfig,
+    name: &str,
+    service: Arc<dyn Service>,
+    sasl: SaslListener,
+) -> Result<Server, String> {
+    let listener = runtime
+        .network
+        .listen(LOOPBACK, 0)
+        .await
+        .map_err(|error| error.to_string())?;
+    let limits = Limits {
+        max_frame_bytes: config.socket_request_max_bytes,
+        ..Limits::default()
+    };
+    let security = ListenerSecurity {
+        sasl: Some(sasl),
+        failure_delay: config.security.failed_authentication_delay,
+        ..ListenerSecurity::default()
+    };
+    Ok(milena_rpc::serve_secured(
+        runtime, name, listener, service, limits, security,
+    ))
+}
+
 /// PLAIN, with one user for each service.
-fn logins(secrets: &BTreeMap<&str, Secret>) -> Result<SaslListener, String> {
+pub(crate) fn logins(secrets: &BTreeMap<&str, Secret>) -> Result<SaslListener, String> {
     let users = String::from_iter(
         secrets
             .iter()

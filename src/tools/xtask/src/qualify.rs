@@ -145,6 +145,31 @@ const SECTIONS: &[Section] = &[
         ],
     },
     Section {
+        name: "mirror-faults",
+        shows: "a mirror loses, changes and skips no record on its way there and back, under \
+                faults on two simulated clusters",
+        command: &[
+            "env",
+            "MIRROR_SEEDS=0..200",
+            "cargo",
+            "test",
+            "-p",
+            "milena-mirroring",
+        ],
+    },
+    Section {
+        name: "mirror-kafka",
+        shows: "a group and a Streams application move from Apache Kafka 2.8 and 4.3 through a \
+                mirror, after brokers on both sides were killed",
+        command: &["tests/mirror/run", "-k", "from_kafka"],
+    },
+    Section {
+        name: "mirror-cost",
+        shows: "rate, CPU and memory of a mirror beside MirrorMaker 2, with 100 and 1,000 \
+                partitions",
+        command: &["tests/mirror/run", "-k", "cost"],
+    },
+    Section {
         name: "streams-cost",
         shows: "rate, CPU and memory of a stateful count, and the restore of 1 GB, compared with \
                 Kafka Streams",

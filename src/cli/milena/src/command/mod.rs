@@ -13,6 +13,7 @@ mod dry_run;
 pub mod format;
 pub mod group;
 mod loggers;
+pub mod mirror;
 pub mod moves;
 mod partitions;
 pub mod probe;
@@ -96,6 +97,8 @@ pub enum Command {
     Group(group::Group),
     /// List, describe and abort transactions; find hanging ones
     Txn(txn::Txn),
+    /// Copy topics from another Kafka at equal offsets, and take them over
+    Mirror(mirror::Mirror),
     /// Say why a topic, a group, a transaction or a broker is in its state
     Explain(diagnose::Explain),
     /// Check a cluster, and say what to do about each problem

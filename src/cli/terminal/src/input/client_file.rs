@@ -95,7 +95,7 @@ impl CommandConfig {
 
 impl ClientFile {
     /// Reads the file `name`, and replaces the variables of config providers.
-    fn read(name: String) -> Result<ClientFile, Problem> {
+    pub fn read(name: String) -> Result<ClientFile, Problem> {
         let bytes = sources::read(&name).map_err(|error| format!("{name}: {error}"))?;
         let settings = read_properties(&bytes, &name)
             .and_then(|all| resolve_providers(all, &LocalSources))

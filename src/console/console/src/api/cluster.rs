@@ -8,7 +8,7 @@ use milena_types::NodeId;
 use serde_json::{Value as Json, json};
 
 use super::health::Health;
-use super::settings;
+use super::{mirrors, settings};
 use crate::call::Call;
 use crate::error::{Error, Result};
 use crate::history::{Scope, Series};
@@ -59,10 +59,17 @@ pub async fn overview(call: &Call<'_>) -> Result<Json> {
         all.push(broker.json(id, size(Scope::Broker(id))));
     }
 
+    let mirrors = if sees_all {
+        mirrors::list(call.client(), &cluster).await
+    } else {
+        None
+    };
+
     Ok(json!({
         "id": cluster.cluster_id,
         "controller": cluster.controller.get(),
         "brokers": all,
+        "mirrors": mirrors,
         "topics": cluster.topics.len(),
         "partitions": health.partitions,
         "under_replicated": health.under_replicated,

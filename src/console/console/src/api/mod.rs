@@ -5,6 +5,7 @@ pub mod connectors;
 pub mod explain;
 pub mod groups;
 mod health;
+mod mirrors;
 pub mod schemas;
 mod settings;
 pub mod sql;

@@ -5,6 +5,7 @@ pub(crate) mod cluster;
 pub(crate) mod connect;
 pub(crate) mod events;
 pub(crate) mod group;
+pub(crate) mod mirror;
 pub(crate) mod node;
 pub(crate) mod queue;
 #[cfg(test)]

@@ -15,6 +15,7 @@ use milena_wire::messages::feature_level_record::FeatureLevelRecord;
 use milena_wire::messages::producer_ids_record::ProducerIdsRecord;
 use milena_wire::metadata_record::MetadataRecord;
 
+use crate::image::mirrors::is_first_key;
 use crate::image::{ConfigResource, Image};
 
 impl Image {
@@ -86,6 +87,7 @@ impl Image {
             Some(value) => {
                 overrides.insert(record.name.to_string(), value.to_string());
             }
+            None if is_first_key(resource.kind, &record.name) => overrides.clear(),
             None => {
                 overrides.remove(record.name.as_str());
             }

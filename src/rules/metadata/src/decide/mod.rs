@@ -4,6 +4,7 @@
 mod brokers;
 mod cluster;
 pub(crate) mod configs;
+mod mirrors;
 mod partitions;
 mod security;
 mod topics;

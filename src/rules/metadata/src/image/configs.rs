@@ -1,7 +1,7 @@
 //! Configurations in the metadata log, and the ones that the controller uses itself. They were
 //! validated before they were logged, so this file must never reject a value.
 
-use milena_types::NodeId;
+use milena_types::{NodeId, TopicId};
 use milena_wire::Str;
 use milena_wire::messages::config_record::ConfigRecord;
 use milena_wire::metadata_record::MetadataRecord;
@@ -29,6 +29,24 @@ impl ConfigResource {
     pub const CLIENT_METRICS: i8 = 16;
     /// The resource type of groups.
     pub const GROUP: i8 = 32;
+    /// Milena's resource type of mirrors.
+    pub const MIRROR: i8 = milena_mirror::protocol::RESOURCE;
+    /// Milena's resource type of the topics of mirrors, whose names are topic ids.
+    pub const COPY: i8 = Self::MIRROR + 1;
+
+    pub(crate) fn mirror(name: &str) -> ConfigResource {
+        ConfigResource {
+            kind: Self::MIRROR,
+            name: name.to_owned(),
+        }
+    }
+
+    pub(crate) fn copy(topic: TopicId) -> ConfigResource {
+        ConfigResource {
+            kind: Self::COPY,
+            name: topic.to_string(),
+        }
+    }
 
     /// A group.
     pub fn group(id: &str) -> ConfigResource {

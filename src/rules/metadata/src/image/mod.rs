@@ -4,6 +4,7 @@
 mod broker;
 mod check;
 mod configs;
+pub(crate) mod mirrors;
 mod online;
 mod partition;
 mod records;

@@ -225,7 +225,7 @@ fn invalid_changes_get_kafkas_messages() {
     assert_eq!(of(2, "missing"), "3 The topic 'missing' does not exist.");
     assert_eq!(of(2, ""), "42 Default topic resources are not allowed.");
     assert_eq!(of(2, ".."), "17 Topic name is invalid: '..' is not allowed");
-    assert_eq!(of(77, "x"), "42 Unknown resource type 77");
+    assert_eq!(of(99, "x"), "42 Unknown resource type 99");
     assert_eq!(of(8, "1"), "42 Unknown resource type 8");
     assert_eq!(of(16, ""), "42 Subscription name can't be empty");
     assert_eq!(

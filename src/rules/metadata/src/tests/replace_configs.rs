@@ -138,8 +138,8 @@ fn a_rejected_request_changes_nothing() {
         ["3 The topic 'missing' does not exist."]
     );
     assert_eq!(
-        rejected(vec![resource(77, "x", &[])]),
-        ["42 Unknown resource type 77"]
+        rejected(vec![resource(99, "x", &[])]),
+        ["42 Unknown resource type 99"]
     );
 
     let again = [orders(&[]), orders(&[("flush.ms", Some("7"))])].concat();

@@ -205,6 +205,7 @@ impl MetadataUpdates {
             let settings = &before.settings[&id.topic_id];
             let change = MetadataChange {
                 settings: self.opening.settings.with(settings, id.partition),
+                gate: before.image.gate(id.topic_id, id.partition),
                 event: Event::Follow {
                     leader_epoch: registration(before, id).leader_epoch,
                     leader: None,

@@ -123,6 +123,7 @@ impl Partition {
                 state.replica.check_append(acks)
             })
             .await?;
+        self.state.with_now(|state| state.check_gate())?;
         self.check_space()?;
 
         let bytes: usize = batches.iter().map(|batch| batch.bytes.len()).sum();

@@ -28,6 +28,9 @@ impl Partition {
             .await?
             .high_watermark
             .offset();
+        let gate = self.state.with_now(|state| state.check_gate());
+        gate.map_err(|refused| refused.code)?;
+
         let to = if to.get() == TO_HIGH_WATERMARK {
             high_watermark
         } else {

@@ -7,6 +7,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use milena_mirror::Gate;
 use milena_probe::sometimes;
 use milena_replica::Event;
 use milena_runtime::{Lane, Runtime};
@@ -22,6 +23,8 @@ const BUSY_WAIT: Duration = Duration::from_millis(200);
 pub(crate) struct MetadataChange {
     /// The settings in effect.
     pub settings: PartitionSettings,
+    /// Who may append.
+    pub gate: Gate,
     /// The leader.
     pub event: Event,
 }

@@ -4,6 +4,7 @@
 pub(crate) mod append;
 pub(crate) mod batch_chunks;
 pub(crate) mod condition;
+pub(crate) mod copying;
 pub(crate) mod counters;
 pub(crate) mod deletion;
 pub(crate) mod fetcher_link;
@@ -25,6 +26,7 @@ use std::sync::Arc;
 use milena_log::producers::Producers;
 use milena_log::{Log, LogView};
 use milena_machine::React;
+use milena_mirror::Gate;
 use milena_probe::always;
 use milena_replica::{Action, ActiveBrokers, Alteration, Event, OpenedLog, Replica};
 use milena_runtime::sync::Mutex;
@@ -125,6 +127,8 @@ pub(crate) struct State {
     is_restored: bool,
     /// Whether this replica has found, as the leader, that its empty log lacks none of them.
     has_nothing_to_restore: bool,
+    /// Who may append. It changes with the writer locked, and is set before the first leader.
+    gate: Gate,
 }
 
 impl State {
@@ -238,6 +242,7 @@ impl Partition {
             is_uncleanable: false,
             is_restored: settings.is_restored,
             has_nothing_to_restore: false,
+            gate: Gate::ORDINARY,
         };
 
         let topics = &services.counters.traffic;
@@ -275,6 +280,7 @@ impl Partition {
     /// Applies the settings, then the leader. The caller has locked the writer. Does not wait for a
     /// disk.
     async fn apply(self: &Arc<Partition>, log: &mut Log, change: MetadataChange) {
+        self.state.with_now(|state| state.gate = change.gate);
         self.apply_settings(log, change.settings).await;
         self.apply_leader(log, change.event).await;
     }

@@ -102,11 +102,7 @@ impl Partition {
     }
 
     /// Raises the log start offset to `to`, if this broker still leads in `epoch`.
-    pub(crate) async fn raise_start_in_epoch(
-        &self,
-        epoch: LeaderEpoch,
-        to: Offset,
-    ) -> Result<(), String> {
+    pub async fn raise_start_in_epoch(&self, epoch: LeaderEpoch, to: Offset) -> Result<(), String> {
         let mut writer = self.writer.lock().await;
         let log = writer.as_mut().ok_or(CLOSED)?;
         let high_watermark = self.committed_in_epoch(epoch).map_err(name_of)?;

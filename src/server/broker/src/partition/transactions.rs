@@ -184,6 +184,18 @@ impl Partition {
             .state
             .with(|state| state.replica.check_append(Acks::All))
             .await?;
+
+        // A copy has refused the batches of this transaction, and a marker would end the source's
+        // transaction with the same producer id. The coordinator would repeat a refused one for ever.
+        if self.state.with_now(|state| state.check_gate().is_err()) {
+            self.verifications.with_now(|all| all.end_by_marker(new));
+            return Ok(AckWait {
+                acks: Acks::All,
+                leader_epoch,
+                required: log.log_end_offset(),
+            });
+        }
+
         let verdict = log
             .producers()
             .judge_marker(new)

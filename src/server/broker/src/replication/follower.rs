@@ -515,7 +515,7 @@ impl Partition {
     }
 
     /// Appends all complete batches, in chunks that fit a segment.
-    async fn append_chunks(
+    pub(crate) async fn append_chunks(
         &self,
         log: &mut Log,
         records: Bytes,

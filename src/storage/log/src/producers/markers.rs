@@ -81,6 +81,7 @@ mod tests {
 
     fn batch(epoch: i16, marker: Option<EndMarker>) -> ProducerBatch {
         ProducerBatch {
+            is_reset: false,
             producer_id: ID,
             epoch: ProducerEpoch(epoch),
             first_sequence: Sequence(0),

@@ -8,6 +8,7 @@
 mod entry;
 mod markers;
 mod pending;
+mod reset;
 mod retained;
 mod snapshot;
 mod transactions;
@@ -22,6 +23,7 @@ use milena_types::{Offset, ProducerEpoch, ProducerId, Sequence, Timestamp};
 pub use entry::{BATCHES_RETAINED, BatchMetadata, NO_COORDINATOR_EPOCH, ProducerEntry};
 pub use markers::{MarkerVerdict, NewMarker};
 pub use pending::PendingProducers;
+pub use reset::{is_producer_reset, producer_reset};
 pub use snapshot::BadSnapshot;
 pub use transactions::{EndedTxn, Transactions};
 
@@ -57,6 +59,8 @@ pub struct ProducerBatch {
     pub is_control: bool,
     /// The transaction marker; none in a control batch whose records compaction removed.
     pub marker: Option<EndMarker>,
+    /// Whether it is a [`producer_reset`].
+    pub is_reset: bool,
 }
 
 impl ProducerBatch {
@@ -64,6 +68,7 @@ impl ProducerBatch {
     pub fn of(batch: &Batch) -> ProducerBatch {
         let header = &batch.header;
         let mut producer = ProducerBatch::of_header(header);
+        producer.is_reset = is_producer_reset(batch);
         if producer.is_control && producer.producer_id.is_idempotent() {
             producer.marker = end_marker(batch);
         }
@@ -86,6 +91,7 @@ impl ProducerBatch {
             is_transactional: header.attributes.is_transactional(),
             is_control: header.attributes.is_control(),
             marker: None,
+            is_reset: false,
         }
     }
 }
@@ -131,6 +137,10 @@ impl Producers {
 
     /// Applies the state changes of an append after its batches were written.
     pub fn apply(&mut self, pending: PendingProducers) {
+        if pending.has_reset() {
+            self.entries.clear();
+        }
+
         let (entries, transactions) = pending.into_parts();
         self.entries.extend(entries);
         self.transactions = transactions;

@@ -15,6 +15,8 @@ pub struct PendingProducers {
     touched: BTreeMap<ProducerId, ProducerEntry>,
     transactions: Arc<Transactions>,
     ended: Vec<EndedTxn>,
+    /// Whether the append has a reset, after which the known producers do not count.
+    has_reset: bool,
 }
 
 impl PendingProducers {
@@ -23,6 +25,7 @@ impl PendingProducers {
             touched: BTreeMap::new(),
             transactions: known.transactions.clone(),
             ended: Vec::new(),
+            has_reset: false,
         }
     }
 
@@ -64,7 +67,9 @@ impl PendingProducers {
 
     /// The state of a producer after the earlier batches of the append.
     fn current<'a>(&'a self, known: &'a Producers, id: ProducerId) -> Option<&'a ProducerEntry> {
-        self.touched.get(&id).or_else(|| known.get(id))
+        self.touched
+            .get(&id)
+            .or_else(|| known.get(id).filter(|_| !self.has_reset))
     }
 
     /// Updates the state with a batch that will be written at `base`.
@@ -75,15 +80,19 @@ impl PendingProducers {
         base: Offset,
         now: Timestamp,
     ) {
+        if batch.is_reset {
+            self.reset(known);
+        }
+
         let id = batch.producer_id;
         if !id.is_idempotent() {
             return;
         }
 
-        let entry = self
-            .touched
-            .entry(id)
-            .or_insert_with(|| known.get(id).cloned().unwrap_or_default());
+        let entry = self.touched.entry(id).or_insert_with(|| {
+            let earlier = known.get(id).filter(|_| !self.has_reset);
+            earlier.cloned().unwrap_or_default()
+        });
         let start_before = entry.transaction_start();
         let ended = entry.learn(batch, base, now);
 
@@ -99,6 +108,23 @@ impl PendingProducers {
             self.ended
                 .push(transactions.end(id, start, base, is_aborted));
         }
+    }
+
+    /// Forgets the producers. No reset is written inside a transaction; if a log has one there, that
+    /// producer stays, so that its marker still ends the transaction.
+    fn reset(&mut self, known: &Producers) {
+        let mut kept = BTreeMap::new();
+        for id in self.transactions.open().values() {
+            if let Some(entry) = self.current(known, *id) {
+                kept.insert(*id, entry.clone());
+            }
+        }
+        self.touched = kept;
+        self.has_reset = true;
+    }
+
+    pub(super) fn has_reset(&self) -> bool {
+        self.has_reset
     }
 
     /// The transactions that the append ends, in order.

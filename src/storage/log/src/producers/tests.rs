@@ -20,6 +20,7 @@ fn batch(epoch: i16, first: i32, count: i32) -> ProducerBatch {
         is_transactional: false,
         is_control: false,
         marker: None,
+        is_reset: false,
     }
 }
 
@@ -336,4 +337,23 @@ proptest! {
         let expected: i64 = sizes[..done.len()].iter().map(|count| i64::from(*count)).sum();
         prop_assert_eq!(sink.end, expected);
     }
+}
+
+#[test]
+fn after_a_reset_the_same_producer_id_starts_afresh() {
+    let reset = ProducerBatch::of(&super::producer_reset(Offset(1), Timestamp(1000)));
+    let mut sink = Sink::default();
+    sink.append(batch(0, 0, 1)).unwrap();
+    assert_eq!(sink.append(batch(0, 0, 1)).unwrap(), (0, true));
+
+    // A follower gets the reset and the next batch in one append.
+    let mut follower = sink.producers.clone();
+    let mut pending = follower.start_append();
+    pending.learn(&follower, &reset, Offset(1), Timestamp(1000));
+    pending.learn(&follower, &batch(0, 0, 1), Offset(2), Timestamp(1000));
+    follower.apply(pending);
+
+    sink.append(reset).unwrap();
+    assert_eq!(sink.append(batch(0, 0, 1)).unwrap(), (2, false));
+    assert_eq!(follower, sink.producers);
 }

@@ -358,6 +358,15 @@ fn check(
         ));
     }
 
+    if name == milena_mirror::protocol::FEATURE
+        && level < current
+        && (upgrade_type != UNSAFE_DOWNGRADE || !image.mirrors().is_empty())
+    {
+        let why = "It needs an unsafe downgrade, after all mirrors are deleted: a node without this \
+                   feature can take new writes to a promoted topic for duplicates.";
+        return Err(invalid(update, why));
+    }
+
     if name == METADATA_VERSION {
         return check_metadata_version(current, level, upgrade_type);
     }

@@ -22,7 +22,7 @@ use milena_wire::metadata_record::MetadataRecord;
 
 use super::cordons;
 use crate::api_error::ApiError;
-use crate::decide::{Decision, RECORDS_MAX};
+use crate::decide::{Decision, RECORDS_MAX, mirrors};
 use crate::feature_needs::check_dead_letter_topic;
 use crate::features::ELIGIBLE_LEADER_REPLICAS;
 use crate::image::{CORDONED_LOG_DIRS, ConfigResource, Image, MIN_INSYNC_REPLICAS, Topic, ids};
@@ -156,6 +156,10 @@ fn alter(
     resource: &AlterConfigsResource,
 ) -> Result<Vec<MetadataRecord>, ApiError> {
     check_form(resource)?;
+    if resource.resource_type == ConfigResource::MIRROR {
+        return mirrors::command(image, settings, access, resource);
+    }
+
     check_config(
         access,
         acl::Operation::AlterConfigs,

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use milena_config::RESTORE_FROM;
+use milena_mirror::protocol::ORIGIN_KEY;
 use milena_probe::{always, sometimes};
 use milena_security::acl::{Access, Operation, ResourceType};
 use milena_types::internal_topics::CLUSTER_METADATA;
@@ -21,6 +22,7 @@ use milena_wire::metadata_record::MetadataRecord;
 use crate::api_error::ApiError;
 use crate::decide::Decision;
 use crate::decide::configs::alter_configs::check_size;
+use crate::decide::mirrors::new_copy;
 use crate::decide::partitions::assignment::{fill_elr, new_partitions, partition_count};
 use crate::features::ELIGIBLE_LEADER_REPLICAS;
 use crate::image::{ConfigResource, Image, MIN_INSYNC_REPLICAS, Partition, partition_record};
@@ -50,7 +52,7 @@ pub(crate) fn create_topics(
     let mut denials = Vec::with_capacity(request.topics.len());
     let mut requested = 0;
     for topic in &request.topics {
-        let denial = if is_restore(topic) && !access.allows_cluster(Operation::Alter) {
+        let denial = if has_foreign_records(topic) && !access.allows_cluster(Operation::Alter) {
             Some(ErrorCode::ClusterAuthorizationFailed)
         } else if may_create_all {
             None
@@ -134,12 +136,12 @@ pub(crate) fn create_topics(
 }
 
 /// A restored topic shows the records of any topic in the store. So only those may restore who can
-/// change ACLs, and could give themselves every right anyway.
-fn is_restore(topic: &CreatableTopic) -> bool {
+/// change ACLs, and could give themselves every right anyway. The same holds for a mirror's topic.
+fn has_foreign_records(topic: &CreatableTopic) -> bool {
     topic
         .configs
         .iter()
-        .any(|config| config.name == RESTORE_FROM)
+        .any(|config| config.name == RESTORE_FROM || config.name == ORIGIN_KEY)
 }
 
 /// Leaves out the configuration of a new topic, unless the client may describe it (KIP-525).
@@ -206,6 +208,15 @@ fn create_topic(
 ) -> Result<(Vec<MetadataRecord>, CreatableTopicResult), ApiError> {
     let name = check_name(image, &topic.name)?;
     let overrides = check_overrides(settings, topic)?;
+    let origin = topic
+        .configs
+        .iter()
+        .find(|config| config.name == ORIGIN_KEY);
+    let copy = match origin.and_then(|config| config.value.as_deref()) {
+        Some(origin) => Some(new_copy(image, id, origin)?),
+        None => None,
+    };
+
     let mut partitions = new_partitions(image, settings, topic, seed)?;
     quota.take(partitions.len())?;
 
@@ -215,7 +226,8 @@ fn create_topic(
         .unwrap_or_else(|| image.min_insync_replicas(name.as_str()));
     fill_elr(image, min_insync_replicas, &mut partitions);
     always!(!partitions.is_empty(), "a topic has partitions");
-    let records = records_of(image, &name, id, &overrides, &partitions);
+    let mut records = records_of(image, &name, id, &overrides, &partitions);
+    records.extend(copy);
 
     let effective = settings
         .rules
@@ -290,6 +302,7 @@ fn check_overrides(
     for value in overrides.values() {
         check_size(value)?;
     }
+    overrides.remove(ORIGIN_KEY);
     settings.rules.check_topic(&overrides).map_err(invalid)?;
     Ok(overrides)
 }

@@ -4,11 +4,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use milena_history::Question;
-use milena_metadata::{check_config, describe_configs};
+use milena_metadata::{ConfigResource, check_config, describe_configs};
+use milena_mirror::BrokerReport;
 use milena_rpc::{Reply, ReplyFuture, Request};
 use milena_security::acl::{Access, Operation};
 use milena_wire::messages::describe_configs_request::DescribeConfigsRequest;
-use milena_wire::messages::describe_configs_response::DescribeConfigsResult;
+use milena_wire::messages::describe_configs_response::{
+    DescribeConfigsResponse, DescribeConfigsResult,
+};
 
 use super::questions;
 use crate::broker::Broker;
@@ -23,6 +26,10 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
 
     if let Some(question) = Question::from_request(&body) {
         return questions::handle(broker, access, request, question).await;
+    }
+
+    if BrokerReport::is_requested(&body) {
+        return Reply::of(&request, &describe_mirrors(broker, access)).ready();
     }
 
     // each denied resource once, so that a small request cannot cause a large response
@@ -54,4 +61,22 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     }
 
     Reply::of(&request, &response).ready()
+}
+
+fn describe_mirrors(broker: &Broker, access: &Access) -> DescribeConfigsResponse {
+    let mut result = DescribeConfigsResult {
+        resource_type: ConfigResource::MIRROR,
+        error_message: None,
+        ..Default::default()
+    };
+    if let Err(code) = access.check_cluster(Operation::Describe) {
+        result.error_code = code.code();
+    } else if let Some(mirrors) = broker.mirrors.with_now(|slot| slot.clone()) {
+        result.configs = mirrors.report(&broker.snapshot_now()).to_entries();
+    }
+
+    DescribeConfigsResponse {
+        results: vec![result],
+        ..Default::default()
+    }
 }

@@ -1,0 +1,234 @@
+//! Prints mirrors, and the results of their procedures.
+
+use std::collections::BTreeMap;
+
+use milena_mirror::{MirrorReport, PartitionReport, Phase};
+use milena_mirroring::{Outcome, Verification};
+use milena_terminal::{Problem, output};
+use serde_json::{Value, json};
+
+pub fn list(mirrors: &BTreeMap<String, MirrorReport>, is_json: bool) {
+    if is_json {
+        output::json_array(mirrors.iter().map(|(name, report)| summary(name, report)));
+        return;
+    }
+
+    let mut rows = Vec::new();
+    for (name, report) in mirrors {
+        rows.push(vec![
+            name.clone(),
+            report.mirror.source.servers.join(","),
+            report.mirror.phase.name().to_owned(),
+            report.topics.len().to_string(),
+            report.lag().to_string(),
+            problems(report).len().to_string(),
+        ]);
+    }
+    output::table(
+        &["MIRROR", "SOURCE", "PHASE", "TOPICS", "LAG", "PROBLEMS"],
+        &rows,
+    );
+}
+
+pub fn describe(name: &str, report: &MirrorReport, is_json: bool) {
+    if is_json {
+        return print_json(&details(name, report));
+    }
+
+    let mirror = &report.mirror;
+    print(&format!(
+        "mirror {name} of `{}` from {}: {}",
+        mirror.options.topics,
+        mirror.source.servers.join(","),
+        mirror.phase.name()
+    ));
+
+    let number = |value: Option<i64>| value.map_or("-".to_owned(), |value| value.to_string());
+    let mut rows = Vec::new();
+    for (topic, index, led) in report.partitions() {
+        rows.push(vec![
+            topic.to_owned(),
+            index.to_string(),
+            number(led.map(PartitionReport::copied_end)),
+            number(led.and_then(source_end)),
+            number(led.and_then(PartitionReport::lag)),
+            state(mirror.phase, led).to_owned(),
+        ]);
+    }
+    output::table(
+        &["TOPIC", "PARTITION", "COPIED", "SOURCE", "LAG", "STATE"],
+        &rows,
+    );
+    for sentence in problems(report).iter().chain(&losses(report)) {
+        print(sentence);
+    }
+}
+
+/// Fails if the source has changed after it seemed to stand still.
+pub fn outcome(name: &str, outcome: &Outcome, is_json: bool) -> Result<(), Problem> {
+    if is_json {
+        let mut value = details(name, &outcome.report);
+        value["late"] = json!(outcome.late);
+        value["notes"] = json!(outcome.notes);
+        print_json(&value);
+    } else {
+        describe(name, &outcome.report, false);
+        for sentence in outcome.notes.iter().chain(&outcome.late) {
+            print(sentence);
+        }
+    }
+
+    if !outcome.late.is_empty() {
+        return Err("the topics take writes, but the source got late writes or commits".to_owned());
+    }
+    Ok(())
+}
+
+/// Fails if the two sides differ.
+pub fn verification(result: &Verification, is_json: bool) -> Result<(), Problem> {
+    let findings = result.findings();
+    if is_json {
+        let partitions = result.partitions.iter().map(|compared| {
+            json!({
+                "topic": compared.partition.topic.as_str(),
+                "partition": compared.partition.partition.get(),
+                "compared_start": compared.shared.start.get(),
+                "compared_end": compared.shared.end.get(),
+                "source_start": compared.source.start.get(),
+                "source_end": compared.source.end.get(),
+                "difference": compared.difference,
+            })
+        });
+        print_json(&json!({ "partitions": Vec::from_iter(partitions), "differences": findings }));
+    } else {
+        let mut rows = Vec::new();
+        for compared in &result.partitions {
+            let verdict = if compared.difference.is_some() {
+                "differs"
+            } else if compared.shared == compared.source {
+                "equal"
+            } else {
+                "equal where compared"
+            };
+            rows.push(vec![
+                compared.partition.to_string(),
+                format!("{}..{}", compared.source.start, compared.source.end),
+                format!("{}..{}", compared.shared.start, compared.shared.end),
+                verdict.to_owned(),
+            ]);
+        }
+        output::table(&["PARTITION", "SOURCE", "COMPARED", "RESULT"], &rows);
+        findings.iter().for_each(|finding| print(finding));
+    }
+
+    if !findings.is_empty() {
+        return Err("the copy differs from its source".to_owned());
+    }
+    Ok(())
+}
+
+fn summary(name: &str, report: &MirrorReport) -> Value {
+    json!({
+        "name": name,
+        "source": report.mirror.source,
+        "options": report.mirror.options,
+        "phase": report.mirror.phase.name(),
+        "topics": report.topics.len(),
+        "lag": report.lag(),
+        "problems": problems(report),
+    })
+}
+
+fn details(name: &str, report: &MirrorReport) -> Value {
+    let mut partitions = Vec::new();
+    for (topic, index, led) in report.partitions() {
+        partitions.push(json!({
+            "topic": topic,
+            "partition": index,
+            "copied_end": led.map(PartitionReport::copied_end),
+            "source_end": led.and_then(source_end),
+            "lag": led.and_then(PartitionReport::lag),
+            "state": state(report.mirror.phase, led),
+        }));
+    }
+
+    let mut value = summary(name, report);
+    value["partitions"] = Value::Array(partitions);
+    value["losses"] = json!(losses(report));
+    value
+}
+
+fn source_end(led: &PartitionReport) -> Option<i64> {
+    led.state
+        .cut
+        .as_ref()
+        .map_or(led.progress.source_end, |cut| cut.source_end)
+}
+
+fn state(phase: Phase, led: Option<&PartitionReport>) -> &'static str {
+    let Some(led) = led else { return "unknown" };
+    match &led.progress.trouble {
+        _ if led.is_writable() => "writable",
+        _ if phase == Phase::CutOver => "opening",
+        Some(trouble) if trouble.is_stop() => "stopped",
+        _ if phase != Phase::Following => "paused",
+        _ if led.progress.is_checked => "following",
+        _ => "waiting",
+    }
+}
+
+fn problems(report: &MirrorReport) -> Vec<String> {
+    let mut problems = report.problems.clone();
+    for (topic, index, led) in report.partitions() {
+        let Some(led) = led else {
+            problems.push(format!("{topic}-{index}: no leader answers"));
+            continue;
+        };
+        if let Some(trouble) = &led.progress.trouble
+            && (trouble.is_stop() || !led.is_writable())
+        {
+            problems.push(format!("{topic}-{index}: {trouble}"));
+        }
+    }
+    problems
+}
+
+/// What a cut-over has left out or torn.
+fn losses(report: &MirrorReport) -> Vec<String> {
+    let mut losses = Vec::new();
+    for (topic, index, led) in report.partitions() {
+        let Some(cut) = led.and_then(|led| led.state.cut.as_ref()) else {
+            continue;
+        };
+
+        if let Some(source_end) = cut.source_end.filter(|end| *end > cut.end) {
+            losses.push(format!(
+                "{topic}-{index}: offsets {} to {} of the source are missing",
+                cut.end,
+                source_end - 1
+            ));
+        }
+        for open in &cut.aborted {
+            losses.push(format!(
+                "{topic}-{index}: aborted the transaction of producer {} from offset {}; it may be \
+                 committed in the source and in other partitions",
+                open.producer_id, open.first_offset
+            ));
+        }
+        if cut.aborted_count > cut.aborted.len() {
+            losses.push(format!(
+                "{topic}-{index}: aborted {} transactions in all",
+                cut.aborted_count
+            ));
+        }
+    }
+    losses
+}
+
+fn print(sentence: &str) {
+    output::line(output::printable(sentence));
+}
+
+fn print_json(value: &Value) {
+    output::line(output::printable_json(&value.to_string()));
+}

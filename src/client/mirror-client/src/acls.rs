@@ -1,0 +1,98 @@
+//! Gives the target the ACLs of the source. A mirror deletes only ACLs that it has created.
+
+use std::collections::BTreeSet;
+
+use milena_client::{AclBinding, AclFilter, Client, Operation, Permission, ResourceType};
+use milena_mirror::MirrorReport;
+use milena_mirror::protocol::Command;
+use milena_runtime::BoxFuture;
+
+use crate::control;
+use crate::error::Result;
+use crate::topics::Topics;
+
+const ACLS_PER_REQUEST: usize = 500;
+
+/// Creates and deletes ACLs, if the mirror asks for that.
+pub fn follow<'a>(
+    source: &'a Client,
+    target: &'a Client,
+    mirror: &'a str,
+    report: &'a MirrorReport,
+    topics: &'a Topics,
+) -> BoxFuture<'a, Result<()>> {
+    Box::pin(async move {
+        if !report.mirror.options.acls {
+            return Ok(());
+        }
+
+        // A grant for a topic of the source must not open another topic of the same name here.
+        let taken = target.list_topics().await?.topics;
+        let mut coming = topics.clone();
+        coming.retain(|name, _| !taken.contains_key(name));
+
+        let mut there = BTreeSet::from_iter(source.describe_acls(&AclFilter::ANY).await?);
+        there.retain(|acl| is_copied(acl, report, &coming));
+        let here = BTreeSet::from_iter(target.describe_acls(&AclFilter::ANY).await?);
+
+        // Denials come first and go last, so that no step allows more than either side does.
+        let mut new = Vec::from_iter(&there - &here);
+        new.sort_by_key(|acl| acl.permission != Permission::Deny);
+        let mut revoked = Vec::from_iter(&here - &there);
+        revoked.retain(|acl| report.acls.contains(&key(acl)));
+        revoked.sort_by_key(|acl| acl.permission == Permission::Deny);
+
+        for acls in new.chunks(ACLS_PER_REQUEST) {
+            let keys = Vec::from_iter(acls.iter().map(key));
+            control::send(target, mirror, Command::OwnAcls(keys)).await?;
+            target.create_acls(acls).await?;
+        }
+        for acls in revoked.chunks(ACLS_PER_REQUEST) {
+            let keys = Vec::from_iter(acls.iter().map(key));
+            let filters = Vec::from_iter(acls.iter().map(only));
+            target.delete_acls(&filters).await?;
+            control::send(target, mirror, Command::DisownAcls(keys)).await?;
+        }
+        Ok(())
+    })
+}
+
+fn is_copied(acl: &AclBinding, report: &MirrorReport, topics: &Topics) -> bool {
+    // This is how an operator stops the writers of the source before a promotion.
+    let is_fence = acl.permission == Permission::Deny
+        && acl.operation == Operation::Write
+        && acl.principal == "User:*"
+        && acl.host == "*";
+
+    // A copy stays when its source is deleted, and must keep its denials.
+    let copies = report.topics.keys().map(String::as_str);
+    let mut names = topics.keys().map(|name| name.as_str()).chain(copies);
+    match acl.resource_type {
+        ResourceType::Topic => !is_fence && names.any(|name| acl.applies_to(name)),
+        ResourceType::Group | ResourceType::TransactionalId => true,
+        _ => false,
+    }
+}
+
+/// The text under which the metadata log stores that the mirror owns `acl`.
+fn key(acl: &AclBinding) -> String {
+    let codes = [
+        acl.resource_type.code(),
+        acl.pattern_type.code(),
+        acl.operation.code(),
+        acl.permission.code(),
+    ];
+    milena_mirror::protocol::encode(&(codes, &acl.name, &acl.principal, &acl.host))
+}
+
+fn only(acl: &AclBinding) -> AclFilter {
+    AclFilter {
+        resource_type: acl.resource_type,
+        name: Some(acl.name.clone()),
+        pattern_type: acl.pattern_type,
+        principal: Some(acl.principal.clone()),
+        host: Some(acl.host.clone()),
+        operation: acl.operation,
+        permission: acl.permission,
+    }
+}

@@ -1,0 +1,223 @@
+//! Gives the target the topics, partitions and settings of the source. It never changes a topic that
+//! is not a copy of this mirror.
+
+use std::collections::BTreeMap;
+
+use milena_client::{
+    Client, ConfigChange, ConfigSetting, Configured, NewTopic, TopicInfo, TopicName,
+};
+use milena_mirror::protocol::{ORIGIN_KEY, encode};
+use milena_mirror::{MirrorReport, Options, Origin, Selection, TopicReport, Trouble};
+use milena_runtime::BoxFuture;
+use milena_wire::Str;
+use milena_wire::messages::create_partitions_request::{
+    CreatePartitionsRequest, CreatePartitionsTopic,
+};
+
+use crate::error::{Error, Result, check, incomplete};
+
+/// The settings that follow. They are copied as they are in effect, since the target's default may
+/// delete what the source's default keeps. Replication, syncs and tiering belong to each cluster.
+pub const FOLLOWED: &[&str] = &[
+    "cleanup.policy",
+    "compression.type",
+    "delete.retention.ms",
+    "max.compaction.lag.ms",
+    "max.message.bytes",
+    "message.timestamp.after.max.ms",
+    "message.timestamp.before.max.ms",
+    "message.timestamp.type",
+    "min.cleanable.dirty.ratio",
+    "min.compaction.lag.ms",
+    "retention.bytes",
+    "retention.ms",
+    "segment.bytes",
+    "segment.ms",
+];
+
+/// Kafka allowed smaller segments before 4.0.
+const SEGMENT_BYTES_MIN: i64 = 1 << 20;
+const TOPICS_PER_REQUEST: usize = 20;
+const CREATE_TIMEOUT_MS: i32 = 5_000;
+
+/// Topics by name.
+pub type Topics = BTreeMap<TopicName, TopicInfo>;
+
+type Settings = BTreeMap<String, String>;
+
+/// The topics of the source that the mirror selects, or has copies of.
+pub async fn of_source(source: &Client, report: &MirrorReport) -> Result<Topics> {
+    let cluster = source.list_topics().await?;
+    let id = cluster.cluster_id.unwrap_or_default();
+    if id != report.mirror.source.cluster_id {
+        return Err(Error::Refused(Trouble::OtherCluster(id).to_string()));
+    }
+
+    let selection = Selection::of(&report.mirror.options).map_err(Error::Refused)?;
+    let mut topics = Topics::new();
+    for (name, topic) in cluster.topics {
+        let is_selected = selection.has_topic(name.as_str()).map_err(Error::Refused)?;
+        if (is_selected && !topic.is_internal) || report.topics.contains_key(name.as_str()) {
+            topics.insert(name, topic);
+        }
+    }
+    Ok(topics)
+}
+
+/// Creates and changes the copies of `topics`. Returns a sentence for each that it could not.
+pub fn follow<'a>(
+    source: &'a Client,
+    target: &'a Client,
+    mirror: &'a str,
+    report: &'a MirrorReport,
+    topics: &'a Topics,
+) -> BoxFuture<'a, Result<Vec<String>>> {
+    Box::pin(async move {
+        let options = &report.mirror.options;
+        let names = Vec::from_iter(topics.keys().cloned());
+        let mut keys = FOLLOWED.to_vec();
+        keys.extend(options.settings.keys().map(String::as_str));
+        let mut there = source.topic_settings(&names, FOLLOWED).await?;
+        let mut here = target.topic_settings(&names, &keys).await?;
+
+        let mut problems = Vec::new();
+        let mut missing = Vec::new();
+        for (name, topic) in topics {
+            let Some(of_source) = there.remove(name) else {
+                continue;
+            };
+            let wanted = wanted_settings(values(of_source), options);
+            if !wanted.contains_key("cleanup.policy") || !wanted.contains_key("retention.ms") {
+                problems.push(format!(
+                    "the source does not tell how long {name} keeps records"
+                ));
+                continue;
+            }
+
+            match (report.topics.get(name.as_str()), here.remove(name)) {
+                (Some(copy), Some(current)) if copy.origin.has_source(topic.id) => {
+                    let grown = grow(target, name, copy, topic).await;
+                    let configured = configure(target, name, &values(current), wanted).await;
+                    if let Err(error) = grown.and(configured) {
+                        problems.push(format!("topic {name} does not follow: {error}"));
+                    }
+                }
+                // The partitions of a topic that was created again say so themselves.
+                (Some(_), _) => {}
+                (None, Some(_)) => problems.push(name_taken(name)),
+                (None, None) => {
+                    let factor = options.replication_factor.unwrap_or(-1);
+                    let mut new =
+                        NewTopic::new(name.as_str(), topic.partitions.len() as i32, factor);
+                    new.configs.extend(wanted);
+                    missing.push(as_copy(new, &origin(target, mirror, topic.id.to_string())));
+                }
+            }
+        }
+
+        for missing in missing.chunks(TOPICS_PER_REQUEST) {
+            for created in target.create_topics(missing).await? {
+                problems.extend(created.result.err().map(|error| error.to_string()));
+            }
+        }
+        Ok(problems)
+    })
+}
+
+/// The sentence for a selected topic whose name the target uses already.
+pub fn name_taken(topic: &TopicName) -> String {
+    format!(
+        "topic {topic} already exists here, and a mirror overwrites nothing: delete it, or leave \
+         it out with --exclude"
+    )
+}
+
+/// The origin of a copy that begins now.
+pub fn origin(target: &Client, mirror: &str, source_id: String) -> Origin {
+    Origin {
+        mirror: mirror.to_owned(),
+        source_id,
+        since_ms: target.runtime().clock.wall().get(),
+        is_adopted: false,
+    }
+}
+
+/// `topic`, read-only from its first moment.
+pub fn as_copy(mut topic: NewTopic, origin: &Origin) -> NewTopic {
+    topic.configs.push((ORIGIN_KEY.to_owned(), encode(origin)));
+    topic
+}
+
+fn values(settings: Vec<ConfigSetting>) -> Settings {
+    settings
+        .into_iter()
+        .filter_map(|setting| Some((setting.name, setting.value?)))
+        .collect()
+}
+
+fn wanted_settings(mut settings: Settings, options: &Options) -> Settings {
+    settings.retain(|key, _| FOLLOWED.contains(&key.as_str()));
+    if let Some(value) = settings.get_mut("segment.bytes")
+        && let Ok(bytes) = value.parse::<i64>()
+    {
+        *value = bytes.max(SEGMENT_BYTES_MIN).to_string();
+    }
+    settings.extend(options.settings.clone());
+
+    // A compacted topic cannot be tiered, and one mirror usually has both kinds.
+    if settings
+        .get("cleanup.policy")
+        .is_some_and(|policy| policy.contains("compact"))
+    {
+        settings.remove("remote.storage.enable");
+    }
+    settings
+}
+
+async fn configure(
+    target: &Client,
+    name: &TopicName,
+    current: &Settings,
+    wanted: Settings,
+) -> Result<()> {
+    let mut changes = Vec::new();
+    for (key, value) in wanted {
+        if current.get(&key) != Some(&value) {
+            changes.push(ConfigChange::Set(key, value));
+        }
+    }
+    if !changes.is_empty() {
+        target
+            .alter(Configured::Topic(name.as_str()), &changes)
+            .await?;
+    }
+    Ok(())
+}
+
+async fn grow(
+    target: &Client,
+    name: &TopicName,
+    copy: &TopicReport,
+    source: &TopicInfo,
+) -> Result<()> {
+    const WHAT: &str = "adding partitions";
+
+    if copy.partitions.len() >= source.partitions.len() {
+        return Ok(());
+    }
+    let topic = CreatePartitionsTopic {
+        name: Str::from(name),
+        count: source.partitions.len() as i32,
+        assignments: None,
+        ..Default::default()
+    };
+    let request = CreatePartitionsRequest {
+        topics: vec![topic],
+        timeout_ms: CREATE_TIMEOUT_MS,
+        ..Default::default()
+    };
+
+    let response = target.any_connection().await?.call(&request).await?;
+    let result = response.results.first().ok_or_else(|| incomplete(WHAT))?;
+    check(WHAT, result.error_code, result.error_message.as_ref())
+}

@@ -1,0 +1,54 @@
+//! Mirrors that do not follow their source.
+
+use milena_mirror::{MirrorReport, Phase};
+
+use crate::finding::Finding;
+use crate::text::count;
+
+/// A mirror under load is always a little behind.
+const LAG_MAX: i64 = 100_000;
+
+pub(crate) fn findings(name: &str, report: &MirrorReport) -> Vec<Finding> {
+    let advice = format!("see `milena mirror describe {name}`");
+    match report.mirror.phase {
+        Phase::CutOver => return Vec::new(),
+        Phase::Following => {}
+        other => {
+            let what = format!("mirror {name} is {}, so it falls behind", other.name());
+            let advice =
+                format!("repeat an interrupted command, or run `milena mirror resume {name}`");
+            return vec![Finding::warning("mirror-paused", what, advice)];
+        }
+    }
+
+    let mut stopped = Vec::new();
+    let mut failing = report.problems.clone();
+    for (topic, index, led) in report.partitions() {
+        if let Some(trouble) = led.and_then(|led| led.progress.trouble.as_ref()) {
+            let causes = if trouble.is_stop() {
+                &mut stopped
+            } else {
+                &mut failing
+            };
+            causes.push(format!("{topic}-{index}: {trouble}"));
+        }
+    }
+
+    let mut findings = Vec::new();
+    if !stopped.is_empty() {
+        let what = format!(
+            "mirror {name} has stopped {}",
+            count(stopped.len(), "partition")
+        );
+        findings.push(Finding::error("mirror-stopped", what, &advice).because(stopped.pop()));
+    }
+    if !failing.is_empty() {
+        let what = format!("mirror {name} cannot copy everything");
+        findings.push(Finding::warning("mirror-failing", what, &advice).because(failing.pop()));
+    }
+    if report.lag() > LAG_MAX {
+        let what = format!("mirror {name} is {} behind", count(report.lag(), "offset"));
+        findings.push(Finding::warning("mirror-lagging", what, &advice));
+    }
+    findings
+}

@@ -1,0 +1,178 @@
+//! Creates, resumes and deletes a mirror.
+
+use std::time::Duration;
+
+use milena_client::{AclFilter, Client};
+use milena_mirror::protocol::{Command, Update};
+use milena_mirror::{Login, Mirror, MirrorReport, Options, Phase, Source};
+use milena_mirror_client::{Error, Result, control, topics};
+use milena_runtime::BoxFuture;
+use milena_types::TopicName;
+
+use crate::pair::{Pair, Retry, Say, refuse};
+
+/// How long the brokers may take to create the first copies.
+const CREATION_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Creates the mirror, unless the target has one of its topics. Returns the topics that it selects.
+pub fn create(
+    pair: Pair<'_>,
+    servers: Vec<String>,
+    login: Login,
+    options: Options,
+) -> BoxFuture<'_, Result<Vec<TopicName>>> {
+    Box::pin(async move {
+        let Pair {
+            name,
+            source,
+            target,
+        } = pair;
+        if control::list(target).await?.contains_key(name) {
+            return refuse(format!("mirror {name} already exists"));
+        }
+
+        let here = target.list_topics().await?;
+        let cluster_id = source.describe_cluster().await?.cluster_id;
+        if cluster_id == here.cluster_id {
+            return refuse("the source has the id of this cluster, which cannot mirror itself");
+        }
+        let mirror = Mirror {
+            source: Source {
+                servers,
+                cluster_id: cluster_id.unwrap_or_default(),
+            },
+            options,
+            phase: Phase::Following,
+        };
+        let report = MirrorReport {
+            mirror,
+            problems: Vec::new(),
+            acls: Default::default(),
+            topics: Default::default(),
+        };
+
+        let selected = Vec::from_iter(topics::of_source(source, &report).await?.into_keys());
+        if let Some(taken) = selected
+            .iter()
+            .find(|topic| here.topics.contains_key(*topic))
+        {
+            return refuse(topics::name_taken(taken));
+        }
+
+        // A missing permission or authorizer is better found before the mirror exists.
+        source.topic_settings(&selected, topics::FOLLOWED).await?;
+        if report.mirror.options.acls {
+            source.describe_acls(&AclFilter::ANY).await?;
+            target.describe_acls(&AclFilter::ANY).await?;
+        }
+
+        control::send(
+            target,
+            name,
+            Command::Create(Box::new(report.mirror), login),
+        )
+        .await?;
+        Ok(selected)
+    })
+}
+
+/// Waits until the brokers have created the copies of `topics`. Fails with their reason if they
+/// cannot; they keep trying.
+pub fn until_created<'a>(
+    target: &'a Client,
+    name: &'a str,
+    topics: &'a [TopicName],
+    say: Say<'a>,
+) -> BoxFuture<'a, Result<()>> {
+    Box::pin(async move {
+        let missing = |report: &MirrorReport| {
+            let topic = topics
+                .iter()
+                .find(|topic| !report.topics.contains_key(topic.as_str()))?;
+            Some(format!("topic {topic} has no copy yet"))
+        };
+        let obstacle =
+            |report: &MirrorReport| missing(report).filter(|_| report.problems.is_empty());
+
+        let report = Retry::new(target.runtime(), CREATION_TIMEOUT, say)
+            .until(target, name, &obstacle)
+            .await?;
+        match missing(&report) {
+            Some(_) => refuse(report.problems.join("; ")),
+            None => Ok(()),
+        }
+    })
+}
+
+/// Lets the mirror follow again, and its stopped partitions try again. Returns the partitions whose
+/// loss was accepted.
+pub fn resume<'a>(
+    target: &'a Client,
+    name: &'a str,
+    accepts_loss: bool,
+) -> BoxFuture<'a, Result<Vec<String>>> {
+    Box::pin(async move {
+        let report = control::describe(target, name).await?;
+        if report.mirror.phase == Phase::Reversing {
+            return refuse(format!(
+                "mirror {name} is being reversed: repeat `milena mirror reverse`"
+            ));
+        }
+        control::enter(target, name, Phase::Following).await?;
+
+        let mut updates = Vec::new();
+        let mut accepted = Vec::new();
+        for (topic, partition, led) in report.partitions() {
+            let Some(led) = led else { continue };
+            let after = led.resumed(accepts_loss);
+            if after.accepted_below != led.state.accepted_below {
+                accepted.push(format!("{topic}-{partition}"));
+            }
+            if after != led.state {
+                updates.push(Update {
+                    topic_id: report.topics[topic].id.clone(),
+                    partition,
+                    leader_epoch: led.leader_epoch,
+                    before: led.state.clone(),
+                    after,
+                });
+            }
+        }
+        control::update(target, name, &updates).await?;
+        Ok(accepted)
+    })
+}
+
+/// Deletes the mirror. Before its cut-over, that needs `with_topics`, and deletes the copies.
+pub fn delete<'a>(
+    target: &'a Client,
+    name: &'a str,
+    with_topics: bool,
+) -> BoxFuture<'a, Result<()>> {
+    Box::pin(async move {
+        let known = control::describe(target, name).await?;
+        if with_topics {
+            let has_originals = known.topics.values().any(|topic| topic.origin.is_adopted);
+            if known.mirror.phase == Phase::CutOver || has_originals {
+                return refuse(format!(
+                    "the topics of mirror {name} may have records of their own, so --delete-topics \
+                     does not delete them"
+                ));
+            }
+
+            // Otherwise the mirror would create them again.
+            control::enter(target, name, Phase::Paused).await?;
+            let report = control::describe(target, name).await?;
+            let copies = Vec::from_iter(
+                report
+                    .topics
+                    .keys()
+                    .filter_map(|topic| TopicName::new(topic).ok()),
+            );
+            for deleted in target.delete_topics(&copies).await? {
+                deleted.result.map_err(Error::Client)?;
+            }
+        }
+        control::send(target, name, Command::Delete).await
+    })
+}

@@ -1,0 +1,88 @@
+//! A cluster never has both a mirror and a node that would not respect it.
+
+use milena_mirror::protocol::{Command, FEATURE, decode, encode};
+use milena_mirror::{Login, Mirror, Options, Origin, PartitionState, Phase, Source};
+
+use super::*;
+
+const SAFE_DOWNGRADE: i8 = 2;
+const UNSAFE_DOWNGRADE: i8 = 3;
+
+/// The message with which the controller refuses `command`.
+fn refusal(world: &mut World, command: Command) -> Option<String> {
+    match world.ask(Request::AlterConfigs(command.to_request("m"))) {
+        Reply::AlterConfigs(response) => response.responses[0]
+            .error_message
+            .as_ref()
+            .map(ToString::to_string),
+        other => panic!("{other:?}"),
+    }
+}
+
+fn creation() -> Command {
+    let source = Source {
+        servers: vec!["old:9092".to_owned()],
+        cluster_id: "old".to_owned(),
+    };
+    let mirror = Mirror {
+        source,
+        options: Options::default(),
+        phase: Phase::Following,
+    };
+    let login = Login([("sasl.password".to_owned(), "secret".to_owned())].into());
+    Command::Create(Box::new(mirror), login)
+}
+
+#[test]
+fn an_older_broker_prevents_the_first_mirror() {
+    let mut world = World::new();
+    world.start(1);
+    let message = refusal(&mut world, creation()).unwrap();
+    assert!(
+        message.starts_with("node 1 does not support mirrors"),
+        "{message}"
+    );
+}
+
+#[test]
+fn older_brokers_stay_out_until_the_mirrors_and_their_feature_are_gone() {
+    let mut world = World::new();
+    assert_eq!(refusal(&mut world, creation()), None);
+    let older = world.registration(1, -1);
+    assert_eq!(
+        world.register(older).error_code,
+        code(ErrorCode::UnsupportedVersion)
+    );
+    assert_ne!(
+        world.update(&[(FEATURE, 0, UNSAFE_DOWNGRADE)]).error_code,
+        0
+    );
+
+    assert_eq!(refusal(&mut world, Command::Delete), None);
+    assert_eq!(world.controller.image().mirror_login("m"), Login::default());
+    assert_ne!(world.update(&[(FEATURE, 0, SAFE_DOWNGRADE)]).error_code, 0);
+    assert_eq!(
+        world.update(&[(FEATURE, 0, UNSAFE_DOWNGRADE)]).error_code,
+        0
+    );
+    world.start(1);
+}
+
+#[test]
+fn the_stored_values_keep_their_format() {
+    let mirror = concat!(
+        r#"{"source":{"servers":["old:9092"],"cluster_id":"old"},"options":{"topics":"a","#,
+        r#""exclude":"b","groups":"c","acls":true,"follow_deletions":true,"throttle":1,"#,
+        r#""replication_factor":2,"settings":{"k":"v"}},"phase":"cut-over"}"#
+    );
+    let origin = r#"{"mirror":"m","source_id":"id","since_ms":1,"is_adopted":true}"#;
+    let state = concat!(
+        r#"{"differs_at":1,"accepted_below":2,"cut":{"end":3,"source_end":4,"aborted":[{"#,
+        r#""first_offset":1,"producer_id":2,"producer_epoch":3,"coordinator_epoch":4}],"#,
+        r#""aborted_count":1,"opened_at":5}}"#
+    );
+
+    assert_eq!(encode(&decode::<Mirror>(mirror)), mirror);
+    assert_eq!(encode(&decode::<Origin>(origin)), origin);
+    assert_eq!(encode(&decode::<PartitionState>(state)), state);
+}

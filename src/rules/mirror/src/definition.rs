@@ -1,0 +1,129 @@
+//! What a user has asked a mirror to do. These types are stored as JSON.
+
+use std::collections::BTreeMap;
+use std::num::NonZeroU64;
+
+use milena_text::pattern::Pattern;
+use serde::{Deserialize, Serialize};
+
+/// A mirror, without its secrets.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Mirror {
+    /// The cluster that it copies from.
+    pub source: Source,
+    /// What it copies, and how.
+    pub options: Options,
+    /// What it is doing.
+    pub phase: Phase,
+}
+
+/// The cluster that a mirror copies from.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Source {
+    /// Its bootstrap servers, as `host:port`.
+    pub servers: Vec<String>,
+    /// Its id. Nothing is taken from a broker with another one.
+    pub cluster_id: String,
+}
+
+/// What a mirror copies, and how. Patterns are Java's, and must match a whole name.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Options {
+    /// The pattern of the topics.
+    pub topics: String,
+    /// The pattern of the topics that are left out.
+    pub exclude: String,
+    /// The pattern of the groups whose offsets follow.
+    pub groups: String,
+    /// Whether ACLs follow.
+    pub acls: bool,
+    /// Whether a copy deletes the records that its source has deleted.
+    pub follow_deletions: bool,
+    /// The bytes per second that each broker may fetch.
+    pub throttle: Option<NonZeroU64>,
+    /// The number of replicas of new copies, if it is not the cluster's default.
+    pub replication_factor: Option<i16>,
+    /// Topic settings that replace those of the source.
+    pub settings: BTreeMap<String, String>,
+}
+
+/// What a mirror is doing. Its topics are read-only in all phases but the last.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Phase {
+    /// It takes over existing topics, and copies nothing yet.
+    Reversing,
+    /// Records, topics, settings and groups follow the source.
+    Following,
+    /// Nothing follows.
+    Paused,
+    /// Nothing follows, while a command gives the groups their final offsets.
+    Promoting,
+    /// Each partition ends its copy, and then takes writes.
+    CutOver,
+}
+
+impl Phase {
+    /// Its word for users.
+    pub fn name(self) -> &'static str {
+        match self {
+            Phase::Reversing => "reversing",
+            Phase::Following => "following",
+            Phase::Paused => "paused",
+            Phase::Promoting => "promoting",
+            Phase::CutOver => "cut-over",
+        }
+    }
+
+    /// Whether `next` may come after this phase. A step may be repeated, since answers get lost.
+    pub fn leads_to(self, next: Phase) -> bool {
+        match (self, next) {
+            _ if self == next => true,
+            (Phase::CutOver, _) | (_, Phase::Reversing) | (Phase::Reversing, Phase::Paused) => {
+                false
+            }
+            (_, Phase::CutOver) => self == Phase::Promoting,
+            _ => true,
+        }
+    }
+}
+
+/// The compiled patterns of a mirror. Errors are sentences.
+#[derive(Debug)]
+pub struct Selection {
+    topics: Pattern,
+    exclude: Pattern,
+    groups: Pattern,
+}
+
+impl Selection {
+    /// Compiles the patterns of `options`.
+    pub fn of(options: &Options) -> Result<Selection, String> {
+        let compile = |text: &str| {
+            Pattern::new(text)
+                .map_err(|error| format!("`{text}` is not a regular expression: {error}"))
+        };
+        Ok(Selection {
+            topics: compile(&options.topics)?,
+            exclude: compile(&options.exclude)?,
+            groups: compile(&options.groups)?,
+        })
+    }
+
+    /// Whether the topic is to be copied. Names that begin with `__` belong to a cluster itself.
+    pub fn has_topic(&self, name: &str) -> Result<bool, String> {
+        Ok(!name.starts_with("__")
+            && matches(&self.topics, name)?
+            && !matches(&self.exclude, name)?)
+    }
+
+    /// Whether the offsets of the group are to be copied.
+    pub fn has_group(&self, id: &str) -> Result<bool, String> {
+        matches(&self.groups, id)
+    }
+}
+
+fn matches(pattern: &Pattern, name: &str) -> Result<bool, String> {
+    pattern.matches(name).map_err(|error| error.to_string())
+}

@@ -1,0 +1,23 @@
+//! The rules of mirrors: read-only copies of another cluster's topics, at equal offsets. Pure.
+//!
+//! A [`Mirror`], the [`Origin`] of each copy and the [`PartitionState`] of its partitions are stored
+//! in the metadata log. [`follow`] decides what a leader does with the batches of its source.
+//! [`cut_over`] ends the copying, and does not know where the batches came from. Decision 0039 has
+//! the reasons.
+//!
+//! A copy is never truncated or overwritten because of what its source does, and it takes no
+//! client's write before it has forgotten the producers of its source.
+
+pub mod compare;
+pub mod cut_over;
+mod definition;
+pub mod follow;
+mod login;
+pub mod protocol;
+mod report;
+mod state;
+
+pub use definition::{Mirror, Options, Phase, Selection, Source};
+pub use login::Login;
+pub use report::{BrokerReport, MirrorReport, PartitionReport, Progress, TopicReport, Trouble};
+pub use state::{Cut, Gate, OpenTransaction, Origin, PartitionState, Position};

@@ -1,0 +1,142 @@
+//! Fetches from one broker of the source, over one connection. All its links end with that
+//! connection: the next one may reach a process that has lost records, or another cluster.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use milena_client::{Client, HostPort, RpcClient, RpcConfig};
+use milena_mirror::Trouble;
+use milena_mirror_client::source::{self, Routes, unavailable};
+use milena_runtime::{Lane, Shared};
+
+use crate::link::Link;
+use crate::run::Run;
+
+/// The size of a response, which bounds the memory of a fetcher however many partitions it has.
+const FETCH_BYTES_MAX: u64 = 8 << 20;
+const FETCH_WAIT: Duration = Duration::from_millis(500);
+
+/// The wait while a partition is left out until its followers catch up.
+const SHORT_WAIT: Duration = Duration::from_millis(10);
+
+/// The links of a fetcher, in the order of their turns; `None` once it has ended.
+#[derive(Clone)]
+pub(crate) struct Fetcher(Shared<Option<Vec<Arc<Link>>>>);
+
+impl Fetcher {
+    pub fn start(run: &Arc<Run>, source: &Client, first: &Arc<Link>) -> Fetcher {
+        let fetcher = Fetcher(run.runtime.shared(Some(vec![first.clone()])));
+        let work = fetcher
+            .clone()
+            .work(run.clone(), source.clone(), first.route.address.clone());
+        run.runtime.spawn(Lane::Data, "mirror-fetcher", work);
+        fetcher
+    }
+
+    /// Returns false if the fetcher has ended.
+    pub fn add(&self, link: &Arc<Link>) -> bool {
+        self.0.with_now(|slot| {
+            if let Some(links) = slot {
+                links.push(link.clone());
+            }
+            slot.is_some()
+        })
+    }
+
+    async fn work(self, run: Arc<Run>, source: Client, address: HostPort) {
+        if let Err(trouble) = self.fetch_from(&run, &source, &address).await {
+            for link in self.0.with_now(Option::take).unwrap_or_default() {
+                link.fail(trouble.clone());
+            }
+        }
+    }
+
+    async fn fetch_from(
+        &self,
+        run: &Run,
+        source: &Client,
+        address: &HostPort,
+    ) -> Result<(), Trouble> {
+        let connection = source
+            .connect(address, RpcConfig::new(source::CLIENT_ID))
+            .await
+            .map_err(unavailable)?;
+        let greeting = Routes::ask(&connection, &BTreeSet::new())
+            .await
+            .map_err(unavailable)?;
+        greeting.check_cluster(&run.mirror.source)?;
+
+        while let Some(links) = self.live_links() {
+            let bytes = fetch(run, &connection, &links).await?;
+            throttle(run, bytes).await;
+        }
+        Ok(())
+    }
+
+    /// Those that have waited longest for records come first, since a response may not have room
+    /// for all. Without links the fetcher ends.
+    fn live_links(&self) -> Option<Vec<Arc<Link>>> {
+        let mut links = self.0.with_now(|slot| {
+            slot.as_mut()?.retain(|link| link.is_live());
+            slot.take_if(|links| links.is_empty());
+            slot.clone()
+        })?;
+        links.sort_by_cached_key(|link| link.served_at());
+        Some(links)
+    }
+}
+
+/// Fetches once and appends. Returns the number of bytes.
+async fn fetch(run: &Run, connection: &RpcClient, links: &[Arc<Link>]) -> Result<usize, Trouble> {
+    let mut asked = Vec::new();
+    let mut wanted = Vec::new();
+    for link in links {
+        if let Some(position) = link.ready_position() {
+            wanted.push(link.wanted(position));
+            asked.push((link, position));
+        }
+    }
+    if asked.is_empty() {
+        run.runtime.sleep(SHORT_WAIT).await;
+        return Ok(0);
+    }
+
+    let wait = if asked.len() < links.len() {
+        SHORT_WAIT
+    } else {
+        FETCH_WAIT
+    };
+    let rate = run.mirror.options.throttle.map_or(u64::MAX, u64::from);
+    let max_bytes = rate.min(FETCH_BYTES_MAX) as i32;
+    let answers = source::fetch(connection, &wanted, wait, max_bytes)
+        .await
+        .map_err(unavailable)?;
+
+    let bytes = answers
+        .iter()
+        .flatten()
+        .map(|answer| answer.records.len())
+        .sum();
+    let mut appends = Vec::new();
+    for ((link, position), answer) in asked.into_iter().zip(answers) {
+        appends.push(link.take(connection, position, answer));
+    }
+    join_all(appends).await;
+    Ok(bytes)
+}
+
+/// Waits until the throttle has paid for `bytes`, after those of the mirror's other fetchers.
+async fn throttle(run: &Run, bytes: usize) {
+    let Some(rate) = run.mirror.options.throttle else {
+        return;
+    };
+    let cost = Duration::from_secs_f64(bytes as f64 / rate.get() as f64);
+    let now = run.runtime.clock.now();
+    let paid_at = run.next_fetch.with_now(|next| {
+        *next = now.max(*next).after(cost);
+        *next
+    });
+    run.runtime.sleep_until(paid_at).await;
+}

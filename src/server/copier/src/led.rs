@@ -1,0 +1,95 @@
+//! The partitions of copies that this broker leads.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use milena_broker::{Expected, Partition, Refused, Snapshot};
+use milena_mirror::protocol::Update;
+use milena_mirror::{Gate, Origin, PartitionState, Position, Trouble};
+use milena_types::{LeaderEpoch, NodeId, Offset, TopicIdPartition};
+
+/// Such a partition, as one snapshot of the metadata describes it.
+#[derive(Clone)]
+pub(crate) struct Led {
+    pub partition: Arc<Partition>,
+    pub epoch: LeaderEpoch,
+    pub gate: Gate,
+    pub origin: Arc<Origin>,
+    pub state: PartitionState,
+    /// `delete.retention.ms`, if the topic is compacted.
+    pub tombstone_ms: Option<i64>,
+}
+
+/// Those of the mirror `name` whose logs are open.
+pub(crate) fn led_by(
+    node: NodeId,
+    snapshot: &Snapshot,
+    name: &str,
+) -> BTreeMap<TopicIdPartition, Led> {
+    let mut all = BTreeMap::new();
+    let Some(mirror) = snapshot.image.mirror(name) else {
+        return all;
+    };
+
+    for (topic, origin) in snapshot.image.copies(name) {
+        let origin = Arc::new(origin);
+        for (index, registered) in &topic.partitions {
+            if registered.leader == Some(node)
+                && let Ok((partition, settings)) = snapshot.partition_of(topic, index.get())
+            {
+                let state = snapshot.image.copy_state(topic.id, *index);
+                let is_compacted = settings.cleanup_policy.compact;
+                let led = Led {
+                    partition,
+                    epoch: registered.leader_epoch,
+                    gate: Gate::of(mirror.phase, &state),
+                    origin: origin.clone(),
+                    state,
+                    tombstone_ms: is_compacted.then_some(settings.delete_retention_ms),
+                };
+                all.insert(led.partition.id, led);
+            }
+        }
+    }
+    all
+}
+
+impl Led {
+    pub fn is_same(&self, other: &Led) -> bool {
+        Arc::ptr_eq(&self.partition, &other.partition)
+            && self.epoch == other.epoch
+            && self.state == other.state
+            && self.tombstone_ms == other.tombstone_ms
+    }
+
+    pub fn position(&self) -> Result<Position, Trouble> {
+        self.partition
+            .copy_position(self.epoch, self.gate)
+            .map_err(not_written)
+    }
+
+    pub fn ending_at(&self, end: Offset) -> Expected {
+        Expected {
+            epoch: self.epoch,
+            gate: self.gate,
+            end,
+        }
+    }
+
+    pub fn update(&self, after: PartitionState) -> Update {
+        Update {
+            topic_id: self.partition.id.topic_id.to_string(),
+            partition: self.partition.id.partition.get(),
+            leader_epoch: self.epoch.get(),
+            before: self.state.clone(),
+            after,
+        }
+    }
+}
+
+pub(crate) fn not_written(refused: Refused) -> Trouble {
+    let reason = refused
+        .message()
+        .map_or_else(|| refused.code.to_string(), |text| text.to_string());
+    Trouble::Unavailable(format!("cannot write the copy: {reason}"))
+}

@@ -1,0 +1,316 @@
+//! One partition of a copy, for as long as both leaders and their connection stay the same. It does
+//! what its [`Follower`] decides. Any error ends it.
+
+use std::sync::Arc;
+
+use milena_client::{Batch, RpcClient};
+use milena_mirror::follow::{Append, Follower, Local, bridge};
+use milena_mirror::{Position, Trouble};
+use milena_mirror_client::Error;
+use milena_mirror_client::source::{self, Answer, Route, Wanted, unavailable};
+use milena_runtime::Shared;
+use milena_types::{ErrorCode, Instant, Offset};
+
+use crate::led::{Led, not_written};
+use crate::run::Run;
+
+/// A leader is at most twice so many bytes ahead of its disk and its followers. Otherwise the
+/// followers would leave the ISR during a long copy.
+const WINDOW_BYTES: usize = 8 << 20;
+
+pub(crate) struct Link {
+    pub led: Led,
+    pub route: Route,
+    run: Arc<Run>,
+    has_ended: Shared<bool>,
+    state: Shared<State>,
+}
+
+struct State {
+    follower: Follower,
+    failure: Option<Trouble>,
+    served_at: Instant,
+    /// Where the current window began, and the bytes that were appended since.
+    window_start: Offset,
+    window_bytes: usize,
+    /// An end of the source that the copy has not reached yet, and when the source had it.
+    milestone: Option<(Offset, i64)>,
+}
+
+impl Link {
+    pub fn new(run: &Arc<Run>, led: &Led, route: Route) -> Result<Link, Trouble> {
+        let position = led.position()?;
+        run.board
+            .entry(led, |entry| entry.progress.is_checked = false);
+
+        let state = State {
+            follower: Follower::new(position),
+            failure: None,
+            served_at: Instant::default(),
+            window_start: position.end,
+            window_bytes: 0,
+            milestone: None,
+        };
+        Ok(Link {
+            led: led.clone(),
+            route,
+            run: run.clone(),
+            has_ended: run.runtime.shared(false),
+            state: run.runtime.shared(state),
+        })
+    }
+
+    pub fn is_live(&self) -> bool {
+        self.run.goes_on() && !self.has_ended.with_now(|flag| *flag)
+    }
+
+    pub fn failure(&self) -> Option<Trouble> {
+        self.state.with_now(|state| state.failure.clone())
+    }
+
+    pub fn served_at(&self) -> Instant {
+        self.state.with_now(|state| state.served_at)
+    }
+
+    /// Ends a link that is replaced.
+    pub fn retire(&self) {
+        self.has_ended.with_now(|flag| *flag = true);
+    }
+
+    pub fn fail(&self, trouble: Trouble) {
+        if self.is_live() {
+            self.run.board.trouble(&self.led, &trouble);
+            self.state.with_now(|state| state.failure = Some(trouble));
+            self.retire();
+        }
+    }
+
+    /// Where the copy stands, if it can take more records.
+    pub fn ready_position(&self) -> Option<Position> {
+        let position = self
+            .led
+            .position()
+            .map_err(|trouble| self.fail(trouble))
+            .ok()?;
+        self.state.with_now(|state| {
+            if position.committed >= state.window_start {
+                state.window_start = position.end;
+                state.window_bytes = 0;
+            }
+            (state.window_bytes < WINDOW_BYTES).then_some(position)
+        })
+    }
+
+    pub fn wanted(&self, position: Position) -> Wanted<'_> {
+        Wanted {
+            partition: &self.led.partition.name,
+            route: &self.route,
+            offset: self.follower().fetch_offset(position.end),
+        }
+    }
+
+    /// Takes the answer to the fetch at `position`.
+    pub async fn take(
+        &self,
+        connection: &RpcClient,
+        position: Position,
+        answer: Result<Answer, Error>,
+    ) {
+        let taken = match answer {
+            _ if !self.is_live() => return,
+            Ok(answer) if answer.offsets.end >= position.end => {
+                self.take_records(position, answer).await
+            }
+            Err(error) if error.code() != Some(ErrorCode::OffsetOutOfRange) => {
+                Err(unavailable(error))
+            }
+            _ => Box::pin(self.find_bounds(connection, position)).await,
+        };
+        if let Err(trouble) = taken {
+            self.fail(trouble);
+        }
+    }
+
+    async fn find_bounds(&self, connection: &RpcClient, position: Position) -> Result<(), Trouble> {
+        let bounds = source::bounds(connection, &self.led.partition.name, &self.route)
+            .await
+            .map_err(unavailable)?;
+        self.note_source_end(bounds.end);
+
+        let mut follower = self.follower();
+        follower.out_of_range(self.local(position, None), bounds)?;
+        if follower == self.follower() {
+            return Err(unavailable("the leader is not ready"));
+        }
+        self.state.with_now(|state| state.follower = follower);
+        Ok(())
+    }
+
+    async fn take_records(&self, position: Position, answer: Answer) -> Result<(), Trouble> {
+        self.note_source_end(answer.offsets.end);
+        let batches = answer.batches()?;
+
+        let mut follower = self.follower();
+        let mut last = None;
+        if follower == Follower::Checking && !batches.is_empty() {
+            last = Box::pin(self.last_batch(position.end)).await?;
+        }
+
+        // Most partitions of a fetch are idle, so the large futures are boxed.
+        let local = self.local(position, last.as_ref());
+        let append = follower.fetched(local, batches, answer.offsets.end)?;
+        if append != Append::default() {
+            Box::pin(self.append(position, append)).await?;
+        }
+        self.state.with_now(|state| state.follower = follower);
+        if follower != Follower::Following {
+            return Ok(());
+        }
+
+        let position = self.led.position()?;
+        self.note_progress(position.end, answer.offsets.end);
+
+        let start = answer.offsets.start.min(position.committed);
+        if self.run.mirror.options.follow_deletions && start > position.start {
+            let raised = self
+                .led
+                .partition
+                .raise_start_in_epoch(self.led.epoch, start);
+            Box::pin(raised).await.map_err(Trouble::Unavailable)?;
+        }
+        Ok(())
+    }
+
+    async fn append(&self, position: Position, append: Append) -> Result<(), Trouble> {
+        let partition = &self.led.partition;
+        let mut expected = self.led.ending_at(position.end);
+        let mut batches = Vec::new();
+
+        if let Some(to) = append.skip_to {
+            if position.end > Offset::ZERO {
+                tracing::warn!(partition = %partition.name, from = %position.end, %to, "the copy skips lost records");
+            }
+            if position.start == position.end {
+                partition
+                    .start_copy_at(expected, to)
+                    .await
+                    .map_err(not_written)?;
+                expected.end = to;
+            } else {
+                let open = partition
+                    .open_transactions(expected)
+                    .await
+                    .map_err(not_written)?;
+                batches = bridge(position.end..to, &open, self.run.runtime.clock.wall())?;
+            }
+        }
+
+        batches.extend(append.batches);
+        let Some(last) = batches.last() else {
+            return Ok(());
+        };
+        partition
+            .append_copied(expected, &batches)
+            .await
+            .map_err(not_written)?;
+
+        let end = self.led.position()?.end;
+        let now = self.run.runtime.clock.now();
+        self.state.with_now(|state| {
+            state.served_at = now;
+            state.window_bytes += batches.iter().map(|batch| batch.bytes.len()).sum::<usize>();
+
+            // A reset of the producers waits until everything before it is committed.
+            if end < last.header.next_offset() {
+                state.window_start = end;
+                state.window_bytes = WINDOW_BYTES;
+            }
+        });
+        Ok(())
+    }
+
+    /// The batch before `end`, if it is on the disk.
+    async fn last_batch(&self, end: Offset) -> Result<Option<Batch>, Trouble> {
+        let view = self
+            .led
+            .partition
+            .readable(self.led.epoch)
+            .await
+            .map_err(unreadable)?
+            .view;
+        if view.local_start() >= end {
+            return Ok(None);
+        }
+        let slice = view
+            .read(end.plus(-1), 1, end, true)
+            .await
+            .map_err(unreadable)?;
+        let mut bytes = slice.bytes().await.map_err(unreadable)?;
+        Batch::split_first(&mut bytes).map_err(unreadable)
+    }
+
+    fn local<'a>(&self, position: Position, last: Option<&'a Batch>) -> Local<'a> {
+        let now = self.run.runtime.clock.wall().get();
+
+        // A new leader does not know when the copy was last complete. An empty copy has no key to
+        // delete, and another one has all that was written before its last batch.
+        let at_least = match last {
+            _ if position.start == position.end => now,
+            Some(last) => last.header.max_timestamp.get().min(now),
+            None => 0,
+        };
+        let origin = &self.led.origin;
+        let empty_at = if origin.is_adopted {
+            0
+        } else {
+            origin.since_ms
+        };
+        let complete_at = self.run.board.entry(&self.led, |entry| {
+            entry.complete_at_ms = entry.complete_at_ms.max(at_least);
+            entry.complete_at_ms.max(empty_at)
+        });
+
+        Local {
+            position,
+            last,
+            accepted_below: Offset(self.led.state.accepted_below),
+            may_miss_tombstones: self
+                .led
+                .tombstone_ms
+                .is_some_and(|ms| now - complete_at > ms),
+        }
+    }
+
+    fn note_source_end(&self, end: Offset) {
+        self.run.board.entry(&self.led, |entry| {
+            entry.progress.source_end = Some(end.get())
+        });
+    }
+
+    fn note_progress(&self, end: Offset, source_end: Offset) {
+        let now = self.run.runtime.clock.wall().get();
+        let reached = self.state.with_now(|state| {
+            state.milestone.get_or_insert((source_end, now));
+            state.milestone.take_if(|(offset, _)| *offset <= end)
+        });
+
+        let is_live = self.is_live();
+        self.run.board.entry(&self.led, |entry| {
+            if let Some((_, time)) = reached {
+                entry.complete_at_ms = entry.complete_at_ms.max(time);
+            }
+            if is_live {
+                entry.progress.is_checked = true;
+                entry.progress.trouble = None;
+            }
+        });
+    }
+
+    fn follower(&self) -> Follower {
+        self.state.with_now(|state| state.follower)
+    }
+}
+
+fn unreadable(error: impl std::fmt::Display) -> Trouble {
+    Trouble::Unavailable(format!("cannot read the copy: {error}"))
+}

@@ -1,0 +1,90 @@
+//! Takes the partitions that this broker leads through the steps of their cut-over.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use milena_log::producers::producer_reset;
+use milena_mirror::cut_over::{Facts, Step, abort_markers, next_step};
+use milena_mirror::{PartitionState, Trouble};
+
+use crate::led::{Led, not_written};
+use crate::run::Run;
+
+const STEP_INTERVAL: Duration = Duration::from_millis(50);
+
+/// New partitions and unclean elections can bring new work at any time.
+const IDLE_INTERVAL: Duration = Duration::from_millis(500);
+
+pub(crate) async fn work(run: &Run) {
+    // The leader epoch in which this broker has appended the reset of each partition.
+    let mut resets = BTreeMap::new();
+
+    while run.goes_on() {
+        let mut closed = run.led();
+        closed.retain(|_, led| {
+            !led.position()
+                .is_ok_and(|position| led.gate.is_open(position.end))
+        });
+
+        let mut steps = Vec::new();
+        for (id, led) in &closed {
+            steps.push(advance(run, led, resets.get(id) == Some(&led.epoch)));
+        }
+        let steps = join_all(steps).await;
+
+        let mut updates = Vec::new();
+        for ((id, led), step) in closed.iter().zip(steps) {
+            match step {
+                Ok(Step::Store(cut)) => updates.push(led.update(PartitionState {
+                    cut: Some(cut),
+                    ..led.state.clone()
+                })),
+                Ok(Step::Reset) => {
+                    resets.insert(*id, led.epoch);
+                }
+                Ok(Step::Wait | Step::Abort) => {}
+                Err(trouble) => run.board.trouble(led, &trouble),
+            }
+        }
+        run.store(&updates).await;
+
+        let pause = if closed.is_empty() {
+            IDLE_INTERVAL
+        } else {
+            STEP_INTERVAL
+        };
+        run.runtime.sleep(pause).await;
+    }
+}
+
+/// Decides the next step, and does it if it is an append.
+async fn advance(run: &Run, led: &Led, has_reset: bool) -> Result<Step, Trouble> {
+    let position = led.position()?;
+    let expected = led.ending_at(position.end);
+    let open = led
+        .partition
+        .open_transactions(expected)
+        .await
+        .map_err(not_written)?;
+
+    let step = next_step(Facts {
+        cut: led.state.cut.as_ref(),
+        position,
+        open: &open,
+        has_reset,
+        source_end: run.board.entry(led, |entry| entry.progress.source_end),
+    });
+
+    let now = run.runtime.clock.wall();
+    let batches = match step {
+        Step::Abort => abort_markers(&open, position.end, now),
+        Step::Reset => vec![producer_reset(position.end, now)],
+        Step::Wait | Step::Store(_) => return Ok(step),
+    };
+    led.partition
+        .append_copied(expected, &batches)
+        .await
+        .map_err(not_written)?;
+    Ok(step)
+}

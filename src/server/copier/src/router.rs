@@ -1,0 +1,167 @@
+//! Links each partition that this broker leads to its leader in the source, and again when the link
+//! has ended.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use milena_client::{Client, HostPort};
+use milena_mirror::{PartitionState, Trouble};
+use milena_mirror_client::source::{Route, Routes, unavailable};
+use milena_types::TopicIdPartition;
+
+use crate::fetcher::Fetcher;
+use crate::led::Led;
+use crate::link::Link;
+use crate::run::Run;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(300);
+
+/// How often all partitions are looked up. A leader that is cut off from its cluster does not say
+/// that it was replaced, and a stop may have rested on old metadata.
+const REVIEW_INTERVAL: Duration = Duration::from_secs(5);
+
+struct Router {
+    run: Arc<Run>,
+    source: Client,
+    /// The newest link of each partition, even if it has ended.
+    links: BTreeMap<TopicIdPartition, Arc<Link>>,
+    /// The partitions for which the last look-up has found a reason to stop.
+    unroutable: BTreeSet<TopicIdPartition>,
+    fetchers: BTreeMap<HostPort, Fetcher>,
+}
+
+pub(crate) async fn work(run: Arc<Run>, source: Client) {
+    let mut router = Router {
+        run: run.clone(),
+        source,
+        links: BTreeMap::new(),
+        unroutable: BTreeSet::new(),
+        fetchers: BTreeMap::new(),
+    };
+
+    let mut next_review = run.runtime.clock.now();
+    while run.goes_on() {
+        let now = run.runtime.clock.now();
+        let is_review = now >= next_review;
+        if is_review {
+            next_review = now.after(REVIEW_INTERVAL);
+            router.unroutable.clear();
+        }
+
+        router.round(is_review).await;
+        run.runtime.sleep(POLL_INTERVAL).await;
+    }
+}
+
+impl Router {
+    async fn round(&mut self, is_review: bool) {
+        let all = self.run.led();
+        self.links.retain(|id, link| {
+            let is_current = all.get(id).is_some_and(|led| led.is_same(&link.led));
+            if !is_current {
+                link.retire();
+            }
+            is_current
+        });
+
+        let mut due = Vec::new();
+        let mut updates = Vec::new();
+        for (id, led) in all {
+            if led.state.differs_at.is_some() || self.unroutable.contains(&id) {
+                continue;
+            }
+            let Some(link) = self.links.get(&id) else {
+                due.push(led);
+                continue;
+            };
+            match link.failure() {
+                Some(Trouble::Differs(offset)) => updates.push(led.update(PartitionState {
+                    differs_at: Some(offset),
+                    ..led.state.clone()
+                })),
+                Some(Trouble::Unavailable(_)) => due.push(led),
+                _ if is_review => due.push(led),
+                _ => {}
+            }
+        }
+        self.run.store(&updates).await;
+        if due.is_empty() {
+            return;
+        }
+
+        let routes = self.look_up(&due).await;
+        for led in due {
+            match route_of(&led, &routes) {
+                _ if !self.run.goes_on() => return,
+                Ok(route) => self.link(led, route),
+                Err(trouble) => self.refuse(&led, trouble),
+            }
+        }
+    }
+
+    async fn look_up(&self, due: &[Led]) -> Result<Routes, Trouble> {
+        let topics = BTreeSet::from_iter(due.iter().map(|led| led.partition.name.topic.clone()));
+        let connection = self.source.any_connection().await.map_err(unavailable)?;
+        let routes = Routes::ask(&connection, &topics)
+            .await
+            .map_err(unavailable)?;
+        routes.check_cluster(&self.run.mirror.source)?;
+
+        // From this answer the client learns the brokers that it can ask beside the bootstrap servers.
+        if self.source.cluster().await.brokers.len() != routes.broker_count() {
+            self.source.describe_cluster().await.map_err(unavailable)?;
+        }
+        Ok(routes)
+    }
+
+    fn link(&mut self, led: Led, route: Route) {
+        if let Some(old) = self.links.get(&led.partition.id) {
+            let is_current = old.is_live() && old.route.epoch >= route.epoch;
+            if is_current || matches!(old.failure(), Some(Trouble::Differs(_))) {
+                return;
+            }
+            old.retire();
+        }
+
+        let link = match Link::new(&self.run, &led, route) {
+            Ok(link) => Arc::new(link),
+            Err(trouble) => return self.run.board.trouble(&led, &trouble),
+        };
+        self.links.insert(led.partition.id, link.clone());
+
+        let address = &link.route.address;
+        if !self
+            .fetchers
+            .get(address)
+            .is_some_and(|fetcher| fetcher.add(&link))
+        {
+            let fetcher = Fetcher::start(&self.run, &self.source, &link);
+            self.fetchers.insert(address.clone(), fetcher);
+        }
+    }
+
+    fn refuse(&mut self, led: &Led, trouble: Trouble) {
+        let id = led.partition.id;
+        if trouble.is_stop() {
+            self.unroutable.insert(id);
+        }
+        match self.links.get(&id).filter(|link| link.is_live()) {
+            Some(link) if trouble.is_stop() => link.fail(trouble),
+            // One broker that does not answer is no reason to leave a leader that does.
+            Some(_) => {}
+            None => self.run.board.trouble(led, &trouble),
+        }
+    }
+}
+
+fn route_of(led: &Led, routes: &Result<Routes, Trouble>) -> Result<Route, Trouble> {
+    let route = routes
+        .as_ref()
+        .map_err(Trouble::clone)?
+        .to(&led.partition.name)?;
+    if !led.origin.has_source(route.topic_id) {
+        return Err(Trouble::Recreated);
+    }
+    Ok(route)
+}

@@ -1,0 +1,61 @@
+//! What the tasks of one mirror share. Each change of its definition ends them, and starts others.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use milena_broker::Broker;
+use milena_client::Client;
+use milena_mirror::protocol::Update;
+use milena_mirror::{Login, Mirror};
+use milena_mirror_client::control;
+use milena_runtime::{Runtime, Shared};
+use milena_types::{Instant, TopicIdPartition};
+
+use crate::board::Board;
+use crate::led::{Led, led_by};
+
+pub(crate) struct Run {
+    pub runtime: Runtime,
+    pub broker: Arc<Broker>,
+    pub board: Board,
+    /// A client of this broker's own cluster.
+    pub target: Client,
+    pub name: String,
+    pub mirror: Mirror,
+    pub login: Login,
+    /// The throttle allows no fetch before this time.
+    pub next_fetch: Shared<Instant>,
+    pub has_ended: Shared<bool>,
+}
+
+impl Run {
+    pub fn goes_on(&self) -> bool {
+        !self.has_ended.with_now(|flag| *flag)
+    }
+
+    pub fn end(&self) {
+        self.has_ended.with_now(|flag| *flag = true);
+    }
+
+    /// The partitions to work on: none if the mirror has changed, and this run is about to end.
+    pub fn led(&self) -> BTreeMap<TopicIdPartition, Led> {
+        let snapshot = self.broker.snapshot_now();
+        if snapshot.image.mirror(&self.name).as_ref() != Some(&self.mirror) {
+            return BTreeMap::new();
+        }
+        led_by(self.board.node, &snapshot, &self.name)
+    }
+
+    pub fn set_problems(&self, problems: Vec<String>) {
+        if self.goes_on() {
+            self.board.set_problems(&self.name, problems);
+        }
+    }
+
+    /// Asks the controller for `updates`. The caller asks again until the metadata has them.
+    pub async fn store(&self, updates: &[Update]) {
+        if let Err(error) = control::update(&self.target, &self.name, updates).await {
+            tracing::warn!(mirror = self.name, %error, "the state of partitions was not stored");
+        }
+    }
+}

@@ -1,0 +1,97 @@
+"""A mirror between two processes: its login, ACLs, and what operators see of it."""
+
+import json
+import urllib.request
+
+import pytest
+from harness import programs
+from harness.cluster import Cluster
+from harness.lab import Lab, free_port, run
+from harness.waiting import until
+
+SOURCE_ID = "c291cmNlLW9mLW1pcnJvcg"
+PASSWORD = "only-for-the-source"
+PLAIN = "org.apache.kafka.common.security.plain.PlainLoginModule required"
+ACLS = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS"}
+
+
+def get(url: str) -> str:
+    with urllib.request.urlopen(url) as response:
+        return str(response.read().decode())
+
+
+def secured_source(lab: Lab) -> tuple[Cluster, list[str]]:
+    """A cluster with a second listener for TLS and SASL, and the flags that reach it as `copier`."""
+    key, certificate, store = (lab.folder / name for name in ("key.pem", "certificate.pem", "store.pem"))
+    subject = ["-subj", "/CN=source", "-addext", "subjectAltName=IP:127.0.0.1"]
+    run([programs.openssl(), "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-keyout", key, "-out", certificate, *subject])
+    store.write_text(key.read_text() + certificate.read_text())
+
+    plain, secure, controller = (f"127.0.0.1:{free_port()}" for _ in range(3))
+    settings = {
+        "listeners": f"PLAINTEXT://{plain},SASL_SSL://{secure},CONTROLLER://{controller}",
+        "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,SASL_SSL:SASL_SSL,CONTROLLER:PLAINTEXT",
+        "controller.quorum.voters": f"1@{controller}",
+        "sasl.enabled.mechanisms": "PLAIN",
+        "listener.name.sasl_ssl.plain.sasl.jaas.config": f'{PLAIN} user_copier="{PASSWORD}";',
+        "ssl.keystore.type": "PEM",
+        "ssl.keystore.location": store,
+    }
+    source = Cluster(lab, settings=ACLS | settings, cluster_id=SOURCE_ID)
+    source.bootstrap = plain
+
+    login = {
+        "security.protocol": "SASL_SSL",
+        "sasl.mechanism": "PLAIN",
+        "sasl.jaas.config": f'{PLAIN} username="copier" password="{PASSWORD}";',
+        "ssl.truststore.location": certificate,
+    }
+    return source, ["--from", secure, "--source-config", str(lab.properties("login", login))]
+
+
+def test_a_mirror_logs_in_copies_acls_and_keeps_its_secret(lab: Lab) -> None:
+    source, reach = secured_source(lab.enter_context(Lab()))
+    target = Cluster(lab, settings=ACLS)
+    source.milena("topic", "create", "orders", "--partitions", "1")
+    source.milena("produce", "orders", stdin="a\nb\n")
+    source.milena("acl", "allow", "copier", "--topic", "orders", "-o", "read,describe-configs")
+    source.milena("acl", "allow", "copier", "--cluster", "-o", "describe")
+    source.milena("acl", "allow", "ann", "--topic", "orders", "-o", "read")
+
+    target.milena("mirror", "create", "old", "--topics", "orders", "--acls", *reach)
+    until("the records are copied", lambda: len(target.records("orders")) == 2)
+    assert "User:ann" in target.milena("acl", "list")
+    with pytest.raises(AssertionError, match="read-only"):
+        target.milena("produce", "orders", stdin="early\n")
+
+    source.milena("acl", "remove", "ann", "--topic", "orders", "-o", "read")
+    until("the revocation follows", lambda: "User:ann" not in target.milena("acl", "list"))
+
+    target.milena("mirror", "verify", "old", *reach)
+    promoted = target.milena("mirror", "promote", "old", "--still-for", "100ms", "--json", *reach)
+    target.milena("produce", "orders", stdin="c\n")
+    assert [record["offset"] for record in target.records("orders")] == [0, 1, 3]
+    assert PASSWORD not in promoted + target.nodes[1].output()
+
+    # The source has not given this user Alter on the cluster.
+    as_copier = [programs.milena(), "mirror", "create", "back", "-b", reach[1], "--command-config", reach[3]]
+    with pytest.raises(AssertionError, match="CLUSTER_AUTHORIZATION_FAILED"):
+        run([*as_copier, "--from", target.bootstrap, "--topics", "none"])
+
+
+def test_operators_see_a_copy_that_has_stopped(lab: Lab) -> None:
+    source = Cluster(lab.enter_context(Lab()), cluster_id=SOURCE_ID)
+    target = Cluster(lab, services=("console", "metrics"))
+    source.milena("topic", "create", "orders", "--partitions", "1")
+    target.milena("mirror", "create", "old", "--topics", "orders", "--from", source.bootstrap)
+
+    source.milena("topic", "add-partitions", "orders", "--total", "2")
+    until("the partition follows", lambda: len(json.loads(target.milena("mirror", "describe", "old", "--json"))["partitions"]) == 2)
+
+    source.milena("topic", "delete", "orders")
+    console = target.url("console")
+    doctor = [programs.milena(), "doctor", "--json", "-b", target.bootstrap]
+    until("the metric rises", lambda: 'milena_mirror_stopped_partitions{mirror="old"} 2' in get(target.url("metrics") + "/metrics"))
+    until("the doctor reports it", lambda: "mirror-stopped" in run(doctor, check=False))
+    [mirror] = until("the console shows it", lambda: json.loads(get(f"{console}/api/cluster"))["mirrors"])
+    assert mirror["problems"] > 0
