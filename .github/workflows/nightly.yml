@@ -32,7 +32,7 @@ jobs:
           - kcat queue golden mutations differential
           - lean-client lean-binary lean-simulator outside-crate
           - apple portable
-          - kafka-directories kafka-quorum kafka-replication kafka-takeover kafka-drain kafka-tools
+          - kafka-directories kafka-quorum kafka-replication kafka-takeover kafka-drain kafka-migration kafka-tools
           - kafka-suite
           - verdicts avro java-batches streams-golden
     steps:

@@ -9,6 +9,7 @@
 
 mod directories;
 mod drain;
+mod migration;
 mod quorum;
 mod replication;
 mod siege;

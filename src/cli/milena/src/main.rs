@@ -101,6 +101,7 @@ fn run(cli: Cli) -> Result<(), Problem> {
             Command::Mirror(mirror) => command::mirror::run(&runtime, mirror).await,
             Command::Explain(explain) => command::diagnose::explain(&runtime, explain).await,
             Command::Doctor(doctor) => command::diagnose::doctor(&runtime, doctor).await,
+            Command::Migrate(migrate) => command::migrate::run(&runtime, migrate).await,
             Command::User(user) => command::user::run(&runtime, user).await,
             Command::Acl(acl) => command::acl::run(&runtime, acl).await,
             Command::Quota(quota) => command::quota::run(&runtime, quota).await,

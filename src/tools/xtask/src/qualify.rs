@@ -830,6 +830,20 @@ const SECTIONS: &[Section] = &[
         ],
     },
     Section {
+        name: "kafka-migration",
+        shows: "a node joins Apache Kafka, and takes over its partitions, groups and quorum",
+        command: &[
+            "cargo",
+            "test",
+            "--profile=campaign",
+            "-p",
+            "milena",
+            "--test",
+            "beside_kafka",
+            "migration::",
+        ],
+    },
+    Section {
         name: "kafka-replication",
         shows: "a broker of Apache Kafka 4.3.1 and a Milena broker replicate a partition, with \
                 Kafka's controller and with Milena's",

@@ -13,6 +13,7 @@ mod dry_run;
 pub mod format;
 pub mod group;
 mod loggers;
+pub mod migrate;
 pub mod mirror;
 pub mod moves;
 mod partitions;
@@ -103,6 +104,8 @@ pub enum Command {
     Explain(diagnose::Explain),
     /// Check a cluster, and say what to do about each problem
     Doctor(diagnose::Doctor),
+    /// Check how a Kafka cluster can move to Milena
+    Migrate(migrate::Migrate),
     /// Create, list and delete the users that log in with SCRAM
     User(user::User),
     /// Allow and deny operations; list and remove ACLs
