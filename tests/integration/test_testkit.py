@@ -126,6 +126,16 @@ def test_a_failed_start_gives_its_reason_and_leaves_nothing(temporary: Path, mon
         Broker()
 
 
+@pytest.mark.parametrize("key", ["milena.connect.config", "milena.sql.config"])
+def test_a_companion_cannot_join_another_cluster(milena_broker: Broker, tmp_path: Path, key: str) -> None:
+    file = tmp_path / "production.properties"
+    file.write_text(f"bootstrap.servers={milena_broker.bootstrap}\nsecurity.protocol=PLAINTEXT\n")
+
+    authorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+    with pytest.raises(MilenaError, match="must use its broker"):
+        BrokerWithCompanions(settings={key: str(file), "authorizer.class.name": authorizer}).stop()
+
+
 @pytest.mark.usefixtures("temporary")
 def test_the_death_of_a_broker_fails_its_test() -> None:
     with pytest.raises(MilenaError, match="status -9"), Broker():

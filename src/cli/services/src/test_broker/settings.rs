@@ -4,7 +4,9 @@
 use std::path::Path;
 
 use milena_config::{Origin, ServerConfig, Setting, parse_set};
+use milena_node::services::is_secured;
 use milena_terminal::Problem;
+use milena_terminal::input::sources::read_settings;
 
 use crate::usual_ports;
 
@@ -74,5 +76,24 @@ pub fn config(
     for warning in warnings {
         tracing::warn!(target: LOGGER, "{warning}");
     }
+
+    if has_companions && is_secured(&config) {
+        refuse_other_brokers(&config)?;
+    }
     Ok(config)
+}
+
+/// The companion of a secured node can log in at the brokers that its own file names. With a file
+/// from production, a test would change the connectors and queries there.
+fn refuse_other_brokers(config: &ServerConfig) -> Result<(), Problem> {
+    for file in [&config.http.connect_config, &config.http.sql_config] {
+        for Setting { key, origin, .. } in read_settings(file.as_deref())? {
+            if key == "bootstrap.servers" {
+                return Err(format!(
+                    "{origin}: remove `{key}`, since a test's companions must use its broker"
+                ));
+            }
+        }
+    }
+    Ok(())
 }
