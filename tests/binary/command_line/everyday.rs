@@ -63,7 +63,8 @@ impl Shell {
 }
 
 const PREPARATION: &str = r#"set -e
-for topic in log files state dated orders; do milena topic create $topic; done
+for topic in log files state orders; do milena topic create $topic; done
+milena topic create dated --set retention.ms=-1
 printf 'x\ny' > a.bin
 printf z > b.bin
 echo '{"type":"record","name":"Order","fields":[{"name":"id","type":"long"}]}' > order.avsc
