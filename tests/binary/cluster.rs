@@ -3,7 +3,8 @@
 
 use std::fs;
 
-use milena_types::Uuid;
+use milena_client::{Client, ClientConfig, ConfigChange, Configured};
+use milena_types::{NodeId, Uuid};
 use milena_wire::Str;
 use milena_wire::messages::api_versions_request::ApiVersionsRequest;
 use milena_wire::messages::describe_cluster_request::DescribeClusterRequest;
@@ -13,7 +14,7 @@ use milena_wire::messages::describe_configs_request::{
 use milena_wire::messages::update_features_request::{FeatureUpdateKey, UpdateFeaturesRequest};
 
 use crate::support::cluster::{Cluster, random_id, wait_for};
-use crate::support::{NO_CONSOLE, Scratch, Server, Starting, contents, milena};
+use crate::support::{NO_CONSOLE, Scratch, Server, Starting, contents, host, milena};
 
 const COMBINED: &str = "broker,controller";
 /// Formats a controller that joins an existing quorum.
@@ -404,14 +405,7 @@ fn unregister_the_first_node(cluster: &mut Cluster) {
         },
     );
 
-    let misspelt = "cordoned.log.dirs=misspelt";
-    wait_for("another broker takes no cordon of a path", || {
-        let told = cluster.command(1, &["cluster", "alter", "--broker", "1", "--set", misspelt]);
-        assert!(!told.status.success(), "{told:?}");
-        String::from_utf8_lossy(&told.stderr)
-            .contains("Only the broker itself can check misspelt")
-            .then_some(())
-    });
+    refuse_a_path_of_the_first_node(cluster);
 
     for topic in ["by-three", "by-two"] {
         cluster.succeed(1, &["topic", "delete", topic]);
@@ -422,6 +416,23 @@ fn unregister_the_first_node(cluster: &mut Cluster) {
         (forget(cluster) == (true, forgotten.to_owned())).then_some(())
     });
     assert!(!forget(cluster).0, "a node is unregistered only once");
+}
+
+/// The command line does not alter a broker that is down, but the client asks another broker.
+fn refuse_a_path_of_the_first_node(cluster: &Cluster) {
+    let host = host();
+    let bootstrap = vec![cluster.address(1).parse().unwrap()];
+    let client = Client::new(&host.runtime(), bootstrap, ClientConfig::default());
+
+    let cordon = ConfigChange::Set("cordoned.log.dirs".to_owned(), "misspelt".to_owned());
+    let changes = [cordon];
+    wait_for("another broker takes no cordon of a path", || {
+        let altered = host.block_on(client.alter(Configured::Broker(NodeId(1)), &changes));
+        let refusal = altered.unwrap_err().to_string();
+        refusal
+            .contains("Only the broker itself can check misspelt")
+            .then_some(())
+    });
 }
 
 #[test]
