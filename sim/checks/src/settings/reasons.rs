@@ -18,7 +18,8 @@ const REASONS: &[(&str, &str)] = &[
          milena.remote.restore.from min.cleanable.dirty.ratio remote.log.copy.disable \
          remote.log.delete.on.disable share.auto.offset.reset share.delivery.count.limit \
          share.isolation.level share.key.ordering.enable share.record.lock.duration.ms \
-         share.retry.backoff.* max.connection.creation.rate producer.id.expiration.ms",
+         share.retry.backoff.* max.connection.creation.rate producer.id.expiration.ms \
+         milena.deletion.protection",
     ),
     (
         "It only limits the settings of groups, and `provoke` asks for values beyond it.",
@@ -39,7 +40,7 @@ const REASONS: &[(&str, &str)] = &[
     (
         "The command line reads it, before a node starts or for the processes of companions.",
         "config.providers java.security.auth.login.config milena.connect.* milena.console.* \
-         milena.sql.config",
+         milena.sql.config milena.backup.config",
     ),
     (
         "TLS does not run in the simulator, because its randomness follows no seed.",

@@ -95,6 +95,7 @@ pub use subject_strategy::SubjectStrategy;
 pub use tiering::node::{TieringConfig, TieringLimits};
 pub use tiering::topic::{RESTORE_FROM, RestoreSource, TopicTiering};
 pub use topic::{
-    CleanupPolicy, StoredCompression, ThrottledReplicas, TopicConfig, validate_topic_config,
+    CleanupPolicy, DELETION_PROTECTION, StoredCompression, ThrottledReplicas, TopicConfig,
+    validate_topic_config,
 };
 pub use value::Value;

@@ -10,6 +10,9 @@ use crate::tiering::topic::{RESTORE_FROM, RestoreSource, TopicTiering, local_lim
 use crate::value::Value;
 use crate::{ConfigError, InvalidConfig, Settings, SubjectStrategy, topic_key};
 
+/// The key that forbids deleting a topic or its records.
+pub const DELETION_PROTECTION: &str = "milena.deletion.protection";
+
 /// `cleanup.policy`: what happens to old records.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct CleanupPolicy {
@@ -99,6 +102,8 @@ pub struct TopicConfig {
     /// Whether a stored retention or compaction setting is invalid. Then neither retention nor
     /// compaction deletes any records.
     pub deletes_nothing: bool,
+    /// `milena.deletion.protection`.
+    pub is_protected: bool,
     /// `retention.ms`.
     pub retention_ms: i64,
     /// `retention.bytes`.
@@ -279,6 +284,7 @@ impl Lookup<'_> {
                 compact: has_policy("compact"),
             },
             deletes_nothing: false,
+            is_protected: self.flag(DELETION_PROTECTION),
             retention_ms: self.number("retention.ms").max(-1),
             retention_bytes: self.number("retention.bytes"),
             delete_retention_ms: self.number("delete.retention.ms"),

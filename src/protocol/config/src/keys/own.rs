@@ -50,6 +50,8 @@ pub(super) static KEYS: &[Key] = &[
         "The file to which denied and administrative actions are appended. If not set, they are in \
          the node's log.",
     ),
+    key("milena.backup.config", Kind::Text, Null, Any)
+        .supported("The properties file of a continuous backup that this node runs."),
     key("milena.connect.allowed.paths", Kind::List, Null, Items).supported(
         "The directories and files that connectors may read and write. If not set: none on a \
          secured node without an authorizer, otherwise all. The node's own configuration, keys and \
@@ -66,9 +68,10 @@ pub(super) static KEYS: &[Key] = &[
         Any,
     )
     .supported(
-        "Whether the users of the console may create and alter topics, produce records, reset \
-         groups, restart connectors and run SQL statements that change something.",
+        "Whether the users of the console may change things, each with their own rights.",
     ),
+    key("milena.console.base.path", Kind::Text, Null, Any)
+        .supported("The path under which the console answers behind a proxy, such as /kafka."),
     key("milena.http.allowed.hosts", Kind::List, Text(""), Items).supported(
         "The host names besides localhost under which an HTTP listener on a loopback address \
          answers if it has no authentication. * allows every name.",

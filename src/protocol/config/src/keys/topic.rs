@@ -241,6 +241,12 @@ pub(super) static KEYS: &[Key] = &[
          append (LogAppendTime).",
     )
     .broker(&[("log.message.timestamp.type", 1)]),
+    key("milena.deletion.protection", Kind::Boolean, Text("false"), Any)
+    .internal()
+    .supported(
+        "Whether requests to delete the topic or its records are refused. Retention and \
+         compaction go on.",
+    ),
     key("milena.remote.restore.from", Kind::Text, Null, Any)
     .internal()
     .supported(

@@ -30,6 +30,8 @@ pub struct HttpConfig {
     pub console: Vec<Endpoint>,
     /// `milena.console.allow.changes`.
     pub console_allows_changes: bool,
+    /// `milena.console.base.path`.
+    pub console_base_path: Option<String>,
     /// `milena.http.allowed.hosts`.
     pub allowed_hosts: Vec<String>,
     /// `milena.http.allowed.origins`.
@@ -114,6 +116,7 @@ impl HttpConfig {
             sql_config: settings.get("milena.sql.config").map(str::to_owned),
             console,
             console_allows_changes: flag(settings, "milena.console.allow.changes"),
+            console_base_path: settings.get("milena.console.base.path").map(str::to_owned),
             allowed_hosts: allowed_hosts(settings)?,
             allowed_origins: settings
                 .value("milena.http.allowed.origins")

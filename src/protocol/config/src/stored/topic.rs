@@ -149,6 +149,7 @@ fn safe_value(name: &str) -> Option<Value> {
         "flush.ms" => Value::Number(0),
         // no write is accepted, however many replicas there are
         "min.insync.replicas" => Value::Number(i32::MAX.into()),
+        "milena.deletion.protection" => Value::Boolean(true),
         "unclean.leader.election.enable" => Value::Boolean(false),
         _ => return None,
     })
