@@ -8,7 +8,7 @@ use milena_wire::messages::api_versions_response::{
     ApiVersionsResponse, FinalizedFeatureKey, SupportedFeatureKey,
 };
 
-use crate::features::{KRAFT_VERSION, supported_features};
+use crate::features::{KRAFT_VERSION, registered_features, supported_features};
 use crate::image::Image;
 
 /// Checks the client's software name and version, which appear in metrics and logs (KIP-511).
@@ -35,10 +35,12 @@ pub fn add_features(
     kraft_version: i16,
     response: &mut ApiVersionsResponse,
 ) {
+    // Our own features are listed only once they are on. Until then, tools see Kafka's list.
+    let listed = registered_features()
+        .filter(|feature| supported_features().contains(feature) || image.feature(feature.0) > 0);
+
     // Before version 4, a minimum of 0 breaks clients, so such features are left out (KAFKA-17492).
-    let visible = supported_features()
-        .iter()
-        .filter(|(_, levels)| version >= 4 || *levels.start() > 0);
+    let visible = listed.filter(|(_, levels)| version >= 4 || *levels.start() > 0);
     let supported = visible.map(|(name, levels)| SupportedFeatureKey {
         name: Str::from(*name),
         min_version: *levels.start(),

@@ -45,6 +45,21 @@ fn an_older_broker_prevents_the_first_mirror() {
 }
 
 #[test]
+fn the_feature_is_listed_from_the_first_mirror_on() {
+    let is_listed = |world: &World| {
+        let mut response = Default::default();
+        crate::api_versions::add_features(4, world.controller.image(), 0, &mut response);
+        let mut features = response.supported_features.iter();
+        features.any(|feature| feature.name.as_str() == FEATURE)
+    };
+
+    let mut world = World::new();
+    assert!(!is_listed(&world));
+    assert_eq!(refusal(&mut world, creation()), None);
+    assert!(is_listed(&world));
+}
+
+#[test]
 fn older_brokers_stay_out_until_the_mirrors_and_their_feature_are_gone() {
     let mut world = World::new();
     assert_eq!(refusal(&mut world, creation()), None);
