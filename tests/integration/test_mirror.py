@@ -58,7 +58,7 @@ def test_a_mirror_logs_in_copies_acls_and_keeps_its_secret(lab: Lab) -> None:
     source.milena("acl", "allow", "copier", "--cluster", "-o", "describe")
     source.milena("acl", "allow", "ann", "--topic", "orders", "-o", "read")
 
-    target.milena("mirror", "create", "old", "--topics", "orders", "--acls", *reach)
+    target.milena("mirror", "create", "old", "--topics", "orders.*", "--acls", *reach)
     until("the records are copied", lambda: len(target.records("orders")) == 2)
     assert "User:ann" in target.milena("acl", "list")
     with pytest.raises(AssertionError, match="read-only"):
@@ -67,9 +67,18 @@ def test_a_mirror_logs_in_copies_acls_and_keeps_its_secret(lab: Lab) -> None:
     source.milena("acl", "remove", "ann", "--topic", "orders", "-o", "read")
     until("the revocation follows", lambda: "User:ann" not in target.milena("acl", "list"))
 
+    # A topic whose settings the login may not read holds up no other.
+    source.milena("topic", "create", "orders-hidden", "--partitions", "1")
+    source.milena("acl", "allow", "copier", "--topic", "orders-hidden", "-o", "read")
+    source.milena("topic", "add-partitions", "orders", "--total", "2")
+    until("the denial is reported", lambda: "orders-hidden does not follow" in target.milena("mirror", "describe", "old", "--json"))
+    until("the partition follows", lambda: len(json.loads(target.milena("mirror", "describe", "old", "--json"))["partitions"]) == 2)
+    source.milena("topic", "delete", "orders-hidden")
+    until("no problem is left", lambda: not json.loads(target.milena("mirror", "describe", "old", "--json"))["problems"])
+
     target.milena("mirror", "verify", "old", *reach)
     promoted = target.milena("mirror", "promote", "old", "--still-for", "100ms", "--json", *reach)
-    target.milena("produce", "orders", stdin="c\n")
+    target.milena("produce", "orders", "--partition", "0", stdin="c\n")
     assert [record["offset"] for record in target.records("orders")] == [0, 1, 3]
     assert PASSWORD not in promoted + target.nodes[1].output()
 

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use milena_client::{
-    Client, ConfigChange, ConfigSetting, Configured, NewTopic, TopicInfo, TopicName,
+    Client, ConfigChange, ConfigSetting, Configured, ErrorCode, NewTopic, TopicInfo, TopicName,
 };
 use milena_mirror::protocol::{ORIGIN_KEY, encode};
 use milena_mirror::{MirrorReport, Options, Origin, Selection, TopicReport, Trouble};
@@ -77,10 +77,11 @@ pub fn follow<'a>(
         let names = Vec::from_iter(topics.keys().cloned());
         let mut keys = FOLLOWED.to_vec();
         keys.extend(options.settings.keys().map(String::as_str));
-        let mut there = source.topic_settings(&names, FOLLOWED).await?;
-        let mut here = target.topic_settings(&names, &keys).await?;
 
         let mut problems = Vec::new();
+        let mut there = readable_settings(source, &names, &mut problems).await?;
+        let mut here = target.topic_settings(&names, &keys).await?;
+
         let mut missing = Vec::new();
         for (name, topic) in topics {
             let Some(of_source) = there.remove(name) else {
@@ -122,6 +123,36 @@ pub fn follow<'a>(
         }
         Ok(problems)
     })
+}
+
+/// The settings of those `topics` that the login may read. Each other one is added to `problems`.
+async fn readable_settings(
+    source: &Client,
+    topics: &[TopicName],
+    problems: &mut Vec<String>,
+) -> Result<BTreeMap<TopicName, Vec<ConfigSetting>>> {
+    let mut readable = BTreeMap::new();
+
+    // One denial fails the whole call, so the list is halved until that topic is alone.
+    let mut waiting = vec![topics];
+    while let Some(part) = waiting.pop() {
+        let error = match source.topic_settings(part, FOLLOWED).await {
+            Ok(settings) => {
+                readable.extend(settings);
+                continue;
+            }
+            Err(error) => error,
+        };
+        if error.code() != Some(ErrorCode::TopicAuthorizationFailed) {
+            return Err(error.into());
+        }
+
+        match part {
+            [topic] => problems.push(format!("topic {topic} does not follow: {error}")),
+            _ => waiting.extend(part.chunks(part.len().div_ceil(2))),
+        }
+    }
+    Ok(readable)
 }
 
 /// The sentence for a selected topic whose name the target uses already.
