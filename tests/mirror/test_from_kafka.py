@@ -40,7 +40,7 @@ class Tally(Process):
 @pytest.mark.parametrize("release", [NEWEST, OLDEST])
 def test_a_group_and_a_streams_application_go_on(release: str) -> None:
     with Lab() as lab:
-        kafka = Kafka(lab, release)
+        kafka = Kafka(lab, release, replicas=2)
         target = Cluster(lab, nodes=3)
         create = [programs.milena(), "topic", "create", "-b", kafka.bootstrap, "--partitions", "3"]
         run([*create, "orders"])
@@ -51,8 +51,11 @@ def test_a_group_and_a_streams_application_go_on(release: str) -> None:
         before = Tally(lab, "before", kafka.bootstrap)
         before.until("counts", lambda: target.records("counts"))
         target.nodes[1].kill()
+        kafka.others[0].kill()
         before.goes_on()
         target.nodes[1].start()
+        kafka.others[0].start()
+        before.goes_on()
         kafka.crash()
         before.goes_on()
         until("all partitions follow", lambda: not json.loads(target.milena("mirror", "describe", "old", "--json"))["problems"])
@@ -62,6 +65,7 @@ def test_a_group_and_a_streams_application_go_on(release: str) -> None:
         target.milena("mirror", "promote", "old")
         print(target.milena("mirror", "verify", "old"))
         kafka.kill()
+        kafka.others[0].kill()
 
         after = Tally(lab, "after", target.bootstrap)
         after.goes_on()
@@ -76,3 +80,27 @@ def test_a_group_and_a_streams_application_go_on(release: str) -> None:
         assert sorted(before.printed("read") + after.printed("read")) == written
         counts = sorted((record["key"], int(record["value"])) for record in target.records("counts"))
         assert counts == [(f"k{key}", count + 1) for key in KEYS for count in range(len(rounds))]
+
+
+def test_after_a_failover_the_group_skips_nothing_and_new_writes_arrive() -> None:
+    with Lab() as lab:
+        kafka = Kafka(lab, NEWEST)
+        target = Cluster(lab)
+        for topic in ("orders", "counts", "latest"):
+            run([programs.milena(), "topic", "create", "-b", kafka.bootstrap, "--partitions", "3", topic])
+        target.milena("mirror", "create", "old", "--from", kafka.bootstrap, "--topics", ".*")
+
+        before = Tally(lab, "before", kafka.bootstrap)
+        before.until("has a copied group", lambda: "readers" in target.milena("group", "list"))
+        before.goes_on()
+        kafka.kill()
+        before.kill()
+        print(target.milena("mirror", "failover", "old"))
+        copied = {record["value"] for record in target.records("orders")}
+        assert copied
+
+        after = Tally(lab, "after", target.bootstrap)
+        after.goes_on()
+        written = {f"{label}-{key}" for label in after.printed("wrote") for key in KEYS}
+        after.until("reads all", lambda: copied | written <= set(before.printed("read") + after.printed("read")))
+        assert "before-0-0" not in after.printed("read"), "the group has started from the beginning"
