@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use super::Report;
 use crate::draw::Focus;
+use crate::plan::Plan;
 
 /// Where failures are saved, under the repository.
 const FAILURES: &str = "target/sim/failures";
@@ -23,8 +24,15 @@ pub fn failure_file(report: &Report, commit: &str) -> Option<String> {
 }
 
 fn name(report: &Report) -> Option<String> {
-    let rule = &report.broken.as_ref()?.rule;
+    let broken = report.broken.as_ref()?;
+    let rule = &broken.rule;
     let seed = report.seed;
+    if let Ok(plan) = broken.plan.parse::<Plan>()
+        && let Some(drill) = plan.drill()
+    {
+        return Some(format!("{rule}-{}-{seed}.plan", drill.kind));
+    }
+
     match report.focus {
         Focus::Unfocused => Some(format!("{rule}-{seed}.plan")),
         focus => Some(format!("{rule}-{focus}-{seed}.plan")),

@@ -67,7 +67,7 @@ pub fn check(settings: &Settings, tallies: &BTreeMap<Focus, Tally>, nodes: u16) 
 /// Compares `tally` with the sections that start with `prefix`. `per-run` has averages.
 /// `runs-per-1000` and, for long campaigns, `runs-per-10000` have numbers of runs in which
 /// something happened at all.
-fn check_sections(settings: &Settings, tally: &Tally, prefix: &str) -> Vec<Floor> {
+pub(crate) fn check_sections(settings: &Settings, tally: &Tally, prefix: &str) -> Vec<Floor> {
     let runs = tally.runs.max(1);
     let mut floors = Vec::new();
 

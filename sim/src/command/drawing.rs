@@ -1,6 +1,9 @@
 //! The flags that decide which plan a seed draws.
 
+use std::str::FromStr;
+
 use clap::Args;
+use milena_sim_sites::{DRILLS, Drill};
 
 use crate::campaign::Request;
 use crate::draw::Focus;
@@ -11,28 +14,73 @@ pub(super) struct Drawing {
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=9))]
     nodes: Option<u16>,
     /// The subject of the seeds: groups, transactions, queues, replication, storage, tiering,
-    /// security, metadata, registry, connect, streams, sql, or none for a mix [default: each seed
-    /// has its own]
+    /// security, metadata, registry, connect, streams, sql, mirror, backup, recovery, or none for a
+    /// mix [default: each seed has its own]
     #[arg(long, value_name = "SUBJECT")]
-    pub focus: Option<Focus>,
+    pub focus: Option<Subject>,
+}
+
+/// What `--focus` names.
+#[derive(Clone, Copy)]
+pub(super) enum Subject {
+    Focus(Focus),
+    Drill(&'static Drill),
+}
+
+impl Subject {
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Subject::Focus(focus) => focus.name(),
+            Subject::Drill(drill) => drill.kind.name,
+        }
+    }
+}
+
+impl FromStr for Subject {
+    type Err = String;
+
+    fn from_str(word: &str) -> Result<Subject, String> {
+        if let Some(drill) = Drill::named(word) {
+            return Ok(Subject::Drill(drill));
+        }
+
+        // The message ends with a list of names.
+        word.parse().map(Subject::Focus).map_err(|unknown| {
+            let drills = Vec::from_iter(DRILLS.iter().map(|drill| drill.kind.name));
+            format!("{unknown}, {}", drills.join(", "))
+        })
+    }
 }
 
 impl Drawing {
     pub(super) fn nodes(self) -> u16 {
-        self.nodes
-            .unwrap_or_else(|| self.focus.map_or(1, Focus::usual_nodes))
+        self.nodes.unwrap_or(match self.focus {
+            None => 1,
+            Some(Subject::Focus(focus)) => focus.usual_nodes(),
+            Some(Subject::Drill(_)) => Drill::USUAL_NODES,
+        })
     }
 
     /// Refuses a focus that cannot run.
     pub(super) fn check(self) -> Result<(), String> {
-        self.focus.map_or(Ok(()), |focus| focus.check(self.nodes()))
+        match self.focus {
+            Some(Subject::Focus(focus)) => focus.check(self.nodes()),
+            Some(Subject::Drill(_)) | None => Ok(()),
+        }
     }
 
     /// The run of `seed`.
     pub(super) fn request(self, seed: u64) -> Request {
+        let nodes = self.nodes();
+        let focus = match self.focus {
+            None => None,
+            Some(Subject::Focus(focus)) => Some(focus),
+            Some(Subject::Drill(drill)) => return Request::of_plan(&drill.plan(seed, nodes)),
+        };
+
         Request {
-            nodes: self.nodes(),
-            focus: self.focus,
+            nodes,
+            focus,
             ..Request::of_seed(seed)
         }
     }

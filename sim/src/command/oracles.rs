@@ -6,7 +6,7 @@ use clap::Args;
 
 use super::{Problem, root};
 use crate::guarantees::page;
-use crate::oracle::rules;
+use crate::oracle::promises;
 use crate::{museum, plan_file};
 
 /// List the checks of every run.
@@ -22,8 +22,8 @@ pub(super) struct Oracles {
 
 pub(super) fn oracles(options: &Oracles) -> Result<bool, Problem> {
     if !options.write && !options.check {
-        for rule in rules() {
-            say!("{:<22} {}", rule.id, rule.promise);
+        for (id, promise) in promises() {
+            say!("{id:<22} {promise}");
         }
         return Ok(true);
     }

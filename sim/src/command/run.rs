@@ -7,7 +7,7 @@ use std::fs;
 use clap::Args;
 use serde_json::{Value, json};
 
-use super::drawing::Drawing;
+use super::drawing::{Drawing, Subject};
 use super::failures::Failures;
 use super::output::ProgressBar;
 use super::{Problem, commit, jobs, root};
@@ -82,7 +82,7 @@ pub(super) fn run_and_watch(run: &Run, watch: &mut dyn FnMut(&Report)) -> Result
     check_rule(run.only.as_deref())?;
     let mut drawing = run.drawing;
     if run.control {
-        drawing.focus = Some(Focus::Metadata);
+        drawing.focus = Some(Subject::Focus(Focus::Metadata));
     }
     drawing.check()?;
     if run.seeds >= 100 {
@@ -107,7 +107,7 @@ pub(super) fn run_and_watch(run: &Run, watch: &mut dyn FnMut(&Report)) -> Result
         tally.take_in(&report);
         by_focus.entry(report.focus).or_default().take_in(&report);
         if run.json {
-            results.push(result(&report));
+            results.push(result(&report, drawing));
         }
 
         let kept = failures.take_in(&report);
@@ -127,7 +127,7 @@ pub(super) fn run_and_watch(run: &Run, watch: &mut dyn FnMut(&Report)) -> Result
     }
 
     let floors = if run.floors || run.json {
-        floors_of(&by_focus, drawing.nodes())?
+        floors_of(&tally, &by_focus, drawing)?
     } else {
         Vec::new()
     };
@@ -156,7 +156,7 @@ pub(super) fn run_and_watch(run: &Run, watch: &mut dyn FnMut(&Report)) -> Result
 /// Rejects a rule that no oracle has, since it could never fail.
 pub(super) fn check_rule(only: Option<&str>) -> Result<(), Problem> {
     let Some(only) = only else { return Ok(()) };
-    let known: Vec<&str> = crate::oracle::rules().iter().map(|rule| rule.id).collect();
+    let known: Vec<&str> = crate::oracle::promises().map(|(id, _)| id).collect();
     if known.contains(&only) {
         return Ok(());
     }
@@ -168,17 +168,27 @@ pub(super) fn check_rule(only: Option<&str>) -> Result<(), Problem> {
     Err(format!("no oracle is called `{only}`; {meant}`cargo sim oracles` lists them").into())
 }
 
-fn floors_of(tallies: &BTreeMap<Focus, Tally>, nodes: u16) -> Result<Vec<floors::Floor>, Problem> {
+fn floors_of(
+    all: &Tally,
+    by_focus: &BTreeMap<Focus, Tally>,
+    drawing: Drawing,
+) -> Result<Vec<floors::Floor>, Problem> {
     let path = root().join("sim/floors.toml");
     let text = fs::read_to_string(&path).map_err(|error| format!("{}: {error}", path.display()))?;
     let settings = Settings::read(&text).map_err(|error| format!("{}: {error}", path.display()))?;
-    Ok(floors::check(&settings, tallies, nodes))
+
+    Ok(match drawing.focus {
+        Some(drill @ Subject::Drill(_)) => {
+            floors::check_sections(&settings, all, &format!("{}.", drill.name()))
+        }
+        _ => floors::check(&settings, by_focus, drawing.nodes()),
+    })
 }
 
-fn result(report: &Report) -> Value {
+fn result(report: &Report, drawing: Drawing) -> Value {
     json!({
         "seed": report.seed,
-        "focus": report.focus.name(),
+        "focus": drawing.focus.map_or(report.focus.name(), Subject::name),
         "hash": format!("{:016x}", report.hash),
         "events": report.events,
         "simulated_ms": report.simulated_ms,

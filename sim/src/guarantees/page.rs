@@ -49,6 +49,15 @@ replicas lost unsynced records, were corrupted, or lost their disks.
 | --- | --- | --- | --- | --- |
 ";
 
+const DRILLS: &str = "\
+## Checks of drills
+
+A [drill](drills.md) has these checks and `liveness` in place of those above.
+
+| check | promise |
+| --- | --- |
+";
+
 const FAULTS: &str = "\
 ## Faults
 
@@ -74,6 +83,7 @@ pub fn page(root: &Path) -> Result<String, String> {
     let mut page = HEAD.to_owned();
     guarantees(&mut page, &mut gaps);
     checks(root, &mut page, &mut gaps)?;
+    drills(&mut page);
     faults(&mut page);
     clients(&mut page);
 
@@ -174,6 +184,15 @@ fn checks(root: &Path, page: &mut String, gaps: &mut Vec<String>) -> Result<(), 
 fn has_negative_test(text: &str, id: &str) -> bool {
     text.split_once("#[cfg(test)]")
         .is_some_and(|(_, tests)| tests.contains(&format!("\"{id}\"")))
+}
+
+fn drills(page: &mut String) {
+    page.push_str(DRILLS);
+    for check in milena_sim_sites::checks() {
+        let _ = writeln!(page, "| {} | {} |", check.id, check.promise);
+    }
+
+    page.push('\n');
 }
 
 fn faults(page: &mut String) {

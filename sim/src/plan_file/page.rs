@@ -134,10 +134,11 @@ fn write_operations(page: &mut String) {
 
     let mut operations = OPERATIONS.to_vec();
     operations.sort_by_key(|operation| operation.name);
-    for operation in operations {
-        let name = operation.name;
+    let of_clients = operations.iter().map(|kind| (kind.name, kind.what));
+    let of_drills = milena_sim_sites::kinds().map(|kind| (kind.name, kind.what));
+    for (name, what) in of_clients.chain(of_drills) {
         let arguments = arguments_of_kind("act", name);
-        let _ = writeln!(page, "| `{name}` | {} | {arguments} |", operation.what);
+        let _ = writeln!(page, "| `{name}` | {what} | {arguments} |");
     }
 }
 

@@ -180,8 +180,15 @@ pub fn rules() -> Vec<Rule> {
     ORACLES.iter().map(|oracle| oracle.rule).collect()
 }
 
-/// The promise of the oracle `id`.
+/// The id and the promise of each oracle, and of each check of a drill.
+pub fn promises() -> impl Iterator<Item = (&'static str, &'static str)> {
+    let of_oracles = rules().into_iter().map(|rule| (rule.id, rule.promise));
+    let of_drills = milena_sim_sites::checks().map(|check| (check.id, check.promise));
+    of_oracles.chain(of_drills)
+}
+
+/// The promise of the check `id`.
 pub(crate) fn promise_of(id: &str) -> Option<&'static str> {
-    let oracle = ORACLES.iter().find(|oracle| oracle.rule.id == id)?;
-    Some(oracle.rule.promise)
+    let (_, promise) = promises().find(|(known, _)| *known == id)?;
+    Some(promise)
 }

@@ -19,6 +19,7 @@ mod wait;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use milena_sim_cluster::run::{options_of, rule_of};
+use milena_sim_sites::{Drill, Watch};
 use milena_world::{RunResult, run_with};
 
 use crate::logs::keep_logs;
@@ -67,6 +68,10 @@ pub fn execute(mut plan: Plan, how: &How) -> Outcome {
         let counts = counts.clone();
         run_with(options, move |world| async move {
             let _kept = how.log.map(|level| keep_logs(&world, level));
+            if let Some(drill) = Drill::of(&plan) {
+                return drill.run(world, plan, watch_of_drill(how, counts)).await;
+            }
+
             let judge = Judge::new(&world, &plan, how.only.as_deref(), &counts);
             phases::run_phases(world, plan, judge).await;
         })
@@ -80,5 +85,15 @@ pub fn execute(mut plan: Plan, how: &How) -> Outcome {
         plan,
         result,
         counts,
+    }
+}
+
+fn watch_of_drill(how: How, counts: Arc<Mutex<Counts>>) -> Watch {
+    Watch {
+        only: how.only,
+        count: Box::new(move |what| {
+            let mut counts = counts.lock().unwrap_or_else(PoisonError::into_inner);
+            *counts.did.entry(what).or_default() += 1;
+        }),
     }
 }

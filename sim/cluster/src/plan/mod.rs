@@ -7,6 +7,7 @@ mod args;
 pub mod companions;
 mod damage;
 pub mod disks;
+pub mod drills;
 mod error;
 pub mod fault;
 pub mod groups;

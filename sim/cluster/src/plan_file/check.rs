@@ -82,6 +82,7 @@ impl Plan {
     /// Checks that all parts fit together. Returns the first that does not, and why.
     pub(super) fn check(&self) -> Result<(), (Part, PlanError)> {
         self.check_world().map_err(|error| (Part::World, error))?;
+        self.check_drill().map_err(|error| (Part::World, error))?;
         for index in 0..self.services.len() {
             self.check_service(index)
                 .map_err(|error| (Part::Service(index), error))?;

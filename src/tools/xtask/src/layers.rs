@@ -26,6 +26,7 @@ const ROWS: &[&[&str]] = &[
     &["sim/cluster"],
     // Users' programs run on these, so they come before our own checks.
     &["sim/app", "sim/serve"],
+    &["sim/sites"],
     &["sim/checks"],
     &["sim"],
     &["src/tools"],

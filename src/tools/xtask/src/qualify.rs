@@ -149,12 +149,7 @@ const SECTIONS: &[Section] = &[
         shows: "a mirror loses, changes and skips no record on its way there and back, under \
                 faults on two simulated clusters",
         command: &[
-            "env",
-            "MIRROR_SEEDS=0..200",
-            "cargo",
-            "test",
-            "-p",
-            "milena-mirroring",
+            "cargo", "campaign", "run", "--focus", "mirror", "--seeds", "300", "--floors",
         ],
     },
     Section {

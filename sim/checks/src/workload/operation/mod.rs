@@ -180,6 +180,11 @@ pub(crate) fn read_act(mut args: Args) -> Result<Act, PlanError> {
     let at_us: u64 = args.take("at_us")?;
     let client: u16 = args.take("client")?;
     let name: String = args.take("kind")?;
+    if let Some(of_drill) = milena_sim_sites::kinds().find(|kind| kind.name == name) {
+        (of_drill.check)(&args)?;
+        return Ok(Act::new(at_us, client, &name, args));
+    }
+
     let operation = operation(&name).ok_or_else(|| {
         let names = OPERATIONS.iter().map(|operation| operation.name);
         PlanError::new(format!("unknown operation `{name}`")).among(&name, names)

@@ -11,13 +11,24 @@ use milena_mirror::{Login, Options, Phase, Trouble};
 use milena_mirror_client::control;
 use milena_mirror_client::source::client_config;
 use milena_mirroring::{create, delete, failover, promote, resume};
+use milena_sim_cluster::plan::Plan;
 use milena_types::{ErrorCode, NodeId, Offset, TopicPartition};
 
-use crate::lab::{Lab, NAME, PATIENCE, everything, run, say};
+use super::lab::{Lab, NAME, PATIENCE, everything, say};
 use crate::site::{GROUP, partition};
+use crate::testing;
+
+fn on_nodes<Story: Future<Output = ()> + 'static>(east: u16, west: usize, story: fn(Lab) -> Story) {
+    let plan = Plan {
+        seed: 1,
+        nodes: east,
+        ..Plan::default()
+    };
+    testing::run(plan, move |stage| story(Lab::start(stage, west))).expect();
+}
 
 fn on_single_nodes<Story: Future<Output = ()> + 'static>(story: fn(Lab) -> Story) {
-    run(1, [1, 1], false, story).expect();
+    on_nodes(1, 1, story);
 }
 
 /// A topic with the records `a` and `b`, and its complete copy.
@@ -34,7 +45,7 @@ async fn pause(lab: &Lab) {
     control::enter(&lab.west.client, NAME, Phase::Paused)
         .await
         .unwrap();
-    lab.world.sleep(Duration::from_secs(1)).await;
+    lab.stage.world.sleep(Duration::from_secs(1)).await;
 }
 
 async fn stops_with(lab: &Lab, trouble: Trouble) {
@@ -150,8 +161,9 @@ fn a_source_that_is_deleted_created_again_or_replaced_stops_its_copy() {
 
 #[test]
 fn a_truncated_source_stops_its_copy_even_when_the_evidence_is_gone() {
-    run(1, [3, 1], false, |lab| async move {
-        let Lab { east, world, .. } = &lab;
+    on_nodes(3, 1, |lab| async move {
+        let east = &lab.east;
+        let world = &lab.stage.world;
         let at = mirrored(
             &lab,
             &[
@@ -189,13 +201,12 @@ fn a_truncated_source_stops_its_copy_even_when_the_evidence_is_gone() {
         lab.west.nodes[0].restart();
         world.sleep(Duration::from_secs(10)).await;
         assert_eq!(lab.west.values(&at).await, ["a", "b", "lost"]);
-    })
-    .expect();
+    });
 }
 
 #[test]
 fn a_gap_waits_for_the_user_and_commits_no_aborted_record() {
-    run(1, [1, 3], false, |lab| async move {
+    on_nodes(1, 3, |lab| async move {
         let at = mirrored(&lab, &[]).await;
         let mut producer =
             TransactionalProducer::init(&lab.east.client, TransactionConfig::new("t"))
@@ -216,7 +227,7 @@ fn a_gap_waits_for_the_user_and_commits_no_aborted_record() {
 
         pause(&lab).await;
         aborted.abort().await.unwrap();
-        lab.world.sleep(Duration::from_secs(1)).await;
+        lab.stage.world.sleep(Duration::from_secs(1)).await;
         lab.east.produce(&at, None, &["x", "y"]).await.unwrap();
         lab.east.delete_records(&at, 6).await.unwrap();
         let mut committed = producer.begin().await.unwrap();
@@ -233,8 +244,7 @@ fn a_gap_waits_for_the_user_and_commits_no_aborted_record() {
         assert_eq!(resume(&lab.west.client, NAME, true).await.unwrap(), ["t-0"]);
         lab.until("t", |led| led.committed == 8).await;
         assert_eq!(lab.west.values(&at).await, ["a", "b", "c"]);
-    })
-    .expect();
+    });
 }
 
 #[test]
@@ -256,7 +266,7 @@ fn a_missed_tombstone_stops_the_copy_and_is_found_by_verify() {
         let producer = Producer::new(&lab.east.client, ProducerConfig::default());
         producer.send(tombstone).await.unwrap().await.unwrap();
         for _ in 0..10 {
-            lab.world.sleep(Duration::from_secs(2)).await;
+            lab.stage.world.sleep(Duration::from_secs(2)).await;
             lab.east.produce(&at, None, &["c"]).await.unwrap();
         }
 
@@ -277,7 +287,7 @@ fn after_a_cut_over_late_writes_are_reported_and_late_offsets_refused() {
         let at = mirrored(&lab, &[]).await;
         let target = &lab.west.client;
         lab.east.commit(&at, Offset(100)).await;
-        lab.world.sleep(Duration::from_secs(8)).await;
+        lab.stage.world.sleep(Duration::from_secs(8)).await;
         pause(&lab).await;
         lab.east.produce(&at, None, &["late"]).await.unwrap();
         failover(target, NAME, &say).await.unwrap();
@@ -310,7 +320,7 @@ fn a_group_that_would_skip_records_prevents_a_promotion() {
         let mut trial = CommittedOffset::new(Offset(2));
         trial.leader_epoch = milena_types::LeaderEpoch(0);
         let offsets = CommittedOffsets::from([(at, trial)]);
-        lab.world.sleep(Duration::from_secs(8)).await;
+        lab.stage.world.sleep(Duration::from_secs(8)).await;
         lab.west
             .client
             .alter_offsets(GROUP, &offsets)

@@ -107,6 +107,7 @@ impl Site {
         )
     }
 
+    /// Repeats `attempt` until it succeeds. The run fails if that takes too long.
     pub async fn eventually<T, E: Debug>(
         &self,
         what: &str,
@@ -116,7 +117,8 @@ impl Site {
         loop {
             match attempt().await {
                 Ok(value) => return value,
-                Err(error) => assert!(self.world.now() < deadline, "{what}: {error:?}"),
+                Err(_) if self.world.now() < deadline => {}
+                Err(error) => self.world.fail("liveness", format!("{what}: {error:?}")),
             }
             self.world.sleep(Duration::from_millis(200)).await;
         }

@@ -5,10 +5,10 @@ use std::time::Duration;
 use milena_mirror::{Login, MirrorReport, Options, PartitionReport};
 use milena_mirror_client::control;
 use milena_mirroring::{Pair, Patience};
-use milena_world::{World, run_with};
-use tracing_subscriber::EnvFilter;
+use milena_types::TopicPartition;
 
-use crate::site::Site;
+use crate::site::{Site, partition};
+use crate::stage::Stage;
 
 pub const NAME: &str = "m";
 
@@ -19,42 +19,24 @@ pub const PATIENCE: Patience = Patience {
 };
 
 pub struct Lab {
-    pub world: World,
+    pub stage: Stage,
     pub east: Site,
     /// The cluster with the mirror.
     pub west: Site,
 }
 
-/// Runs `story` on clusters of these `sizes`. `RUST_LOG` shows the log of the nodes.
-pub fn run<Story: Future<Output = ()> + 'static>(
-    seed: u64,
-    sizes: [usize; 2],
-    buggify: bool,
-    story: fn(Lab) -> Story,
-) -> milena_world::RunResult {
-    let options = milena_world::Options {
-        buggify,
-        ..milena_world::Options::new(seed, Duration::from_secs(900))
-    };
-    run_with(options, move |world| async move {
-        let filter = EnvFilter::new(std::env::var("RUST_LOG").unwrap_or_else(|_| "off".to_owned()));
-        let log = tracing_subscriber::fmt()
-            .without_time()
-            .with_env_filter(filter)
-            .finish();
-        let _log = tracing::subscriber::set_default(log);
-
-        let users = world.node("users");
-        users.boot_idle();
-        let runtime = users.runtime().unwrap();
-        let east = Site::start(&world, &runtime, "east", sizes[0]);
-        let west = Site::start(&world, &runtime, "west", sizes[1]);
-        Box::pin(story(Lab { world, east, west })).await;
-    })
-}
-
+/// Takes the progress that a command prints.
 pub fn say(text: &str) {
     tracing::info!("{text}");
+}
+
+/// The partitions of the drill that are not compacted.
+pub fn logs() -> [TopicPartition; 3] {
+    [
+        partition("plain", 0),
+        partition("pairs", 0),
+        partition("pairs", 1),
+    ]
 }
 
 pub fn everything() -> Options {
@@ -66,6 +48,31 @@ pub fn everything() -> Options {
 }
 
 impl Lab {
+    pub fn start(stage: Stage, west_nodes: usize) -> Lab {
+        let east = Site::start(&stage.world, &stage.users, "east", stage.plan.nodes.into());
+        let west = Site::start(&stage.world, &stage.users, "west", west_nodes);
+        Lab { stage, east, west }
+    }
+
+    pub async fn under_faults<T>(&self, work: impl Future<Output = T>) -> T {
+        let sites = [self.east.nodes.as_slice(), self.west.nodes.as_slice()];
+        self.stage.under_faults(&sites, Box::pin(work)).await
+    }
+
+    /// Kills `command` at some moment, and then repeats it until it succeeds.
+    pub async fn interrupted<T>(
+        &self,
+        command: impl AsyncFn() -> milena_mirror_client::Result<T>,
+    ) -> T {
+        let lifetime = Duration::from_millis(self.stage.draw(2_000));
+        if let Ok(Ok(done)) = self.stage.users.timeout(lifetime, command()).await {
+            return done;
+        }
+
+        self.stage.did("mirror: repeated a command");
+        self.west.eventually("a command", command).await
+    }
+
     pub fn pair(&self) -> Pair<'_> {
         Pair {
             name: NAME,

@@ -1,0 +1,53 @@
+//! Runs drills and other stories as tests of this crate, which builds much sooner than the
+//! simulator. `DRILL_SEEDS=100..200` chooses the seeds, and `RUST_LOG` shows the log of the nodes.
+
+use milena_sim_cluster::plan::Plan;
+use milena_sim_cluster::run::options_of;
+use milena_world::{RunResult, run_with};
+use tracing_subscriber::EnvFilter;
+
+use crate::Drill;
+use crate::stage::{Stage, Watch};
+
+/// Runs `story` with the world and the faults of `plan`.
+pub fn run<Story>(plan: Plan, story: impl FnOnce(Stage) -> Story + Send + 'static) -> RunResult
+where
+    Story: Future<Output = ()> + 'static,
+{
+    run_with(options_of(&plan, false), move |world| async move {
+        let filter = EnvFilter::new(std::env::var("RUST_LOG").unwrap_or_else(|_| "off".to_owned()));
+        let log = tracing_subscriber::fmt()
+            .without_time()
+            .with_env_filter(filter);
+        let _log = tracing::subscriber::set_default(log.finish());
+
+        let watch = Watch {
+            only: None,
+            count: Box::new(|what| tracing::info!("{what}")),
+        };
+        Box::pin(story(Stage::new(world, plan, watch))).await;
+    })
+}
+
+/// Runs the same seeds as `sim run --focus NAME`.
+pub fn assert_seeds_pass(drill: &'static Drill) {
+    let seeds = std::env::var("DRILL_SEEDS").unwrap_or_else(|_| "0..2".to_owned());
+    let (first, end) = seeds.split_once("..").expect("DRILL_SEEDS is FIRST..END");
+
+    let mut failed = Vec::new();
+    for seed in first.parse::<u64>().unwrap()..end.parse().unwrap() {
+        let plan = drill.plan(seed, Drill::USUAL_NODES);
+        assert_eq!(plan.to_string().parse(), Ok(plan.clone()));
+
+        let args = plan.drill().unwrap().args.clone();
+        let result = run(plan, |stage| (drill.story)(stage, args));
+        println!(
+            "seed {seed}: {:?} after {:?}",
+            result.failure, result.simulated
+        );
+        if result.failure.is_some() {
+            failed.push(seed);
+        }
+    }
+    assert!(failed.is_empty(), "these seeds have failed: {failed:?}");
+}
