@@ -280,6 +280,8 @@ def dead_letters(lab: Lab) -> None:
     lab.expect("doctor", "dead-letters-failing", "broker 1")
 
     lab.milena("topic", "alter", "dlq.jobs", "--set=max.message.bytes=100000")
+    lab.expect("doctor --older-than 1h", "dead-letters-waiting", "dlq.jobs")
+    lab.milena("topic", "send-back", "dlq.jobs", "--execute")
     until("the finding ends", lambda: not lab.report("doctor --older-than 1h")["findings"])
 
 

@@ -1,70 +1,24 @@
 """A record passes through `consume`, `produce`, SQL and the console, and stays what it was."""
 
 import json
-import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 from urllib.parse import quote
 
 import pytest
 from confluent_kafka import Producer
-from harness import programs, web
 from harness.browser import Browser, expect
-from harness.cluster import Cluster
 from harness.lab import Lab
+from harness.user import EVERYTHING, User
 from harness.waiting import PATIENCE_SECONDS, until
 
-EVERYTHING = ("--from", "beginning", "--exit")
 MONEY = {"type": "bytes", "logicalType": "decimal", "precision": 30, "scale": 2}
-
-
-class User:
-    """Has the command line and the console of one cluster."""
-
-    def __init__(self, lab: Lab) -> None:
-        self.cluster = Cluster(lab, services=("console", "registry", "sql"))
-        self.registry = ("--registry", self.cluster.url("registry"))
-
-    def run(self, *arguments: str, stdin: str = "", code: int = 0) -> subprocess.CompletedProcess[str]:
-        brokers = () if "--server" in arguments else ("-b", self.cluster.bootstrap)
-        command = [programs.milena(), *arguments, *brokers]
-        done = subprocess.run(command, input=stdin, encoding="utf-8", capture_output=True, timeout=PATIENCE_SECONDS, check=False)
-        assert done.returncode == code, done.stderr
-        return done
-
-    def sql(self, statements: str) -> subprocess.CompletedProcess[str]:
-        return self.run("sql", "--json", "--server", self.cluster.url("sql"), statements)
-
-    def get(self, route: str) -> str:
-        port = int(self.cluster.addresses["console"].split(":")[1])
-        return web.send(port, "GET", f"/api/{route}", {}).body.decode()
-
-    def register(self, topic: str, schema: object) -> int:
-        text = schema if isinstance(schema, str) else json.dumps(schema)
-        kind = "protobuf" if isinstance(schema, str) else "avro"
-        answer = self.cluster.milena("schema", "register", f"{topic}-value", "-", "--type", kind, "--json", stdin=text)
-        return int(json.loads(answer)["id"])
-
-    def values(self, topic: str) -> list[bytes]:
-        lines = self.run("consume", topic, *EVERYTHING, "--format", r"%v{hex}\n").stdout.splitlines()
-        return [bytes.fromhex(line) for line in lines]
-
-    def assert_copies_have(self, topic: str, values: list[bytes]) -> None:
-        """Decodes the topic in each way, and encodes it again."""
-        printed = self.run("consume", topic, *EVERYTHING, "--json", *self.registry).stdout
-        download = self.get(f"download?name={topic}&from=oldest&form=record")
-        assert download.startswith(printed)
-
-        for index, lines in enumerate([printed, download, self.get(f"download?name={topic}&from=oldest")]):
-            copy = f"{topic}{index}"
-            self.run("produce", copy, "--json", "--value-schema", f"{topic}-value", *self.registry, stdin=lines)
-            assert self.values(copy) == values
 
 
 @pytest.fixture(scope="module")
 def user() -> Iterator[User]:
     with Lab() as lab:
-        yield User(lab)
+        yield User(lab, ("console", "registry", "sql"))
 
 
 def record(name: str, **fields: object) -> object:

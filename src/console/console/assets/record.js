@@ -12,26 +12,37 @@ const PREVIEW_CHARACTERS = 160;
 const VISIBLE_CHARACTERS = 64;
 const CHARACTERS_BEFORE_MATCH = 24;
 
+const TRANSACTIONS = {
+  aborted: { tone: "bad", meaning: "Its transaction was aborted. Consumers with read_committed skip it." },
+  undecided: { tone: "warn", meaning: "It is in or behind an open transaction. Consumers with read_committed wait for its end." },
+};
+
+/** Marks a record that is not committed. */
+export function transactionBadge({ transaction }) {
+  return transaction && [badge(transaction, TRANSACTIONS[transaction].tone), " "];
+}
+
 /** The start of a key or value, or its part around `searched`. */
 export function preview(data, searched) {
   if (data === null) {
     return el("i", { class: "faint" }, "null");
   }
 
+  const text = data.text_with_dates ?? data.text;
   const tag = data.format === "hex" && [badge("hex"), " "];
-  const match = searched === "" ? -1 : data.text.indexOf(searched);
+  const match = searched === "" ? -1 : text.indexOf(searched);
   if (match < 0) {
-    const start = data.text.slice(0, PREVIEW_CHARACTERS);
+    const start = text.slice(0, PREVIEW_CHARACTERS);
     return [tag, code(looksLikeJson(start) ? coloured(start) : start)];
   }
 
   const from = match < VISIBLE_CHARACTERS ? 0 : match - CHARACTERS_BEFORE_MATCH;
   const end = match + searched.length;
-  const before = (from > 0 ? "…" : "") + data.text.slice(from, match);
-  return [tag, code([before, el("mark", {}, searched), data.text.slice(end, end + PREVIEW_CHARACTERS)])];
+  const before = (from > 0 ? "…" : "") + text.slice(from, match);
+  return [tag, code([before, el("mark", {}, searched), text.slice(end, end + PREVIEW_CHARACTERS)])];
 }
 
-export async function openRecord(page, topic, listed) {
+export async function openRecord(page, topic, listed, decoders = {}) {
   const place = { name: topic, partition: listed.partition, offset: listed.offset };
   const content = el("div", {}, details(place, listed));
   openDialog(`Partition ${listed.partition}, offset ${listed.offset}`, content, "drawer");
@@ -40,7 +51,7 @@ export async function openRecord(page, topic, listed) {
   const parts = [listed.key, listed.value, ...listed.headers.map((header) => header.value)];
   if (parts.some((data) => data?.is_cut) || listed.header_count > listed.headers.length) {
     try {
-      replace(content, details(place, await page.get("record", place)));
+      replace(content, details(place, await page.get("record", { ...place, ...decoders })));
     } catch (error) {
       content.prepend(notice(error.message, "bad"));
     }
@@ -50,7 +61,9 @@ export async function openRecord(page, topic, listed) {
 function details(place, record) {
   const headers = record.headers.map(({ name, value }) => [code(name), value === null ? faint("null") : code(value.text)]);
   const omitted = record.header_count - headers.length;
+  const transaction = TRANSACTIONS[record.transaction];
   return [
+    transaction && notice(transaction.meaning, transaction.tone),
     record.warning && notice(record.warning, "warn"),
     facts([
       ["Topic", place.name],
@@ -69,7 +82,8 @@ function dataSection(title, data, download) {
     return [el("h3", {}, title), el("p", {}, faint("null"))];
   }
 
-  const json = indented(data.text);
+  const text = data.text_with_dates ?? data.text;
+  const json = indented(text);
   return [
     el(
       "h3",
@@ -77,10 +91,11 @@ function dataSection(title, data, download) {
       title,
       faint(bytes(data.bytes)),
       data.format === "hex" && badge("hex"),
+      data.decoder && badge(data.decoder),
       data.schema_id !== null && badge(`Schema ${data.schema_id}`, "info"),
       el("a", { href: download, download: true }, "Download"),
     ),
     data.is_cut && notice("This is only the start. The download has all bytes.", "warn"),
-    el("pre", { tabindex: 0 }, json === null ? data.text : coloured(json)),
+    el("pre", { tabindex: 0 }, json === null ? text : coloured(json)),
   ];
 }

@@ -7,7 +7,8 @@ import { count, plural, time } from "./format.js";
 import { field, notice, select } from "./layout.js";
 import { sleep } from "./page.js";
 import { positionFields } from "./position.js";
-import { openRecord, preview } from "./record.js";
+import { openRecord, preview, transactionBadge } from "./record.js";
+import { decoderFields } from "./record-decoders.js";
 import { Table } from "./table.js";
 
 /** A search pauses after this many matches, or after this time, until the user asks for more. */
@@ -41,8 +42,11 @@ class RecordBrowser {
   #place;
   #position;
   #partition;
+  #where;
+  #decoders;
   #live = el("button", { type: "button", class: "live", "aria-pressed": "false", onclick: () => this.#toggleTail() }, "Live");
-  #download = el("a", { class: "button", download: true }, "Download");
+  #download = el("a", { class: "button", download: true, title: "As JSON lines" }, "Download");
+  #csv = el("a", { class: "button", download: true, title: "For a spreadsheet" }, "CSV");
   #progress = el("div", { class: "progress", role: "status" });
   #warning = el("div", { role: "alert" });
   #more = el("div", { class: "more" });
@@ -52,6 +56,12 @@ class RecordBrowser {
 
   /** The text that the rows in the table were searched for. */
   #searched = "";
+
+  /** Whether a text or a condition has selected those rows. */
+  #isFiltered = false;
+
+  /** The decoders that they were read with. */
+  #decodedWith = {};
 
   constructor(page, topic) {
     this.#page = page;
@@ -64,7 +74,7 @@ class RecordBrowser {
 
   #columns() {
     const opener = (record) => {
-      const onclick = () => openRecord(this.#page, this.#topic.name, record);
+      const onclick = () => openRecord(this.#page, this.#topic.name, record, this.#decodedWith);
       return el("button", { class: "plain", onclick }, record.offset);
     };
     return [
@@ -72,11 +82,12 @@ class RecordBrowser {
       { title: "Partition", class: "number partition", cell: (record) => record.partition },
       { title: "Offset", class: "number offset", cell: opener },
       { title: "Key", class: "record-key", cell: (record) => preview(record.key, this.#searched) },
-      { title: "Value", class: "main", cell: (record) => preview(record.value, this.#searched) },
+      { title: "Value", class: "main", cell: (record) => [transactionBadge(record), preview(record.value, this.#searched)] },
     ];
   }
 
-  #buildForm({ q, place, from, partition }) {
+  #buildForm(parameters) {
+    const { q, place, from, partition, where } = parameters;
     const needsPartition = this.#topic.partitions > MAX_PARTITIONS;
     this.#text = el("input", { type: "search", placeholder: "Text in the key, the value or a header", value: q });
     this.#place = select(PLACES, place);
@@ -89,20 +100,22 @@ class RecordBrowser {
       required: needsPartition,
       value: partition ?? (needsPartition ? 0 : null),
     });
+    this.#where = el("input", { class: "where", spellcheck: "false", placeholder: "amount > 100 AND address->city = 'Prague'", value: where });
+    this.#decoders = decoderFields(parameters, () => this.#form.requestSubmit());
 
     const onsubmit = (event) => {
       event.preventDefault();
       this.#search();
     };
     const oninput = () => this.#linkDownload();
+    const row = (...fields) => el("div", { class: "toolbar" }, fields);
+    const actions = el("div", { class: "actions" }, el("button", { class: "primary" }, "Search"), this.#live, this.#download, this.#csv);
     return el(
       "form",
-      { class: "toolbar", onsubmit, oninput },
-      field("Search", this.#text),
-      field("In", this.#place),
-      this.#position.fields,
-      field("Partition", this.#partition),
-      el("div", { class: "actions" }, el("button", { class: "primary" }, "Search"), this.#live, this.#download),
+      { onsubmit, oninput },
+      row(field("Search", this.#text), field("In", this.#place), this.#position.fields, field("Partition", this.#partition), this.#decoders.fields),
+      row(this.#decoders.protobufFields),
+      row(field("Where", this.#where), actions),
     );
   }
 
@@ -112,22 +125,29 @@ class RecordBrowser {
       partition: this.#partition.value || null,
       from: this.#position.value(),
       [this.#place.value]: this.#text.value || null,
+      where: this.#where.value.trim() || null,
+      ...this.#decoders.value(),
     };
   }
 
   #linkDownload() {
     this.#download.href = api.address("download", { ...this.#query(), form: "record" });
+    this.#csv.href = api.address("download", { ...this.#query(), form: "csv" });
   }
 
   /** Empties the table for the query in the form. */
   #reset(emptyText) {
-    const { partition, from } = this.#query();
+    const { partition, from, where } = this.#query();
     this.#searched = this.#text.value;
+    this.#isFiltered = this.#searched !== "" || where !== null;
+    this.#decodedWith = this.#decoders.value();
     this.#page.remember({
       q: this.#searched || null,
       place: this.#place.value === "any" ? null : this.#place.value,
       from: from === "newest" ? null : from,
       partition,
+      where,
+      ...this.#decodedWith,
     });
 
     getSelection().removeAllRanges();
@@ -162,7 +182,7 @@ class RecordBrowser {
   #search() {
     this.#reset("Searching…");
     const query = { ...this.#query(), limit: MATCHES_PER_STEP };
-    this.#step({ query, cursor: null, isDone: false, scanned: 0, found: 0, rows: 0 });
+    this.#step({ query, cursor: null, isDone: false, scanned: 0, found: 0, rows: 0, unseenFields: null });
   }
 
   async #step(search) {
@@ -186,11 +206,19 @@ class RecordBrowser {
         search.scanned += answer.scanned;
         search.found += answer.records.length;
         search.rows += answer.records.length;
+        search.unseenFields = answer.unseen_fields.filter((name) => search.unseenFields?.includes(name) ?? true);
         this.#table.append(answer.records);
         replace(counts, this.#countsOf(search));
       }
     } catch (error) {
       this.#fail(error, signal);
+
+      // A search that was refused, as for a mistake in its filter, has nothing to go on with.
+      if (!signal.aborted && search.cursor === null) {
+        replace(this.#progress);
+        this.#table.show([], "Nothing was searched.");
+        return;
+      }
     }
 
     // Another search or the tail may have taken over the table.
@@ -201,17 +229,24 @@ class RecordBrowser {
 
   #pause(search) {
     replace(this.#progress, this.#countsOf(search), search.isDone ? " · reached the end" : " · there are more");
+    if (search.scanned > 0 && search.unseenFields.length > 0) {
+      const text = `No record that was tested has the field ${search.unseenFields.join(" or ")}. Text needs 'single quotes', and the key is ROWKEY.`;
+      this.#warning.append(notice(text, "warn"));
+    }
     if (search.rows === 0) {
       this.#table.show([], search.isDone ? this.#nothingFound(search.query) : "Nothing found so far.");
     }
     if (!search.isDone) {
-      const label = this.#searched === "" ? "Load more" : "Search further";
+      const label = this.#isFiltered ? "Search further" : "Load more";
       replace(this.#more, el("button", { onclick: () => this.#step(search) }, label));
     }
   }
 
   #nothingFound(query) {
     const where = query.partition === null ? "" : ` in partition ${query.partition}`;
+    if (query.where !== null) {
+      return `No record${where} matches.`;
+    }
     if (this.#searched === "") {
       return `There are no records${where || " here"}.`;
     }
@@ -219,7 +254,7 @@ class RecordBrowser {
   }
 
   #countsOf({ found, scanned }) {
-    return this.#searched === "" ? plural(found, "record") : `${count(found)} found in ${plural(scanned, "record")}`;
+    return this.#isFiltered ? `${count(found)} found in ${plural(scanned, "record")}` : plural(found, "record");
   }
 
   #toggleTail() {
@@ -250,7 +285,7 @@ class RecordBrowser {
 
         // A search must not miss a match, so it hurries. Without one, the newest records matter.
         const isBehind = !answer.is_done;
-        if (isBehind && this.#searched !== "") {
+        if (isBehind && this.#isFiltered) {
           showState(`Live, but behind the topic · ${this.#countsOf(totals)}`);
           continue;
         }

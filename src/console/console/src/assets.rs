@@ -30,6 +30,7 @@ const ASSETS: &[(&str, &str)] = assets![
     "plot.js",
     "position.js",
     "record.js",
+    "record-decoders.js",
     "records.css",
     "records.js",
     "schemas.js",

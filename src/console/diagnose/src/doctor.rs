@@ -61,6 +61,9 @@ pub fn doctor(client: &Client, older_than: Duration) -> BoxFuture<'_, Result<Che
         let blockers = observe::transaction::blockers(observer, &held_back, older_than).await;
         findings.extend(rules::transaction::blockers(&blockers));
 
+        let letters = observe::dead_letters::unread(observer, &led).await;
+        findings.extend(letters.iter().map(rules::dead_letters::finding));
+
         let summary = format!(
             "looked at {} and {}",
             count(brokers.len(), "broker"),

@@ -146,6 +146,9 @@ async fn topic(observer: &Observer, name: &str, older_than: Duration) -> Result<
     let blockers = observe::transaction::blockers(observer, &held_back, older_than).await;
     findings.extend(rules::transaction::blockers(&blockers));
 
+    let letters = observe::dead_letters::unread(observer, &led).await;
+    findings.extend(letters.iter().map(rules::dead_letters::finding));
+
     Ok(Explained {
         summary: rules::topic::summary(&facts),
         findings,

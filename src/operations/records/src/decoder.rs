@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use milena_client::Record;
-use milena_client::registry::{RecordPart, Registry, RegistryError, SchemaId};
+use milena_client::registry::{RecordPart, Registry, RegistryError, Schema, SchemaId};
 use milena_schema::Form;
 use milena_types::{TopicName, TopicPartition};
 
@@ -37,14 +37,14 @@ impl Decoder {
         }
     }
 
-    /// `None` if the data is to be shown as it is. Fails only if the registry cannot be asked, or
-    /// withholds the schema; that schema is not asked for again.
+    /// The JSON and its schema; `None` if the data is to be shown as it is. Fails only if the registry
+    /// cannot be asked, or withholds the schema; that schema is not asked for again.
     pub async fn decode(
         &mut self,
         partition: &TopicPartition,
         record: &Record,
         part: RecordPart,
-    ) -> Result<Option<Decoded>, RegistryError> {
+    ) -> Result<Option<(Decoded, Schema)>, RegistryError> {
         let (name, data) = match part {
             RecordPart::Key => ("key", &record.key),
             RecordPart::Value => ("value", &record.value),
@@ -66,6 +66,7 @@ impl Decoder {
         let decoded = match self.registry.schema(id).await {
             Ok(schema) => schema
                 .decode_as(&payload, Form::Lossless)
+                .map(|decoded| (decoded, schema))
                 .map_err(|error| error.to_string()),
             Err(error) => {
                 self.give_up(id);
@@ -79,7 +80,7 @@ impl Decoder {
                 Err(error.to_string())
             }
         };
-        let decoded = match decoded {
+        let (decoded, schema) = match decoded {
             Ok(decoded) => decoded,
             Err(reason) => {
                 self.warn(format!("cannot decode {}: {reason}", place()));
@@ -95,15 +96,16 @@ impl Decoder {
             self.warnings.extend(warning);
         }
 
-        let schema = match id {
+        let schema_name = match id {
             SchemaId::Id(number) => SchemaName::Id(number),
             SchemaId::Guid(_) => SchemaName::Guid(id.to_string()),
         };
-        Ok(Some(Decoded {
+        let decoded = Decoded {
             json: decoded.json,
-            schema,
+            schema: schema_name,
             message: decoded.message,
-        }))
+        };
+        Ok(Some((decoded, schema)))
     }
 
     /// The warnings since the last call, as clauses.

@@ -12,6 +12,7 @@ pub fn to_hex(bytes: &[u8]) -> String {
     text
 }
 
+/// `None` unless there are two digits for each byte.
 pub fn from_hex(digits: &str) -> Option<Vec<u8>> {
     let (pairs, []) = digits.as_bytes().as_chunks() else {
         return None;

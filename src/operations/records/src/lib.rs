@@ -10,12 +10,16 @@
 
 #[cfg(feature = "registry")]
 mod decoder;
+#[cfg(feature = "registry")]
+mod encoder;
 mod hex;
 mod read;
 mod write;
 
 #[cfg(feature = "registry")]
 pub use decoder::{Decoder, foreign_schema};
-pub use hex::to_hex;
+#[cfg(feature = "registry")]
+pub use encoder::Encoder;
+pub use hex::{from_hex, to_hex};
 pub use read::{Fields, Line, Part, parse_json, parse_line, refuse_repeated_keys};
 pub use write::{Decoded, Origin, SchemaName, to_line};

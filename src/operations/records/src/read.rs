@@ -12,6 +12,9 @@ use crate::hex::from_hex;
 /// The 200 levels of a decoded value, and the line around it.
 const DEPTH_MAX: usize = 201;
 
+/// The number 7 does not tell whether it had four bytes or eight.
+const CHOSEN_DECODER: &str = "a chosen decoder has replaced its bytes, so copy it without one";
+
 /// What a line holds.
 pub enum Line<'a> {
     /// A record.
@@ -34,6 +37,8 @@ pub struct Fields<'a> {
     pub timestamp: Option<Json<'a>>,
     /// Whether the record was read from a topic, and not typed.
     pub has_offset: bool,
+    /// Whether the console has marked it as aborted or undecided.
+    pub is_uncommitted: bool,
 }
 
 /// A key or a value.
@@ -84,6 +89,7 @@ impl<'a> Part<'a> {
         let json = match data.text("format") {
             Some("schema") => parse_json(text.as_bytes())?.into_owned(),
             Some("hex") => Json::Object(vec![("hex".into(), text.into())]),
+            Some("decoder") => return Err(CHOSEN_DECODER.to_owned()),
             _ => text.into(),
         };
         Ok(Part {
@@ -191,6 +197,8 @@ pub fn parse_line(text: &[u8]) -> Result<Line<'_>, String> {
             ("value" | "value_schema_id" | "value_schema_guid" | "value_message", _) => {}
             // These say where a copied record came from.
             ("topic" | "offset" | "delivery_count" | "header_count", _) => {}
+            ("transaction" | "is_dead_letter", _) if line.get("header_count").is_some() => {}
+            ("key_decoder" | "value_decoder", _) => return Err(CHOSEN_DECODER.to_owned()),
             _ => return Err(format!("a record has no field `{name}`, so {EXPECTED}")),
         }
     }
@@ -213,6 +221,7 @@ pub fn parse_line(text: &[u8]) -> Result<Line<'_>, String> {
         partition,
         timestamp,
         has_offset: line.get("offset").is_some(),
+        is_uncommitted: line.get("transaction").is_some(),
     })))
 }
 

@@ -22,6 +22,8 @@ pub enum SchemaName {
     Id(i32),
     /// Its GUID, as text.
     Guid(String),
+    /// It names none, and the user has chosen this decoder.
+    Decoder(&'static str),
 }
 
 impl SchemaName {
@@ -30,6 +32,7 @@ impl SchemaName {
         match self {
             SchemaName::Id(id) => json!(id),
             SchemaName::Guid(guid) => json!(guid),
+            SchemaName::Decoder(name) => json!(name),
         }
     }
 }
@@ -83,15 +86,13 @@ pub fn to_line(
 
 fn members(name: &str, decoded: &Decoded) -> String {
     let kind = match decoded.schema {
-        SchemaName::Id(_) => "id",
-        SchemaName::Guid(_) => "guid",
+        SchemaName::Id(_) => "schema_id",
+        SchemaName::Guid(_) => "schema_guid",
+        SchemaName::Decoder(_) => "decoder",
     };
     let schema = decoded.schema.to_json();
 
-    let mut text = format!(
-        r#","{name}":{},"{name}_schema_{kind}":{schema}"#,
-        decoded.json
-    );
+    let mut text = format!(r#","{name}":{},"{name}_{kind}":{schema}"#, decoded.json);
     if let Some(message) = &decoded.message {
         text += &format!(r#","{name}_message":{}"#, json!(message));
     }

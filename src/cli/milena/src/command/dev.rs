@@ -37,7 +37,13 @@ Examples:
   milena dev           three nodes, on ports 9092 to 9094, data under ./dev, console on port 8080
   milena dev --all     with Schema Registry, Connect and SQL
   milena dev --nodes 5 --data /tmp/five --port 19092
-  milena dev --set num.partitions=6")]
+  milena dev --set num.partitions=6
+
+Ports, all on 127.0.0.1:
+  9092 to 9094      clients: one for each node, from --port on
+  10092 to 10094    controllers: each node's client port plus 1000
+  8080              console
+  8081, 8083, 8088  Schema Registry, Connect and SQL, with --all")]
 pub struct Dev {
     /// Start the console, the Schema Registry, Connect and SQL, on 127.0.0.1 at ports 8080, 8081,
     /// 8083 and 8088, unless http.listeners gives them other addresses

@@ -6,12 +6,13 @@
 use std::ffi::OsString;
 
 /// Each of them takes one value.
-const CONNECTION_OPTIONS: [&str; 10] = [
+const CONNECTION_OPTIONS: [&str; 11] = [
     "-b",
     "--bootstrap",
     "--bootstrap-server",
     "--profile",
     "--command-config",
+    "-X",
     "--registry",
     "--connect",
     "--server",
@@ -60,7 +61,8 @@ fn option_length(word: &str) -> Option<usize> {
     }
 
     let name = word.split_once('=').map_or(word, |(name, _)| name);
-    (CONNECTION_OPTIONS.contains(&name) || word.starts_with("-b")).then_some(1)
+    let has_attached_value = word.starts_with("-b") || word.starts_with("-X");
+    (CONNECTION_OPTIONS.contains(&name) || has_attached_value).then_some(1)
 }
 
 #[cfg(test)]

@@ -28,6 +28,19 @@ const RENAMED: [(&str, &str); 2] = [
     ("ssl.ca.location", "ssl.truststore.location"),
 ];
 
+/// The keys that say where a login goes.
+const ADDRESSES: [&str; 4] = ["bootstrap.servers", REGISTRY_URL, CONNECT_URL, SQL_URL];
+/// The other keys that commands read, and the starts of such keys.
+const KEYS: [&str; 3] = ["client.id", "request.timeout.ms", "default.api.timeout.ms"];
+const KEY_STARTS: [&str; 6] = [
+    "security.",
+    "ssl.",
+    "sasl.",
+    "schema.registry.",
+    "basic.auth.",
+    "bearer.auth.",
+];
+
 /// The options that name the file.
 #[derive(Args, Clone)]
 pub struct CommandConfig {
@@ -42,6 +55,9 @@ pub struct CommandConfig {
         conflicts_with = "command_config"
     )]
     profile: Option<String>,
+    /// A client property, which overrides the file or the profile; may be given several times
+    #[arg(short = 'X', global = true, value_name = "KEY=VALUE")]
+    client_properties: Vec<String>,
 }
 
 /// The content of the file. Without a file it is empty.
@@ -55,11 +71,65 @@ pub struct ClientFile {
 }
 
 impl CommandConfig {
-    /// Reads the file that the options or the environment name, or else the current profile.
+    /// Reads the file that the options or the environment name, or else the current profile, and
+    /// applies `-X` to it.
     ///
     /// A command that `has_address` of its own does not get the current profile, whose password
     /// would otherwise go to a server that it was not meant for.
     pub fn read(&self, has_address: bool) -> Result<ClientFile, Problem> {
+        let given = self.given_properties()?;
+        let has_address = has_address || ADDRESSES.iter().any(|key| given.get(key).is_some());
+        let mut file = self.read_file(has_address)?;
+        if given.values.is_empty() {
+            return Ok(file);
+        }
+
+        // A login has two forms, and the file's must not win.
+        if given.get("sasl.username").is_some() || given.get("sasl.password").is_some() {
+            file.values.remove(JAAS);
+        } else if given.get(JAAS).is_some() {
+            file.values.remove("sasl.username");
+            file.values.remove("sasl.password");
+        }
+
+        file.name = if file.name.is_empty() {
+            given.name
+        } else {
+            format!("{} with -X", file.name)
+        };
+        file.values.extend(given.values);
+        file.add_jaas_file()?;
+        Ok(file)
+    }
+
+    /// The properties of `-X`. No error repeats a value, which may be a password.
+    fn given_properties(&self) -> Result<ClientFile, Problem> {
+        let mut given = ClientFile {
+            name: "-X".to_owned(),
+            ..ClientFile::default()
+        };
+        for property in &self.client_properties {
+            let (key, value) = property.split_once('=').ok_or("-X takes KEY=VALUE")?;
+
+            // A file is shared with other programs. Whoever types `-X acks=0` expects an effect.
+            let is_read = ADDRESSES.contains(&key)
+                || KEYS.contains(&key)
+                || KEY_STARTS.iter().any(|start| key.starts_with(start));
+            if !is_read {
+                return Err(format!(
+                    "-X {key} has no effect: -X takes the keys of a connection, such as \
+                     bootstrap.servers, security.protocol, sasl.username and ssl.ca.location; \
+                     --help shows the options for the rest"
+                ));
+            }
+            given.values.insert(key.to_owned(), value.to_owned());
+        }
+
+        given.translate()?;
+        Ok(given)
+    }
+
+    fn read_file(&self, has_address: bool) -> Result<ClientFile, Problem> {
         if let Some(name) = self.named_file()? {
             return ClientFile::read(name);
         }

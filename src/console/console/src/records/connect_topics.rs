@@ -139,7 +139,7 @@ async fn is_of_connect(client: &Client, name: &TopicName, topic: &TopicInfo) -> 
         );
         let mut count = 0;
         while count < RECORDS_READ && !reader.is_done() {
-            for record in reader.next(client).await? {
+            for (record, _) in reader.next(client).await? {
                 // The reader has replaced the values that can have passwords.
                 if record.value.is_some_and(|value| value == secrets::WITHHELD) {
                     return Ok(true);

@@ -31,6 +31,17 @@ impl Direction {
     }
 }
 
+/// What a consumer with `read_committed` makes of a record.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Outcome {
+    Committed,
+    Aborted,
+    /// It is in an open transaction, or after the start of one.
+    Undecided,
+}
+
+pub type Marked = (Record, Outcome);
+
 pub struct LogReader {
     pub partition: TopicPartition,
     /// Forwards, the records from this offset on are unread; backwards, those below it.
@@ -68,7 +79,7 @@ impl LogReader {
     }
 
     /// The next records in the order of reading; perhaps none.
-    pub async fn next(&mut self, client: &Client) -> Result<Vec<Record>, ClientError> {
+    pub async fn next(&mut self, client: &Client) -> Result<Vec<Marked>, ClientError> {
         match self.direction {
             Direction::Forward => {
                 let (records, next) = self.read(client, self.position, self.goal).await?;
@@ -81,7 +92,7 @@ impl LogReader {
 
     /// Kafka reads only forwards, so this reads a span of offsets that ends at the position. The
     /// span adapts: records can be huge, and a compacted log can lack most offsets.
-    async fn previous(&mut self, client: &Client) -> Result<Vec<Record>, ClientError> {
+    async fn previous(&mut self, client: &Client) -> Result<Vec<Marked>, ClientError> {
         'shorter: loop {
             let span = self.span.min(self.position.since(self.goal));
             let start = Offset(self.position.get() - span);
@@ -96,7 +107,10 @@ impl LogReader {
                 }
 
                 let (records, next) = self.read(client, offset, self.position).await?;
-                bytes += records.iter().map(memory_of).sum::<usize>();
+                bytes += records
+                    .iter()
+                    .map(|(record, _)| memory_of(record))
+                    .sum::<usize>();
                 chunk.extend(records);
                 offset = next;
             }
@@ -116,9 +130,10 @@ impl LogReader {
         client: &Client,
         from: Offset,
         until: Offset,
-    ) -> Result<(Vec<Record>, Offset), ClientError> {
-        let mut fetched = fetch(client, &self.partition, from, self.isolation).await?;
-        fetched.records.retain(|record| record.offset < until);
+    ) -> Result<(Vec<Marked>, Offset), ClientError> {
+        let (mut records, fetched) =
+            fetch_marked(client, &self.partition, from, self.isolation).await?;
+        records.retain(|(record, _)| record.offset < until);
 
         // Below the high watermark, a fetch is empty only if compaction has left nothing after it,
         // or if an open transaction hides the rest.
@@ -131,13 +146,55 @@ impl LogReader {
                 self.isolation == Isolation::ReadCommitted && fetched.last_stable_offset.0 < until;
             return Ok((Vec::new(), until));
         }
-        Ok((fetched.records, fetched.next_offset.min(until)))
+        Ok((records, fetched.next_offset.min(until)))
     }
+}
+
+/// The records of a fetch with their outcomes, and the rest of its answer.
+///
+/// Brokers name aborted transactions only to `read_committed`. So that fetch comes first, and a
+/// second one follows only if it has left out offsets. In this order, a record that compaction
+/// removes in between is not taken for an aborted one.
+pub async fn fetch_marked(
+    client: &Client,
+    partition: &TopicPartition,
+    from: Offset,
+    isolation: Isolation,
+) -> Result<(Vec<Marked>, Fetched), ClientError> {
+    let mut stable = fetch(client, partition, from, Isolation::ReadCommitted).await?;
+    let committed = std::mem::take(&mut stable.records);
+    let decided = stable.next_offset.since(from);
+
+    let is_whole = decided > 0 && decided == committed.len() as i64;
+    if is_whole || isolation == Isolation::ReadCommitted {
+        let marked = committed
+            .into_iter()
+            .map(|record| (record, Outcome::Committed));
+        return Ok((marked.collect(), stable));
+    }
+
+    let mut all = fetch(client, partition, from, isolation).await?;
+    if decided > 0 {
+        all.next_offset = all.next_offset.min(stable.next_offset);
+        all.records
+            .retain(|record| record.offset < stable.next_offset);
+    }
+
+    let mut marked = Vec::new();
+    for record in std::mem::take(&mut all.records) {
+        let outcome = match committed.binary_search_by_key(&record.offset, |other| other.offset) {
+            Ok(_) => Outcome::Committed,
+            Err(_) if decided > 0 => Outcome::Aborted,
+            Err(_) => Outcome::Undecided,
+        };
+        marked.push((record, outcome));
+    }
+    Ok((marked, all))
 }
 
 /// Fetches without waiting for new records. The passwords of connectors are removed here, so that
 /// neither a download nor a search can reveal them.
-pub async fn fetch(
+async fn fetch(
     client: &Client,
     partition: &TopicPartition,
     offset: Offset,

@@ -12,25 +12,25 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use milena_access::{Need, Operation};
-use milena_client::registry::Registry;
 use milena_http::header::{CONTENT_DISPOSITION, HeaderValue};
 use milena_http::{Response, StatusCode, response};
+use milena_search::{Condition, csv};
 use milena_types::{
     ErrorCode, Isolation, NodeId, Offset, PartitionIndex, TopicName, TopicPartition,
 };
 use serde_json::json;
 
 use crate::call::Call;
-use crate::companions::Companion;
 use crate::error::{Error, Result};
 use crate::position::Position;
-use cursor::Cursor;
-use decode::Decoder;
-use log_reader::Direction;
+use log_reader::{Direction, Marked};
 use scan::{Limits, Scan};
 use view::{Detail, Filter, Form};
 
 pub use connect_topics::{refuse_connect_patterns, refuse_connect_sources, refuse_connect_topics};
+pub use cursor::Cursor;
+pub use decode::{Decoder, sentence};
+pub use log_reader::Outcome;
 
 /// A cursor has an offset for each partition, and must fit into a URL.
 const PARTITIONS_MAX: usize = 1000;
@@ -61,14 +61,15 @@ pub async fn search(call: &Call<'_>) -> Result<Response> {
     let found = scan.step(limits).await;
 
     // The records are JSON already.
-    let records = Vec::from_iter(found.into_iter().map(|record| record.json)).join(",");
+    let records = Vec::from_iter(found.into_iter().map(|record| record.text)).join(",");
     let scanned = scan.scanned;
     let cursor = scan.cursor();
     let is_done = scan.is_done();
     let warning = json!(scan.warning());
+    let unseen_fields = json!(scan.unseen_fields());
     let body = format!(
         "{{\"records\":[{records}],\"scanned\":{scanned},\"cursor\":\"{cursor}\",\
-         \"is_done\":{is_done},\"warning\":{warning}}}"
+         \"is_done\":{is_done},\"warning\":{warning},\"unseen_fields\":{unseen_fields}}}"
     );
     Ok(response(StatusCode::OK, "application/json", body))
 }
@@ -82,7 +83,12 @@ pub async fn download(call: &Call<'_>) -> Result<Response> {
     let form = match call.text("form") {
         None => Form::Page(Detail::ALL),
         Some("record") => Form::Record,
-        Some(_) => return Err(Error::invalid("`form` must be record, or be left out.")),
+        Some("csv") => Form::Csv,
+        Some(_) => {
+            return Err(Error::invalid(
+                "`form` must be record or csv, or be left out.",
+            ));
+        }
     };
 
     let _turn = call.context.scans.acquire().await;
@@ -90,10 +96,16 @@ pub async fn download(call: &Call<'_>) -> Result<Response> {
     let clock = &call.client().runtime().clock;
     let deadline = clock.now().after(left.time);
 
+    let is_csv = matches!(form, Form::Csv);
     let mut lines = String::new();
+    if is_csv {
+        // Without a byte order mark, Excel does not read UTF-8.
+        lines.extend(["\u{feff}", csv::HEADING, "\n"]);
+    }
+
     while !scan.is_done() && left.records > 0 && left.bytes > 0 && !left.time.is_zero() {
         for record in scan.step(left).await {
-            lines.push_str(&record.json);
+            lines.push_str(&record.text);
             lines.push('\n');
             left.records -= 1;
         }
@@ -109,16 +121,23 @@ pub async fn download(call: &Call<'_>) -> Result<Response> {
         );
     }
     if !reasons.is_empty() {
-        lines += &format!("{}\n", json!({ "incomplete": reasons.join(" ") }));
+        let reasons = reasons.join(" ");
+        let last_line = if is_csv {
+            csv::cell(&format!("incomplete: {reasons}"))
+        } else {
+            json!({ "incomplete": reasons }).to_string()
+        };
+        lines.extend([last_line.as_str(), "\n"]);
     }
 
-    let name = format!("{}.jsonl", call.topic_name()?);
+    let extension = if is_csv { "csv" } else { "jsonl" };
+    let name = format!("{}.{extension}", call.topic_name()?);
     Ok(attachment(&name, lines.into()))
 }
 
 /// One record as JSON, or the bytes of its key or value.
 pub async fn one(call: &Call<'_>) -> Result<Response> {
-    let topic = readable_topic(call).await?;
+    let topic = call.topic_name()?;
     let (Some(partition), Some(offset)) = (call.number("partition")?, call.number("offset")?)
     else {
         return Err(Error::invalid("`partition` and `offset` are needed."));
@@ -128,32 +147,17 @@ pub async fn one(call: &Call<'_>) -> Result<Response> {
         partition: PartitionIndex(partition),
     };
 
-    let missing = || Error::not_found(format!("{partition} has no record at offset {offset}."));
-    let topic = call.describe_topic(&partition.topic).await?;
-    if !topic.partitions.contains_key(&partition.partition) {
-        return Err(missing());
-    }
-
     let _turn = call.context.scans.acquire().await;
-    let isolation = Isolation::ReadUncommitted;
-    let first = match log_reader::fetch(call.client(), &partition, Offset(offset), isolation).await
-    {
-        Ok(fetched) => fetched.records.into_iter().next(),
-        Err(error) if error.code() == Some(ErrorCode::OffsetOutOfRange) => None,
-        Err(error) => return Err(error.into()),
-    };
-    let Some(record) = first.filter(|record| record.offset.get() == offset) else {
-        return Err(missing());
-    };
+    let (record, outcome) = read(call, &partition, Offset(offset)).await?;
 
     let (part, data) = match call.text("raw") {
         Some("key") => ("key", record.key),
         Some("value") => ("value", record.value),
         Some(_) => return Err(Error::invalid("`raw` must be key or value.")),
         None => {
-            let mut decoder = decoder(call);
+            let mut decoder = Decoder::of(call)?;
             let decoded = decoder.decode(&partition, &record).await;
-            let mut json = view::page_json(partition.partition, &decoded, Detail::PAGE);
+            let mut json = view::page_json(partition.partition, &decoded, outcome, Detail::PAGE);
             if !decoder.warnings.is_empty() {
                 json["warning"] = decoder.warnings.join(" ").into();
             }
@@ -171,17 +175,30 @@ pub async fn one(call: &Call<'_>) -> Result<Response> {
     ))
 }
 
-async fn readable_topic(call: &Call<'_>) -> Result<TopicName> {
-    let topic = call.topic_name()?;
-    let needs = [Need::topic(Operation::Read, &topic)];
-    call.caller.require(&needs).await?;
-    Ok(topic)
+/// One record, if the user may read it.
+pub async fn read(call: &Call<'_>, partition: &TopicPartition, offset: Offset) -> Result<Marked> {
+    require_read(call, &partition.topic).await?;
+
+    let missing = || Error::not_found(format!("{partition} has no record at offset {offset}."));
+    let topic = call.describe_topic(&partition.topic).await?;
+    if offset < Offset::ZERO || !topic.partitions.contains_key(&partition.partition) {
+        return Err(missing());
+    }
+
+    let isolation = Isolation::ReadUncommitted;
+    let first = match log_reader::fetch_marked(call.client(), partition, offset, isolation).await {
+        Ok((records, _)) => records.into_iter().next(),
+        Err(error) if error.code() == Some(ErrorCode::OffsetOutOfRange) => None,
+        Err(error) => return Err(error.into()),
+    };
+    first
+        .filter(|(record, _)| record.offset == offset)
+        .ok_or_else(missing)
 }
 
-/// Each request has its own, since users may read different schemas.
-fn decoder(call: &Call<'_>) -> Decoder {
-    let url = Companion::Registry.url(call);
-    Decoder::new(url.map(|url| Registry::new(call.client().runtime(), url)))
+async fn require_read(call: &Call<'_>, topic: &TopicName) -> Result<()> {
+    let needs = [Need::topic(Operation::Read, topic)];
+    Ok(call.caller.require(&needs).await?)
 }
 
 /// The scan that the parameters describe.
@@ -192,15 +209,18 @@ async fn start(call: &Call<'_>, form: Form) -> Result<Scan> {
     };
     let cursor = Cursor::parse(call.text("cursor").unwrap_or_default())?;
     let text = |name| call.text(name).map(str::to_owned);
+    let condition = call.text("where").map(Condition::parse).transpose();
     let filter = Filter {
         key: text("key"),
         whole_key: text("whole_key"),
         value: text("value"),
         header: text("header"),
         any: text("any"),
+        condition: condition.map_err(Error::invalid)?,
     };
 
-    let topic = readable_topic(call).await?;
+    let topic = call.topic_name()?;
+    require_read(call, &topic).await?;
     let mut partitions = call.describe_topic(&topic).await?.partitions;
     if let Some(only) = call.number("partition")?.map(PartitionIndex) {
         partitions.retain(|partition, _| *partition == only);
@@ -216,8 +236,12 @@ async fn start(call: &Call<'_>, form: Form) -> Result<Scan> {
         )));
     }
 
+    // A download in the form of the pages can be produced again, so it needs the bytes.
+    let mut decoder = Decoder::of(call)?;
+    decoder.parts.detects_internal = !matches!(form, Form::Page(Detail::ALL));
+
     let client = call.client().clone();
-    let mut scan = Scan::new(client, direction, cursor, decoder(call), filter, form);
+    let mut scan = Scan::new(client, direction, cursor, decoder, filter, form);
     let mut online = BTreeSet::new();
     for (partition, state) in partitions {
         if state.leader == NodeId::NONE {

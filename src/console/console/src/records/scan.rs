@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use milena_client::Client;
+use milena_search::Condition;
 use milena_types::{Instant, Isolation, Offset, PartitionIndex, Timestamp, TopicPartition};
 
 use super::cursor::Cursor;
@@ -15,6 +16,10 @@ use super::decode::Decoder;
 use super::log_reader::{Direction, LogReader};
 use super::view::{self, Filter, Form};
 use crate::position::Located;
+
+/// How long the records of one chunk may be decoded and tested. A costly filter would otherwise go
+/// on long after its user has cancelled the search.
+const CHUNK_TIME_MAX: Duration = Duration::from_secs(1);
 
 /// A step ends at the first of these. It may pass `bytes` by one record.
 #[derive(Clone, Copy)]
@@ -35,7 +40,7 @@ pub struct Found {
     reader: usize,
     offset: Offset,
     timestamp: Timestamp,
-    pub json: String,
+    pub text: String,
 }
 
 pub struct Scan {
@@ -89,7 +94,7 @@ impl Scan {
         // Records that can be produced again must not bring aborted ones back.
         let isolation = match self.form {
             Form::Page(_) => Isolation::ReadUncommitted,
-            Form::Record => Isolation::ReadCommitted,
+            Form::Record | Form::Csv => Isolation::ReadCommitted,
         };
         let reader = LogReader::new(partition, self.direction, position, goal, isolation);
         self.readers.push(reader);
@@ -136,7 +141,17 @@ impl Scan {
         }
 
         warnings.extend_from_slice(&self.decoder.warnings);
+        warnings.extend(self.filter.condition.as_ref().and_then(Condition::failures));
         (!warnings.is_empty()).then(|| warnings.join(" "))
+    }
+
+    /// The fields of the filter that no record has had.
+    pub fn unseen_fields(&self) -> Vec<&str> {
+        self.filter
+            .condition
+            .as_ref()
+            .map(Condition::unseen_fields)
+            .unwrap_or_default()
     }
 
     pub async fn step(&mut self, limits: Limits) -> Vec<Found> {
@@ -168,7 +183,7 @@ impl Scan {
         kept.into()
     }
 
-    /// The next matching records of one partition. It reads at least one chunk.
+    /// The next matching records of one partition. It reads at least one record.
     async fn read(&mut self, index: usize, limits: Limits, until: Instant) -> VecDeque<Found> {
         let reader = &mut self.readers[index];
         let partition = reader.partition.partition;
@@ -184,27 +199,31 @@ impl Scan {
                 }
             };
 
-            for record in &chunk {
-                if limits.are_reached(found.len(), bytes) {
+            let clock = &self.client.runtime().clock;
+            let chunk_deadline = clock.now().after(CHUNK_TIME_MAX);
+            let now = clock.wall();
+            for (tested, (record, outcome)) in chunk.iter().enumerate() {
+                let is_late = tested > 0 && clock.now() >= chunk_deadline;
+                if is_late || limits.are_reached(found.len(), bytes) {
                     reader.position = self.direction.before(record.offset);
                     return found;
                 }
 
                 self.scanned += 1;
                 let decoded = self.decoder.decode(&reader.partition, record).await;
-                if self.filter.matches(&decoded) {
-                    let json = view::json(partition, &decoded, self.form);
-                    bytes += json.len();
+                if self.filter.matches(partition, &decoded, now) {
+                    let text = view::text(&reader.partition, &decoded, *outcome, self.form);
+                    bytes += text.len();
                     found.push_back(Found {
                         reader: index,
                         offset: record.offset,
                         timestamp: record.timestamp,
-                        json,
+                        text,
                     });
                 }
             }
 
-            let is_late = self.client.runtime().clock.now() >= until;
+            let is_late = clock.now() >= until;
             if reader.is_done() || is_late || limits.are_reached(found.len(), bytes) {
                 return found;
             }
@@ -239,7 +258,7 @@ fn count_within(records: &VecDeque<Found>, limits: Limits) -> usize {
         if limits.are_reached(count, bytes) {
             return count;
         }
-        bytes += record.json.len();
+        bytes += record.text.len();
     }
     records.len()
 }

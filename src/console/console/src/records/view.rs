@@ -1,13 +1,15 @@
 //! Whether a search shows a record, and how. Pure.
 
 use milena_client::Header;
+use milena_dead_letters::Letter;
 use milena_records::{Origin, to_line};
-use milena_types::PartitionIndex;
+use milena_search::{Condition, Data, Decoded, Shown, any_spelling, csv};
+use milena_types::{PartitionIndex, Timestamp, TopicPartition};
 use serde_json::{Value as Json, json};
 
-use super::decode::{Data, Decoded, Shown, any_spelling};
+use super::log_reader::Outcome;
 
-/// The texts that a record must contain.
+/// The texts that a record must contain, and the condition that it must meet.
 pub struct Filter {
     pub key: Option<String>,
     /// The key must be this, and no more.
@@ -17,10 +19,21 @@ pub struct Filter {
     pub header: Option<String>,
     /// In the key, the value or a header.
     pub any: Option<String>,
+    pub condition: Option<Condition>,
 }
 
 impl Filter {
-    pub fn matches(&self, record: &Decoded<'_>) -> bool {
+    pub fn matches(
+        &mut self,
+        partition: PartitionIndex,
+        record: &Decoded<'_>,
+        now: Timestamp,
+    ) -> bool {
+        let meets = |condition: &mut Condition| condition.matches(partition, record, now);
+        self.has_texts(record) && self.condition.as_mut().is_none_or(meets)
+    }
+
+    fn has_texts(&self, record: &Decoded<'_>) -> bool {
         let in_key = |text: &str| record.key.as_ref().is_some_and(|key| key.contains(text));
         let is_key = |text: &str| record.key.as_ref().is_some_and(|key| key.is(text));
         let in_value = |text: &str| record.value.as_ref().is_some_and(|it| it.contains(text));
@@ -45,7 +58,7 @@ fn header_text(header: &Header) -> String {
 }
 
 /// How much of a record is shown.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub struct Detail {
     data_bytes: usize,
     header_bytes: usize,
@@ -70,22 +83,30 @@ impl Detail {
     };
 }
 
-/// The JSON of a record.
+/// The text of a record.
 #[derive(Clone, Copy)]
 pub enum Form {
     /// For the pages: texts that may be cut, with their formats and sizes.
     Page(Detail),
-    /// As `milena consume --json` prints it.
+    /// As `milena consume --json` prints it. A chosen decoder does not replace the bytes.
     Record,
+    /// As `milena consume --csv` prints it.
+    Csv,
 }
 
-pub fn json(partition: PartitionIndex, decoded: &Decoded<'_>, form: Form) -> String {
+pub fn text(
+    partition: &TopicPartition,
+    decoded: &Decoded<'_>,
+    outcome: Outcome,
+    form: Form,
+) -> String {
     match form {
-        Form::Page(detail) => page_json(partition, decoded, detail).to_string(),
+        Form::Page(detail) => page_json(partition.partition, decoded, outcome, detail).to_string(),
+        Form::Csv => csv::row(partition, decoded),
         Form::Record => {
             let origin = Origin {
                 topic: None,
-                partition,
+                partition: partition.partition,
                 delivery_count: None,
             };
             let key = decoded.key.as_ref().and_then(Data::with_schema);
@@ -95,7 +116,12 @@ pub fn json(partition: PartitionIndex, decoded: &Decoded<'_>, form: Form) -> Str
     }
 }
 
-pub fn page_json(partition: PartitionIndex, decoded: &Decoded<'_>, detail: Detail) -> Json {
+pub fn page_json(
+    partition: PartitionIndex,
+    decoded: &Decoded<'_>,
+    outcome: Outcome,
+    detail: Detail,
+) -> Json {
     let record = decoded.record;
 
     let mut headers = Vec::new();
@@ -108,7 +134,7 @@ pub fn page_json(partition: PartitionIndex, decoded: &Decoded<'_>, detail: Detai
         }));
     }
 
-    json!({
+    let mut json = json!({
         "partition": partition.get(),
         "offset": record.offset.get(),
         "timestamp": record.timestamp.get(),
@@ -116,7 +142,16 @@ pub fn page_json(partition: PartitionIndex, decoded: &Decoded<'_>, detail: Detai
         "value": data_json(&decoded.value, detail.data_bytes),
         "headers": headers,
         "header_count": record.headers.len(),
-    })
+    });
+    match outcome {
+        Outcome::Committed => {}
+        Outcome::Aborted => json["transaction"] = "aborted".into(),
+        Outcome::Undecided => json["transaction"] = "undecided".into(),
+    }
+    if Letter::of(record).is_some() {
+        json["is_dead_letter"] = true.into();
+    }
+    json
 }
 
 fn data_json(data: &Option<Data<'_>>, bytes_max: usize) -> Json {
@@ -127,6 +162,7 @@ fn data_json(data: &Option<Data<'_>>, bytes_max: usize) -> Json {
     let (format, schema_id) = match &data.shown {
         Shown::Text(_) => ("text", Json::Null),
         Shown::Hex(_) => ("hex", Json::Null),
+        Shown::Chosen { .. } => ("decoder", Json::Null),
         Shown::Schema(decoded) => ("schema", decoded.schema.to_json()),
     };
     let mut json = json!({
@@ -136,6 +172,15 @@ fn data_json(data: &Option<Data<'_>>, bytes_max: usize) -> Json {
         "is_cut": data.text().len() > bytes_max,
         "schema_id": schema_id,
     });
+    if let Shown::Chosen { decoding, .. } = data.shown {
+        json["decoder"] = decoding.into();
+    }
+    if let Some(text) = data.text_with_dates() {
+        json["text_with_dates"] = cut(&text, bytes_max).into();
+        if text.len() > bytes_max {
+            json["is_cut"] = true.into();
+        }
+    }
     if let Some(message) = data.with_schema().and_then(|it| it.message.as_deref()) {
         json["message"] = message.into();
     }

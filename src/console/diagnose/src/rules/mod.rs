@@ -3,6 +3,7 @@
 pub(crate) mod broker;
 pub(crate) mod cluster;
 pub(crate) mod connect;
+pub(crate) mod dead_letters;
 pub(crate) mod events;
 pub(crate) mod group;
 pub(crate) mod mirror;

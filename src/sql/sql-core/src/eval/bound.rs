@@ -77,6 +77,19 @@ impl BoundExpr {
     pub fn test(&self, row: &[Value], env: &Env) -> Result<bool, EvalError> {
         Ok(self.node.truth(row, &mut Frame::new(env))? == Some(true))
     }
+
+    /// Like [`BoundExpr::test`], but it may process only `work_max` bytes.
+    ///
+    /// # Errors
+    /// As [`BoundExpr::eval`].
+    pub fn test_within(
+        &self,
+        row: &[Value],
+        env: &Env,
+        work_max: usize,
+    ) -> Result<bool, EvalError> {
+        Ok(self.node.truth(row, &mut Frame::limited(env, work_max))? == Some(true))
+    }
 }
 
 impl fmt::Debug for BoundExpr {

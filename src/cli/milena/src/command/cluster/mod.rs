@@ -55,6 +55,8 @@ enum Action {
         #[command(flatten)]
         bootstrap: Bootstrap,
     },
+    /// Check the cluster: the same as milena doctor
+    Health(super::diagnose::Doctor),
     /// Show the leader of the metadata log, and the state of each replica
     Status {
         /// Print JSON
@@ -160,6 +162,7 @@ pub async fn run(host: &Host, cluster: Cluster) -> Result<(), Problem> {
         Action::Brokers { json, bootstrap } => {
             addresses::list(&bootstrap.client(runtime).await?, json).await
         }
+        Action::Health(options) => super::diagnose::doctor(runtime, options).await,
         Action::Status { json, bootstrap } => {
             let (_, quorum) = quorum::describe(&bootstrap.client(runtime).await?).await?;
             show(&quorum, json);

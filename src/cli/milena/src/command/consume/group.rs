@@ -107,6 +107,12 @@ pub async fn run(
         }
     }
 
+    if consume.exit && consume.from.is_none() && printer.printed == 0 {
+        output::problem(
+            "no new records; a new group starts at the end, unless you add --from beginning",
+        );
+    }
+
     // The marker of an abort may have come alone, after the last records.
     if let Some(topic) = consumer.topic_with_uncommitted() {
         printer.warn_of_uncommitted(&topic);

@@ -45,6 +45,8 @@ Examples:
   milena consume letters --from 2026-11-05T14:00 --until 2026-11-05T15:00
   milena consume letters --from 15m --format '%d %t[%p]@%o %k: %v\\n'
   milena consume orders --decode                   Avro, Protobuf and JSON Schema as JSON
+  milena consume orders -o beginning -e --where \"amount > 100 AND address->city = 'Prague'\" --csv
+  milena consume counts -k : --key-as uuid --value-as int
   milena consume letters --group readers           continues where the group stopped
   milena consume jobs --group workers --share      takes records from a queue
 
@@ -84,6 +86,8 @@ pub struct Consume {
     /// [default: end, but beginning with --until]
     #[arg(
         long,
+        short = 'o',
+        visible_alias = "offset",
         value_name = "POSITION",
         value_parser = parse_position,
         allow_hyphen_values = true
@@ -128,7 +132,24 @@ pub struct Consume {
     /// Print each record with a format string, such as '%k: %v\n'; see below
     #[arg(long, short = 'f', conflicts_with_all = ["json", "key_separator"])]
     format: Option<Template>,
-    /// Print keys and values that have a schema id as JSON
+    /// Print CSV with a heading; text that a spreadsheet would run as a formula gets a leading '
+    #[arg(long, conflicts_with_all = ["json", "key_separator", "format"])]
+    csv: bool,
+    /// Print only the records for which this condition of SQL holds. Its columns are the fields of
+    /// the value, ROWKEY, ROWVAL, ROWHEADERS, ROWTIME, ROWPARTITION and ROWOFFSET
+    #[arg(long = "where", value_name = "CONDITION", conflicts_with = "group")]
+    condition: Option<String>,
+    /// Read keys as text, hex, int, uint, float, timestamp, uuid, internal, protobuf or
+    /// protobuf:MESSAGE
+    #[arg(long, value_name = "DECODER")]
+    key_as: Option<String>,
+    /// The same for values
+    #[arg(long, value_name = "DECODER")]
+    value_as: Option<String>,
+    /// The .proto file for the decoder protobuf; alone, it implies --value-as protobuf
+    #[arg(long, value_name = "FILE")]
+    proto: Option<String>,
+    /// Print keys and values that have a schema id, or are in an internal topic, as JSON
     #[arg(long, short = 'd')]
     decode: bool,
     /// The Schema Registry; implies --decode [default: http://127.0.0.1:8081]
@@ -166,8 +187,14 @@ impl Consume {
         }
     }
 
-    fn decodes(&self) -> bool {
+    fn uses_registry(&self) -> bool {
         self.decode || self.registry.is_some()
+    }
+
+    /// Whether an option looks into keys and values.
+    fn decodes(&self) -> bool {
+        let options = [&self.condition, &self.key_as, &self.value_as, &self.proto];
+        self.uses_registry() || self.csv || options.iter().any(|option| option.is_some())
     }
 
     fn isolation(&self) -> Isolation {
@@ -285,7 +312,7 @@ async fn run_alone(
         output::problem("waiting for new records; --from beginning or --last N shows older ones");
     }
 
-    let mut left = consume.count.unwrap_or(u64::MAX);
+    let count = consume.count.unwrap_or(u64::MAX);
     while let Some(chunk) = chunks.recv().await {
         let chunk = chunk.map_err(|error| error.to_string())?;
         if chunk.may_be_aborted {
@@ -293,20 +320,25 @@ async fn run_alone(
         }
 
         for record in &chunk.records {
-            if left == 0 {
+            if printer.printed == count {
                 break;
             }
             if !printer.print(&chunk.partition, record).await? {
                 return Ok(());
             }
-            left -= 1;
         }
 
-        if !output::flush_data()? || left == 0 {
-            return Ok(());
+        if !output::flush_data()? || printer.printed == count {
+            break;
         }
     }
 
+    printer.finish();
+    if consume.exit && consume.last.is_none() && consume.start() == Position::End {
+        output::problem(
+            "--exit has started at the end, so it prints nothing; add --from beginning or --last N",
+        );
+    }
     Ok(())
 }
 

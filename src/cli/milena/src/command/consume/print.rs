@@ -6,24 +6,29 @@ use std::io::{self, IsTerminal};
 use milena_client::{Record, ShareRecord};
 use milena_records::{Decoded, Origin, to_hex, to_line};
 use milena_runtime::Runtime;
+#[cfg(feature = "registry")]
+use milena_search::csv;
 use milena_terminal::input::time::show_time;
 use milena_terminal::{Problem, output};
 use milena_types::{TopicName, TopicPartition};
 
 use super::Consume;
 #[cfg(feature = "registry")]
-use super::decode;
+use super::decode::{Search, replacement};
 use super::template::{Piece, Template};
 
 /// Prints records as the options say.
 pub struct Printer {
-    /// `None` for JSON.
+    /// How many records have passed `--where`.
+    pub printed: u64,
+    is_csv: bool,
+    /// `None` for JSON and CSV.
     template: Option<Template>,
     has_several_topics: bool,
     is_terminal: bool,
     warns_of_uncommitted: bool,
     #[cfg(feature = "registry")]
-    decoder: Option<milena_records::Decoder>,
+    search: Option<Search>,
 }
 
 impl Printer {
@@ -36,28 +41,50 @@ impl Printer {
         #[cfg(not(feature = "registry"))]
         if consume.decodes() {
             return Err(format!(
-                "--decode: {}",
+                "--decode, --where, --csv and decoders: {}",
                 milena_terminal::missing_feature("registry")
             ));
         }
 
         let template = match &consume.format {
-            None if consume.json => None,
+            None if consume.json || consume.csv => None,
             None => Some(Template::lines(consume.key_separator.as_ref())),
             given => given.clone(),
         };
 
+        #[cfg(feature = "registry")]
+        let search = if consume.decodes() {
+            let shows_key = template
+                .as_ref()
+                .is_none_or(|Template(pieces)| pieces.contains(&Piece::Key));
+            Some(Search::new(runtime, consume, shows_key)?)
+        } else {
+            None
+        };
+
+        #[cfg(feature = "registry")]
+        if consume.csv {
+            output::line(csv::HEADING);
+        }
+
         Ok(Printer {
+            printed: 0,
+            is_csv: consume.csv,
             template,
             has_several_topics: consume.topics.len() > 1,
             is_terminal: io::stdout().is_terminal(),
             warns_of_uncommitted: !consume.read_committed,
             #[cfg(feature = "registry")]
-            decoder: consume
-                .decodes()
-                .then(|| decode::decoder(runtime, consume))
-                .transpose()?,
+            search,
         })
+    }
+
+    /// Warns of what only the end of the records shows.
+    pub fn finish(&mut self) {
+        #[cfg(feature = "registry")]
+        if let Some(search) = &mut self.search {
+            search.finish();
+        }
     }
 
     /// Warns once, because a copy would turn such records into committed ones.
@@ -100,19 +127,20 @@ impl Printer {
         delivery_count: Option<u16>,
     ) -> Result<bool, Problem> {
         #[cfg(feature = "registry")]
-        let [key, value] = match &mut self.decoder {
-            Some(decoder) => {
-                let shows_key = match &self.template {
-                    Some(Template(pieces)) => pieces.contains(&Piece::Key),
-                    None => true,
-                };
-                decode::key_and_value(decoder, partition, record, shows_key).await?
-            }
+        let [key, value] = match &mut self.search {
+            Some(search) => match search.find(partition, record).await? {
+                None => return Ok(true),
+                Some(found) if self.is_csv => return self.print_row(&csv::row(partition, &found)),
+                Some(found) => {
+                    [found.key, found.value].map(|data| replacement(data, self.template.is_none()))
+                }
+            },
             None => [None, None],
         };
         #[cfg(not(feature = "registry"))]
         let [key, value]: [Option<Decoded>; 2] = [None, None];
 
+        self.printed += 1;
         let Some(template) = &self.template else {
             return self.print_json(partition, record, delivery_count, key, value);
         };
@@ -144,6 +172,15 @@ impl Printer {
                 Piece::Headers => self.put_headers(record, &mut out),
             }
         }
+        output::data(&out)
+    }
+
+    fn print_row(&mut self, row: &str) -> Result<bool, Problem> {
+        self.printed += 1;
+
+        let mut out = Vec::new();
+        self.put_data(row.as_bytes(), &mut out);
+        out.push(b'\n');
         output::data(&out)
     }
 

@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use milena_client::ProducerRecord;
-use milena_records::{Fields, Line, Part, parse_json, parse_line, refuse_repeated_keys};
+#[cfg(feature = "registry")]
+use milena_records::Encoder;
+use milena_records::{Fields, Line, Part, parse_line};
 use milena_runtime::Runtime;
 use milena_terminal::input::time::parse_time;
 use milena_terminal::{Problem, output};
@@ -12,7 +14,7 @@ use milena_text::json::Json;
 use milena_types::{PartitionIndex, TopicName};
 
 #[cfg(feature = "registry")]
-use super::encode::{Encoder, encoders};
+use super::encode::encoders;
 use super::options::Produce;
 
 /// Makes the records of one command.
@@ -63,6 +65,13 @@ impl<'a> Records<'a> {
             self.fill_from_text(item.into(), &mut record)?;
         }
 
+        #[cfg(feature = "registry")]
+        for encoder in self.key_encoder.iter_mut().chain(&mut self.value_encoder) {
+            if let Some(warning) = encoder.take_warning() {
+                output::problem(format_args!("warning: {warning}"));
+            }
+        }
+
         record.headers.extend_from_slice(&produce.headers);
         if let Some(partition) = produce.partition {
             record.partition = Some(PartitionIndex(partition));
@@ -108,6 +117,12 @@ impl<'a> Records<'a> {
             Some(millis) => Some(parse_time(&format!("@{millis}"))?),
             None => None,
         };
+
+        if line.is_uncommitted {
+            self.warn(
+                "records of aborted or open transactions are sent as committed ones".to_owned(),
+            );
+        }
 
         for (name, part, is_encoded, sent) in [
             ("key", line.key, self.key_encoder.is_some(), &record.key),
@@ -157,8 +172,7 @@ fn of_text(text: Bytes, encoder: Option<&mut Encoder>) -> Result<Bytes, Problem>
     // A file comes as its editor has saved it.
     let text =
         milena_text::encoding::decode(&text).map_err(|_| "it is not UTF-8, so save it as UTF-8")?;
-    refuse_repeated_keys(text.as_bytes())?;
-    encoder.encode(&Part::new(parse_json(text.as_bytes())?))
+    encoder.encode_text(&text)
 }
 
 fn of_json(
@@ -190,6 +204,10 @@ enum Encoder {}
 #[cfg(not(feature = "registry"))]
 impl Encoder {
     fn encode(&mut self, _part: &Part) -> Result<Bytes, Problem> {
+        match *self {}
+    }
+
+    fn encode_text(&mut self, _text: &str) -> Result<Bytes, Problem> {
         match *self {}
     }
 }

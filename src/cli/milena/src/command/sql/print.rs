@@ -1,14 +1,13 @@
 //! Prints the results of statements as a table, as JSON or as CSV.
 
-use std::borrow::Cow;
 use std::io::{self, IsTerminal, Write};
 use std::time::Duration;
 
 use clap::ValueEnum;
 use milena_runtime::Runtime;
+use milena_search::csv;
 use milena_sql::Event;
 use milena_terminal::output::{self, printable};
-use milena_text::csv;
 use milena_types::Instant;
 use unicode_width::UnicodeWidthStr;
 
@@ -53,22 +52,12 @@ fn string(cell: &str) -> Option<String> {
 }
 
 fn csv_text(text: &str, for_terminal: bool) -> String {
-    let shown = if for_terminal {
-        printable(text)
+    let cell = csv::cell(text);
+    if for_terminal {
+        printable(&cell).into_owned()
     } else {
-        Cow::Borrowed(text)
-    };
-    let shown = if csv::is_formula(text) {
-        format!("'{shown}")
-    } else {
-        shown.into_owned()
-    };
-
-    // An empty field without quotes stands for NULL.
-    let needs_quotes = shown.is_empty() || csv::has_any_separator(&shown);
-    let mut field = String::new();
-    csv::push_field(&shown, needs_quotes, &mut field);
-    field
+        cell
+    }
 }
 
 /// The field for a cell, which is JSON text: `null`, a string, array or object, or a plain value.

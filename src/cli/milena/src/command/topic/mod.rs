@@ -3,6 +3,7 @@
 
 mod grow;
 mod offsets;
+mod send_back;
 mod tiered;
 mod trim;
 
@@ -44,7 +45,7 @@ enum Action {
         #[arg(long, short = 'r', default_value_t = -1, allow_negative_numbers = true)]
         replication_factor: i16,
         /// A setting of the topic; may be given several times
-        #[arg(long = "set", value_name = "KEY=VALUE")]
+        #[arg(long = "set", short = 'c', value_name = "KEY=VALUE")]
         settings: Vec<String>,
         #[command(flatten)]
         bootstrap: Bootstrap,
@@ -118,6 +119,8 @@ enum Action {
     /// Show the offsets and the size of each partition, or the offsets at a time
     #[command(visible_alias = "sizes")]
     Offsets(offsets::Offsets),
+    /// Send the dead letters in a topic back to the topics that they came from
+    SendBack(send_back::SendBack),
     /// Add partitions to a topic
     AddPartitions(grow::AddPartitions),
     /// Delete the records before an offset or a time
@@ -241,6 +244,7 @@ pub async fn run(host: &Host, topic: Topic) -> Result<(), Problem> {
             Ok(())
         }
         Action::Offsets(options) => offsets::run(runtime, options).await,
+        Action::SendBack(options) => send_back::run(runtime, options).await,
         Action::AddPartitions(options) => grow::run(runtime, options).await,
         Action::DeleteRecords(options) => trim::run(runtime, options).await,
         Action::Restore(options) => tiered::restore::run(runtime, options).await,

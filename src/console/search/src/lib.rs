@@ -1,0 +1,18 @@
+//! Finds records, for the console and for `milena consume`.
+//!
+//! A [`Decoder`] turns a key or value into [`Data`], with the [`Decoding`] that the user has chosen.
+//! A [`Condition`] tests the result with SQL's `WHERE`, and [`csv`] writes it for a spreadsheet.
+
+mod avro;
+mod condition;
+pub mod csv;
+mod data;
+mod decoder;
+mod decoding;
+mod fields;
+mod internal;
+
+pub use condition::Condition;
+pub use data::{Data, Decoded, Shown, any_spelling};
+pub use decoder::Decoder;
+pub use decoding::Decoding;
