@@ -10,12 +10,12 @@ use milena_mirror::protocol::{COPIER_CLIENT_ID, Command};
 use milena_mirror::{Login, Options, Phase, Trouble};
 use milena_mirror_client::control;
 use milena_mirror_client::source::client_config;
-use milena_mirroring::{create, delete, failover, promote, resume};
+use milena_mirroring::{create, delete, failover, promote, resume, reverse};
 use milena_sim_cluster::plan::Plan;
 use milena_types::{ErrorCode, NodeId, Offset, TopicPartition};
 
 use super::lab::{Lab, NAME, PATIENCE, everything, say};
-use crate::site::{GROUP, partition};
+use crate::site::{GROUP, Site, partition};
 use crate::testing;
 
 fn on_nodes<Story: Future<Output = ()> + 'static>(east: u16, west: usize, story: fn(Lab) -> Story) {
@@ -132,6 +132,58 @@ fn settings_and_deletions_follow() {
             .await
             .unwrap();
         assert_eq!(settings["t"][0].value.as_deref(), Some("-1"));
+    });
+}
+
+async fn protect(site: &Site, is_on: bool) {
+    let key = milena_config::DELETION_PROTECTION.to_owned();
+    let change = [ConfigChange::Set(key, is_on.to_string())];
+    site.client
+        .alter(Configured::Topic("t"), &change)
+        .await
+        .unwrap();
+    site.world.sleep(Duration::from_secs(2)).await;
+}
+
+#[test]
+fn a_protected_topic_loses_nothing_to_a_client_or_a_mirror() {
+    on_single_nodes(|lab| async move {
+        let at = mirrored(&lab, &[]).await;
+        let target = &lab.west.client;
+        let options = Options {
+            follow_deletions: true,
+            ..everything()
+        };
+        control::send(target, NAME, Command::Configure(options))
+            .await
+            .unwrap();
+
+        protect(&lab.west, true).await;
+        lab.east.delete_records(&at, 1).await.unwrap();
+        lab.east.produce(&at, None, &["c"]).await.unwrap();
+        lab.until("t", |led| led.committed == 3).await;
+        assert_refused(delete(target, NAME, true).await, "t would be deleted");
+        assert_eq!(lab.west.values(&at).await, ["a", "b", "c"]);
+
+        failover(target, NAME, &say).await.unwrap();
+        lab.east.produce(&at, None, &["tail"]).await.unwrap();
+        protect(&lab.east, true).await;
+        assert_eq!(
+            lab.east.delete_records(&at, 2).await,
+            Err(ErrorCode::PolicyViolation)
+        );
+
+        let turn = || {
+            reverse(
+                lab.reversed(),
+                lab.west.servers.clone(),
+                Login::default(),
+                &say,
+            )
+        };
+        assert_refused(turn().await, "t would be deleted");
+        protect(&lab.east, false).await;
+        assert_eq!(turn().await.unwrap().len(), 1);
     });
 }
 

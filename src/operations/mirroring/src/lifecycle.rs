@@ -169,10 +169,28 @@ pub fn delete<'a>(
                     .keys()
                     .filter_map(|topic| TopicName::new(topic).ok()),
             );
+            check_deletable(target, &copies).await?;
             for deleted in target.delete_topics(&copies).await? {
                 deleted.result.map_err(Error::Client)?;
             }
         }
         control::send(target, name, Command::Delete).await
     })
+}
+
+/// Refuses if one of `topics` is protected, so that a procedure does not delete only the others.
+pub(crate) async fn check_deletable(client: &Client, topics: &[TopicName]) -> Result<()> {
+    const KEY: &str = "milena.deletion.protection";
+
+    for (topic, settings) in client.topic_settings(topics, &[KEY]).await? {
+        let protection = settings.into_iter().find(|setting| setting.name == KEY);
+        let value = protection.and_then(|setting| setting.value);
+        if value.is_some_and(|value| !value.trim().eq_ignore_ascii_case("false")) {
+            return refuse(format!(
+                "topic {topic} would be deleted, but it is protected: set {KEY}=false, and repeat \
+                 the command"
+            ));
+        }
+    }
+    Ok(())
 }

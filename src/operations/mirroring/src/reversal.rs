@@ -21,6 +21,7 @@ use milena_runtime::BoxFuture;
 use milena_types::{ErrorCode, Isolation, Offset, PartitionIndex, TopicName, TopicPartition};
 
 use crate::batches::{first_difference, is_compacted, readable};
+use crate::lifecycle::check_deletable;
 use crate::pair::{Pair, Retry, Say, ends, refuse};
 use crate::promotion::first_closed;
 
@@ -286,6 +287,8 @@ async fn tails(pair: Pair<'_>, forward: &MirrorReport, originals: &Topics) -> Re
             .expect("a topic id has only legal characters");
         tails.push(Tail { topic, saved_in });
     }
+    let replaced = Vec::from_iter(tails.iter().map(|tail| tail.topic.clone()));
+    check_deletable(pair.target, &replaced).await?;
     Ok(tails)
 }
 

@@ -11,7 +11,7 @@ pub const METADATA_VERSION: &str = "metadata.version";
 pub(crate) const DIRECTORIES_SINCE: i16 = 17;
 
 /// At level 1 an ISR may become empty, and its last members are remembered (KIP-966).
-pub(crate) const ELIGIBLE_LEADER_REPLICAS: &str = "eligible.leader.replicas.version";
+pub const ELIGIBLE_LEADER_REPLICAS: &str = "eligible.leader.replicas.version";
 
 /// A feature with which a broker declares that it syncs records before it acknowledges them, except
 /// for topics with another `flush.messages`. Such a broker loses no acknowledged records in a crash

@@ -65,9 +65,9 @@ pub use endpoint_type::EndpointType;
 pub use events::DecisionEvents;
 pub use feature_needs::unmet_feature_needs;
 pub use features::{
-    CORDONED_SINCE, KRAFT_VERSION, METADATA_VERSION, SYNCS_BEFORE_ACK, UNREGISTER_CONTROLLER_SINCE,
-    check_initial_levels, initial_levels, levels_of_release, lowest_levels, registered_features,
-    supported_features,
+    CORDONED_SINCE, ELIGIBLE_LEADER_REPLICAS, KRAFT_VERSION, METADATA_VERSION, SYNCS_BEFORE_ACK,
+    UNREGISTER_CONTROLLER_SINCE, check_initial_levels, initial_levels, levels_of_release,
+    lowest_levels, registered_features, supported_features,
 };
 pub use image::{
     Broker, BrokerFeature, ConfigResource, Controller, Endpoint, Image, LeaderRecovery, Partition,

@@ -18,6 +18,8 @@ pub(crate) struct Led {
     pub state: PartitionState,
     /// `delete.retention.ms`, if the topic is compacted.
     pub tombstone_ms: Option<i64>,
+    /// `milena.deletion.protection`.
+    pub is_protected: bool,
 }
 
 /// Those of the mirror `name` whose logs are open.
@@ -46,6 +48,7 @@ pub(crate) fn led_by(
                     origin: origin.clone(),
                     state,
                     tombstone_ms: is_compacted.then_some(settings.delete_retention_ms),
+                    is_protected: settings.is_protected,
                 };
                 all.insert(led.partition.id, led);
             }
@@ -60,6 +63,7 @@ impl Led {
             && self.epoch == other.epoch
             && self.state == other.state
             && self.tombstone_ms == other.tombstone_ms
+            && self.is_protected == other.is_protected
     }
 
     pub fn position(&self) -> Result<Position, Trouble> {

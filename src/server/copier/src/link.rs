@@ -171,7 +171,8 @@ impl Link {
         self.note_progress(position.end, answer.offsets.end);
 
         let start = answer.offsets.start.min(position.committed);
-        if self.run.mirror.options.follow_deletions && start > position.start {
+        let follows_deletions = self.run.mirror.options.follow_deletions && !self.led.is_protected;
+        if follows_deletions && start > position.start {
             let raised = self
                 .led
                 .partition

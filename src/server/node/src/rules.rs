@@ -4,12 +4,14 @@
 use std::collections::BTreeMap;
 
 use milena_config::{
-    Dynamic, GroupConfig, ServerConfig, Settings, TopicConfig, describe_topic, list_default,
+    DELETION_PROTECTION, Dynamic, GroupConfig, ServerConfig, Settings, TopicConfig, describe_topic,
+    list_default,
 };
 use milena_metadata::{ConfigRules, TopicConfigEntry};
 
 /// The settings of the object store, which a broker reads only from its own file.
 const OF_OBJECT_STORE: [&str; 2] = ["milena.remote.storage.option.", "rsm.config."];
+const TIERING: &str = "remote.storage.enable";
 
 /// The rules of a node with these settings.
 #[derive(Debug)]
@@ -36,6 +38,17 @@ impl ConfigRules for TopicRules {
         before: &BTreeMap<String, String>,
         after: &BTreeMap<String, String>,
     ) -> Result<(), String> {
+        let is_on = |overrides: &BTreeMap<String, String>, key: &str| {
+            overrides
+                .get(key)
+                .is_some_and(|value| value.trim().eq_ignore_ascii_case("true"))
+        };
+        if is_on(before, TIERING) && !is_on(after, TIERING) && is_on(after, DELETION_PROTECTION) {
+            return Err(format!(
+                "{TIERING}=false deletes records, which {DELETION_PROTECTION} forbids."
+            ));
+        }
+
         TopicConfig::check_change(&self.settings, before, after).map_err(|error| error.to_string())
     }
 
@@ -129,5 +142,16 @@ mod tests {
             let refusal = format!("Cannot update these configs dynamically: [{name}]");
             assert_eq!(rules.check_broker(&changed), Err(refusal));
         }
+    }
+
+    #[test]
+    fn a_protected_topic_stays_tiered() {
+        let rules = TopicRules::new(&ServerConfig::new(Vec::new()).unwrap().0);
+        let on = |key: &str| (key.to_owned(), "true".to_owned());
+        let before = BTreeMap::from([on(TIERING), on(DELETION_PROTECTION)]);
+        let after = BTreeMap::from([on("remote.log.delete.on.disable"), on(DELETION_PROTECTION)]);
+
+        let error = rules.check_topic_change(&before, &after).unwrap_err();
+        assert!(error.contains(DELETION_PROTECTION), "{error}");
     }
 }

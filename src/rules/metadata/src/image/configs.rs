@@ -1,6 +1,7 @@
 //! Configurations in the metadata log, and the ones that the controller uses itself. They were
 //! validated before they were logged, so this file must never reject a value.
 
+use milena_config::DELETION_PROTECTION;
 use milena_types::{NodeId, TopicId};
 use milena_wire::Str;
 use milena_wire::messages::config_record::ConfigRecord;
@@ -126,7 +127,7 @@ impl Image {
 
     /// `min.insync.replicas` of a topic; 1 if it is missing or invalid. A value above the number of
     /// replicas counts as that number.
-    pub(crate) fn min_insync_replicas(&self, topic: &str) -> usize {
+    pub fn min_insync_replicas(&self, topic: &str) -> usize {
         let value = self
             .topic_config(topic, MIN_INSYNC_REPLICAS)
             .and_then(|value| value.trim().parse().ok());
@@ -142,11 +143,22 @@ impl Image {
             .is_some_and(|value| value.trim() == "*")
     }
 
+    /// Whether a topic must not be deleted. A value that cannot be read protects it.
+    pub(crate) fn is_protected(&self, topic: &str) -> bool {
+        let value = self.topic_overrides(topic).get(DELETION_PROTECTION);
+        value.is_some_and(|value| !value.trim().eq_ignore_ascii_case("false"))
+    }
+
     /// Whether a topic allows unclean leader elections.
     pub(crate) fn unclean_leader_election(&self, topic: &str, settings: &Settings) -> bool {
+        self.allows_unclean_election(topic, settings.unclean_leader_election)
+    }
+
+    /// Whether a topic allows unclean leader elections under a controller with this `default`.
+    pub fn allows_unclean_election(&self, topic: &str, default: bool) -> bool {
         match self.topic_config(topic, UNCLEAN_LEADER_ELECTION) {
             Some(value) => value.trim().eq_ignore_ascii_case("true"),
-            None => settings.unclean_leader_election,
+            None => default,
         }
     }
 

@@ -185,3 +185,23 @@ fn the_cluster_default_of_min_insync_replicas_cannot_be_deleted() {
         pairs(&[("min.insync.replicas", "2")])
     );
 }
+
+#[test]
+fn a_topic_is_protected_until_a_request_names_the_protection() {
+    let mut world = world();
+    let id = world.controller.image().topic("orders").unwrap().id;
+    let mut delete_after = |key, value, deletion| {
+        let orders = resource(ConfigResource::TOPIC, "orders", &[(key, Some(value))]);
+        assert_eq!(replace(&mut world, vec![orders], false), [OK]);
+        let Reply::DeleteTopics(response) = world.ask(deletion) else {
+            panic!("the reply is for another request");
+        };
+        response.responses[0].error_code
+    };
+
+    let key = milena_config::DELETION_PROTECTION;
+    let refused = code(ErrorCode::PolicyViolation);
+    assert_eq!(delete_after(key, "true", delete(&["orders"], &[])), refused);
+    assert_eq!(delete_after("segment.ms", "7", delete(&[], &[id])), refused);
+    assert_eq!(delete_after(key, "false", delete(&[], &[id])), 0);
+}

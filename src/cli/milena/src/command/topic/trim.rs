@@ -163,7 +163,8 @@ async fn delete(
     let explanation = match ErrorCode::from_wire(result.error_code) {
         Some(ErrorCode::OffsetOutOfRange) => PAST_THE_END,
         Some(ErrorCode::PolicyViolation) => {
-            "records can be deleted only if the topic's cleanup.policy includes delete"
+            "records can be deleted only if the topic's cleanup.policy includes delete, \
+             milena.deletion.protection is off, and it is not a mirror's copy"
         }
         Some(ErrorCode::RequestTimedOut) => {
             "not all replicas have deleted the records yet; repeat the command to wait for them"

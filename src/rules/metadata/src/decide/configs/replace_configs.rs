@@ -4,6 +4,7 @@
 
 use std::collections::BTreeSet;
 
+use milena_config::DELETION_PROTECTION;
 use milena_security::acl::Access;
 use milena_wire::Str;
 use milena_wire::messages::alter_configs_request::{AlterConfigsRequest, AlterConfigsResource};
@@ -103,7 +104,11 @@ pub(super) fn changes(
             name: resource.resource_name.to_string(),
         };
         for name in image.overrides(&target).keys() {
-            if !named.contains(name.as_str()) {
+            // A tool that does not know the protection must not lift it by leaving it out.
+            let must_stay = target.kind == ConfigResource::TOPIC
+                && name == DELETION_PROTECTION
+                && image.is_protected(&target.name);
+            if !named.contains(name.as_str()) && !must_stay {
                 configs.push(change(Str::copy_from(name), DELETE, None));
             }
         }

@@ -177,6 +177,10 @@ impl<'a> Deletion<'a, '_> {
         let name = Str::from(&topic.name);
         let topic_id = topic.id;
 
+        if self.image.is_protected(&name) {
+            let message = "The topic is protected: set milena.deletion.protection=false first.";
+            return failure(Some(&name), topic_id, ErrorCode::PolicyViolation, message);
+        }
         if topic.name.as_str() == METADATA_TOPIC && has_tiered_topic(self.image) {
             let message = "Tiered topics exist, and this topic says where their records are.";
             return failure(Some(&name), topic_id, ErrorCode::PolicyViolation, message);

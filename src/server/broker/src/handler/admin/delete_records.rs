@@ -1,6 +1,6 @@
 //! DeleteRecords (KIP-107): raises the start of logs. Answered once that is durable here and all
-//! live replicas have deleted the records, or after the timeout. Topics that are only compacted are
-//! rejected.
+//! live replicas have deleted the records, or after the timeout. Topics that are protected or only
+//! compacted are rejected.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -148,7 +148,7 @@ async fn delete(
 
     let (partition, settings) = snapshot.partition_of(topic, index)?;
     let policy = settings.cleanup_policy;
-    if policy.compact && !policy.delete {
+    if settings.is_protected || (policy.compact && !policy.delete) {
         return Err(ErrorCode::PolicyViolation);
     }
 
