@@ -30,6 +30,7 @@ mod maintenance;
 mod manual;
 mod open_files;
 mod queues;
+mod recovery;
 mod registry;
 mod replication;
 mod security;

@@ -14,6 +14,7 @@ mod stage;
 mod testing;
 
 mod mirror;
+mod recovery;
 
 pub use drill::{Check, Drill, Kind, checks, kinds};
 pub use stage::Watch;
@@ -23,4 +24,5 @@ pub const DRILLS: &[&Drill] = &[
     // A cluster is copied.
     &mirror::DRILL,
     // A cluster is lost, or its quorum.
+    &recovery::DRILL,
 ];

@@ -43,7 +43,7 @@ mod voters;
 
 pub use control::ControlRecord;
 pub use describe::{Description, ReplicaProgress};
-pub use elect::transition::EPOCH_MAX;
+pub use elect::transition::{EPOCH_MAX, is_replaced, recovered_epoch};
 pub use election::{ElectionState, InvalidElection};
 pub use epochs::{EpochStarts, LogEnd};
 pub use event::{Action, Event};

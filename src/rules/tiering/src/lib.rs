@@ -21,7 +21,7 @@ pub use catalogue::{Catalogue, Part};
 pub use copy::CopyLag;
 pub use history::History;
 pub use record::{BadRecord, Change, METADATA_TOPIC, Record, metadata_partition};
-pub use removal::{Reason, Removal};
+pub use removal::{OFFSETS_PER_QUORUM, Reason, Removal};
 pub use removal_retries::RemovalRetries;
 pub use replica::{LocalSegment, Replica};
 pub use restore::{RESTORED_EPOCH, newest_segment, restored_run};

@@ -40,7 +40,23 @@ pub struct Removal {
     pub reason: Reason,
 }
 
+/// A recovered quorum continues the metadata log beyond the next multiple of this offset. So an
+/// offset tells how many recoveries came before it.
+pub const OFFSETS_PER_QUORUM: i64 = 1 << 40;
+
+fn is_of_same_quorum(segment: &RemoteSegment, metadata_offset: Offset) -> bool {
+    segment.metadata_offset.get() / OFFSETS_PER_QUORUM == metadata_offset.get() / OFFSETS_PER_QUORUM
+}
+
 impl Catalogue {
+    /// The removals for a topic that does not exist at `metadata_offset`. Segments from before a
+    /// recovery of the quorum stay: the topic may have been forgotten, and not deleted.
+    pub fn drop_unknown(&self, metadata_offset: Offset) -> Vec<Removal> {
+        self.removals(metadata_offset, |segment| {
+            is_of_same_quorum(segment, metadata_offset).then_some(Reason::Dropped)
+        })
+    }
+
     /// The removal of all segments, for a topic that is deleted or not tiered at `metadata_offset`.
     pub fn drop_all(&self, metadata_offset: Offset) -> Vec<Removal> {
         self.removals(metadata_offset, |_| Some(Reason::Dropped))
@@ -80,7 +96,9 @@ impl Replica<'_> {
         self.catalogue
             .removals(metadata_offset, |segment| match segment.state {
                 SegmentState::CopyStarted => Some(Reason::Unfinished),
-                SegmentState::CopyFinished => self.why_unneeded(segment, retention, now),
+                SegmentState::CopyFinished => {
+                    self.why_unneeded(segment, metadata_offset, retention, now)
+                }
                 SegmentState::DeleteStarted => Some(Reason::Interrupted),
                 SegmentState::DeleteFinished => None,
             })
@@ -106,6 +124,7 @@ impl Replica<'_> {
     fn why_unneeded(
         &self,
         segment: &RemoteSegment,
+        metadata_offset: Offset,
         retention: Retention,
         now: Timestamp,
     ) -> Option<Reason> {
@@ -119,7 +138,9 @@ impl Replica<'_> {
             return self.is_covered(segment).then_some(Reason::Covered);
         }
 
-        let can_go = self.is_replaced(segment) || retention.has_expired(newest_of(segment), now);
+        // After a recovery, it may be the only copy of what the lost replicas had acknowledged.
+        let is_replaced = is_of_same_quorum(segment, metadata_offset) && self.is_replaced(segment);
+        let can_go = is_replaced || retention.has_expired(newest_of(segment), now);
         let is_known = self.history.epoch_at(first_served).is_some();
         (can_go && is_known).then_some(Reason::Unreferenced)
     }

@@ -133,6 +133,10 @@ fn a_broker_with_older_metadata_than_the_uploader_removes_nothing() {
     assert_eq!(deposed.removals(earlier, Retention::NONE, NOW), []);
     assert_eq!(catalogue.drop_all(earlier), []);
     assert_eq!(catalogue.drop_all(METADATA_OFFSET).len(), 2);
+
+    let after_recovery = METADATA_OFFSET.plus(milena_tiering::OFFSETS_PER_QUORUM);
+    assert_eq!(catalogue.drop_unknown(METADATA_OFFSET).len(), 2);
+    assert_eq!(catalogue.drop_unknown(after_recovery), []);
 }
 
 #[test]
@@ -142,6 +146,9 @@ fn segments_of_another_history_stay_until_the_log_has_replaced_their_records() {
         let mut leader = replica(&catalogue, &[0, end]);
         leader.history.epochs = epochs(&[(0, 0), (2, 10)]);
         assert_eq!(removed(&leader), expected);
+
+        let after_recovery = METADATA_OFFSET.plus(milena_tiering::OFFSETS_PER_QUORUM);
+        assert_eq!(leader.removals(after_recovery, Retention::NONE, NOW), []);
     }
 }
 

@@ -49,6 +49,7 @@ pub use partition::copying::Expected;
 pub use partition::read::Readable;
 pub use partition::refused::Refused;
 pub use partition::{Partition, Standing};
+pub use placement::stopped_logs::{StoppedLog, StoppedLogs};
 pub use service::{BrokerService, SERVED};
 pub use share::DeliveryEpochs;
 pub use snapshot::{Hosted, Snapshot};

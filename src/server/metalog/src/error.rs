@@ -54,6 +54,22 @@ pub enum MetaLogError {
         /// The leader's address.
         leader: String,
     },
+    /// A peer belongs to a quorum that was recovered without this node.
+    #[error(
+        "the metadata log in `{directory}` belongs to a quorum that `milena cluster recover` has \
+         replaced. This node stops and keeps its records; if it was surveyed, run `milena cluster \
+         recover apply` here, and otherwise let it join with empty directories"
+    )]
+    Replaced {
+        /// The log directory.
+        directory: String,
+    },
+    /// The old log was set aside, and the recovered one is not in its place yet.
+    #[error("`milena cluster recover apply` was interrupted in `{directory}`: run it again")]
+    HalfReplaced {
+        /// The log directory.
+        directory: String,
+    },
     /// Neither the log nor the configuration names the voters, and the node expects to vote.
     #[error(
         "the metadata log in `{directory}` belongs to a quorum with fixed voters, where \
@@ -119,9 +135,9 @@ pub enum MetaLogError {
     #[error(
         "the metadata log `{directory}/__cluster_metadata-0` is damaged at offset {offset}: \
          {reason}. Nothing was changed, and a restart does not help: the node cannot run without \
-         this log. Restore that folder from a backup. Without a backup, give the node empty log \
-         directories and create the topics again; keep `{directory}`, because kafka-dump-log can \
-         read the records of topics there"
+         this log. If the other controllers have a quorum, let the node join with an empty \
+         directory. Otherwise `milena cluster recover` goes on from what can be read, or from a \
+         backup of that folder"
     )]
     Damaged {
         /// The log directory.

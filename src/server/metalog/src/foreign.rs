@@ -21,7 +21,7 @@ use milena_batch::Batch;
 use milena_log::LogView;
 use milena_quorum::{
     Body, ControlRecord, Endpoint, FetchOutcome, FetchRequest, LogEnd, Peer, ReplicaKey, Request,
-    SnapshotId,
+    SnapshotId, is_replaced,
 };
 use milena_runtime::sync::mpsc;
 use milena_runtime::{Lane, Runtime};
@@ -149,6 +149,10 @@ impl OwnLog {
 
         let request = read_request(epoch, position);
         let reply = self.port.ask(peer, endpoints.to_vec(), request).await?;
+        if is_replaced(self.epoch, reply.response.epoch) && !self.is_founder {
+            let directory = self.directory.clone();
+            return Ok(Verdict::Foreign(MetaLogError::Replaced { directory }));
+        }
         if reply.response.error.is_error() {
             return Ok(Verdict::NotLeader(reply));
         }

@@ -41,6 +41,7 @@ mod handle;
 mod log_reader;
 mod metrics;
 pub mod names;
+pub mod offline;
 mod peers;
 mod published;
 pub mod quorum_state;
@@ -67,5 +68,5 @@ pub use subscription::{MetaEvent, MetaSubscription};
 
 pub use milena_quorum::{
     Endpoint, InvalidVoters, Leadership, NotLeader, ReplicaKey, SnapshotId, Timeouts, Voter,
-    VoterSet, Voters, VotersOrigin,
+    VoterSet, Voters, VotersOrigin, recovered_epoch,
 };

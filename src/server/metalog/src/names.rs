@@ -9,6 +9,8 @@ pub const TOPIC: &str = milena_types::internal_topics::CLUSTER_METADATA;
 pub const TOPIC_ID: TopicId = Uuid::ONE;
 /// The directory of its only partition.
 pub const DIR: &str = "__cluster_metadata-0";
+/// Where a recovered log is written before it takes the place of [`DIR`].
+pub(crate) const RECOVERED_DIR: &str = "__cluster_metadata-0.recovered";
 /// The records with which the first controller starts the log, in the root of the log directory.
 pub const BOOTSTRAP_RECORDS: &str = "bootstrap.checkpoint";
 /// The file of the election state.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use milena_log::{Committer, Log, LogError, LogView, RecoveryPoints, Retention};
 use milena_probe::sometimes;
-use milena_quorum::{EpochStarts, LogEnd, Quorum, Setup, VoterSet, Voters, VotersOrigin};
+use milena_quorum::{EpochStarts, LogEnd, Quorum, Setup, Voter, VoterSet, Voters, VotersOrigin};
 use milena_runtime::{Disk, Lane, Runtime, io, sync};
 use milena_types::{LeaderEpoch, Offset};
 
@@ -54,7 +54,10 @@ impl MetaLog {
             bytes: -1,
         };
 
-        let found = inspect(disk, points, &config, peers.as_ref()).await?;
+        let configured = peers
+            .as_ref()
+            .map(|peers| configured_voters(&peers.configured));
+        let found = inspect(disk, points, &config, configured.transpose()?).await?;
         let setup = match &peers {
             Some(peers) => with_peers(found.setup, peers),
             None => {
@@ -202,10 +205,10 @@ fn lacks_voters(quorum: &Quorum, peers: &Peers) -> bool {
 }
 
 /// What startup found on the disk.
-struct DiskState {
-    setup: Setup,
+pub(crate) struct DiskState {
+    pub(crate) setup: Setup,
     /// The log before its recovery.
-    view: Option<LogView>,
+    pub(crate) view: Option<LogView>,
     files: Files,
 }
 
@@ -225,18 +228,22 @@ struct Files {
 
 /// Reads the disk and changes nothing, so that a disk that is mounted in the wrong place or belongs
 /// to another quorum stays as it is.
-async fn inspect(
+pub(crate) async fn inspect(
     disk: &Arc<dyn Disk>,
     points: &RecoveryPoints,
     config: &MetaLogConfig,
-    peers: Option<&Peers>,
+    configured: Option<Voters>,
 ) -> Result<DiskState, MetaLogError> {
     let directory = disk.path().to_owned();
-    let configured = peers.map(configured_voters).transpose()?;
 
     match disk.list(names::DIR).await {
         Ok(_) => {}
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
+            // Without any log, fixed voters would found an empty cluster.
+            if disk.list(names::RECOVERED_DIR).await.is_ok() {
+                return Err(MetaLogError::HalfReplaced { directory });
+            }
+
             // Like Kafka's formatter, ours creates no metadata log directory when it names no
             // voters.
             let Some(voters) = configured else {
@@ -401,11 +408,11 @@ async fn valid_snapshots(
 
 /// The voters when the disk names none: the configured ones, or an unknown set for a node that will
 /// join a quorum.
-fn configured_voters(peers: &Peers) -> Result<Voters, MetaLogError> {
-    let set = if peers.configured.is_empty() {
+pub(crate) fn configured_voters(configured: &[Voter]) -> Result<Voters, MetaLogError> {
+    let set = if configured.is_empty() {
         VoterSet::unknown()
     } else {
-        VoterSet::new(peers.configured.clone())?
+        VoterSet::new(configured.to_vec())?
     };
     Ok(Voters {
         set,
@@ -415,7 +422,7 @@ fn configured_voters(peers: &Peers) -> Result<Voters, MetaLogError> {
 }
 
 /// Creates the directory of the log if formatting did not.
-async fn make_directory(disk: &Arc<dyn Disk>) -> Result<(), MetaLogError> {
+pub(crate) async fn make_directory(disk: &Arc<dyn Disk>) -> Result<(), MetaLogError> {
     let failed = |error| MetaLogError::io(disk.path(), "creating `__cluster_metadata-0`", &error);
     match disk.create_dir(names::DIR).await {
         Ok(()) => disk.sync_dir("").await.map_err(failed),

@@ -240,6 +240,27 @@ pub async fn check_all(
     Ok(CheckedDirectories { mounted, offline })
 }
 
+/// Checks and locks the directories of `config`, which must all be formatted.
+pub(crate) async fn lock_formatted(
+    runtime: &Runtime,
+    config: &ServerConfig,
+) -> Result<NodeDirectories, DirectoryError> {
+    let (mounted, offline) = mount_all(runtime, config).await?;
+    check_identities(&mounted, config.node_id)?;
+    check_metadata_location(&mounted).await?;
+
+    if let Some(empty) = mounted
+        .iter()
+        .find(|directory| directory.properties.is_none())
+    {
+        let reason = "it is empty; mount its disk, or run `milena format` if it is new";
+        return Err(unusable(&empty.path, io::Error::other(reason)));
+    }
+
+    let checked = CheckedDirectories { mounted, offline };
+    checked.prepare(runtime, config, None).await
+}
+
 /// Checks that a controller does not start on the directory of a broker that is still on ZooKeeper.
 /// It would found a cluster without topics, in which every log is a stray one.
 async fn check_migrated(metadata: &Mounted) -> Result<(), DirectoryError> {

@@ -19,6 +19,7 @@ mod sasl;
 mod security;
 mod service_principals;
 pub mod services;
+mod stopped;
 mod tls_stores;
 
 pub use data_directory::DirectoryError;
@@ -30,6 +31,7 @@ pub use format::{
 pub use founding::IfEmpty;
 pub use monitor::{Monitor, ProcessMetrics};
 pub use node::Node;
+pub use stopped::StoppedNode;
 
 /// The supported levels of `kraft.version`.
-const KRAFT_VERSIONS: (i16, i16) = (0, 1);
+pub const KRAFT_VERSIONS: (i16, i16) = (0, 1);

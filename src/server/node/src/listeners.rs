@@ -143,7 +143,10 @@ fn with_ports(advertised: &[Listener], bound: &[BoundListener]) -> Vec<Listener>
 }
 
 /// The canonical name of this machine, if it resolves to an address of this machine.
-async fn own_name(runtime: &Runtime, config: &ServerConfig) -> Result<String, StartError> {
+pub(crate) async fn own_name(
+    runtime: &Runtime,
+    config: &ServerConfig,
+) -> Result<String, StartError> {
     let is_alone = config.quorum.is_own;
     let lookup = runtime.network.host_name();
     let found = match runtime.timeout(NAME_LOOKUP_TIMEOUT, lookup).await {

@@ -512,7 +512,7 @@ async fn load(
     Ok(loaded)
 }
 
-async fn load_one(
+pub(crate) async fn load_one(
     runtime: &Runtime,
     config: &ServerConfig,
     directory: &NodeDirectory,

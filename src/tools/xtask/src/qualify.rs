@@ -145,6 +145,13 @@ const SECTIONS: &[Section] = &[
         ],
     },
     Section {
+        name: "recovery-faults",
+        shows: "a lost quorum is recovered by commands that crash, and the old one cannot return",
+        command: &[
+            "cargo", "campaign", "run", "--focus", "recovery", "--seeds", "300",
+        ],
+    },
+    Section {
         name: "mirror-faults",
         shows: "a mirror loses, changes and skips no record on its way there and back, under \
                 faults on two simulated clusters",

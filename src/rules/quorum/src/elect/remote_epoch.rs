@@ -3,9 +3,9 @@
 
 use milena_machine::Now;
 use milena_probe::reachable;
-use milena_types::{ErrorCode, LeaderEpoch, NodeId};
+use milena_types::{ErrorCode, LeaderEpoch, NodeId, Offset};
 
-use super::transition::is_plausible;
+use super::transition::{EPOCH_MAX, is_plausible};
 use crate::role::{Resigned, Role};
 use crate::{Action, Endpoint, Fault, Quorum};
 
@@ -20,7 +20,10 @@ impl Quorum {
         now: Now,
         actions: &mut Vec<Action>,
     ) -> Result<(), Fault> {
-        if !is_plausible(epoch, self.epoch()) {
+        // A replica without records may be joining a recovered quorum. It believes only the answers
+        // of the peers that it has asked: `learn_leader` checks requests.
+        let is_joining = self.log.end == Offset::ZERO && epoch <= EPOCH_MAX;
+        if !is_plausible(epoch, self.epoch()) && !is_joining {
             return Err(Fault::ImpossibleEpoch { epoch });
         }
         if epoch < self.epoch() {
@@ -102,6 +105,11 @@ impl Quorum {
             return ErrorCode::FencedLeaderEpoch;
         }
         if leader.get() < 0 {
+            return ErrorCode::InvalidRequest;
+        }
+
+        if !is_plausible(epoch, self.epoch()) {
+            actions.push(Action::ReportFault(Fault::ImpossibleEpoch { epoch }));
             return ErrorCode::InvalidRequest;
         }
 

@@ -41,6 +41,23 @@ pub(crate) fn is_plausible(reported: LeaderEpoch, own: LeaderEpoch) -> bool {
     reported.get() <= highest
 }
 
+/// The first epoch of a quorum that replaces one in epoch `old`; `None` if no epochs are left.
+///
+/// It is not plausible to the old voters. Otherwise they would adopt it when they return, elect one
+/// of themselves in the next epoch, and depose the new leader.
+pub fn recovered_epoch(old: LeaderEpoch) -> Option<LeaderEpoch> {
+    let base = old.get().max(MAX_EXPECTED_EPOCH);
+    let epoch = base.checked_add(4 * MAX_EPOCH_JUMP)?;
+    (epoch < EPOCH_MAX.get() - MAX_EPOCH_JUMP).then_some(LeaderEpoch(epoch))
+}
+
+/// Whether a peer in epoch `reported` belongs to a quorum that has replaced the one in epoch `own`.
+/// The old quorum may have held further elections since.
+pub fn is_replaced(own: LeaderEpoch, reported: LeaderEpoch) -> bool {
+    let base = own.get().max(MAX_EXPECTED_EPOCH);
+    reported.get() > base.saturating_add(2 * MAX_EPOCH_JUMP)
+}
+
 impl Quorum {
     /// Enters `epoch` without a leader to follow; at most the leader's id is known. A running
     /// election timeout is kept, so that a series of new epochs does not postpone the election
@@ -281,5 +298,19 @@ mod tests {
         // a replica that missed that many elections can still catch up
         assert!(is_plausible(LeaderEpoch(reported.get() + 100_000), own));
         assert!(is_plausible(EPOCH_MAX, LeaderEpoch(EPOCH_MAX.get() - 1)));
+    }
+
+    #[test]
+    fn no_replaced_quorum_follows_a_recovered_one() {
+        let mut old = LeaderEpoch(7);
+        let mut recoveries = 0;
+        while let Some(new) = recovered_epoch(old) {
+            let later = LeaderEpoch(old.get() + 1_000_000);
+            assert!(!is_plausible(new, later) && is_replaced(later, new));
+            assert!(!is_replaced(old, later) && !is_replaced(new, later));
+            old = new;
+            recoveries += 1;
+        }
+        assert_eq!(recoveries, 255);
     }
 }

@@ -13,4 +13,5 @@ mod moves_file;
 pub(crate) mod reopen_schedule;
 pub(crate) mod replica_moves;
 mod second_copies;
+pub(crate) mod stopped_logs;
 pub(crate) mod stray_logs;

@@ -11,7 +11,7 @@ use milena_probe::sometimes;
 use milena_runtime::sync::Semaphore;
 use milena_runtime::{Lane, Runtime, Shared, select};
 use milena_tiering::{METADATA_TOPIC, Removal, RemovalRetries};
-use milena_types::{LeaderEpoch, NodeId, PartitionIndex, TopicIdPartition};
+use milena_types::{LeaderEpoch, NodeId, PartitionIndex, TopicId, TopicIdPartition};
 
 use super::changes::Changes;
 use super::failures::StoreCall;
@@ -201,12 +201,15 @@ impl TierTasks {
         let changes = &self.services.changes;
         let mut retries: BTreeMap<TopicIdPartition, RemovalRetries> = BTreeMap::new();
         let mut has_progressed = false;
+
+        // If one of these topics goes, it was deleted, and not forgotten by a recovered quorum.
+        let known = BTreeSet::from_iter(self.metadata.snapshot_now().settings.keys().copied());
         loop {
             if !has_progressed {
                 self.runtime.sleep(self.config.task_interval).await;
             }
 
-            let dropped = self.removals_of_deleted_topics().await;
+            let dropped = self.removals_of_deleted_topics(&known).await;
             retries.retain(|id, _| {
                 let is_left = dropped.contains_key(id);
                 if !is_left {
@@ -232,7 +235,10 @@ impl TierTasks {
     }
 
     /// The segments of deleted topics that this broker must remove. It forgets their metrics.
-    async fn removals_of_deleted_topics(&self) -> BTreeMap<TopicIdPartition, Vec<Removal>> {
+    async fn removals_of_deleted_topics(
+        &self,
+        known: &BTreeSet<TopicId>,
+    ) -> BTreeMap<TopicIdPartition, Vec<Removal>> {
         let snapshot = self.metadata.snapshot().await;
         let image = &snapshot.image;
         self.tier().metrics.with_now(|metrics| {
@@ -255,7 +261,12 @@ impl TierTasks {
             let exists = |id| image.topic_by_id(id).is_some();
             for (id, catalogue) in self.tier().catalogues.all_in(topic, *index, exists) {
                 if !exists(id.topic_id) {
-                    dropped.insert(id, catalogue.drop_all(image.next_offset()));
+                    let removals = if known.contains(&id.topic_id) {
+                        catalogue.drop_all(image.next_offset())
+                    } else {
+                        catalogue.drop_unknown(image.next_offset())
+                    };
+                    dropped.insert(id, removals);
                 }
             }
         }

@@ -7,7 +7,9 @@ use std::collections::{BTreeMap, VecDeque};
 use bytes::Bytes;
 use milena_log::LogError;
 use milena_probe::{always, sometimes};
-use milena_quorum::{Body, Endpoint, Event, FetchOutcome, LogEnd, Peer, Request, Response};
+use milena_quorum::{
+    Body, Endpoint, Event, FetchOutcome, LogEnd, Peer, Request, Response, is_replaced,
+};
 use milena_runtime::sync::{mpsc, oneshot};
 use milena_runtime::{Lane, Runtime, Shared};
 use milena_types::{LeaderEpoch, Offset};
@@ -129,6 +131,10 @@ impl Driver {
             }
             Incoming::Response { correlation, reply } => {
                 let event = match reply {
+                    Ok(reply) if self.is_replaced_by(&reply.response) => {
+                        let directory = self.directory.clone();
+                        return Err(MetaLogError::Replaced { directory });
+                    }
                     Ok(reply) => Event::Response {
                         correlation,
                         response: self.validate(reply),
@@ -147,6 +153,12 @@ impl Driver {
                 result
             }
         }
+    }
+
+    /// Whether `response` comes from a quorum that was recovered without this node. The core would
+    /// only ignore it, and the old cluster would go on serving clients.
+    fn is_replaced_by(&self, response: &Response) -> bool {
+        self.quorum.log_end().end > Offset::ZERO && is_replaced(self.quorum.epoch(), response.epoch)
     }
 
     /// Publishes the quorum information if it has changed.

@@ -7,6 +7,7 @@ mod brokers;
 mod cordon;
 mod drain;
 mod quorum;
+mod recover;
 mod roll;
 
 use clap::{Args, Subcommand};
@@ -88,6 +89,8 @@ enum Action {
         #[command(flatten)]
         bootstrap: Bootstrap,
     },
+    /// Make a new quorum on stopped nodes, when most controllers are lost or all have new addresses
+    Recover(recover::Recover),
     /// Restart one node after the other, without taking a partition out of service
     Roll(roll::Roll),
     /// Even out replicas, leaders and bytes across brokers and racks
@@ -180,6 +183,7 @@ pub async fn run(host: &Host, cluster: Cluster) -> Result<(), Problem> {
         Action::UpgradeQuorum { bootstrap } => {
             quorum::upgrade(&bootstrap.client(runtime).await?).await
         }
+        Action::Recover(options) => recover::run(runtime, options).await,
         Action::Roll(options) => Box::pin(roll::run(host, options)).await,
         Action::Balance(options) => Box::pin(balance::run(host, options)).await,
         Action::Drain {
