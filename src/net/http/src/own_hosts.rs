@@ -25,13 +25,12 @@ impl OwnHosts {
         endpoint: &Endpoint,
         address: IpAddr,
         config: &HttpConfig,
-        has_gate: bool,
     ) -> Option<OwnHosts> {
         let needs_certificate = config
             .tls
             .as_ref()
             .is_some_and(|tls| tls.client_auth == ClientAuth::Required);
-        if has_gate || needs_certificate || !config.users.is_empty() {
+        if needs_certificate || !config.users.is_empty() {
             return None;
         }
 

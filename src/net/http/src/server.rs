@@ -33,6 +33,7 @@ const CONNECTIONS_MIN: usize = 8;
 const LINGER: Duration = Duration::from_secs(2);
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
+const DEFAULT_REALM: &str = "milena";
 
 /// Answers requests.
 pub trait Service: Send + Sync + 'static {
@@ -56,6 +57,11 @@ pub trait Gate: Send + Sync + 'static {
         peer: SocketAddr,
         head: &'a mut Head,
     ) -> BoxFuture<'a, Result<(), Refusal>>;
+    /// The realm of the login that `path` needs; `None` if it needs none. A browser sends a
+    /// password to all paths of its realm without asking the user again.
+    fn realm(&self, _path: &str) -> Option<&str> {
+        Some(DEFAULT_REALM)
+    }
 }
 
 /// What protects a listener. The default is plain HTTP, with the users of `milena.http.users`.
@@ -105,8 +111,7 @@ impl Server {
             .listen(&endpoint.host, endpoint.port)
             .await?;
         let address = listener.local_addr();
-        let has_gate = protection.gate.is_some();
-        let own_hosts = OwnHosts::of_listener(endpoint, address.ip(), config, has_gate);
+        let own_hosts = OwnHosts::of_listener(endpoint, address.ip(), config);
 
         // Idle connections must not take the descriptors that the service needs for its files.
         let descriptors = runtime.storage.descriptor_limit().unwrap_or(usize::MAX);
@@ -150,7 +155,7 @@ struct Port {
     config: HttpConfig,
     service: Arc<dyn Service>,
     protection: Protection,
-    /// The only names under which the listener answers. `None`: any.
+    /// The only names under which the listener answers without a login. `None`: any.
     own_hosts: Option<OwnHosts>,
     uploads: Uploads,
     usage: Arc<Usage>,
@@ -317,6 +322,7 @@ impl Port {
             head.extensions.insert(self.usage.clone());
         }
 
+        let realm = self.realm(&head).unwrap_or(DEFAULT_REALM);
         let handled = match self.admit(&mut head, peer, is_admitted).await {
             Ok(()) => self.handle(head, body).await,
             Err(refusal) => Err(refusal),
@@ -325,11 +331,10 @@ impl Port {
             handled.unwrap_or_else(|(status, message)| self.service.refusal(status, &message));
         response = crate::deferred::resolve(response).await;
 
-        if response.status() == StatusCode::UNAUTHORIZED {
-            response.headers_mut().insert(
-                WWW_AUTHENTICATE,
-                HeaderValue::from_static("Basic realm=\"milena\""),
-            );
+        if response.status() == StatusCode::UNAUTHORIZED
+            && let Ok(challenge) = HeaderValue::try_from(format!("Basic realm={realm:?}"))
+        {
+            response.headers_mut().insert(WWW_AUTHENTICATE, challenge);
         }
 
         response
@@ -339,6 +344,11 @@ impl Port {
         let duration = self.runtime.clock.now().since(started);
         self.usage.count(response.status(), duration);
         response
+    }
+
+    /// `None` unless a gate asks this request for a login.
+    fn realm(&self, head: &Head) -> Option<&str> {
+        self.protection.gate.as_ref()?.realm(head.uri.path())
     }
 
     /// Decides by the head of a request whether it may reach the service.
@@ -357,6 +367,7 @@ impl Port {
         }
 
         if let Some(own_hosts) = &self.own_hosts
+            && self.realm(head).is_none()
             && !own_hosts.are_named_by(head)
         {
             let message =

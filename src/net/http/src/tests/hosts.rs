@@ -53,7 +53,7 @@ fn a_list_of_names_holds_at_any_address() {
             .body(())
             .unwrap()
             .into_parts();
-        let own = OwnHosts::of_listener(&at, at.host.parse().unwrap(), &config, false);
+        let own = OwnHosts::of_listener(&at, at.host.parse().unwrap(), &config);
         own.is_none_or(|own| own.are_named_by(&head))
     };
     assert!(answers("", "site.test"));
