@@ -14,6 +14,7 @@ from harness.browser import PHONE, Browser, expect
 from harness.cluster import ALL_SERVICES, Cluster
 from harness.lab import Lab, Process, free_port
 from harness.waiting import until
+from many_topics import create_topics
 from shop import CONNECTOR_PASSWORD, Shop
 
 # If a page took this for markup, it would have an element with the id `injected`.
@@ -36,6 +37,7 @@ PAGES = [
     "connectors",
     "connector?name=views-archive",
     "sql",
+    "access",
 ]
 
 
@@ -245,7 +247,7 @@ class InTheShop(ConsoleTest):
             self.addCleanup(process.kill)
         self.visit("Groups", "workers")
         expect(self.page.locator("h1 + .status")).to_contain_text("Share group")
-        expect(self.rows("jobs").locator("td")).to_have_text(["jobs", "0", re.compile("and 1 more"), "2", "2", "0"])
+        expect(self.rows("jobs").locator("td")).to_have_text(["jobs", "0", re.compile("and 1 more"), "2", "2", "0", ""])
 
         for statement in (
             "CREATE STREAM paid (amount DOUBLE) WITH (kafka_topic='payments', value_format='JSON');",
@@ -525,11 +527,9 @@ class WithManyTopics(ConsoleTest):
     @classmethod
     def setUpClass(cls) -> None:
         cls.start(nodes=1, services=("console",))
+        create_topics(cls.cluster)
         admin = AdminClient({"bootstrap.servers": cls.cluster.bootstrap})
-        batches = [[NewTopic(f"topic-{first + at:05}", 1) for at in range(500)] for first in range(0, 10_000, 500)]
-        for batch in [*batches, [NewTopic("wide", 1500)]]:
-            for created in admin.create_topics(batch, request_timeout=300).values():
-                created.result()
+        admin.create_topics([NewTopic("wide", 1500)], request_timeout=300)["wide"].result()
         until("the node has all topics", lambda: "wide" in cls.cluster.milena("topic", "list"))
 
     def test_a_list_holds_one_page_of_rows(self) -> None:

@@ -227,6 +227,7 @@ def groups(lab: Lab) -> None:
     check(not lab.report("doctor --older-than 1s")["findings"], "a group that was stopped is no finding of doctor")
     lab.milena("topic", "delete-records", "orders", "--before", "end")
     lab.expect("explain group billing", "offset-out-of-range", "orders-")
+    lab.expect("doctor", "offset-out-of-range", "billing")
 
     options = ["--group", "shipping", "--group-protocol", "consumer", "-b", lab.bootstrap]
     member = lab.spawn("member", [lab.binary, "consume", "orders", *options])

@@ -1,13 +1,14 @@
 // The entry point: shows the page that the address names.
 
+import { accessPage } from "./access.js";
 import * as api from "./api.js";
 import { brokerPage, clusterPage } from "./cluster.js";
 import { connectorPage, connectorsPage } from "./connectors.js";
 import { el, replace } from "./dom.js";
 import { groupPage, groupsPage } from "./groups.js";
 import { listenForKeys, showKeys } from "./keys.js";
-import { badge } from "./layout.js";
-import { Page, currentAddress, href } from "./page.js";
+import { badge, select } from "./layout.js";
+import { Page, currentAddress, currentCluster, href } from "./page.js";
 import { schemaPage, schemasPage } from "./schemas.js";
 import { sqlPage } from "./sql.js";
 import { topicPage } from "./topic.js";
@@ -30,6 +31,7 @@ const ROUTES = new Map([
   ["connectors", { build: connectorsPage, section: "connectors" }],
   ["connector", { build: connectorPage, section: "connectors" }],
   ["sql", { build: sqlPage, section: "sql" }],
+  ["access", { build: accessPage, section: "access" }],
 ]);
 
 const main = document.querySelector("main");
@@ -39,7 +41,7 @@ async function navigate(session) {
   const { route, parameters } = currentAddress();
   const { build, section } = ROUTES.get(route) ?? { build: unknownPage, section: null };
   const sectionName = markSection(section);
-  document.title = [parameters.name, sectionName, "Milena"].filter(Boolean).join(" · ");
+  document.title = [parameters.name, sectionName, currentCluster(session), "Milena"].filter(Boolean).join(" · ");
 
   current?.leave();
   document.querySelector("dialog")?.close();
@@ -81,9 +83,26 @@ function showSession(session) {
   );
 }
 
+function showClusters(session) {
+  const cluster = currentCluster(session);
+  if (cluster === null) {
+    return;
+  }
+
+  function onchange() {
+    const chosen = choice.value;
+    // After Back or a cancelled login, this page still belongs to its own cluster.
+    choice.value = cluster;
+    location.assign(`../${chosen}/`);
+  }
+  const choice = select(session.clusters.map((name) => [name, name]), cluster, { "aria-label": "Cluster", onchange });
+  document.querySelector("#brand").after(choice);
+}
+
 try {
   const session = await api.get("session");
   showSession(session);
+  showClusters(session);
   listenForKeys();
   addEventListener("hashchange", () => navigate(session));
   await navigate(session);

@@ -5,12 +5,11 @@ import * as api from "./api.js";
 import { el, replace } from "./dom.js";
 import { count } from "./format.js";
 import { code, faint, field, notice, openDialog, select, toast } from "./layout.js";
-import { href } from "./page.js";
-import { positionFields } from "./position.js";
+import { currentCluster, href } from "./page.js";
 import { Table } from "./table.js";
 
 const PREVIEW_COLUMNS = [
-  { title: "What", class: "wraps", cell: (row) => row.name },
+  { title: "What", class: "wraps what", cell: (row) => row.name },
   { title: "Before", class: "wraps before", cell: (row) => (row.before === null ? faint("–") : code(row.before)) },
   { title: "After", class: "wraps after", cell: (row) => (row.after === null ? faint("–") : code(row.after)) },
 ];
@@ -48,14 +47,10 @@ export function alterTopicButton(page, currentTopic) {
     settings.value = [...own].map(([name, value]) => `${name}=${value}\n`).join("");
 
     function request() {
-      // Only differences are sent, so that another user's change of another key stays.
-      const wanted = settingsOf(settings);
-      const removed = [...own.keys()].filter((name) => !Object.hasOwn(wanted, name)).map((name) => [name, null]);
-      const changed = Object.entries(wanted).filter(([name, value]) => own.get(name) !== value);
       return {
         name: topic.name,
         partitions: numberOf(partitions) === topic.partitions ? undefined : numberOf(partitions),
-        settings: Object.fromEntries([...removed, ...changed]),
+        settings: differences(own, settingsOf(settings)),
       };
     }
 
@@ -89,41 +84,37 @@ export function produceButton(page, name) {
   });
 }
 
-export function resetGroupButton(page, currentGroup) {
-  return changeButton(page, "Reset offsets", "reset-group", () => {
-    const group = currentGroup();
-    const topic = select([["", "All topics of the group"], ...group.topics.map((name) => [name, name])]);
-    const position = positionFields("To", [["oldest", "Oldest"], ["end", "End"]]);
-    return {
-      fields: [field("Topic", topic), el("div", { class: "row" }, position.fields)],
-      request: () => ({ name: group.name, topic: topic.value || undefined, to: position.value() }),
-    };
-  });
+/** A change without a form. `options` are those of a form. */
+export function fixedChangeButton(page, label, kind, body, options = {}) {
+  return changeButton(page, label, kind, () => ({ fields: [], request: () => body, ...options }));
 }
 
-export function restartConnectorButton(page, name) {
-  return changeButton(page, "Restart", "restart-connector", () => ({ fields: [], request: () => ({ name }) }));
-}
-
-/** `makeForm` returns `{ fields, request, nextPage }`; without `nextPage` the page is loaded again. */
-function changeButton(page, label, kind, makeForm) {
-  const onclick = () => (page.session.allows_changes ? openChange(label, kind, makeForm()) : explainReadOnly());
+/**
+ * `makeForm` returns `{ fields, request }`, and may add:
+ * - `title`, if the dialog's differs from the button's;
+ * - `details`, a function from the server's preview to more content;
+ * - `confirmation`, a name that the user must type before data is deleted;
+ * - `nextPage`, a function from the request to an address. Without it the page is loaded again.
+ */
+export function changeButton(page, label, kind, makeForm) {
+  const onclick = () => (page.session.allows_changes ? openChange(page.session, label, kind, makeForm()) : explainReadOnly());
   return el("button", { class: !page.session.allows_changes && "locked", onclick }, label);
 }
 
 function explainReadOnly() {
   const setting = code("milena.console.allow.changes=true");
   const flag = code("milena console --allow-changes");
-  openDialog("This console is read-only", el("p", {}, "To allow changes, give the node ", setting, ", or run ", flag, "."));
+  openDialog("This console is read-only", el("p", {}, "To allow changes, give the node ", setting, ", or run ", flag, " without ", code("--read-only"), "."));
 }
 
-function openChange(title, kind, { fields, request, nextPage }) {
+function openChange(session, label, kind, { title = label, fields, request, details, confirmation, nextPage }) {
   const outcome = el("div", { class: "outcome", "aria-live": "polite" });
   const submit = el("button", { class: "primary" }, "Preview");
   const cancel = el("button", { type: "button", onclick: () => dialog.close() }, "Cancel");
   const inputs = el("fieldset", { oninput: forgetPreview }, fields);
   const form = el("form", { onsubmit }, inputs, outcome, el("footer", {}, cancel, submit));
-  const dialog = openDialog(title, form);
+  const cluster = currentCluster(session);
+  const dialog = openDialog(cluster === null ? title : `${title} · ${cluster}`, form);
   let previewed = null;
 
   function forgetPreview() {
@@ -134,16 +125,17 @@ function openChange(title, kind, { fields, request, nextPage }) {
 
   async function preview() {
     const body = request();
-    replace(outcome, previewOf(await api.post(`changes/${kind}`, {}, body)));
+    const report = await api.post(`changes/${kind}`, {}, body);
+    replace(outcome, previewOf(report), await details?.(report), confirmation && confirmationField(confirmation));
     replace(submit, "Apply");
-    previewed = body;
+    previewed = { ...body, ...report.pinned };
   }
 
   async function apply() {
     const { summary } = await api.post(`changes/${kind}`, { apply: true }, previewed);
     dialog.close();
     toast(`Done: ${summary}`);
-    if (nextPage) {
+    if (nextPage && nextPage(previewed) !== location.hash) {
       location.hash = nextPage(previewed);
     } else {
       dispatchEvent(new HashChangeEvent("hashchange"));
@@ -175,6 +167,19 @@ function openChange(title, kind, { fields, request, nextPage }) {
   }
 }
 
+/** Only differences are sent, so that another user's change of another key stays. */
+export function differences(shown, wanted) {
+  const removed = [...shown.keys()].filter((name) => !Object.hasOwn(wanted, name)).map((name) => [name, null]);
+  const changed = Object.entries(wanted).filter(([name, value]) => shown.get(name) !== value);
+  return Object.fromEntries([...removed, ...changed]);
+}
+
+function confirmationField(name) {
+  const oninput = () => input.setCustomValidity(input.value === name ? "" : "This is another name.");
+  const input = el("input", { required: true, spellcheck: "false", autocomplete: "off", oninput });
+  return field(["To confirm, type ", code(name)], input);
+}
+
 function previewOf({ summary, rows, total, warnings }) {
   return [
     el("p", {}, el("b", {}, summary)),
@@ -184,19 +189,19 @@ function previewOf({ summary, rows, total, warnings }) {
   ];
 }
 
-function lines(placeholder, rows = 4) {
+export function lines(placeholder, rows = 4) {
   return el("textarea", { rows, placeholder, spellcheck: "false" });
 }
 
-function numberOf(input) {
+export function numberOf(input) {
   return input.value === "" ? undefined : Number(input.value);
 }
 
-function settingsOf(textarea) {
+export function settingsOf(textarea) {
   return Object.fromEntries(pairsOf(textarea).map(([name, value]) => [name.trim(), value.trim()]));
 }
 
-function pairsOf(textarea) {
+export function pairsOf(textarea) {
   const pairs = [];
   for (const line of textarea.value.split("\n")) {
     const separator = line.indexOf("=");

@@ -1,5 +1,7 @@
 // The page of the cluster, and that of one broker.
 
+import { checkup } from "./checkup.js";
+import { mirrorSection, tieringSection } from "./copies.js";
 import { el, update } from "./dom.js";
 import { explanation } from "./explain.js";
 import { UNKNOWN, bytes, count, plural } from "./format.js";
@@ -28,14 +30,6 @@ const DIRECTORY_COLUMNS = [
   { title: "Size", class: "number", cell: (directory) => bytes(directory.bytes) },
 ];
 
-const MIRROR_COLUMNS = [
-  { title: "Mirror", class: "main", cell: (mirror) => mirror.name },
-  { title: "Source", class: "wide", cell: (mirror) => code(mirror.source) },
-  { title: "State", cell: (mirror) => (mirror.problems > 0 ? badge(plural(mirror.problems, "problem"), "bad") : badge(mirror.phase, "info")) },
-  { title: "Topics", class: "number wide", cell: (mirror) => count(mirror.topics) },
-  { title: "Lag", class: "number", cell: (mirror) => count(mirror.lag) },
-];
-
 export async function clusterPage(page) {
   const status = el("span", { class: "status" });
   const figures = el("dl", { class: "figures card" });
@@ -43,8 +37,8 @@ export async function clusterPage(page) {
   const brokers = new Table(BROKER_COLUMNS, { opens: true });
   const topics = new Table(TOPIC_COLUMNS.map((column) => ({ ...column, sort: null })), { opens: true });
   const topicsTitle = el("span");
-  const mirrors = new Table(MIRROR_COLUMNS, {});
-  const mirrorsPlace = el("div");
+  const mirrors = mirrorSection();
+  const problems = checkup(page);
 
   async function load() {
     const cluster = await page.get("cluster");
@@ -56,10 +50,12 @@ export async function clusterPage(page) {
 
   await page.watch(load, ({ cluster, isHealthy, query, leading }) => {
     const fenced = cluster.brokers.filter((broker) => broker.is_fenced).length;
+    // These figures are newer than the check, which may still say "Healthy".
+    problems.verdict.hidden = fenced > 0 || !isHealthy;
     update(
       status,
       fenced > 0 && badge(`${plural(fenced, "broker")} fenced`, "bad"),
-      (fenced === 0 || !isHealthy) && healthBadge(cluster),
+      !isHealthy && healthBadge(cluster),
       el("code", { class: "faint wide" }, cluster.id),
     );
     update(
@@ -73,21 +69,19 @@ export async function clusterPage(page) {
     );
     plots.show(cluster);
     brokers.show(cluster.brokers);
-    mirrors.show(cluster.mirrors ?? []);
-    mirrorsPlace.hidden = !cluster.mirrors?.length;
-    if (!mirrorsPlace.hidden && !mirrorsPlace.hasChildNodes()) {
-      mirrorsPlace.append(section("Mirrors", mirrors.node));
-    }
+    mirrors.show({ items: cluster.mirrors ?? [] });
     topics.show(leading.items, "There are no topics yet.");
     update(topicsTitle, isHealthy ? "Busiest topics" : "Least healthy topics", el("a", { href: href("topics", query) }, "All topics"));
   });
 
   return [
-    heading({ title: "Cluster", status }),
+    heading({ title: "Cluster", status: [problems.verdict, status] }),
+    problems.node,
     figures,
     plots.node,
     section("Brokers", brokers.node),
-    mirrorsPlace,
+    mirrors.node,
+    tieringSection(page),
     section(topicsTitle, topics.node),
   ];
 }

@@ -1,11 +1,14 @@
 // The list of connectors, and the page of one.
 
-import { restartConnectorButton } from "./changes.js";
+import { changeButton, differences, fixedChangeButton, lines, settingsOf } from "./changes.js";
 import { el, update } from "./dom.js";
 import { count, plural, words } from "./format.js";
-import { badge, code, faint, heading, link, missingService, section } from "./layout.js";
+import { badge, code, faint, field, heading, link, missingService, section } from "./layout.js";
 import { list } from "./list.js";
+import { href } from "./page.js";
 import { Table } from "./table.js";
+
+const HIDDEN = "[hidden]";
 
 const TONES = { RUNNING: "good", FAILED: "bad", PAUSED: "none", STOPPED: "none" };
 
@@ -40,7 +43,7 @@ export async function connectorsPage(page) {
     filter: "Filter connectors",
     empty: ["There are no connectors yet. This adds one: ", code("milena connector create FILE")],
   });
-  return [heading({ title: "Connectors" }), connectors];
+  return [heading({ title: "Connectors", actions: createButton(page) }), connectors];
 }
 
 export async function connectorPage(page) {
@@ -49,8 +52,12 @@ export async function connectorPage(page) {
   const failures = el("div", { class: "findings" });
   const tasks = new Table(TASK_COLUMNS);
   const settings = new Table(SETTING_COLUMNS);
+  const actions = el("div", { class: "actions" });
+  let connector = null;
 
-  await page.watch(() => page.get("connector", { name }), (connector) => {
+  await page.watch(() => page.get("connector", { name }), (loaded) => {
+    connector = loaded;
+    update(actions, alterButton(page, () => connector), orderButtons(page, connector));
     const failed = connector.tasks.filter((task) => task.state === "FAILED");
     update(status, overallBadge(connector.state, failed.length), faint([connector.type, connector.class && ` · ${connector.class}`]));
     update(
@@ -62,13 +69,75 @@ export async function connectorPage(page) {
     settings.show(connector.settings, "The user may not see the settings.");
   });
 
-  const actions = restartConnectorButton(page, name);
   return [
     heading({ title: name, parent: { route: "connectors", name: "Connectors" }, status, actions }),
     failures,
     section("Tasks", tasks.node),
     section("Settings", settings.node),
   ];
+}
+
+function orderButtons(page, { name, state }) {
+  const order = (label, options) => fixedChangeButton(page, label, `${label.toLowerCase()}-connector`, { name }, options);
+  return [
+    order("Restart"),
+    order(state === "PAUSED" || state === "STOPPED" ? "Resume" : "Pause"),
+    state !== "STOPPED" && order("Stop"),
+    order("Delete", { nextPage: () => href("connectors") }),
+  ];
+}
+
+function createButton(page) {
+  return changeButton(page, "Create connector", "create-connector", () => {
+    const text = lines("name=archive\nconnector.class=FileStreamSink\ntopics=orders\nfile=/tmp/orders.txt", 12);
+
+    function request() {
+      const { name, ...settings } = configurationOf(text);
+      if (!name) {
+        throw new Error("The configuration has no name.");
+      }
+      return { name, settings };
+    }
+
+    const fields = [field("Configuration", text, "Connect's JSON, or one key=value on each line.")];
+    return { fields, request, nextPage: () => href("connectors") };
+  });
+}
+
+function alterButton(page, currentConnector) {
+  return changeButton(page, "Alter", "alter-connector", () => {
+    const { name, settings } = currentConnector();
+    const shown = new Map(settings.map((setting) => [setting.name, setting.is_hidden ? HIDDEN : setting.value]));
+    const text = lines("", 12);
+    text.value = JSON.stringify(Object.fromEntries(shown), null, 2);
+    return {
+      fields: [field("Configuration", text, `A value that you leave at ${HIDDEN} stays as it is.`)],
+      request: () => ({ name, settings: differences(shown, configurationOf(text)) }),
+    };
+  });
+}
+
+/** Reads properties, a JSON object of settings, or `{ name, config }`. */
+function configurationOf(textarea) {
+  if (!textarea.value.trimStart().startsWith("{")) {
+    if (/\\|^\s*[#!]/m.test(textarea.value)) {
+      throw new Error("These lines take no comments or backslashes. For a value with a backslash, use JSON.");
+    }
+    return settingsOf(textarea);
+  }
+
+  // Connect takes texts. A number keeps its spelling, since it may have more digits than a double.
+  const asText = (_key, value, context) => (typeof value === "number" || typeof value === "boolean" ? (context?.source ?? String(value)) : value);
+  const json = JSON.parse(textarea.value, asText);
+  if (typeof json.config !== "object") {
+    return json;
+  }
+
+  const { name, config, ...others } = json;
+  if (others.initial_state !== undefined) {
+    throw new Error("The console starts a connector at once, and takes no initial_state.");
+  }
+  return { name, ...config };
 }
 
 function stateBadge(state) {

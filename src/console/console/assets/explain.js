@@ -1,8 +1,8 @@
 // What `milena explain` says about a topic, group, transaction or broker, at the top of its page.
 
 import { el, update } from "./dom.js";
-import { count, sentence, time } from "./format.js";
-import { code, faint } from "./layout.js";
+import { count, sentence, time, words } from "./format.js";
+import { code, faint, link } from "./layout.js";
 
 const TONES = { error: "bad", warning: "warn" };
 
@@ -37,7 +37,7 @@ function historyTitle({ history, unknown }) {
   return unknown.length === 0 ? title : `${title}, and what could not be checked`;
 }
 
-function findingOf({ severity, what, since, cause, advice }) {
+export function findingOf({ severity, what, since, cause, advice, about }) {
   return el(
     "div",
     { class: `finding ${TONES[severity]}` },
@@ -47,6 +47,7 @@ function findingOf({ severity, what, since, cause, advice }) {
       { class: "facts" },
       cause !== null && [el("dt", {}, "Why"), el("dd", {}, sentence(cause))],
       advice && [el("dt", {}, "What to do"), el("dd", {}, withCommands(sentence(advice)))],
+      about && [el("dt", {}, "Go to"), el("dd", {}, link(about.kind, about.name, `${words(about.kind)} ${about.name}`))],
     ),
   );
 }

@@ -1,11 +1,13 @@
 // The list of groups, and the page of one group.
 
-import { resetGroupButton } from "./changes.js";
+import { deleteGroupButton } from "./deletions.js";
 import { el, update } from "./dom.js";
 import { explanation } from "./explain.js";
 import { UNKNOWN, count, words } from "./format.js";
 import { badge, code, faint, figure, heading, link, section } from "./layout.js";
 import { list } from "./list.js";
+import { resetGroupButton, skipRecordButton } from "./offsets.js";
+import { href } from "./page.js";
 import { Plot, meter } from "./plot.js";
 import { Table } from "./table.js";
 
@@ -31,7 +33,7 @@ const PARTITION_COLUMNS = [
   { title: "Topic", class: "key", cell: (partition) => link("topic", partition.topic) },
   { title: "Partition", class: "number", cell: (partition) => partition.partition },
   { title: "Client", class: "main wide", cell: clientsOf },
-  { title: "Committed", class: "number wide", cell: (partition) => count(partition.committed) },
+  { title: "Committed", class: "number wide", cell: committedOf },
   { title: "End offset", class: "number wide", cell: (partition) => count(partition.end) },
   { title: "Lag", class: "number", cell: lagOf },
 ];
@@ -78,8 +80,14 @@ export async function groupPage(page) {
     return withLargestLag(group.partitions);
   }
 
-  const partitions = await list(page, { load, columns: PARTITION_COLUMNS, empty: "The group has no offsets." });
-  const actions = resetGroupButton(page, () => group);
+  const canSkip = (partition) => group.type !== "Share" && partition.lag > 0 && partition.note === null;
+  const skip = { title: "", class: "buttons", cell: (partition) => canSkip(partition) && skipRecordButton(page, "Skip", name, partition) };
+  const partitions = await list(page, { load, columns: [...PARTITION_COLUMNS, skip], empty: "The group has no offsets." });
+  const actions = [
+    resetGroupButton(page, () => group),
+    group.type !== "Share" && skipRecordButton(page, "Skip a record", name),
+    deleteGroupButton(page, () => group),
+  ];
   return [
     heading({ title: name, parent: { route: "groups", name: "Groups" }, status, actions }),
     explanation(page, "group", name),
@@ -88,6 +96,12 @@ export async function groupPage(page) {
     section("Members", members.node, omittedMembers),
     section("Partitions", partitions),
   ];
+}
+
+/** It links to the records that the group reads next. */
+function committedOf({ topic, partition, committed }) {
+  const address = href("topic", { name: topic, partition, from: `offset:${committed}` });
+  return committed === null ? UNKNOWN : el("a", { href: address }, count(committed));
 }
 
 /** In a share group, several members read one partition. */

@@ -4,7 +4,7 @@ import { el } from "./dom.js";
 import { facts, openDialog } from "./layout.js";
 
 const KEYS = [
-  ["1 … 7", "Go to a section"],
+  ["1 … 8", "Go to a section"],
   ["/", "Search or filter"],
   ["j  k", "Go to the next or the previous row"],
   ["Enter", "Open the row"],

@@ -6,6 +6,9 @@ import { el, replace, update } from "./dom.js";
 
 const REFRESH_MS = 5000;
 
+/** For answers that cost the brokers much work. */
+export const SLOW_REFRESH_MS = 20_000;
+
 /** The address of a page, such as `#/topic?name=orders`. */
 export function href(route, parameters = {}) {
   return `#/${route}${api.query(parameters)}`;
@@ -14,6 +17,11 @@ export function href(route, parameters = {}) {
 export function currentAddress() {
   const [, route, query] = location.hash.match(/^#?\/?([^?]*)\??(.*)$/s);
   return { route, parameters: Object.fromEntries(new URLSearchParams(query)) };
+}
+
+/** The name in `clusters/NAME/`; null if the console has only one cluster. */
+export function currentCluster(session) {
+  return session.clusters.length === 0 ? null : location.pathname.split("/").at(-2);
 }
 
 export class Page {
@@ -79,7 +87,7 @@ export class Page {
    * thrown; after a later one the old data stays, with a warning. Returns a function that
    * refreshes at once.
    */
-  async watch(load, show) {
+  async watch(load, show, pause = REFRESH_MS) {
     show(await load());
 
     let latest = 0;
@@ -99,17 +107,17 @@ export class Page {
     };
 
     this.signal.addEventListener("abort", () => this.#report(refresh, null));
-    this.#repeat(refresh);
+    this.#repeat(refresh, pause);
     return refresh;
   }
 
-  async #repeat(refresh) {
-    await sleep(REFRESH_MS, this.signal);
+  async #repeat(refresh, pause) {
+    await sleep(pause, this.signal);
     while (!this.signal.aborted) {
       if (!document.hidden) {
         await refresh();
       }
-      await sleep(REFRESH_MS, this.signal);
+      await sleep(pause, this.signal);
     }
   }
 

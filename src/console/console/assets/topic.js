@@ -1,6 +1,7 @@
 // The page of one topic.
 
 import { alterTopicButton, produceButton } from "./changes.js";
+import { deleteButtons } from "./deletions.js";
 import { el, update } from "./dom.js";
 import { explanation } from "./explain.js";
 import { bytes, count, plural } from "./format.js";
@@ -43,7 +44,7 @@ export async function topicPage(page) {
 
   const actions = [produceButton(page, name), alterTopicButton(page, () => topic)];
   return [
-    heading({ title: name, parent: { route: "topics", name: "Topics" }, status, actions }),
+    heading({ title: name, parent: { route: "topics", name: "Topics" }, status, actions: [actions, deleteButtons(page, topic)] }),
     explanation(page, "topic", name),
     plots.node,
     tabs(page, {

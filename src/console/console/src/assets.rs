@@ -9,12 +9,17 @@ macro_rules! assets {
 }
 
 const ASSETS: &[(&str, &str)] = assets![
+    "access.js",
+    "acls.js",
     "api.js",
     "app.js",
     "base.css",
     "changes.js",
+    "checkup.js",
     "cluster.js",
     "connectors.js",
+    "copies.js",
+    "deletions.js",
     "dom.js",
     "explain.js",
     "format.js",
@@ -25,6 +30,7 @@ const ASSETS: &[(&str, &str)] = assets![
     "keys.js",
     "layout.js",
     "list.js",
+    "offsets.js",
     "page.js",
     "parts.css",
     "plot.js",

@@ -3,7 +3,7 @@
 use std::str::FromStr;
 
 use milena_access::Caller;
-use milena_client::{Client, TopicInfo};
+use milena_client::{Client, RpcClient, TopicInfo};
 use milena_http::{Request, StatusCode, Target, Url};
 use milena_runtime::sync::Semaphore;
 use milena_types::{ErrorCode, TopicName};
@@ -28,6 +28,8 @@ pub struct Settings {
     pub sql: Option<Url>,
     /// The topics in which Connect stores configurations and errors, as far as they are known.
     pub connect_topics: Vec<String>,
+    /// The names of all clusters of the site, for the links between them.
+    pub clusters: Vec<String>,
 }
 
 /// What all requests share.
@@ -35,6 +37,10 @@ pub struct Context {
     pub settings: Settings,
     /// It has the console's own login, which may allow more than the user's.
     pub client: Client,
+    /// Whether that login may do more than an anonymous client.
+    pub is_protected: bool,
+    /// Limits the checks of the whole cluster that run at the same time.
+    pub checkups: Semaphore,
     pub sampler: Sampler,
     /// Limits the requests that read records at the same time, and so their memory.
     pub scans: Semaphore,
@@ -102,8 +108,26 @@ impl Call<'_> {
             return Ok(());
         }
         let message = "This console is read-only. To allow changes, start it with --set \
-                       milena.console.allow.changes=true.";
+                       milena.console.allow.changes=true, and without --read-only.";
         Err(Error::new(StatusCode::FORBIDDEN, message))
+    }
+
+    /// For changes that can hand out rights or passwords. A user whom the brokers do not know acts
+    /// with the console's login, and could turn that into lasting access of its own.
+    pub fn require_own_rights(&self) -> Result<()> {
+        if self.context.is_protected && !self.caller.is_limited() {
+            let need = "a login as a user of the brokers for this change";
+            return Err(self.caller.forbid(need).into());
+        }
+        Ok(())
+    }
+
+    /// The user's connection, or the console's own if no ACLs apply to the user.
+    pub async fn connection(&self) -> Result<RpcClient> {
+        match self.caller.connection().await? {
+            Some(connection) => Ok(connection),
+            None => Ok(self.client().any_connection().await?),
+        }
     }
 
     /// The partitions of `topic`. It checks no permission.

@@ -1,6 +1,7 @@
 //! Why a request fails: a status, and one sentence for the page.
 
 use milena_access::Denial;
+use milena_admin::connectors::WorkerError;
 use milena_client::registry::RegistryError;
 use milena_client::{ClientError, RpcError};
 use milena_http::{HttpError, StatusCode};
@@ -72,6 +73,17 @@ impl From<RpcError> for Error {
 impl From<Denial> for Error {
     fn from(denial: Denial) -> Error {
         Error::new(denial.status(), denial)
+    }
+}
+
+impl From<WorkerError> for Error {
+    fn from(error: WorkerError) -> Error {
+        match error {
+            WorkerError::Http(error) => error.into(),
+            WorkerError::Refused { status, message } => {
+                Error::of_companion(status.as_u16(), message)
+            }
+        }
     }
 }
 

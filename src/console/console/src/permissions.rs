@@ -8,6 +8,7 @@ use milena_types::{ErrorCode, TopicName};
 use milena_wire::Str;
 use milena_wire::messages::find_coordinator_request::FindCoordinatorRequest;
 use milena_wire::messages::heartbeat_request::HeartbeatRequest;
+use milena_wire::messages::offset_delete_request::OffsetDeleteRequest;
 
 use crate::error::{Error, Result};
 
@@ -110,19 +111,39 @@ pub async fn require_group_read(caller: &Caller, group: &str) -> Result<()> {
         ..Default::default()
     };
     let code = connection.call(&request).await?.error_code;
+    judge_probe(caller, Operation::Read, group, code)
+}
 
+/// Fails unless the user may delete `group`. As for Read, it sends a request that changes nothing:
+/// to delete the offsets of no topic.
+pub async fn require_group_delete(caller: &Caller, group: &str) -> Result<()> {
+    let Some(connection) = caller.connection().await? else {
+        return Ok(());
+    };
+
+    let request = OffsetDeleteRequest {
+        group_id: Str::copy_from(group),
+        ..Default::default()
+    };
+    let code = connection.call(&request).await?.error_code;
+    judge_probe(caller, Operation::Delete, group, code)
+}
+
+/// Fails unless `code` is one that a broker sends only after it has checked `operation`.
+fn judge_probe(caller: &Caller, operation: Operation, group: &str, code: i16) -> Result<()> {
     match ErrorCode::from_wire(code) {
         Some(
             ErrorCode::None
             | ErrorCode::UnknownMemberId
+            | ErrorCode::NonEmptyGroup
             | ErrorCode::GroupIdNotFound
             | ErrorCode::NotCoordinator
             | ErrorCode::CoordinatorNotAvailable
             | ErrorCode::CoordinatorLoadInProgress,
         ) => Ok(()),
-        Some(ErrorCode::GroupAuthorizationFailed) => {
-            Err(caller.forbid(format!("Read on group {group:?}")).into())
-        }
+        Some(ErrorCode::GroupAuthorizationFailed) => Err(caller
+            .forbid(format!("{operation} on group {group:?}"))
+            .into()),
         _ => Err(Error::unavailable(format!(
             "The broker does not tell whether the user may change the group (error {code})."
         ))),

@@ -94,10 +94,17 @@ impl Sampler {
 
     /// The latest sample. It is empty if the first one takes long.
     pub async fn latest(&self) -> Arc<Sample> {
-        let latest = || self.state.with_now(|state| state.latest.clone());
-        let first = self.changed.until(|| latest().is_some());
+        let has_sample = || self.state.with_now(|state| state.latest.is_some());
+        let first = self.changed.until(has_sample);
         let _ = self.runtime.timeout(FIRST_WAIT, first).await;
-        latest().unwrap_or_default()
+        self.current()
+    }
+
+    /// The latest sample, without a wait. It is empty if there is none yet.
+    pub fn current(&self) -> Arc<Sample> {
+        self.state
+            .with_now(|state| state.latest.clone())
+            .unwrap_or_default()
     }
 
     pub fn points(&self, series: Series) -> Vec<(i64, f64)> {

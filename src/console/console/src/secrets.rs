@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-const HIDDEN: &str = "[hidden]";
+pub const HIDDEN: &str = "[hidden]";
 
 /// It takes the place of a whole configuration or error.
 pub const WITHHELD: &str = "[hidden, since it can have passwords: see the page of the connector]";
@@ -97,6 +97,17 @@ pub fn is_connect_record(key: &[u8], value: &[u8]) -> bool {
         return text().contains("\"worker_id\"");
     }
     (key.starts_with(b"connector-") || key.starts_with(b"task-")) && has_connector_config(&text())
+}
+
+/// Whether the setting `key` may say where a connector sends its passwords.
+pub fn names_address(key: &str) -> bool {
+    const ADDRESSES: [&str; 7] = [
+        "address", "endpoint", "host", "port", "server", "uri", "url",
+    ];
+
+    let key = key.to_ascii_lowercase();
+    let mut words = key.split(['.', '_', '-']);
+    words.any(|word| ADDRESSES.iter().any(|start| word.starts_with(start)))
 }
 
 fn names_secret(name: &str) -> bool {

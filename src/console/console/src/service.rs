@@ -1,4 +1,4 @@
-//! The HTTP service: the routes, and the headers that protect every response.
+//! The console of one cluster: its routes, and the headers that protect every response.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -6,12 +6,15 @@ use std::time::Duration;
 use milena_access::{Caller, ClusterLogin};
 use milena_client::ClientConfig;
 use milena_http::header::HeaderValue;
-use milena_http::{Method, Request, Response, Scrape, Service, StatusCode, Target, response};
+use milena_http::{Method, Request, Response, Scrape, StatusCode, Target, response};
+use milena_runtime::Runtime;
 use milena_runtime::sync::Semaphore;
-use milena_runtime::{BoxFuture, Runtime};
 use serde_json::{Value as Json, json};
 
-use crate::api::{cluster, connectors, explain, groups, schemas, sql, topics, transactions};
+use crate::api::{
+    access, cluster, connectors, explain, groups, problems, schemas, sql, tiering, topics,
+    transactions,
+};
 use crate::call::{Call, Context, Settings};
 use crate::error::{Error, Result};
 use crate::sampler::Sampler;
@@ -20,6 +23,7 @@ use crate::{assets, changes, records};
 /// How long a call to the cluster may take, with its retries.
 const API_TIMEOUT: Duration = Duration::from_secs(5);
 const SCANS_MAX: usize = 8;
+const CHECKUPS_MAX: usize = 4;
 
 /// Pages run only the console's own scripts, load nothing from elsewhere, and cannot be framed or
 /// embedded by other sites.
@@ -55,6 +59,8 @@ impl Console {
 
         let context = Context {
             settings,
+            is_protected: login.is_protected,
+            checkups: Semaphore::new(CHECKUPS_MAX),
             sampler: Sampler::start(client.with_own_connections()),
             client,
             scans: Semaphore::new(SCANS_MAX),
@@ -63,7 +69,15 @@ impl Console {
         Arc::new(Console { context, bootstrap })
     }
 
-    async fn answer(&self, request: &Request) -> Result<Response> {
+    /// The first `prefix_length` bytes of the path have led to this console.
+    pub(crate) async fn respond(&self, request: &Request, prefix_length: usize) -> Response {
+        match self.answer(request, prefix_length).await {
+            Ok(response) => protected(response),
+            Err(error) => refusal(error.status, &error.message),
+        }
+    }
+
+    async fn answer(&self, request: &Request, prefix_length: usize) -> Result<Response> {
         let caller = Caller::of(request);
         if let Some(scrape) = Scrape::of(request) {
             caller.require_metrics().await?;
@@ -71,7 +85,8 @@ impl Console {
         }
 
         let text = request.uri().path_and_query().map_or("/", |it| it.as_str());
-        let target = Target::parse(text).ok_or_else(|| Error::invalid("The URL is not UTF-8."))?;
+        let target = Target::parse(&text[prefix_length..])
+            .ok_or_else(|| Error::invalid("The URL is not UTF-8."))?;
 
         let is_get = request.method() == Method::GET;
         match &target.segments()[..] {
@@ -97,6 +112,8 @@ impl Console {
         let json = match (call.request.method().as_str(), path) {
             ("GET", ["session"]) => self.session(call),
             ("GET", ["cluster"]) => cluster::overview(call).await?,
+            ("GET", ["problems"]) => problems::list(call).await?,
+            ("GET", ["tiering"]) => tiering::list(call).await?,
             ("GET", ["broker"]) => cluster::broker(call).await?,
             ("GET", ["topics"]) => topics::list(call).await?,
             ("GET", ["topic"]) => topics::describe(call).await?,
@@ -112,6 +129,10 @@ impl Console {
             ("GET", ["subject"]) => schemas::describe(call).await?,
             ("GET", ["connectors"]) => connectors::list(call).await?,
             ("GET", ["connector"]) => connectors::describe(call).await?,
+            ("GET", ["acls"]) => access::list_acls(call).await?,
+            ("GET", ["users"]) => access::list_users(call).await?,
+            ("GET", ["quotas"]) => access::list_quotas(call).await?,
+            ("GET", ["verdict"]) => access::verdict(call).await?,
             ("GET", ["explain"]) => explain::explain(call).await?,
             ("POST", ["sql"]) => {
                 let answer = sql::run(call).await?;
@@ -132,6 +153,8 @@ impl Console {
         json!({
             "version": env!("CARGO_PKG_VERSION"),
             "bootstrap": self.bootstrap,
+            "clusters": settings.clusters,
+            "acl_operations": access::operations(),
             "user": call.caller.principal().map(|principal| principal.name()),
             "allows_changes": settings.allows_changes,
             "has_registry": settings.registry.is_some(),
@@ -141,19 +164,8 @@ impl Console {
     }
 }
 
-impl Service for Console {
-    fn call(&self, request: Request) -> BoxFuture<'_, Response> {
-        Box::pin(async move {
-            match self.answer(&request).await {
-                Ok(response) => protected(response),
-                Err(error) => self.refusal(error.status, &error.message),
-            }
-        })
-    }
-
-    fn refusal(&self, status: StatusCode, message: &str) -> Response {
-        protected(json_response(status, &json!({ "error": message })))
-    }
+pub(crate) fn refusal(status: StatusCode, message: &str) -> Response {
+    protected(json_response(status, &json!({ "error": message })))
 }
 
 /// The listener refuses the changes of other sites, and the browser hides our answers from them.

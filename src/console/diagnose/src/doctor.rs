@@ -1,6 +1,7 @@
 //! Checks a whole cluster.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::{join, join_all, join4};
@@ -15,7 +16,7 @@ use crate::observe::observer::Observer;
 use crate::rules::broker::{BrokerFacts, Contact};
 use crate::rules::cluster::ClusterFacts;
 use crate::text::{count, list, quoted};
-use crate::{Error, observe, rules};
+use crate::{Error, Right, Viewer, observe, rules};
 
 /// The result of [`doctor`].
 #[derive(Clone, Debug, Serialize)]
@@ -26,14 +27,35 @@ pub struct Checkup {
     pub findings: Vec<Finding>,
     /// What could not be looked at, and why.
     pub unknown: Vec<String>,
+    /// The groups that lag and have no members. Nothing tells whether they should run.
+    pub idle_groups: Vec<String>,
 }
 
 /// Checks the quorum, the brokers, and the topics, groups and connectors that the user may see.
 /// An unread record or an open transaction is a problem if it is `older_than`.
 pub fn doctor(client: &Client, older_than: Duration) -> BoxFuture<'_, Result<Checkup, Error>> {
+    check(Observer::new(client), older_than)
+}
+
+/// Like [`doctor`], without what `viewer` may not see. The caller has checked that the viewer may
+/// describe the cluster.
+pub fn doctor_for(
+    viewer: Arc<dyn Viewer>,
+    client: &Client,
+    older_than: Duration,
+) -> BoxFuture<'_, Result<Checkup, Error>> {
+    check(Observer::for_viewer(client, viewer), older_than)
+}
+
+fn check(observer: Observer, older_than: Duration) -> BoxFuture<'static, Result<Checkup, Error>> {
     Box::pin(async move {
-        let observer = &Observer::new(client);
-        let cluster = observer.client.list_topics().await?;
+        let observer = &observer;
+        let mut cluster = observer.client.list_topics().await?;
+        let topics = cluster.topics.keys().map(ToString::to_string).collect();
+        let visible = observer.allowed(Right::DescribeTopic, topics).await;
+        cluster
+            .topics
+            .retain(|name, _| visible.contains(name.as_str()));
 
         // The brokers are asked at the same time, because each may take until the timeout.
         let mut questions = Vec::new();
@@ -46,7 +68,9 @@ pub fn doctor(client: &Client, older_than: Duration) -> BoxFuture<'_, Result<Che
         let mut findings = Vec::from_iter(of_quorum);
         let mut reached: BTreeSet<NodeId> = BTreeSet::new();
         for broker in &brokers {
-            findings.extend(rules::broker::findings(broker, observer.now()));
+            for finding in rules::broker::findings(broker, observer.now()) {
+                findings.push(finding.about("broker", broker.id));
+            }
             if broker.contact == Contact::Reached {
                 reached.insert(broker.id);
             }
@@ -90,7 +114,7 @@ pub fn doctor(client: &Client, older_than: Duration) -> BoxFuture<'_, Result<Che
             mirrors(observer, reached.first().copied()),
         )
         .await;
-        findings.extend(of_groups);
+        findings.extend(of_groups.findings);
         findings.extend(connectors.iter().flat_map(rules::connect::findings));
         findings.extend(of_queues);
         findings.extend(of_mirrors);
@@ -100,6 +124,7 @@ pub fn doctor(client: &Client, older_than: Duration) -> BoxFuture<'_, Result<Che
             summary,
             findings,
             unknown: observer.unknown(),
+            idle_groups: of_groups.idle,
         })
     })
 }
@@ -131,15 +156,26 @@ async fn quorum(observer: &Observer, brokers: usize) -> Option<Finding> {
     }
 }
 
-async fn groups(observer: &Observer, older_than: Duration) -> Vec<Finding> {
+struct CheckedGroups {
+    findings: Vec<Finding>,
+    idle: Vec<String>,
+}
+
+async fn groups(observer: &Observer, older_than: Duration) -> CheckedGroups {
     let mut findings = Vec::new();
     let mut idle = Vec::new();
     for group in observe::group::all(observer, older_than).await {
-        let found = rules::group::lasting_findings(&group, observer.now(), older_than);
-        if !rules::group::is_idle(&group) {
-            findings.extend(found);
-        } else if !found.is_empty() {
-            idle.push(quoted(&group.id));
+        let mut found = rules::group::lasting_findings(&group, observer.now(), older_than);
+
+        // A group that runs now and then may lag. But it must not lose records.
+        if rules::group::is_idle(&group) && !found.is_empty() {
+            found.retain(|finding| finding.code == rules::group::OUT_OF_RANGE);
+            if found.is_empty() {
+                idle.push(group.id.clone());
+            }
+        }
+        for finding in found {
+            findings.push(finding.about("group", &group.id));
         }
     }
 
@@ -147,10 +183,10 @@ async fn groups(observer: &Observer, older_than: Duration) -> Vec<Finding> {
         observer.note_unknown(format!(
             "whether the groups that lag and have no members should run: {}; see `milena explain \
              group`",
-            list(idle)
+            list(idle.iter().map(|id| quoted(id)))
         ));
     }
-    findings
+    CheckedGroups { findings, idle }
 }
 
 async fn queues(observer: &Observer, brokers: &[BrokerFacts]) -> Vec<Finding> {
@@ -183,5 +219,7 @@ async fn mirrors(observer: &Observer, broker: Option<NodeId>) -> Vec<Finding> {
         Some(Err(error)) => observer.note_unknown(format!("the mirrors: {error}")),
         None => {}
     }
+
+    observer.withhold_causes("mirrors", &mut findings).await;
     findings
 }

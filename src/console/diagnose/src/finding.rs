@@ -28,6 +28,18 @@ pub struct Finding {
     pub cause: Option<String>,
     /// What to do. Commands are in backticks.
     pub advice: String,
+    /// Where to look next. Not every finding has such a place.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub about: Option<About>,
+}
+
+/// The resource that a finding is about, or the first of several.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+pub struct About {
+    /// `topic`, `group`, `broker` or `connector`.
+    pub kind: &'static str,
+    /// Its name or id.
+    pub name: String,
 }
 
 impl Finding {
@@ -39,6 +51,7 @@ impl Finding {
             since: None,
             cause: None,
             advice: advice.into(),
+            about: None,
         }
     }
 
@@ -47,6 +60,12 @@ impl Finding {
             severity: Severity::Warning,
             ..Finding::error(code, what, advice)
         }
+    }
+
+    pub(crate) fn about(self, kind: &'static str, name: impl ToString) -> Finding {
+        let name = name.to_string();
+        let about = Some(About { kind, name });
+        Finding { about, ..self }
     }
 
     pub(crate) fn since(self, since: Option<i64>) -> Finding {

@@ -19,10 +19,11 @@ use std::time::Duration;
 
 use milena_client::ClientError;
 
-pub use doctor::{Checkup, doctor};
+pub use doctor::{Checkup, doctor, doctor_for};
 pub use explain::{Explanation, explain, explain_to, subject};
-pub use finding::{Finding, Severity};
+pub use finding::{About, Finding, Severity};
 pub use milena_history::{Event, EventKind, Subject};
+pub use rules::connect::failed_connector;
 pub use viewer::{Right, Viewer};
 
 /// By default, an unread record or an open transaction is a problem from this age on.

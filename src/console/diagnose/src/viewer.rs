@@ -25,6 +25,8 @@ pub enum Right {
     DescribeTopicConfigs,
     /// DescribeConfigs on the cluster. The names are ids of brokers.
     DescribeBrokerConfigs,
+    /// Describe on a group.
+    DescribeGroup,
     /// Describe on a transactional id.
     DescribeTransaction,
 }

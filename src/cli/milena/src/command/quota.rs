@@ -1,36 +1,16 @@
 //! `milena quota`: sets, lists and deletes the limits of users, client ids and addresses.
 
-use std::collections::BTreeMap;
-
 use clap::{Args, Subcommand};
+use milena_admin::quotas::{self, ENTITY_TYPES, Entity, QUOTAS, label};
+use milena_admin::users;
 use milena_client::Client;
 use milena_runtime::Runtime;
 use milena_terminal::input::ambiguity::check_bytes;
 use milena_terminal::{Problem, output};
-use milena_wire::Str;
-use milena_wire::messages::alter_client_quotas_request::{
-    AlterClientQuotasRequest, EntityData, EntryData, OpData,
-};
-use milena_wire::messages::describe_client_quotas_request::DescribeClientQuotasRequest;
 use serde_json::{Value, json};
 
 use super::Bootstrap;
 use super::dry_run::DryRun;
-use super::request::{ask_any, check};
-
-const QUOTAS: [&str; 5] = [
-    "producer_byte_rate",
-    "consumer_byte_rate",
-    "request_percentage",
-    "controller_mutation_rate",
-    "connection_creation_rate",
-];
-
-/// Kafka's entity types, in the order in which they are shown.
-const ENTITY_TYPES: [&str; 3] = ["user", "client-id", "ip"];
-
-/// Whom a quota limits: a name for some entity types. `None` is the default of its type.
-type Entity = BTreeMap<String, Option<String>>;
 
 /// Limit users, client ids and addresses.
 #[derive(Args)]
@@ -129,12 +109,8 @@ impl Who {
 
     /// The entity of a change, which cannot be empty.
     fn required(self) -> Result<Entity, Problem> {
-        if self
-            .user
-            .as_ref()
-            .is_some_and(|name| name.starts_with("User:"))
-        {
-            return Err("leave out User: here; only ACLs have it in front of the name".to_owned());
+        if let Some(name) = &self.user {
+            users::check_name(name)?;
         }
 
         let entity = self.entity();
@@ -198,29 +174,13 @@ async fn alter(
     entity: &Entity,
     changes: Vec<(String, Option<f64>)>,
 ) -> Result<(), Problem> {
-    let parts = entity.iter().map(|(entity_type, name)| EntityData {
-        entity_type: Str::copy_from(entity_type),
-        entity_name: name.as_deref().map(Str::copy_from),
-        ..Default::default()
-    });
-    let operations = changes.into_iter().map(|(quota, limit)| OpData {
-        key: quota.into(),
-        value: limit.unwrap_or_default(),
-        remove: limit.is_none(),
-        ..Default::default()
-    });
-    let request = AlterClientQuotasRequest {
-        entries: vec![EntryData {
-            entity: parts.collect(),
-            ops: operations.collect(),
-            ..Default::default()
-        }],
-        ..Default::default()
-    };
-
-    let response = ask_any(client, &request).await?;
-    let result = response.entries.first().ok_or("the response is empty")?;
-    check(result.error_code, result.error_message.as_ref())?;
+    let connection = client
+        .any_connection()
+        .await
+        .map_err(|error| error.to_string())?;
+    quotas::alter(&connection, entity, &changes, false)
+        .await
+        .map_err(|error| error.to_string())?;
 
     let whose = label(entity);
     output::line(output::printable(&format!("altered the quotas of {whose}")));
@@ -285,39 +245,12 @@ async fn list(client: &Client, filter: &Entity, as_json: bool) -> Result<(), Pro
     Ok(())
 }
 
-/// All quotas of the cluster with their limits, in order.
 async fn describe(client: &Client) -> Result<Vec<(Entity, String, f64)>, Problem> {
-    let response = ask_any(client, &DescribeClientQuotasRequest::default()).await?;
-    check(response.error_code, response.error_message.as_ref())?;
-
-    let mut limits = BTreeMap::new();
-    for entry in response.entries.unwrap_or_default() {
-        let mut entity = Entity::new();
-        for part in &entry.entity {
-            let name = part.entity_name.as_ref().map(Str::to_string);
-            entity.insert(part.entity_type.to_string(), name);
-        }
-
-        for value in &entry.values {
-            limits.insert((entity.clone(), value.key.to_string()), value.value);
-        }
-    }
-
-    let quotas = limits.into_iter();
-    Ok(quotas
-        .map(|((entity, quota), limit)| (entity, quota, limit))
-        .collect())
-}
-
-/// Such as `user ann, default client-id`.
-fn label(entity: &Entity) -> String {
-    let mut parts = Vec::new();
-    for entity_type in ENTITY_TYPES {
-        match entity.get(entity_type) {
-            Some(Some(name)) => parts.push(format!("{entity_type} {name}")),
-            Some(None) => parts.push(format!("default {entity_type}")),
-            None => {}
-        }
-    }
-    parts.join(", ")
+    let connection = client
+        .any_connection()
+        .await
+        .map_err(|error| error.to_string())?;
+    quotas::describe(&connection)
+        .await
+        .map_err(|error| error.to_string())
 }

@@ -1,7 +1,8 @@
 //! `milena user`: creates, lists and deletes the users that log in with SCRAM.
 
 use clap::{Args, Subcommand};
-use milena_client::{Client, ScramMechanism};
+use milena_admin::users;
+use milena_client::{Client, ScramMechanism, ScramUser};
 use milena_runtime::Runtime;
 use milena_terminal::input::password;
 use milena_terminal::{Problem, output};
@@ -94,11 +95,7 @@ pub async fn run(runtime: &Runtime, user: User) -> Result<(), Problem> {
             replace,
             bootstrap,
         } => {
-            if name.starts_with("User:") {
-                return Err(
-                    "leave out User: here; only ACLs have it in front of the name".to_owned(),
-                );
-            }
+            users::check_name(&name)?;
 
             let client = bootstrap.client(runtime).await?;
             let old = client
@@ -113,21 +110,15 @@ pub async fn run(runtime: &Runtime, user: User) -> Result<(), Problem> {
             }
 
             let password = password::new(password_file.as_deref())?;
+            let mut new = ScramUser::new();
             for candidate in ScramMechanism::ALL {
-                let is_wanted = mechanism.is_none_or(|wanted| wanted == candidate);
-                let was_set = old.as_ref().is_some_and(|old| old.contains_key(&candidate));
-                let changed = if is_wanted {
-                    client
-                        .set_scram_password(&name, candidate, &password, iterations)
-                        .await
-                } else if was_set {
-                    // the old password must stop working
-                    client.delete_scram_password(&name, candidate).await
-                } else {
-                    Ok(())
-                };
-                changed.map_err(|error| error.to_string())?;
+                if mechanism.is_none_or(|wanted| wanted == candidate) {
+                    new.insert(candidate, iterations);
+                }
             }
+            users::set_password(&client, &name, &password, old.as_ref(), &new)
+                .await
+                .map_err(|error| error.to_string())?;
 
             let done = if old.is_some() {
                 "replaced the password of"
@@ -166,8 +157,7 @@ async fn list(client: &Client, as_json: bool) -> Result<(), Problem> {
 
     let mut rows = Vec::new();
     for (name, user) in &users {
-        let mechanisms: Vec<_> = user.keys().map(|mechanism| mechanism.name()).collect();
-        rows.push(vec![name.clone(), mechanisms.join(", ")]);
+        rows.push(vec![name.clone(), users::mechanisms(user)]);
     }
     output::table(&["USER", "MECHANISMS"], &rows);
     Ok(())
@@ -185,12 +175,9 @@ async fn delete(client: &Client, names: &[String], dry_run: DryRun) -> Result<()
 
     for (name, user) in users.iter().filter(|(name, _)| names.contains(name)) {
         if !dry_run.is_on {
-            for mechanism in user.keys() {
-                client
-                    .delete_scram_password(name, *mechanism)
-                    .await
-                    .map_err(|error| error.to_string())?;
-            }
+            users::delete(client, name, user)
+                .await
+                .map_err(|error| error.to_string())?;
         }
         output::line(format_args!(
             "{} user {}",

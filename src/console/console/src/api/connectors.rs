@@ -11,7 +11,7 @@ use crate::error::Result;
 use crate::page::Page;
 use crate::secrets::Secrets;
 
-const CLASS: &str = "connector.class";
+pub const CLASS: &str = "connector.class";
 
 /// Those that have failed come first.
 pub async fn list(call: &Call<'_>) -> Result<Json> {
@@ -60,10 +60,7 @@ pub async fn describe(call: &Call<'_>) -> Result<Json> {
         config => config?,
     };
 
-    let mut values = BTreeMap::new();
-    for (key, value) in config.as_object().into_iter().flatten() {
-        values.insert(key.as_str(), value.as_str().unwrap_or_default());
-    }
+    let values = values_of(&config);
     let secrets = find_secrets(&connect, &values).await;
 
     let mut settings = Vec::new();
@@ -104,7 +101,15 @@ pub async fn describe(call: &Call<'_>) -> Result<Json> {
     }))
 }
 
-async fn find_secrets(connect: &HttpClient, config: &BTreeMap<&str, &str>) -> Secrets {
+pub fn values_of(config: &Json) -> BTreeMap<&str, &str> {
+    let mut values = BTreeMap::new();
+    for (key, value) in config.as_object().into_iter().flatten() {
+        values.insert(key.as_str(), value.as_str().unwrap_or_default());
+    }
+    values
+}
+
+pub async fn find_secrets(connect: &HttpClient, config: &BTreeMap<&str, &str>) -> Secrets {
     let Some(class) = config.get(CLASS) else {
         return Secrets::of(config, &BTreeSet::new());
     };

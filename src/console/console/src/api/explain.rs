@@ -36,7 +36,7 @@ pub async fn explain(call: &Call<'_>) -> Result<Json> {
 }
 
 /// The user is logged in at only one broker, so the console explains with its own login.
-struct User(Caller);
+pub struct User(pub Caller);
 
 impl User {
     async fn granted(&self, right: Right, mut names: BTreeSet<String>) -> Result<BTreeSet<String>> {
@@ -54,6 +54,10 @@ impl User {
                     names.clear();
                 }
                 return Ok(names);
+            }
+            Right::DescribeGroup => {
+                let ids = Vec::from_iter(names);
+                return permissions::visible(caller, Coordinated::Group, ids).await;
             }
             Right::DescribeTransaction => {
                 let ids = Vec::from_iter(names);
@@ -83,7 +87,7 @@ impl Viewer for User {
     }
 }
 
-fn error_of(error: DiagnoseError) -> Error {
+pub fn error_of(error: DiagnoseError) -> Error {
     match error {
         DiagnoseError::Invalid(message) => Error::invalid(message),
         DiagnoseError::NotFound(message) => Error::not_found(message),

@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use milena_client::{GroupFilter, GroupLag, GroupMember, GroupState, Lag, PartitionLag};
+use milena_http::StatusCode;
 use milena_types::{ErrorCode, Isolation, TopicName, TopicPartition};
 use serde_json::{Value as Json, json};
 
@@ -74,6 +75,9 @@ pub async fn describe(call: &Call<'_>) -> Result<Json> {
 
     let lags = partitions.iter().filter_map(|(_, state)| state.records());
     let lag = lags.reduce(u64::saturating_add);
+    let has_lost = partitions
+        .iter()
+        .any(|(_, state)| matches!(state.lag, Lag::OutOfRange));
     partitions.retain(|(partition, _)| page.matches(partition.topic.as_str()));
     partitions.sort_by_key(|(_, state)| Reverse(state.records()));
 
@@ -100,6 +104,7 @@ pub async fn describe(call: &Call<'_>) -> Result<Json> {
         "epoch": group.epoch,
         "coordinator": group.coordinator.get(),
         "lag": lag,
+        "has_lost_offsets": has_lost,
         "lag_history": history,
         "topics": Json::from_iter(topics),
         "members": Page::FIRST.json(&group.members, member_json),
@@ -118,6 +123,16 @@ pub async fn find(call: &Call<'_>, name: &str) -> Result<GroupLag> {
         Some(Err(error)) if error.code() != Some(ErrorCode::GroupIdNotFound) => Err(error.into()),
         _ => Err(Error::not_found(format!("There is no group {name}."))),
     }
+}
+
+/// Like [`find`], for a change that the coordinator refuses while the group has members.
+pub async fn find_stopped(call: &Call<'_>, name: &str) -> Result<GroupLag> {
+    let found = find(call, name).await?;
+    if !found.group.members.is_empty() {
+        let message = format!("The group {name} has members: stop its consumers first.");
+        return Err(Error::new(StatusCode::CONFLICT, message));
+    }
+    Ok(found)
 }
 
 fn lag_history(call: &Call<'_>, group: &str, topics: &BTreeSet<TopicName>) -> Vec<(i64, f64)> {

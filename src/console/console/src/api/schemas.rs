@@ -50,20 +50,21 @@ pub async fn describe(call: &Call<'_>) -> Result<Json> {
         "id": shown.id,
         "format": shown.source.format.name(),
         "text": text,
+        "references": shown.source.references,
         "against": against,
         "difference": lines,
     }))
 }
 
 /// The schema with one field on each line. One that cannot be parsed stays as it was registered.
-async fn pretty(registry: &Registry, version: &SubjectVersion) -> String {
+pub async fn pretty(registry: &Registry, version: &SubjectVersion) -> String {
     match registry.parse(&version.subject, &version.source).await {
         Ok(schema) => schema.pretty(),
         Err(_) => version.source.text.clone(),
     }
 }
 
-fn difference(old: &str, new: &str) -> Vec<Json> {
+pub fn difference(old: &str, new: &str) -> Vec<Json> {
     if old.lines().count().max(new.lines().count()) > COMPARED_LINES_MAX {
         let note = format!("(Schemas of more than {COMPARED_LINES_MAX} lines are not compared.)");
         return vec![json!({ "sign": " ", "line": note })];

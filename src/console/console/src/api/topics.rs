@@ -21,6 +21,8 @@ use crate::sampler::Sample;
 
 /// The most groups that the page of a topic names.
 const GROUPS_MAX: usize = 1000;
+/// A longer list does not wait for the first sample. Its sizes come with the next refresh.
+const AWAITED_TOPICS_MAX: usize = 1000;
 
 struct Summary {
     name: TopicName,
@@ -63,7 +65,7 @@ impl Summary {
 }
 
 /// Whether the brokers or a service keep their state in it, as far as its name tells.
-fn is_internal(name: &TopicName, topic: &TopicInfo) -> bool {
+pub fn is_internal(name: &TopicName, topic: &TopicInfo) -> bool {
     const OF_CONNECT: [&str; 3] = ["connect-configs", "connect-offsets", "connect-status"];
 
     let name = name.as_str();
@@ -86,7 +88,11 @@ pub async fn list(call: &Call<'_>) -> Result<Json> {
     };
 
     let cluster = visible_cluster(call).await?;
-    let sample = call.context.sampler.latest().await;
+    let sample = if cluster.topics.len() > AWAITED_TOPICS_MAX {
+        call.context.sampler.current()
+    } else {
+        call.context.sampler.latest().await
+    };
 
     let mut topics = Vec::new();
     for (name, topic) in &cluster.topics {
@@ -105,14 +111,7 @@ pub async fn describe(call: &Call<'_>) -> Result<Json> {
     let sampler = &call.context.sampler;
     let sample = sampler.latest().await;
 
-    let mut readers = Vec::new();
-    for (group, found) in &sample.groups {
-        if found.lags.contains_key(&name) {
-            readers.push(group.clone());
-        }
-    }
-    let readers = permissions::visible(&call.caller, Coordinated::Group, readers).await?;
-
+    let readers = readers(call, &sample, &name).await?;
     let mut groups = Vec::new();
     for (group, found) in &sample.groups {
         if readers.contains(group) && groups.len() < GROUPS_MAX {
@@ -129,6 +128,21 @@ pub async fn describe(call: &Call<'_>) -> Result<Json> {
     json["records_per_second"] = json!(sampler.points(Series::Rate(Scope::Topic(name.clone()))));
     json["size"] = json!(sampler.points(Series::Size(Scope::Topic(name))));
     Ok(json)
+}
+
+/// The groups with offsets in `topic` that the user may describe.
+pub async fn readers(
+    call: &Call<'_>,
+    sample: &Sample,
+    topic: &TopicName,
+) -> Result<BTreeSet<String>> {
+    let mut readers = Vec::new();
+    for (group, found) in &sample.groups {
+        if found.lags.contains_key(topic) {
+            readers.push(group.clone());
+        }
+    }
+    permissions::visible(&call.caller, Coordinated::Group, readers).await
 }
 
 pub async fn partitions(call: &Call<'_>) -> Result<Json> {

@@ -8,6 +8,9 @@ pub struct Report {
     /// One sentence without secrets and without the content of records.
     pub summary: String,
     pub warnings: Vec<String>,
+    /// The lines of a text that changes.
+    pub difference: Vec<Json>,
+    pinned: Json,
     rows: Vec<Json>,
     total: usize,
 }
@@ -17,9 +20,20 @@ impl Report {
         Report {
             summary,
             warnings: Vec::new(),
+            difference: Vec::new(),
+            pinned: json!({}),
             rows: Vec::new(),
             total: 0,
         }
+    }
+
+    pub fn warn(&mut self, warning: impl Into<String>) {
+        self.warnings.push(warning.into());
+    }
+
+    /// Notes what the preview has seen. The page adds it to the request that applies the change.
+    pub fn pin(&mut self, field: &str, value: Json) {
+        self.pinned[field] = value;
     }
 
     /// Adds a value that changes. `None` is no value.
@@ -35,6 +49,8 @@ impl Report {
         json!({
             "summary": self.summary,
             "rows": self.rows,
+            "difference": self.difference,
+            "pinned": self.pinned,
             "total": self.total,
             "warnings": self.warnings,
             "is_applied": is_applied,

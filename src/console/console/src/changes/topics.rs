@@ -4,8 +4,9 @@
 use std::collections::BTreeMap;
 
 use milena_access::{Need, Operation};
-use milena_client::{ClientError, Configured, RpcClient};
-use milena_types::{ErrorCode, TopicName};
+use milena_admin::reply::{check, only};
+use milena_client::{Configured, RpcClient};
+use milena_types::TopicName;
 use milena_wire::Str;
 use milena_wire::messages::create_partitions_request::{
     CreatePartitionsRequest, CreatePartitionsTopic,
@@ -22,7 +23,7 @@ use super::report::Report;
 use crate::call::Call;
 use crate::error::{Error, Result};
 
-const TIMEOUT_MS: i32 = 4000;
+pub const TIMEOUT_MS: i32 = 4000;
 
 // Kafka's codes for a resource type and for changes.
 const RESOURCE_TOPIC: i8 = 2;
@@ -77,9 +78,9 @@ pub async fn create(call: &Call<'_>, body: Create, applies: bool) -> Result<Repo
     };
 
     let what = format!("creating topic {topic}");
-    let reply = connection(call).await?.call(&request).await?;
+    let reply = call.connection().await?.call(&request).await?;
     let result = only(&what, &reply.topics)?;
-    check(&what, result.error_code, &result.error_message)?;
+    check(&what, result.error_code, result.error_message.as_deref())?;
 
     // The reply has the broker's defaults, if the user may describe the topic's settings.
     let mut report = Report::new(format!("Create the topic {topic}."));
@@ -127,7 +128,7 @@ pub async fn alter(call: &Call<'_>, body: Alter, applies: bool) -> Result<Report
     report_settings(call, &topic, &body.settings, &mut report).await?;
 
     // Both parts are validated first, so that a mistake in the second leaves the first undone.
-    let connection = connection(call).await?;
+    let connection = call.connection().await?;
     alter_settings(&connection, &topic, &body.settings, true).await?;
     grow(&connection, &topic, partitions, true).await?;
     if applies {
@@ -199,7 +200,8 @@ async fn alter_settings(
     let what = format!("altering topic {topic}");
     let reply = connection.call(&request).await?;
     let result = only(&what, &reply.responses)?;
-    check(&what, result.error_code, &result.error_message)
+    check(&what, result.error_code, result.error_message.as_deref())?;
+    Ok(())
 }
 
 async fn grow(
@@ -227,31 +229,6 @@ async fn grow(
     let what = format!("adding partitions to {topic}");
     let reply = connection.call(&request).await?;
     let result = only(&what, &reply.results)?;
-    check(&what, result.error_code, &result.error_message)
-}
-
-/// The user's connection, or the console's own if no ACLs apply to the user.
-async fn connection(call: &Call<'_>) -> Result<RpcClient> {
-    match call.caller.connection().await? {
-        Some(connection) => Ok(connection),
-        None => Ok(call.client().any_connection().await?),
-    }
-}
-
-fn only<'a, T>(what: &str, results: &'a [T]) -> Result<&'a T> {
-    let missing = || ClientError::Incomplete(what.to_owned()).into();
-    results.first().ok_or_else(missing)
-}
-
-fn check(what: &str, code: i16, message: &Option<Str>) -> Result<()> {
-    if code == 0 {
-        return Ok(());
-    }
-
-    let error = ClientError::Api {
-        what: what.to_owned(),
-        code: ErrorCode::from_wire(code).unwrap_or(ErrorCode::UnknownServerError),
-        message: message.as_ref().map(Str::to_string),
-    };
-    Err(error.into())
+    check(&what, result.error_code, result.error_message.as_deref())?;
+    Ok(())
 }

@@ -1,8 +1,8 @@
-//! Keeps SQL away from the topics in which Connect stores configurations and errors.
+//! Keeps SQL and sinks away from the topics in which Connect stores configurations and errors.
 //!
 //! A query can take a record apart, so no look at its result would recognise a password.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use milena_client::{Client, TopicInfo};
 use milena_http::{HttpClient, StatusCode};
@@ -58,6 +58,26 @@ pub async fn refuse_connect_patterns(call: &Call<'_>, script: &str) -> Result<()
     refuse_selected(call, |topic| matches_any(&patterns, topic).unwrap_or(true)).await
 }
 
+/// Fails if a connector with `config` subscribes to such a topic.
+pub async fn refuse_connect_sink(call: &Call<'_>, config: &BTreeMap<&str, &str>) -> Result<()> {
+    let mut names = Vec::new();
+    let mut patterns = Vec::new();
+    for (key, value) in config {
+        let is_subscription = matches!(key.trim(), "topics" | "topics.regex");
+        match key.trim() {
+            // The worker replaces a variable, so it can stand for any topic.
+            _ if is_subscription && value.contains("${") => return Err(refusal()),
+            "topics" => names.extend(value.split(',').map(str::trim)),
+            "topics.regex" => patterns.push(Pattern::new(value.trim()).map_err(Error::invalid)?),
+            _ => {}
+        }
+    }
+
+    let selects =
+        |topic: &str| names.contains(&topic) || matches_any(&patterns, topic).unwrap_or(true);
+    refuse_selected(call, selects).await
+}
+
 async fn refuse_selected(call: &Call<'_>, selects: impl Fn(&str) -> bool) -> Result<()> {
     // A persistent query that starts on an empty topic would copy the passwords that come later.
     let known = &call.context.settings.connect_topics;
@@ -75,7 +95,8 @@ async fn refuse_selected(call: &Call<'_>, selects: impl Fn(&str) -> bool) -> Res
 
 /// It names no topic, since the user may not be allowed to know of it.
 fn refusal() -> Error {
-    let message = "The console runs no SQL on a topic that can have passwords of connectors.";
+    let message =
+        "The console runs no SQL or sink on a topic that can have passwords of connectors.";
     Error::new(StatusCode::FORBIDDEN, message)
 }
 

@@ -27,7 +27,9 @@ use log_reader::{Direction, Marked};
 use scan::{Limits, Scan};
 use view::{Detail, Filter, Form};
 
-pub use connect_topics::{refuse_connect_patterns, refuse_connect_sources, refuse_connect_topics};
+pub use connect_topics::{
+    refuse_connect_patterns, refuse_connect_sink, refuse_connect_sources, refuse_connect_topics,
+};
 pub use cursor::Cursor;
 pub use decode::{Decoder, sentence};
 pub use log_reader::Outcome;

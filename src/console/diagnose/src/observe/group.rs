@@ -49,7 +49,10 @@ pub(crate) async fn all(observer: &Observer, older_than: Duration) -> Vec<GroupF
     let client = &observer.client;
     let listing = Box::pin(async {
         let listed = client.list_groups(&GroupFilter::default()).await?;
-        let ids = Vec::from_iter(listed.into_iter().map(|group| group.id));
+        let mut ids = BTreeSet::from_iter(listed.into_iter().map(|group| group.id));
+        // It has no consumers: its offsets only say which letters were sent back.
+        ids.remove(milena_dead_letters::GROUP);
+        let ids = Vec::from_iter(observer.allowed(Right::DescribeGroup, ids).await);
         client.group_lag(&ids, Isolation::ReadUncommitted).await
     });
 

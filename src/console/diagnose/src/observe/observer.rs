@@ -11,6 +11,7 @@ use milena_types::{ErrorCode, NodeId, Timestamp, TopicPartition};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use crate::finding::Finding;
 use crate::viewer::{Right, Viewer};
 
 /// How long a question may take.
@@ -82,6 +83,24 @@ impl Observer {
         let all = BTreeSet::from_iter(cluster.topics.keys().map(ToString::to_string));
         let visible = self.allowed(Right::DescribeTopic, all.clone()).await;
         Some(&all - &visible)
+    }
+
+    /// For `findings` about `what` whose causes can name any topic: only a viewer who may describe
+    /// all topics gets the causes.
+    pub(crate) async fn withhold_causes(&self, what: &str, findings: &mut [Finding]) {
+        if findings.iter().all(|finding| finding.cause.is_none()) {
+            return;
+        }
+
+        let hidden = self.hidden_topics().await;
+        if hidden.is_none_or(|topics| !topics.is_empty()) {
+            self.note_unknown(format!(
+                "why {what} fail: that needs Describe on all topics"
+            ));
+            for finding in findings {
+                finding.cause = None;
+            }
+        }
     }
 
     /// Removes the partitions whose topics the viewer may not describe.

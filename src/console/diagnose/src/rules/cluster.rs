@@ -159,14 +159,15 @@ fn partitions(facts: &ClusterFacts) -> Vec<Finding> {
     let mut findings = Vec::new();
     if let Some(first) = leaderless.first() {
         let what = format!("partitions of {} have no leader", list(&leaderless));
-        findings.push(Finding::error("no-leader", what, see_topic(first)));
+        findings.push(Finding::error("no-leader", what, see_topic(first)).about("topic", first));
     }
     if let Some(first) = below_min_isr.first() {
         let what = format!(
             "partitions of {} are below min.insync.replicas, and refuse writes with acks=all",
             list(&below_min_isr)
         );
-        findings.push(Finding::error("below-min-isr", what, see_topic(first)));
+        findings
+            .push(Finding::error("below-min-isr", what, see_topic(first)).about("topic", first));
     }
     if let Some(first) = under_replicated.first() {
         let what = format!(
@@ -177,7 +178,8 @@ fn partitions(facts: &ClusterFacts) -> Vec<Finding> {
             "the replicas of {} are out of sync",
             numbered("broker", missing)
         );
-        let finding = Finding::warning("under-replicated", what, see_topic(first));
+        let finding =
+            Finding::warning("under-replicated", what, see_topic(first)).about("topic", first);
         findings.push(finding.because(Some(cause)));
     }
     findings

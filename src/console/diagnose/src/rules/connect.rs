@@ -51,15 +51,20 @@ fn part_of(key: &[u8]) -> Option<(String, Option<u32>)> {
 pub(crate) fn findings(failures: &Failures) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (connector, task) in &failures.0 {
-        let what = match task {
-            Some(task) => format!("task {task} of connector {} has failed", quoted(connector)),
-            None => format!("connector {} has failed", quoted(connector)),
-        };
-        let advice = format!(
-            "see why with `milena connector status {}`",
-            last_argument(connector)
-        );
-        findings.push(Finding::error("connector-failed", what, advice));
+        findings.push(failed_connector(connector, *task));
     }
     findings
+}
+
+/// The finding that a connector or one of its tasks has failed.
+pub fn failed_connector(connector: &str, task: Option<u32>) -> Finding {
+    let what = match task {
+        Some(task) => format!("task {task} of connector {} has failed", quoted(connector)),
+        None => format!("connector {} has failed", quoted(connector)),
+    };
+    let advice = format!(
+        "see why with `milena connector status {}`",
+        last_argument(connector)
+    );
+    Finding::error("connector-failed", what, advice).about("connector", connector)
 }

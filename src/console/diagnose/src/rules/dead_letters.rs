@@ -39,5 +39,7 @@ pub(crate) fn finding(unread: &Unread) -> Finding {
         .as_ref()
         .and_then(|letter| letter.reason.as_deref());
     let cause = reason.map(|reason| format!("the first one says {}", quoted(reason)));
-    Finding::warning("dead-letters-waiting", what, advice).because(cause)
+    Finding::warning("dead-letters-waiting", what, advice)
+        .because(cause)
+        .about("topic", topic)
 }

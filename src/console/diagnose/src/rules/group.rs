@@ -15,6 +15,9 @@ use crate::text::{count, last_argument, list, quoted, span};
 /// Events of one decision are recorded within so many milliseconds.
 const SAME_DECISION_MS: i64 = 100;
 
+/// The code of the finding that a group has lost its place in a log.
+pub(crate) const OUT_OF_RANGE: &str = "offset-out-of-range";
+
 /// What is known about a group.
 pub(crate) struct GroupFacts {
     pub(crate) id: String,
@@ -340,7 +343,7 @@ fn out_of_range(facts: &GroupFacts) -> Option<Finding> {
         _ => "consumers go on where auto.offset.reset says",
     };
     let advice = format!("{outcome}; to choose the place yourself, use `milena group reset`");
-    Some(Finding::warning("offset-out-of-range", what, advice).because(Some(cause.to_owned())))
+    Some(Finding::warning(OUT_OF_RANGE, what, advice).because(Some(cause.to_owned())))
 }
 
 fn no_leader(facts: &GroupFacts) -> Option<Finding> {

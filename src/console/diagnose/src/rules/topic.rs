@@ -139,7 +139,9 @@ pub(crate) fn out_of_service(facts: &OutOfService) -> Finding {
     let advice =
         format!("repair the files or the disk of broker {leader}; its log has the details");
     let cause = storage_failure(&facts.history, &facts.partitions);
-    Finding::error("out-of-service", what, advice).caused_by(cause)
+    Finding::error("out-of-service", what, advice)
+        .caused_by(cause)
+        .about("broker", leader)
 }
 
 /// The advice for a problem whose cause is in `topic`.

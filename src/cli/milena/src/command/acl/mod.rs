@@ -1,12 +1,13 @@
-//! `milena acl`: adds, lists and removes ACLs.
+//! `milena acl`: adds, lists, explains and removes ACLs.
 
 mod selection;
 
 use clap::{Args, Subcommand};
+use milena_admin::acls::to_json;
+use milena_admin::verdict::Rules;
 use milena_client::{AclBinding, AclFilter, Client, Permission};
 use milena_runtime::Runtime;
 use milena_terminal::{Problem, output};
-use serde_json::json;
 
 use self::selection::Selection;
 use super::Bootstrap;
@@ -20,6 +21,7 @@ Examples:
   milena acl allow ops --cluster --operation describe,alter
   milena acl deny 'User:*' --topic audit- --prefixed --operation write --host 10.1.0.0/16
   milena acl list --topic orders --matching       also wildcards and prefixes that include it
+  milena acl explain bo --consumer --topic orders --group billing
   milena acl remove ann --producer --topic orders")]
 pub struct Acl {
     #[command(subcommand)]
@@ -51,6 +53,8 @@ enum Action {
         #[arg(long, conflicts_with = "prefixed")]
         matching: bool,
     },
+    /// Say why a user may or may not do something; exits with 1 if not
+    Explain(Common),
     /// Remove the ACLs that the options select, and print them
     Remove {
         #[command(flatten)]
@@ -76,6 +80,7 @@ pub async fn run(runtime: &Runtime, acl: Acl) -> Result<(), Problem> {
             print(&acls, common.json);
             Ok(())
         }
+        Action::Explain(common) => explain(runtime, &common).await,
         Action::Remove {
             common,
             deny,
@@ -123,6 +128,42 @@ async fn add(runtime: &Runtime, common: &Common, permission: Permission) -> Resu
     Ok(())
 }
 
+async fn explain(runtime: &Runtime, common: &Common) -> Result<(), Problem> {
+    let questions = common.selection.acls(Permission::Allow)?;
+    let client = common.bootstrap.client(runtime).await?;
+    let rules = Rules::read(&client, true)
+        .await
+        .map_err(|error| error.to_string())?;
+
+    let mut verdicts = Vec::new();
+    for wanted in &questions {
+        verdicts.push((wanted, rules.judge(wanted)?));
+    }
+
+    if common.json {
+        output::json_array(
+            verdicts
+                .iter()
+                .map(|(wanted, verdict)| verdict.to_json(wanted)),
+        );
+    } else {
+        for (wanted, verdict) in &verdicts {
+            output::line(output::printable(&verdict.sentence(wanted)));
+            for acl in &verdict.acls {
+                output::line(format_args!("  {acl}"));
+            }
+            for doubt in &verdict.doubts {
+                output::line(format_args!("  but {doubt}"));
+            }
+        }
+    }
+
+    if verdicts.iter().any(|(_, verdict)| !verdict.is_allowed) {
+        return Err("a permission is missing".to_owned());
+    }
+    Ok(())
+}
+
 /// The ACLs that match any of the filters.
 async fn find(client: &Client, filters: &[AclFilter]) -> Result<Vec<AclBinding>, Problem> {
     // A request holds one filter, so several are applied here.
@@ -137,17 +178,7 @@ async fn find(client: &Client, filters: &[AclFilter]) -> Result<Vec<AclBinding>,
 
 fn print(acls: &[AclBinding], as_json: bool) {
     if as_json {
-        output::json_array(acls.iter().map(|acl| {
-            json!({
-                "principal": acl.principal,
-                "permission": acl.permission.name(),
-                "operation": acl.operation.name(),
-                "resource_type": acl.resource_type.name(),
-                "name": acl.name,
-                "pattern_type": acl.pattern_type.name(),
-                "host": acl.host,
-            })
-        }));
+        output::json_array(acls.iter().map(to_json));
         return;
     }
 

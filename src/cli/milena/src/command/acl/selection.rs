@@ -1,12 +1,10 @@
 //! The options that name principals, resources and operations, as ACLs or as filters. Pure.
 
-use std::net::IpAddr;
-
 use clap::Args;
+use milena_admin::acls::{UselessTopic, check_operation, check_topic, parse_host, parse_principal};
 use milena_client::{AclBinding, AclFilter, Operation, PatternType, Permission, ResourceType};
-use milena_security::acl::{CLUSTER_NAME, Cidr, WILDCARD, host_text};
+use milena_security::acl::{CLUSTER_NAME, WILDCARD};
 use milena_terminal::Problem;
-use milena_types::{InvalidTopicName, TopicName};
 
 /// Which principals may do what with which resources.
 #[derive(Args)]
@@ -60,18 +58,6 @@ pub struct Selection {
     host: Vec<String>,
 }
 
-fn parse_principal(text: &str) -> Result<String, &'static str> {
-    match text.split_once(':') {
-        None if !text.is_empty() => Ok(format!("User:{text}")),
-        // such an ACL would never apply
-        Some((kind, _)) if kind != "User" && kind.eq_ignore_ascii_case("User") => {
-            Err("write User: with this case")
-        }
-        Some((kind, name)) if !kind.is_empty() && !name.is_empty() => Ok(text.to_owned()),
-        _ => Err("expected a name, or a principal such as User:ann"),
-    }
-}
-
 /// As the name of a resource, the wildcard has no `User:` before it.
 fn parse_owner(text: &str) -> Result<String, &'static str> {
     if text == WILDCARD {
@@ -85,17 +71,6 @@ fn parse_operation(text: &str) -> Result<Operation, &'static str> {
     Operation::from_name(text.trim())
         .filter(|operation| *operation != Operation::Any)
         .ok_or("see --help for the operations")
-}
-
-/// Brokers compare addresses as text, in the form in which Java prints them.
-fn parse_host(text: &str) -> Result<String, &'static str> {
-    match text.parse::<IpAddr>() {
-        Ok(address) => Ok(host_text(address)),
-        Err(_) if text == WILDCARD || text.parse::<Cidr>().is_ok() => Ok(text.to_owned()),
-        Err(_) => {
-            Err("expected an IP address, a range such as 10.0.0.0/8, or *; host names never match")
-        }
-    }
 }
 
 impl Selection {
@@ -120,17 +95,10 @@ impl Selection {
 
     /// Empty if no option names any.
     fn operations(&self, kind: ResourceType) -> Result<Vec<Operation>, Problem> {
-        use Operation::{All, Create, Describe, IdempotentWrite, Read, Write};
+        use Operation::{Create, Describe, IdempotentWrite, Read, Write};
 
         for operation in &self.operation {
-            let applies = *operation == All || kind.operations().contains(operation);
-            if !applies && kind != ResourceType::Any {
-                let known: Vec<_> = kind.operations().iter().map(|known| known.name()).collect();
-                let known = known.join(", ");
-                return Err(format!(
-                    "a {kind} has no operation {operation}; it has {known}"
-                ));
-            }
+            check_operation(kind, *operation)?;
         }
 
         let (of_producer, of_consumer): (&[Operation], &[Operation]) = match kind {
@@ -183,26 +151,12 @@ impl Selection {
         }
 
         for name in &self.topic {
-            let is_lone_wildcard = name == WILDCARD && !self.prefixed;
-            if name.contains(WILDCARD) && !is_lone_wildcard {
-                return Err(format!(
-                    "no topic matches `{name}`: * stands only alone; for a prefix, use --prefixed \
-                     without it"
-                ));
-            }
-        }
-
-        for name in &self.topic {
-            // `.` is no topic name, but a topic name can start with it.
-            let is_illegal = matches!(
-                TopicName::new(name),
-                Err(InvalidTopicName::Character(_) | InvalidTopicName::TooLong(_))
-            );
-            if is_illegal && name != WILDCARD {
-                return Err(format!(
-                    "no topic can have the name `{name}`; for several topics, repeat --topic"
-                ));
-            }
+            check_topic(name, self.prefixed).map_err(|error| match error {
+                UselessTopic::Wildcard(_) => {
+                    format!("{error}; for a prefix, use --prefixed without it")
+                }
+                UselessTopic::Illegal(_) => format!("{error}; for several topics, repeat --topic"),
+            })?;
         }
 
         let mut acls = Vec::new();

@@ -7,7 +7,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
-use milena_http::{HttpClient, HttpError, Method, encode};
+use milena_admin::connectors::{self, Order, Worker, WorkerError};
+use milena_http::{HttpClient, HttpError, Method};
 use milena_runtime::Runtime;
 use milena_terminal::input::client_file::{CONNECT_URL, CommandConfig};
 use milena_terminal::input::http_login::HttpLogin;
@@ -119,12 +120,12 @@ struct Named {
 
 impl Named {
     fn path(&self, rest: &str) -> String {
-        format!("/connectors/{}{rest}", encode(&self.name))
+        connectors::path(&self.name, rest)
     }
 }
 
 struct Api {
-    client: HttpClient,
+    worker: Worker,
     json: bool,
 }
 
@@ -145,7 +146,7 @@ pub async fn run(runtime: &Runtime, connector: Connector) -> Result<(), Problem>
         (given, _) => http.url("--connect", given.unwrap_or(DEFAULT_URL))?,
     };
     let api = Api {
-        client: HttpClient::new(runtime, url, TIMEOUT),
+        worker: Worker::new(HttpClient::new(runtime, url, TIMEOUT)),
         json,
     };
 
@@ -161,33 +162,40 @@ pub async fn run(runtime: &Runtime, connector: Connector) -> Result<(), Problem>
             Ok(())
         }
         Action::Status(named) => api.status(&named).await,
-        Action::Pause(named) => api.order(Method::PUT, &named, "/pause", "paused").await,
-        Action::Resume(named) => api.order(Method::PUT, &named, "/resume", "resumed").await,
-        Action::Stop(named) => api.order(Method::PUT, &named, "/stop", "stopped").await,
+        Action::Pause(named) => api.order(&named, Order::Pause, "paused").await,
+        Action::Resume(named) => api.order(&named, Order::Resume, "resumed").await,
+        Action::Stop(named) => api.order(&named, Order::Stop, "stopped").await,
         Action::Delete { named, dry_run } => {
-            let method = if dry_run.is_on {
-                Method::GET
-            } else {
-                Method::DELETE
-            };
-            api.order(method, &named, "", dry_run.deleted()).await
+            if !dry_run.is_on {
+                return api.order(&named, Order::Delete, dry_run.deleted()).await;
+            }
+            api.get(&named.path("")).await?;
+            api.print_done(&named, dry_run.deleted());
+            Ok(())
         }
         Action::Restart {
             named,
             task: Some(task),
             ..
         } => {
-            let done = format!("restarted task {task} of");
-            let path = format!("/tasks/{task}/restart");
-            api.order(Method::POST, &named, &path, &done).await
+            let path = named.path(&format!("/tasks/{task}/restart"));
+            api.call(Method::POST, &path, None).await?;
+            api.print_done(&named, &format!("restarted task {task} of"));
+            Ok(())
         }
         Action::Restart {
             named, only_failed, ..
         } => {
-            let path = named.path(&format!(
-                "/restart?includeTasks=true&onlyFailed={only_failed}"
-            ));
-            let plan = api.call(Method::POST, &path, None).await?;
+            let order = if only_failed {
+                Order::RestartFailed
+            } else {
+                Order::Restart
+            };
+            let plan = api
+                .worker
+                .order(&named.name, order)
+                .await
+                .map_err(explain)?;
             api.print(&plan, show::status);
             Ok(())
         }
@@ -201,6 +209,18 @@ pub async fn run(runtime: &Runtime, connector: Connector) -> Result<(), Problem>
     }
 }
 
+/// The message for `error`, with advice if no worker answers.
+fn explain(error: WorkerError) -> Problem {
+    match error {
+        WorkerError::Http(HttpError::Unsent(..)) => format!(
+            "{error}; name a worker with --connect, or start one with \
+             milena serve --set http.listeners=connect://127.0.0.1:8083"
+        ),
+        WorkerError::Http(error) => error.to_string(),
+        WorkerError::Refused { message, .. } => show::refusal(&message.into()),
+    }
+}
+
 impl Api {
     async fn call(
         &self,
@@ -208,30 +228,10 @@ impl Api {
         path: &str,
         body: Option<Value>,
     ) -> Result<Value, Problem> {
-        let body = body.map(|body| ("application/json", body.to_string().into()));
-        let response = self
-            .client
-            .send(method, path, body)
+        self.worker
+            .call(method, path, body.as_ref())
             .await
-            .map_err(|error| match error {
-                HttpError::Unsent(..) => format!(
-                    "{error}; name a worker with --connect, or start one with \
-                 milena serve --set http.listeners=connect://127.0.0.1:8083"
-                ),
-                _ => error.to_string(),
-            })?;
-
-        let status = response.status();
-        let url = self.client.url();
-
-        match serde_json::from_slice::<Value>(response.body()) {
-            _ if status.is_success() && response.body().is_empty() => Ok(Value::Null),
-            Ok(answer) if status.is_success() => Ok(answer),
-            Ok(Value::Object(error)) if error.contains_key("message") => {
-                Err(show::refusal(&error["message"]))
-            }
-            _ => Err(format!("{url} answered {status}, but not as Connect does")),
-        }
+            .map_err(explain)
     }
 
     async fn get(&self, path: &str) -> Result<Value, Problem> {
@@ -246,18 +246,18 @@ impl Api {
         }
     }
 
-    /// Sends a request without a body to the connector's path plus `rest`, and prints `done`.
-    async fn order(
-        &self,
-        method: Method,
-        named: &Named,
-        rest: &str,
-        done: &str,
-    ) -> Result<(), Problem> {
-        self.call(method, &named.path(rest), None).await?;
+    fn print_done(&self, named: &Named, done: &str) {
         self.print(&json!({ "name": named.name }), |_| {
             show::done(done, &named.name)
         });
+    }
+
+    async fn order(&self, named: &Named, order: Order, done: &str) -> Result<(), Problem> {
+        self.worker
+            .order(&named.name, order)
+            .await
+            .map_err(explain)?;
+        self.print_done(named, done);
         Ok(())
     }
 
@@ -271,44 +271,32 @@ impl Api {
             .map(show::text)
             .filter(|name| !name.trim().is_empty())
             .ok_or("the configuration has no name; add one, or --set name=NAME")?;
-        let named = Named {
-            name: name.trim().to_owned(),
-        };
+        let name = name.trim();
+        let mut config = json!(config);
+        config["name"] = json!(name);
 
-        let mut exists = false;
-        if replace {
-            let names = self.get("/connectors").await?;
-            exists = show::items(&names).any(|name| *name == named.name);
-        }
-
-        let mut request = json!({ "name": named.name, "config": config });
-        request["config"]["name"] = json!(named.name);
+        let exists = replace && self.worker.has(name).await.map_err(explain)?;
         let answer = if exists {
-            let config = request["config"].take();
-            self.call(Method::PUT, &named.path("/config"), Some(config))
-                .await?
+            self.worker.replace(name, &config).await
         } else {
-            request["initial_state"] = initial_state.into();
-            self.call(Method::POST, "/connectors", Some(request))
-                .await?
+            self.worker
+                .create(name, &config, initial_state.into())
+                .await
         };
+        let answer = answer.map_err(explain)?;
 
         let done = if exists { "updated" } else { "created" };
-        self.print(&answer, |_| show::done(done, &named.name));
+        self.print(&answer, |_| show::done(done, name));
         show::warnings(&answer);
         Ok(())
     }
 
     async fn validate(&self, Described { config, .. }: Described) -> Result<(), Problem> {
-        let class = config
-            .get("connector.class")
-            .map(show::text)
-            .unwrap_or_default();
-        let path = format!(
-            "/connector-plugins/{}/config/validate",
-            encode(class.trim())
-        );
-        let answer = self.call(Method::PUT, &path, Some(json!(config))).await?;
+        let answer = self
+            .worker
+            .validate(&json!(config))
+            .await
+            .map_err(explain)?;
         self.print(&answer, show::validation);
         show::warnings(&answer);
 

@@ -1,5 +1,6 @@
 //! Prints the answers of Connect for people.
 
+use milena_admin::connectors::mistakes;
 use milena_terminal::input::time::show_time;
 use milena_terminal::output::{self, printable};
 use milena_types::Timestamp;
@@ -78,11 +79,8 @@ pub fn status(status: &Value) {
 
 pub fn validation(answer: &Value) {
     let mut rows = Vec::new();
-    for config in items(&answer["configs"]) {
-        let value = &config["value"];
-        for error in items(&value["errors"]) {
-            rows.push(vec![text(&value["name"]), text(error)]);
-        }
+    for (key, error) in mistakes(answer) {
+        rows.push(vec![key.to_owned(), error.to_owned()]);
     }
 
     if rows.is_empty() {

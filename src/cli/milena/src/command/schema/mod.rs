@@ -8,7 +8,8 @@ use std::error::Error;
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
-use milena_client::registry::{Registry, RegistryError, SchemaId, SchemaSource, Url, Version};
+use milena_admin::schemas::reasons;
+use milena_client::registry::{Registry, RegistryError, SchemaId, Url, Version};
 use milena_runtime::Runtime;
 use milena_terminal::input::client_file::{ClientFile, CommandConfig, REGISTRY_URL};
 use milena_terminal::input::http_login::{HttpLogin, HttpSettings};
@@ -246,32 +247,6 @@ async fn check(registry: &Registry, candidate: &Candidate, json: bool) -> Outcom
     } else {
         Err(format!("the schema is not compatible with {subject}").into())
     }
-}
-
-/// The sentences in the registry's messages, or the whole messages if they have another form.
-async fn reasons(
-    registry: &Registry,
-    subject: &str,
-    source: &SchemaSource,
-) -> Outcome<Vec<String>> {
-    let messages = registry.check(subject, source).await?;
-    let reasons: Vec<_> = messages
-        .iter()
-        .filter_map(|message| sentences(message))
-        .collect();
-    Ok(if reasons.is_empty() {
-        messages
-    } else {
-        reasons
-    })
-}
-
-/// Reads a message of the form `{errorType:'…', description:'…', additionalInfo:'…'}`.
-fn sentences(message: &str) -> Option<String> {
-    let fields = message.strip_prefix("{errorType:")?.strip_suffix("'}")?;
-    let (_, rest) = fields.split_once("description:'")?;
-    let (description, remedy) = rest.rsplit_once("', additionalInfo:'")?;
-    Some(format!("{description}. {remedy}."))
 }
 
 async fn list(registry: &Registry, subject: Option<String>, json: bool) -> Outcome {

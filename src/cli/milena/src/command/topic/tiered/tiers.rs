@@ -2,16 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use milena_admin::tiering::{EARLIEST_LOCAL, LATEST_TIERED, tiered_topics};
 use milena_backup::catalogues;
 use milena_client::{Client, Cluster, Isolation, OffsetSpec};
 use milena_terminal::output;
 use milena_tiering::{Catalogue, Record};
-use milena_types::{Timestamp, TopicIdPartition, TopicName, TopicPartition};
+use milena_types::{TopicIdPartition, TopicName, TopicPartition};
 use serde_json::{Value, json};
-
-/// The timestamps of ListOffsets for the first local offset and for the last tiered one.
-const EARLIEST_LOCAL: OffsetSpec = OffsetSpec::At(Timestamp(-4));
-const LATEST_TIERED: OffsetSpec = OffsetSpec::At(Timestamp(-5));
 
 /// The fields of a partition in JSON, and their headings in the table.
 const COLUMNS: [(&str, &str); 6] = [
@@ -148,13 +145,11 @@ async fn tiered_partitions(
     cluster: &Cluster,
 ) -> BTreeMap<TopicPartition, TopicIdPartition> {
     let names: Vec<TopicName> = cluster.topics.keys().cloned().collect();
-    let settings = client.topic_settings(&names, &["remote.storage.enable"]);
-    let settings = settings.await.unwrap_or_default();
+    let tiered = tiered_topics(client, &names).await.unwrap_or_default();
 
     let mut partitions = BTreeMap::new();
     for (topic, info) in &cluster.topics {
-        let mut values = settings.get(topic).into_iter().flatten();
-        if !values.any(|setting| setting.value.as_deref() == Some("true")) {
+        if !tiered.contains(topic) {
             continue;
         }
 

@@ -1,0 +1,14 @@
+//! The administration that the command line and the console share.
+//!
+//! Each module has the checks of input and the requests for one kind of resource. The caller shows
+//! the preview, and decides who may make the change.
+
+pub mod acls;
+pub mod connectors;
+pub mod quotas;
+pub mod records;
+pub mod reply;
+pub mod schemas;
+pub mod tiering;
+pub mod users;
+pub mod verdict;
