@@ -175,6 +175,15 @@ impl Machine {
         disk.files().into_iter().filter_map(with_contents).collect()
     }
 
+    /// Whether it has a snapshot of the metadata, with which a recovered log begins.
+    pub fn has_snapshot(&self) -> bool {
+        let names = self
+            .node
+            .disk(METADATA)
+            .durable_names("__cluster_metadata-0");
+        names.iter().any(|name| name.ends_with(".checkpoint"))
+    }
+
     pub fn restore_metadata(&self, files: &[(String, Vec<u8>)]) {
         let disk = self.node.disk(METADATA);
         disk.replace();

@@ -135,7 +135,10 @@ async fn story(stage: Stage, args: Recovery) {
     Counters::of(site).await.check_above(stage, &counters);
 
     // An empty node would join whichever quorum it meets first.
-    stage.world.sleep(Duration::from_secs(3)).await;
+    for machine in &new {
+        let joined = async || machine.has_snapshot().then_some(()).ok_or(machine.id);
+        site.eventually("joining", joined).await;
+    }
     stage.world.heal_all();
     for machine in lost.iter().filter(|machine| !machine.node.is_up()) {
         machine.serve();
