@@ -267,6 +267,14 @@ groups:
         annotations:
           summary: "The {{ $labels.service }} process of {{ $labels.instance }} has ended and was started again."
 
+      - alert: MilenaBackupOverdue
+        expr: min by (job, url) (milena_backup_checkpoint_age_seconds) > 60
+        for: 4m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The last checkpoint of the backup to {{ $labels.url }} is {{ $value | humanizeDuration }} old."
+
       - alert: MilenaConnectorFailed
         expr: kafka_connect_connector_status{status="failed"} > 0
         for: 5m

@@ -363,6 +363,7 @@ class Proof:
         self.dead_broker()
         self.lost_quorum()
         self.small_cluster()
+        self.fires("MilenaBackupOverdue")
 
     def review_rules(self) -> None:
         fired = self.prometheus.ever_fired()

@@ -126,7 +126,10 @@ class Deployment:
             self.nodes[node] = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
 
     def start_small_cluster(self) -> None:
-        """Takes the place of the dead nodes: one voter, and too few brokers for the topic of share groups."""
+        """Takes the place of the dead nodes: one voter, too few brokers for the topic of share groups, and a failing backup."""
+        backup = self.folder / "backup.properties"
+        write_properties(backup, {"url": backup})
+
         for node, roles in ((1, "broker,controller"), (2, "broker")):
             listeners = f"PLAINTEXT://{self.address(f'client{node}')}"
             if "controller" in roles:
@@ -142,6 +145,7 @@ class Deployment:
                 "controller.quorum.voters": f"1@{self.address('controller1')}",
                 "offsets.topic.num.partitions": 1,
                 "offsets.topic.replication.factor": 1,
+                "milena.backup.config": backup,
                 "http.listeners": f"metrics://{self.address(f'metrics{node}')}",
             }
             write_properties(file, settings)

@@ -13,6 +13,7 @@ mod stage;
 #[cfg(test)]
 mod testing;
 
+mod backup;
 mod mirror;
 mod recovery;
 
@@ -23,6 +24,7 @@ pub use stage::Watch;
 pub const DRILLS: &[&Drill] = &[
     // A cluster is copied.
     &mirror::DRILL,
+    &backup::DRILL,
     // A cluster is lost, or its quorum.
     &recovery::DRILL,
 ];

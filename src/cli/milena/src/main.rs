@@ -24,7 +24,10 @@ const SCHEMA_STACK_BYTES: usize = 16 << 20;
 fn main() -> ExitCode {
     let arguments = input::arguments::reorder(&Cli::command(), std::env::args_os().collect());
     let cli = Cli::parse_from(arguments);
-    if matches!(cli.command, Command::Serve(_)) {
+    if matches!(
+        cli.command,
+        Command::Serve(_) | Command::Backup(_) | Command::BackupServer(_)
+    ) {
         allocator::leave_large_buffers_to_glibc();
     }
 
@@ -99,6 +102,10 @@ fn run(cli: Cli) -> Result<(), Problem> {
             Command::Group(group) => command::group::run(&runtime, group).await,
             Command::Txn(txn) => command::txn::run(&runtime, txn).await,
             Command::Mirror(mirror) => command::mirror::run(&runtime, mirror).await,
+            Command::Backup(backup) => command::backup::run(&host, backup).await,
+            Command::BackupServer(options) => {
+                milena_services::backup::run_child(&host, options).await
+            }
             Command::Explain(explain) => command::diagnose::explain(&runtime, explain).await,
             Command::Doctor(doctor) => command::diagnose::doctor(&runtime, doctor).await,
             Command::Migrate(migrate) => command::migrate::run(&runtime, migrate).await,

@@ -3,6 +3,8 @@
 
 use milena_metrics::{Counter, Gauge, Metric, Report};
 
+use crate::backup::CheckpointAge;
+
 const UP: Metric = Metric::gauge(
     "milena_companion_up",
     "1 while the process of a service runs.",
@@ -24,6 +26,8 @@ pub struct ChildMetrics {
     pub up: Gauge,
     pub restarts: Counter,
     pub last_failure: Gauge,
+    /// Set if the child is a backup.
+    pub checkpoint_age: Option<CheckpointAge>,
 }
 
 impl ChildMetrics {
@@ -32,5 +36,8 @@ impl ChildMetrics {
         report.add(&UP, &labels, self.up.get());
         report.add(&RESTARTS, &labels, self.restarts.get());
         report.add(&LAST_FAILURE, &labels, self.last_failure.get());
+        if let Some(age) = &self.checkpoint_age {
+            age.report_metrics(report);
+        }
     }
 }

@@ -9,6 +9,7 @@
     allow(dead_code, reason = "some shared parts serve only Connect or SQL")
 )]
 
+pub mod backup;
 pub mod child;
 mod child_metrics;
 #[cfg(feature = "connect")]

@@ -21,6 +21,8 @@ use milena_terminal::Problem;
 use milena_terminal::input::sources::{self, LocalSources, Recorded};
 use milena_types::NodeId;
 
+use crate::backup::BackupConfig;
+
 /// The variables of Kafka's container images and of Milena's commands.
 const VARIABLE_PREFIXES: [&str; 2] = ["KAFKA_", "MILENA_"];
 /// The variables that every JVM reads. The node takes settings from them, such as the password of a
@@ -91,6 +93,9 @@ fn of_node(config: &ServerConfig) -> Result<OwnSecrets, Problem> {
         add_log_directory(&mut own, directory);
     }
 
+    if let Some(backup) = BackupConfig::of_node(&config.settings)? {
+        own.paths.extend(backup.paths());
+    }
     add_sql_server(&mut own, config)?;
     add_environment(&mut own);
 

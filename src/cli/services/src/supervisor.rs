@@ -1,5 +1,5 @@
-//! Runs the services of `http.listeners` in child processes, so that a panic in one cannot end the
-//! broker.
+//! Runs the services of `http.listeners` and the backup in child processes, so that a panic in one
+//! cannot end the broker.
 //!
 //! A child gets its settings on standard input, where other users cannot see passwords. It ends
 //! when that pipe closes, which also happens if the parent is killed.
@@ -18,6 +18,7 @@ use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use milena_access::open_address;
+use milena_backup::Archive;
 use milena_config::{Endpoint, HttpConfig, ServerConfig, Settings};
 use milena_machine::exponential_backoff;
 use milena_node::Node;
@@ -29,6 +30,7 @@ use milena_types::{Instant, Timestamp};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 
+use crate::backup::{BackupConfig, CheckpointAge};
 use crate::child::is_key;
 use crate::child_metrics::ChildMetrics;
 use crate::node_login;
@@ -44,7 +46,10 @@ const BACKOFF_MAX: Duration = Duration::from_secs(30);
 const STOP_TIMEOUT: Duration = Duration::from_secs(8);
 const STOP_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-/// A service of `http.listeners`.
+/// The command of the only service without an address.
+const BACKUP: &str = "backup-server";
+
+/// A service of a node.
 struct Service {
     /// Its command, which takes `--child` and `--bootstrap`. Its own keys start with
     /// `milena.COMMAND.`, without `-server`.
@@ -101,6 +106,12 @@ const SERVICES: &[Service] = &[
         #[cfg(not(feature = "console"))]
         check: |_| Err(milena_terminal::missing_feature("console")),
     },
+    Service {
+        command: BACKUP,
+        title: "the backup",
+        addresses: |_| &[],
+        check: |_| Ok(()),
+    },
 ];
 
 /// The children of a node. Dropping this kills them, which loses nothing: all their state is in
@@ -141,7 +152,12 @@ impl Companions {
         let mut companions = Companions::default();
         for service in SERVICES {
             let addresses = (service.addresses)(&config.http);
-            if addresses.is_empty() {
+            let mut checkpoint_age = None;
+            if service.command == BACKUP {
+                checkpoint_age = check_backup(runtime, config)
+                    .map_err(|error| format!("milena.backup.config: {error}"))?;
+            }
+            if addresses.is_empty() && checkpoint_age.is_none() {
                 continue;
             }
             if !config.roles.broker {
@@ -206,6 +222,7 @@ impl Companions {
                 is_output_piped: false,
                 metrics: ChildMetrics {
                     service: service.name(),
+                    checkpoint_age,
                     ..ChildMetrics::default()
                 },
             });
@@ -324,6 +341,9 @@ impl Companions {
         for companion in &mut self.all {
             let name = companion.service.name();
             let title = companion.service.title;
+            if companion.service.command == BACKUP {
+                continue;
+            }
 
             companion.is_output_piped = true;
             companion.set_listeners(&format!("{earlier}{name}://127.0.0.1:0"));
@@ -403,6 +423,21 @@ impl Companions {
     }
 }
 
+/// Checks the settings of the node's backup, and returns its metric. `None` if it runs no backup.
+fn check_backup(
+    runtime: &Runtime,
+    config: &ServerConfig,
+) -> Result<Option<CheckpointAge>, Problem> {
+    let Some(backup) = BackupConfig::of_node(&config.settings)? else {
+        return Ok(None);
+    };
+    if !config.roles.broker {
+        return Err("only a broker can run a backup".to_owned());
+    }
+    Archive::open(runtime, &backup.location)?;
+    Ok(Some(CheckpointAge::new(runtime, &backup.location.url)))
+}
+
 impl Companion {
     /// Fails with the reason why the child has ended or cannot start.
     fn keep_running(&mut self, binary: &Path, broker: SocketAddr, now: Instant) -> io::Result<()> {
@@ -425,7 +460,7 @@ impl Companion {
             &broker.to_string(),
         ]);
         command.stdin(Stdio::piped());
-        if self.is_output_piped {
+        if self.is_output_piped || self.metrics.checkpoint_age.is_some() {
             command.stdout(Stdio::piped());
         }
         // The child gets its own process group, so that Ctrl-C reaches only the parent.
@@ -433,6 +468,15 @@ impl Companion {
 
         let child = self.process.insert(command.spawn()?);
         self.metrics.up.set(1);
+
+        if let Some(age) = self.metrics.checkpoint_age.clone() {
+            let output = BufReader::new(child.stdout.take().expect("it is piped"));
+            let times = output
+                .lines()
+                .map_while(Result::ok)
+                .filter_map(|line| line.parse().ok());
+            std::thread::spawn(move || times.for_each(|time_ms| age.set(time_ms)));
+        }
 
         let stdin = child.stdin.as_mut().expect("it is piped");
         writeln!(stdin, "{}", self.message)

@@ -45,7 +45,7 @@ impl Error {
 }
 
 /// Fails if `code` is an error.
-pub(crate) fn check(what: &str, code: i16, message: Option<&Str>) -> Result<()> {
+pub fn check(what: &str, code: i16, message: Option<&Str>) -> Result<()> {
     match ErrorCode::from_wire(code).unwrap_or(ErrorCode::UnknownServerError) {
         ErrorCode::None => Ok(()),
         code => Err(Error::Client(ClientError::Api {
@@ -56,6 +56,7 @@ pub(crate) fn check(what: &str, code: i16, message: Option<&Str>) -> Result<()> 
     }
 }
 
-pub(crate) fn incomplete(what: &str) -> Error {
+/// The error for a response that lacks the answer to `what`.
+pub fn incomplete(what: &str) -> Error {
     ClientError::Incomplete(what.to_owned()).into()
 }

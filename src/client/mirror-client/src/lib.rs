@@ -1,14 +1,15 @@
 //! The requests of a mirror to its source and to its own cluster, the *target*. Brokers and commands
-//! share them.
+//! share them, and so do backups.
 //!
-//! Nothing here changes the source: it gets Metadata without topic creation, Fetch, ListOffsets, and
+//! A mirror never changes its source: it gets Metadata without topic creation, Fetch, ListOffsets, and
 //! requests that describe settings, groups and ACLs.
 
 pub mod acls;
+pub mod backups;
 pub mod control;
 mod error;
 pub mod groups;
 pub mod source;
 pub mod topics;
 
-pub use error::{Error, Result};
+pub use error::{Error, Result, check, incomplete};

@@ -29,9 +29,10 @@ pub const CLIENT_ID: &str = "milena-mirror";
 const LAST_FETCH_BY_NAME: i16 = 12;
 const PARTITION_BYTES_MAX: i32 = 2 << 20;
 
-/// The timestamps of ListOffsets that stand for the start and the end.
-const EARLIEST: i64 = -2;
-const LATEST: i64 = -1;
+/// The timestamp of ListOffsets that stands for the start.
+pub const EARLIEST: i64 = -2;
+/// The one that stands for the end.
+pub const LATEST: i64 = -1;
 
 /// The settings of a mirror's clients.
 pub fn client_config(client_id: &str) -> ClientConfig {
@@ -305,42 +306,52 @@ pub async fn bounds(
     partition: &TopicPartition,
     route: &Route,
 ) -> Result<Range<Offset>> {
-    let start = list_offset(connection, partition, route, EARLIEST).await?;
-    let end = list_offset(connection, partition, route, LATEST).await?;
-    Ok(start..end)
+    let wanted = [(partition, route)];
+    let starts = list_offsets(connection, &wanted, EARLIEST).await?;
+    let ends = list_offsets(connection, &wanted, LATEST).await?;
+    Ok(starts[0]..ends[0])
 }
 
-async fn list_offset(
+/// The offsets at `timestamp` in partitions of one leader, in the order of `wanted`.
+pub async fn list_offsets(
     connection: &RpcClient,
-    partition: &TopicPartition,
-    route: &Route,
+    wanted: &[(&TopicPartition, &Route)],
     timestamp: i64,
-) -> Result<Offset> {
-    const WHAT: &str = "listing offsets";
-
-    let wanted = ListOffsetsPartition {
-        partition_index: partition.partition.get(),
-        current_leader_epoch: route.epoch.get(),
-        timestamp,
-        ..Default::default()
-    };
-    let topic = ListOffsetsTopic {
-        name: Str::from(&partition.topic),
-        partitions: vec![wanted],
-        ..Default::default()
-    };
-    let request = ListOffsetsRequest {
+) -> Result<Vec<Offset>> {
+    let mut request = ListOffsetsRequest {
         replica_id: -1,
-        topics: vec![topic],
         ..Default::default()
     };
+    for of_topic in wanted.chunk_by(|(one, _), (next, _)| one.topic == next.topic) {
+        let partitions = of_topic.iter().map(|(at, route)| ListOffsetsPartition {
+            partition_index: at.partition.get(),
+            current_leader_epoch: route.epoch.get(),
+            timestamp,
+            ..Default::default()
+        });
+        let (first, _) = of_topic[0];
+        request.topics.push(ListOffsetsTopic {
+            name: Str::from(&first.topic),
+            partitions: partitions.collect(),
+            ..Default::default()
+        });
+    }
 
     let response = connection.call(&request).await?;
-    let found = response
-        .topics
-        .first()
-        .and_then(|topic| topic.partitions.first());
-    let found = found.ok_or_else(|| incomplete(WHAT))?;
-    check(WHAT, found.error_code, None)?;
-    Ok(Offset(found.offset))
+    let mut answers = BTreeMap::new();
+    for topic in &response.topics {
+        for answer in &topic.partitions {
+            answers.insert((topic.name.as_str(), answer.partition_index), answer);
+        }
+    }
+
+    let mut offsets = Vec::new();
+    for (at, _) in wanted {
+        let what = format!("listing offsets of {at}");
+        let answer = answers.get(&(at.topic.as_str(), at.partition.get()));
+        let answer = answer.ok_or_else(|| incomplete(&what))?;
+        check(&what, answer.error_code, None)?;
+        offsets.push(Offset(answer.offset));
+    }
+    Ok(offsets)
 }

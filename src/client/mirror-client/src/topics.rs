@@ -36,7 +36,7 @@ pub const FOLLOWED: &[&str] = &[
 ];
 
 /// Kafka allowed smaller segments before 4.0.
-const SEGMENT_BYTES_MIN: i64 = 1 << 20;
+pub const SEGMENT_BYTES_MIN: i64 = 1 << 20;
 const TOPICS_PER_REQUEST: usize = 20;
 const CREATE_TIMEOUT_MS: i32 = 5_000;
 

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::{join, join_all, join4};
-use milena_client::Client;
-use milena_mirror_client::control;
+use milena_client::{Client, Cluster};
+use milena_mirror_client::{backups, control};
 use milena_runtime::BoxFuture;
 use milena_types::{ErrorCode, NodeId};
 use serde::Serialize;
@@ -118,6 +118,7 @@ fn check(observer: Observer, older_than: Duration) -> BoxFuture<'static, Result<
         findings.extend(connectors.iter().flat_map(rules::connect::findings));
         findings.extend(of_queues);
         findings.extend(of_mirrors);
+        findings.extend(overdue_backups(observer, &facts.cluster).await);
 
         findings.sort_by_key(|finding| finding.severity);
         Ok(Checkup {
@@ -222,4 +223,22 @@ async fn mirrors(observer: &Observer, broker: Option<NodeId>) -> Vec<Finding> {
 
     observer.withhold_causes("mirrors", &mut findings).await;
     findings
+}
+
+async fn overdue_backups(observer: &Observer, cluster: &Cluster) -> Vec<Finding> {
+    if !cluster
+        .topics
+        .keys()
+        .any(|name| name.as_str() == backups::TOPIC)
+    {
+        return Vec::new();
+    }
+    let all = observer
+        .attempt("the backups", backups::list(&observer.client))
+        .await;
+    let overdue = all
+        .iter()
+        .flatten()
+        .filter_map(|status| rules::backup::finding(status, observer.now()));
+    overdue.collect()
 }

@@ -1,12 +1,26 @@
-//! Works on the object store of tiered topics from outside a cluster: restores a topic, and removes
-//! the objects that nothing refers to.
+//! Works on object stores from outside a cluster.
 //!
-//! It reads the store and `__remote_log_metadata` itself, and asks the brokers only what any client
-//! can ask.
+//! The [`writer`] saves a cluster in an [`Archive`], and the [`restorer`] brings it back as it was at
+//! a checkpoint. A checkpoint is stored after all that it refers to, and none of that ever changes.
+//!
+//! [`restore`] and [`orphans`] work on the store of tiered storage instead: they restore a topic from
+//! its segments, and remove the objects that nothing refers to.
 
+mod archive;
 pub mod catalogues;
+mod error;
+pub mod format;
 pub mod orphans;
+mod packs;
+mod policies;
 pub mod restore;
+pub mod restorer;
+mod verification;
+pub mod writer;
+
+pub use archive::Archive;
+pub use error::Error;
+pub use verification::{Verification, verify};
 
 /// An error message for the user.
 pub type Problem = String;

@@ -161,7 +161,9 @@ pub fn delete<'a>(
             }
 
             // Otherwise the mirror would create them again.
-            control::enter(target, name, Phase::Paused).await?;
+            if known.mirror.phase != Phase::Restoring {
+                control::enter(target, name, Phase::Paused).await?;
+            }
             let report = control::describe(target, name).await?;
             let copies = Vec::from_iter(
                 report

@@ -95,6 +95,9 @@ pub fn failover<'a>(
         // The brokers forget these problems with the next phase.
         let before = control::describe(target, name).await?;
         let mut notes = before.problems;
+        if before.mirror.phase == Phase::Restoring {
+            notes.push("the restore was unfinished: records and groups may be missing".to_owned());
+        }
 
         if before.mirror.phase != Phase::CutOver {
             control::enter(target, name, Phase::Promoting).await?;

@@ -54,6 +54,8 @@ pub struct Options {
 pub enum Phase {
     /// It takes over existing topics, and copies nothing yet.
     Reversing,
+    /// Its source is a backup, whose batches `milena backup restore` sends to the leaders.
+    Restoring,
     /// Records, topics, settings and groups follow the source.
     Following,
     /// Nothing follows.
@@ -69,6 +71,7 @@ impl Phase {
     pub fn name(self) -> &'static str {
         match self {
             Phase::Reversing => "reversing",
+            Phase::Restoring => "restoring",
             Phase::Following => "following",
             Phase::Paused => "paused",
             Phase::Promoting => "promoting",
@@ -80,9 +83,10 @@ impl Phase {
     pub fn leads_to(self, next: Phase) -> bool {
         match (self, next) {
             _ if self == next => true,
-            (Phase::CutOver, _) | (_, Phase::Reversing) | (Phase::Reversing, Phase::Paused) => {
-                false
-            }
+            (Phase::Restoring, _) => next == Phase::Promoting,
+            (Phase::CutOver, _)
+            | (_, Phase::Reversing | Phase::Restoring)
+            | (Phase::Reversing, Phase::Paused) => false,
             (_, Phase::CutOver) => self == Phase::Promoting,
             _ => true,
         }

@@ -8,6 +8,7 @@
 //! A copy is never truncated or overwritten because of what its source does, and it takes no
 //! client's write before it has forgotten the producers of its source.
 
+pub mod backup;
 pub mod compare;
 pub mod cut_over;
 mod definition;

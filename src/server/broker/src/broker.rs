@@ -15,6 +15,7 @@ use milena_wire::ApiKey;
 
 use crate::batch_validation::Validators;
 use crate::broker_config::BrokerConfig;
+use crate::commit_gate::CommitGate;
 use crate::controller::auto_topic_creation::AutoTopicCreation;
 use crate::controller::client::ControllerClient;
 use crate::controller::port::ControllerPort;
@@ -99,6 +100,7 @@ pub struct Broker {
     pub(crate) node_metrics: Shared<Option<NodeMetrics>>,
     /// `None` until the node has set it.
     pub(crate) mirrors: Shared<Option<Arc<dyn MirrorStatus>>>,
+    pub(crate) commit_gate: CommitGate,
     metrics: BrokerMetrics,
     lifecycle: Arc<Lifecycle>,
     updates: Arc<MetadataUpdates>,
@@ -306,6 +308,7 @@ impl Broker {
             recorder,
             node_metrics: runtime.shared(None),
             mirrors: runtime.shared(None),
+            commit_gate: CommitGate::new(runtime),
             metrics,
             lifecycle: Arc::new(lifecycle),
             updates: Arc::new(updates),

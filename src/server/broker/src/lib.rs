@@ -8,6 +8,7 @@
 mod batch_validation;
 mod broker;
 mod broker_config;
+mod commit_gate;
 mod controller;
 mod coordinators;
 mod fetch;

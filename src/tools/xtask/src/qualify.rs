@@ -152,6 +152,28 @@ const SECTIONS: &[Section] = &[
         ],
     },
     Section {
+        name: "backup-faults",
+        shows: "a simulated cluster that is destroyed at any moment comes back as of its checkpoint",
+        command: &[
+            "cargo", "campaign", "run", "--focus", "backup", "--seeds", "300", "--floors",
+        ],
+    },
+    Section {
+        name: "backup-disaster",
+        shows: "clients, a connector and queries go on after three nodes are restored from MinIO",
+        command: &["tests/backup/run", "-k", "disaster"],
+    },
+    Section {
+        name: "backup-kafka",
+        shows: "records, groups and settings come back from a backup of Apache Kafka 2.8 and 4.3",
+        command: &["tests/backup/run", "-k", "from_kafka"],
+    },
+    Section {
+        name: "backup-cost",
+        shows: "rate and memory of a backup and a restore, beside the plain rates of MinIO",
+        command: &["tests/backup/run", "-k", "cost"],
+    },
+    Section {
         name: "mirror-faults",
         shows: "a mirror loses, changes and skips no record on its way there and back, under \
                 faults on two simulated clusters",

@@ -1,6 +1,7 @@
 //! The command line: all options and their examples. There is one file per command.
 
 pub mod acl;
+pub mod backup;
 pub mod bench;
 pub mod cluster;
 #[cfg(feature = "connect")]
@@ -100,6 +101,11 @@ pub enum Command {
     Txn(txn::Txn),
     /// Copy topics from another Kafka at equal offsets, and take them over
     Mirror(mirror::Mirror),
+    /// Save a cluster in a bucket or a directory, and restore it as of a moment
+    Backup(backup::Backup),
+    /// Run the backup of a node, as its child
+    #[command(hide = true)]
+    BackupServer(milena_services::backup::RunChild),
     /// Say why a topic, a group, a transaction or a broker is in its state
     Explain(diagnose::Explain),
     /// Check a cluster, and say what to do about each problem

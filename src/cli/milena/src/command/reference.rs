@@ -67,9 +67,9 @@ fn append_section(command: &mut clap::Command, heading: &str, text: &mut String)
     }
 }
 
-/// The commands below `command`, without the `help` that clap adds.
+/// The commands below `command`, without hidden ones and the `help` that clap adds.
 fn subcommands(command: &mut clap::Command) -> impl Iterator<Item = &mut clap::Command> {
     command
         .get_subcommands_mut()
-        .filter(|subcommand| subcommand.get_name() != "help")
+        .filter(|subcommand| subcommand.get_name() != "help" && !subcommand.is_hide_set())
 }

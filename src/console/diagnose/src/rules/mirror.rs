@@ -13,6 +13,11 @@ pub(crate) fn findings(name: &str, report: &MirrorReport) -> Vec<Finding> {
     match report.mirror.phase {
         Phase::CutOver => return Vec::new(),
         Phase::Following => {}
+        Phase::Restoring => {
+            let what = format!("the topics of {name} are read-only until their restore ends");
+            let advice = "if `milena backup restore` was interrupted, repeat it";
+            return vec![Finding::warning("restore-unfinished", what, advice)];
+        }
         other => {
             let what = format!("mirror {name} is {}, so it falls behind", other.name());
             let advice =

@@ -1,5 +1,6 @@
 //! Turns facts into findings. Pure: the time is a parameter.
 
+pub(crate) mod backup;
 pub(crate) mod broker;
 pub(crate) mod cluster;
 pub(crate) mod connect;

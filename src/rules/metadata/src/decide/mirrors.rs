@@ -84,7 +84,10 @@ pub(super) fn new_copy(
 ) -> Result<MetadataRecord, ApiError> {
     let origin: Origin = decode(origin).ok_or_else(|| refused("the origin cannot be read"))?;
     let mirror = existing(image, &origin.mirror)?;
-    if !matches!(mirror.phase, Phase::Following | Phase::Reversing) {
+    if !matches!(
+        mirror.phase,
+        Phase::Following | Phase::Reversing | Phase::Restoring
+    ) {
         return Err(wrong_phase(&origin.mirror, &mirror));
     }
     record(&ConfigResource::copy(id), ORIGIN, Some(&encode(&origin)))

@@ -135,6 +135,20 @@ impl<R: Rules> TopicCoordinators<R> {
         )
     }
 
+    /// Whether each partition that this broker leads in `snapshot` has its coordinator.
+    pub(crate) fn follows(&self, snapshot: &Snapshot) -> bool {
+        let Some(topic) = snapshot.image.topic(self.topic) else {
+            return true;
+        };
+        self.running.with_now(|running| {
+            topic.partitions.iter().all(|(index, registered)| {
+                let started = running.by_partition.get(index);
+                registered.leader != Some(self.node_id)
+                    || started.is_some_and(|(led, _)| led.leader_epoch == registered.leader_epoch)
+            })
+        })
+    }
+
     /// All coordinators on this broker.
     pub(crate) async fn all(&self) -> Vec<Coordinator<R>> {
         self.running

@@ -170,6 +170,7 @@ fn state(phase: Phase, led: Option<&PartitionReport>) -> &'static str {
     match &led.progress.trouble {
         _ if led.is_writable() => "writable",
         _ if phase == Phase::CutOver => "opening",
+        _ if phase == Phase::Restoring => "restoring",
         Some(trouble) if trouble.is_stop() => "stopped",
         _ if phase != Phase::Following => "paused",
         _ if led.progress.is_checked => "following",

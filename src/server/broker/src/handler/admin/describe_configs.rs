@@ -6,6 +6,7 @@ use std::sync::Arc;
 use milena_history::Question;
 use milena_metadata::{ConfigResource, check_config, describe_configs};
 use milena_mirror::BrokerReport;
+use milena_mirror::backup::Hold;
 use milena_rpc::{Reply, ReplyFuture, Request};
 use milena_security::acl::{Access, Operation};
 use milena_wire::messages::describe_configs_request::DescribeConfigsRequest;
@@ -15,6 +16,7 @@ use milena_wire::messages::describe_configs_response::{
 
 use super::questions;
 use crate::broker::Broker;
+use crate::handler::transactions::hold;
 use crate::handler::undecodable;
 
 /// Answers.
@@ -30,6 +32,11 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
 
     if BrokerReport::is_requested(&body) {
         return Reply::of(&request, &describe_mirrors(broker, access)).ready();
+    }
+
+    if let Some(step) = Hold::from_request(&body) {
+        let response = hold::handle(broker, access, step).await;
+        return Reply::of(&request, &response).ready();
     }
 
     // each denied resource once, so that a small request cannot cause a large response

@@ -6,6 +6,7 @@
 
 mod answer;
 mod duplicates;
+mod restore;
 mod transactions;
 
 use std::sync::Arc;
@@ -86,6 +87,11 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     }
 
     let deadline = broker.runtime.clock.now().after(timeout_of(&produce));
+    if restore::is_requested(&produce) {
+        let response = Box::pin(restore::handle(broker, access, &produce, deadline)).await;
+        return Reply::of(&request, &response).ready();
+    }
+
     let acks = Acks::try_from(produce.acks);
     let client_id = request.client_id.as_deref();
     let (mut response, pending) = match check_transactional_id(access, &mut produce) {

@@ -21,6 +21,11 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     let ticket = request.ticket();
 
     let id = body.transactional_id.clone();
+    let mut passed = None;
+    if body.committed {
+        passed = Some(broker.commit_gate.pass().await);
+    }
+
     let end = TransactionRequest::EndTxn {
         version: request.version,
         request: body,
@@ -35,6 +40,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
                 ..Default::default()
             },
         };
+        drop(passed);
         Reply::of(ticket, &response)
     })
 }

@@ -5,6 +5,7 @@ pub mod add_partitions_to_txn;
 pub mod describe_producers;
 pub mod describe_transactions;
 pub mod end_txn;
+pub mod hold;
 pub mod init_producer_id;
 pub mod list_transactions;
 pub mod write_txn_markers;

@@ -1,0 +1,386 @@
+//! What the seeds do not draw: damaged objects, histories that change, and misuse.
+
+use std::time::Duration;
+
+use milena_backup::format::CheckpointId;
+use milena_backup::restorer::Request;
+use milena_backup::verify;
+use milena_backup::writer::Job;
+use milena_client::{
+    NewTopic, NodeId, Producer, ProducerConfig, ProducerRecord, TransactionConfig,
+    TransactionalProducer,
+};
+use milena_mirror::backup::{Hold, Placement};
+use milena_mirror_client::{backups, control};
+use milena_sim_cluster::plan::Plan;
+use milena_types::{ErrorCode, Offset};
+use milena_wire::messages::produce_request::{
+    PartitionProduceData, ProduceRequest, TopicProduceData,
+};
+
+use super::lab::{Lab, PREFIX};
+use super::users::COMPACTED;
+use crate::site::partition;
+
+/// Runs `story` on one node with the topic `log`, which has the record `a`.
+fn run(story: impl AsyncFnOnce(&Lab) + Send + 'static) {
+    run_on(1, story);
+}
+
+fn run_on(nodes: u16, story: impl AsyncFnOnce(&Lab) + Send + 'static) {
+    let plan = Plan {
+        nodes,
+        ..Plan::default()
+    };
+    let result = crate::testing::run(plan, |stage| async move {
+        let lab = &Lab::start(stage);
+        lab.east.create("log", 1, &[]).await;
+        write(lab, "log", "a").await;
+        story(lab).await;
+    });
+    assert!(result.failure.is_none(), "{:?}", result.failure);
+}
+
+async fn write(lab: &Lab, topic: &str, value: &str) {
+    lab.east
+        .produce(&partition(topic, 0), None, &[value])
+        .await
+        .unwrap();
+}
+
+async fn save(lab: &Lab) -> CheckpointId {
+    lab.save(&Job::default()).await
+}
+
+fn beside(lab: &Lab, topic: &str, at_ms: Option<i64>) -> Request {
+    Request {
+        at_ms,
+        topics: Some(topic.to_owned()),
+        new_name: Some(format!("copy{}", lab.stage.world.serial())),
+        ..Request::default()
+    }
+}
+
+/// The values of `topic` at the checkpoint `id`.
+async fn values_at(lab: &Lab, topic: &str, id: CheckpointId) -> Vec<String> {
+    let request = beside(lab, topic, Some(id.time_ms));
+    lab.try_restore(&lab.east, &request).await.unwrap();
+    lab.east
+        .values(&partition(&request.new_name.unwrap(), 0))
+        .await
+}
+
+#[test]
+fn verify_and_restore_name_each_damaged_object() {
+    run(async |lab| {
+        let first = save(lab).await;
+        write(lab, "log", &"b".repeat(50_000)).await;
+        save(lab).await;
+
+        let bucket = lab.bucket();
+        let keys = bucket.keys();
+        assert_eq!(keys.len(), 6, "{keys:?}");
+        for (key, neighbour) in keys.iter().zip(keys.iter().cycle().skip(1)) {
+            let name = key.strip_prefix(PREFIX).unwrap();
+            let sound = bucket.contents(key).unwrap().to_vec();
+            let flipped = |position: usize| {
+                let mut bytes = sound.clone();
+                bytes[position] ^= 1;
+                Some(bytes)
+            };
+
+            for damaged in [
+                None,
+                Some(Vec::new()),
+                Some(sound[..sound.len() - 1].to_vec()),
+                Some([&sound[..], b"\n"].concat()),
+                bucket.contents(neighbour).map(Vec::from),
+                flipped(7),
+                flipped(8),
+                flipped(sound.len() - 1),
+            ] {
+                match damaged {
+                    Some(bytes) => bucket.write(key, bytes),
+                    None => bucket.remove(key),
+                }
+                let damage = verify(&lab.archive, &|_| {}).await.unwrap().damage;
+                assert!(
+                    matches!(&damage[..], [only] if only.to_string().contains(name)),
+                    "{name}: {damage:?}"
+                );
+
+                let at_ms = (name == first.key()).then_some(first.time_ms + 1);
+                let error = lab
+                    .try_restore(&lab.east, &beside(lab, "log", at_ms))
+                    .await
+                    .unwrap_err();
+                assert!(error.to_string().contains(name), "{name}: {error}");
+
+                for mirror in control::list(&lab.east.client).await.unwrap().keys() {
+                    milena_mirroring::delete(&lab.east.client, mirror, true)
+                        .await
+                        .unwrap();
+                    lab.stage.world.sleep(Duration::from_millis(100)).await;
+                }
+            }
+            bucket.write(key, sound);
+        }
+    });
+}
+
+#[test]
+fn each_checkpoint_keeps_its_own_life_of_a_topic() {
+    run(async |lab| {
+        let delete = async || {
+            lab.east
+                .client
+                .delete_topics(&[partition("log", 0).topic])
+                .await
+                .unwrap();
+            lab.stage.world.sleep(Duration::from_secs(1)).await;
+        };
+        let first = save(lab).await;
+        delete().await;
+        lab.east.create("log", 1, &[]).await;
+        write(lab, "log", "b").await;
+        let second = save(lab).await;
+
+        // A restored topic has a reset of its producers, which the next restore must get past.
+        delete().await;
+        lab.try_restore(&lab.east, &Request::default())
+            .await
+            .unwrap();
+        write(lab, "log", "c").await;
+        let third = save(lab).await;
+
+        assert_eq!(values_at(lab, "log", first).await, ["a"]);
+        assert_eq!(values_at(lab, "log", second).await, ["b"]);
+        assert_eq!(values_at(lab, "log", third).await, ["b", "c"]);
+    });
+}
+
+#[test]
+fn a_partition_that_has_lost_and_rewritten_records_is_copied_anew() {
+    run(async |lab| {
+        let node = &lab.east.nodes[0];
+        let disk = node.disk("/data");
+        lab.stage.world.sleep(Duration::from_secs(1)).await;
+        save(lab).await;
+        let image = Vec::from_iter(
+            disk.files()
+                .into_iter()
+                .map(|path| (disk.contents(&path).unwrap(), path)),
+        );
+        write(lab, "log", "lost").await;
+        let before = save(lab).await;
+
+        node.power_loss();
+        disk.replace();
+        image
+            .iter()
+            .for_each(|(content, path)| disk.write_durable(path, content));
+        node.restart();
+        write(lab, "log", "b").await;
+        write(lab, "log", "c").await;
+
+        assert_eq!(
+            values_at(lab, "log", save(lab).await).await,
+            ["a", "b", "c"]
+        );
+        assert_eq!(values_at(lab, "log", before).await, ["a", "lost"]);
+    });
+}
+
+#[test]
+fn a_tombstone_that_came_and_went_between_two_runs_still_deletes() {
+    run(async |lab| {
+        lab.east.create("table", 1, &COMPACTED).await;
+        write(lab, "table", "deleted").await;
+        write(lab, "table", "kept").await;
+        save(lab).await;
+
+        let mut tombstone = ProducerRecord::new(partition("table", 0).topic, "").key("deleted");
+        tombstone.value = None;
+        let producer = Producer::new(&lab.east.client, ProducerConfig::default());
+        producer.send(tombstone).await.unwrap().await.unwrap();
+        for _ in 0..30 {
+            write(lab, "table", "busy").await;
+            lab.stage.world.sleep(Duration::from_secs(2)).await;
+        }
+
+        let mut values = values_at(lab, "table", save(lab).await).await;
+        values.dedup();
+        assert_eq!(values, ["kept", "busy"]);
+    });
+}
+
+#[test]
+fn the_retention_keeps_every_moment_within_it_and_frees_the_rest() {
+    run(async |lab| {
+        let job = Job {
+            retention: Some(Duration::from_secs(10)),
+            ..Job::default()
+        };
+        let first = lab.save(&job).await;
+        for _ in 0..10 {
+            lab.stage.world.sleep(Duration::from_secs(4)).await;
+            // The backup remembers its retention.
+            let oldest_ms = (save(lab).await.time_ms - 10_000).max(first.time_ms);
+            let (oldest, _) = lab.archive.find(Some(oldest_ms)).await.unwrap();
+            assert_eq!(values_at(lab, "log", oldest).await, ["a"]);
+        }
+        assert!(
+            !lab.bucket()
+                .keys()
+                .iter()
+                .any(|key| key.contains("series/000001"))
+        );
+    });
+}
+
+#[test]
+fn an_empty_cluster_with_the_old_id_is_refused_and_can_be_restored() {
+    run(async |lab| {
+        save(lab).await;
+        let node = &lab.east.nodes[0];
+        node.power_loss();
+        node.disk("/data").replace();
+        node.restart();
+
+        let error = lab.try_save(&lab.east, &Job::default()).await.unwrap_err();
+        assert!(error.to_string().contains("an earlier cluster"), "{error}");
+        lab.try_restore(&lab.east, &Request::default())
+            .await
+            .unwrap();
+        assert_eq!(lab.east.values(&partition("log", 0)).await, ["a"]);
+    });
+}
+
+#[test]
+fn a_commit_breaks_a_hold_that_nobody_ends() {
+    run(async |lab| {
+        let client = &lab.east.client;
+        let mut producer = TransactionalProducer::init(client, TransactionConfig::new("one"))
+            .await
+            .unwrap();
+        let mut transaction = producer.begin().await.unwrap();
+        drop(
+            transaction
+                .send(ProducerRecord::new(partition("log", 0).topic, "b"))
+                .await
+                .unwrap(),
+        );
+
+        let broker = client.connection(NodeId(1)).await.unwrap();
+        let tell =
+            async |hold: Hold| broker.call(&hold.to_request()).await.unwrap().results[0].error_code;
+        assert_eq!(tell(Hold::Begin(7)).await, 0);
+        transaction.commit().await.unwrap();
+        assert_eq!(tell(Hold::End(7)).await, ErrorCode::RequestTimedOut.code());
+    });
+}
+
+#[test]
+fn an_ordinary_topic_takes_no_placed_batches() {
+    run(async |lab| {
+        let client = &lab.east.client;
+        let data = PartitionProduceData {
+            unknown_tagged_fields: Placement {
+                start: Offset(9),
+                after: Offset(9),
+            }
+            .to_tags(),
+            ..Default::default()
+        };
+        let mut request = ProduceRequest::default();
+        request.topic_data.push(TopicProduceData {
+            topic_id: client.list_topics().await.unwrap().topics["log"].id,
+            partition_data: vec![data],
+            ..Default::default()
+        });
+        request.acks = -1;
+
+        let response = client
+            .connection(NodeId(1))
+            .await
+            .unwrap()
+            .call(&request)
+            .await
+            .unwrap();
+        assert_eq!(
+            response.responses[0].partition_responses[0].error_code,
+            ErrorCode::PolicyViolation.code()
+        );
+    });
+}
+
+#[test]
+fn a_topic_without_a_leader_keeps_its_records_and_holds_up_no_other() {
+    run_on(3, async |lab| {
+        let client = &lab.east.client;
+        client
+            .create_topics(&[NewTopic::new("lonely", 1, 1)])
+            .await
+            .unwrap();
+        write(lab, "lonely", "x").await;
+        let complete = save(lab).await;
+
+        let cluster = client.list_topics().await.unwrap();
+        let leader = cluster.topics["lonely"]
+            .partitions
+            .values()
+            .next()
+            .unwrap()
+            .leader;
+        let node = &lab.east.nodes[leader.get() as usize - 1];
+        node.kill();
+        lab.stage.world.sleep(Duration::from_secs(10)).await;
+        write(lab, "log", "b").await;
+
+        let error = lab.try_save(&lab.east, &Job::default()).await.unwrap_err();
+        assert_eq!(
+            error.to_string(),
+            "the checkpoint is incomplete: lonely-0: it has no leader"
+        );
+        let status = backups::list(client).await.unwrap().remove(0);
+        assert_eq!(status.checkpoint_ms, Some(complete.time_ms));
+        assert!(status.is_overdue(lab.stage.users.clock.wall()));
+
+        node.restart();
+        lab.stage.world.sleep(Duration::from_secs(10)).await;
+        let error = lab
+            .try_restore(&lab.east, &beside(lab, "log", None))
+            .await
+            .unwrap_err();
+        assert!(
+            error
+                .to_string()
+                .ends_with(&format!("--at @{}", complete.time_ms)),
+            "{error}"
+        );
+
+        let (last, _) = lab.archive.find(None).await.unwrap();
+        assert_eq!(values_at(lab, "log", last).await, ["a", "b"]);
+        assert_eq!(values_at(lab, "lonely", last).await, ["x"]);
+    });
+}
+
+#[test]
+fn verify_tells_of_records_that_were_deleted_before_they_were_saved() {
+    run(async |lab| {
+        save(lab).await;
+        write(lab, "log", "b").await;
+        lab.east
+            .delete_records(&partition("log", 0), 2)
+            .await
+            .unwrap();
+        save(lab).await;
+        save(lab).await;
+
+        let found = verify(&lab.archive, &|_| {}).await.unwrap();
+        assert_eq!(
+            found.left_out,
+            ["offsets 1 to 1 of log-0, which were deleted too soon"]
+        );
+    });
+}

@@ -1,0 +1,104 @@
+//! The cluster that is saved, its backup, and the operator's commands.
+
+use std::cell::Cell;
+use std::time::Duration;
+
+use milena_backup::format::CheckpointId;
+use milena_backup::restorer::{Request, prepare, restore};
+use milena_backup::writer::{self, Job, Mode};
+use milena_backup::{Archive, Error};
+use milena_mirror_client::control;
+use milena_runtime::{Runtime, StoreLocation};
+use milena_world::Bucket;
+
+use crate::site::Site;
+use crate::stage::Stage;
+
+const BUCKET: &str = "backups";
+pub const PREFIX: &str = "east/";
+
+pub struct Lab {
+    pub stage: Stage,
+    pub east: Site,
+    pub archive: Archive,
+}
+
+/// The backup, as the machine of `runtime` reaches it.
+pub fn archive(runtime: &Runtime) -> Archive {
+    let location = StoreLocation {
+        url: format!("s3://{BUCKET}/{}", PREFIX.trim_end_matches('/')),
+        ..StoreLocation::default()
+    };
+    Archive::open(runtime, &location).unwrap()
+}
+
+impl Lab {
+    pub fn start(stage: Stage) -> Lab {
+        Lab {
+            east: Site::start(&stage.world, &stage.users, "east", stage.plan.nodes.into()),
+            archive: archive(&stage.users),
+            stage,
+        }
+    }
+
+    pub fn new_site(&self, size: usize) -> Site {
+        Site::start(&self.stage.world, &self.stage.users, "west", size)
+    }
+
+    pub fn bucket(&self) -> Bucket {
+        self.stage.world.bucket(BUCKET)
+    }
+
+    /// Writes one checkpoint of the east.
+    pub async fn save(&self, job: &Job) -> CheckpointId {
+        self.try_save(&self.east, job).await.unwrap();
+        let (id, _) = self.archive.find(None).await.unwrap();
+        id
+    }
+
+    pub async fn try_save(&self, site: &Site, job: &Job) -> Result<(), Error> {
+        let client = site.client.with_own_connections();
+        let never = Box::pin(std::future::pending());
+        writer::run(&client, &self.archive, job, Mode::Once, &|_| {}, never).await
+    }
+
+    /// Returns the warnings.
+    pub async fn try_restore(&self, site: &Site, request: &Request) -> Result<Vec<String>, Error> {
+        let client = site.client.with_own_connections();
+        let plan = prepare(&client, &self.archive, request).await?;
+        let warnings = restore(&client, &self.archive, &plan, &|_| {}).await?;
+        Ok([plan.warnings, warnings].concat())
+    }
+
+    /// Kills the command a few times, and repeats it until it is done.
+    pub async fn restore_interrupted(&self, site: &Site, request: &Request) {
+        let kills = Cell::new(self.stage.draw(6));
+        site.eventually("restoring", async || {
+            let mut lifetime = Duration::from_secs(100);
+            if kills.replace(kills.get().saturating_sub(1)) > 0 {
+                lifetime = Duration::from_millis(self.stage.draw(1_000));
+            }
+
+            match self
+                .stage
+                .users
+                .timeout(lifetime, self.try_restore(site, request))
+                .await
+            {
+                // An earlier command has finished, and was killed before it could say so.
+                Ok(Err(Error::Refused(reason)))
+                    if reason.contains("these topics exist")
+                        && control::list(&site.client).await?.is_empty() =>
+                {
+                    Ok(())
+                }
+                Ok(result) => result.map(drop),
+                Err(_) => {
+                    self.stage.did("backup: interrupted a restore");
+                    Err(Error::Unavailable("killed".to_owned()))
+                }
+            }
+        })
+        .await;
+    }
+}

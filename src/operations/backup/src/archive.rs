@@ -1,0 +1,232 @@
+//! The prefix of a store that holds a backup: reads and writes its objects, and finds checkpoints.
+
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use milena_client::Bytes;
+use milena_runtime::{
+    BoxFuture, ObjectInfo, ObjectStore, Runtime, StoreErrorKind, StoreLocation, StoreResult,
+};
+use serde::de::DeserializeOwned;
+
+use crate::error::{Error, Result, refuse};
+use crate::format::{
+    Checkpoint, CheckpointId, HEAD, Head, IDENTITY, Identity, SERIES, checkpoints_directory,
+    hour_of, unseal,
+};
+
+const ATTEMPTS: u32 = 3;
+const RETRY_DELAY: Duration = Duration::from_millis(200);
+
+/// A backup in a store.
+#[derive(Clone)]
+pub struct Archive {
+    pub(crate) runtime: Runtime,
+    pub(crate) url: String,
+    store: Arc<dyn ObjectStore>,
+}
+
+impl Archive {
+    /// Checks `location`. This sends no request.
+    pub fn open(runtime: &Runtime, location: &StoreLocation) -> Result<Archive> {
+        let store = runtime.objects.open(location);
+        Ok(Archive {
+            runtime: runtime.clone(),
+            url: location.url.trim_end_matches('/').to_owned(),
+            store: store.map_err(|error| Error::Refused(error.message))?,
+        })
+    }
+
+    /// All checkpoints that have not expired, oldest first.
+    pub fn checkpoints(&self) -> BoxFuture<'_, Result<Vec<CheckpointId>>> {
+        Box::pin(async move {
+            let (head, _) = self.head_or_damage().await?;
+            let mut all = Vec::new();
+            for series in self.series_from(head.first_series).await? {
+                for hour in self.directories(&checkpoints_directory(series)).await? {
+                    all.extend(self.checkpoints_in(series, &hour).await?);
+                }
+            }
+            all.sort();
+            Ok(all)
+        })
+    }
+
+    /// Reads a checkpoint.
+    pub fn checkpoint(&self, id: CheckpointId) -> BoxFuture<'_, Result<Checkpoint>> {
+        Box::pin(async move { self.read(&id.key()).await })
+    }
+
+    /// The last checkpoint up to `at_ms`, even if its object is missing, and the damage that was met
+    /// on the way. Without a time, such damage is an error, since it may hide the last checkpoint.
+    pub fn find(&self, at_ms: Option<i64>) -> BoxFuture<'_, Result<(CheckpointId, Vec<Error>)>> {
+        Box::pin(async move {
+            let (head, mut damage) = self.head_or_damage().await?;
+            if let (Some(error), None) = (damage.first(), at_ms) {
+                return refuse(format!("{error}; choose a checkpoint with --at"));
+            }
+
+            let limit = at_ms.unwrap_or(i64::MAX);
+            let mut known = Vec::from_iter(head.last);
+            for series in self.series_from(head.first_series).await? {
+                known.extend(self.checkpoints_around(series, limit).await?);
+            }
+
+            // A listing does not show what is missing, but the next checkpoint names its predecessor.
+            let is_exact = known.iter().any(|id| id.time_ms == limit);
+            let mut next = known
+                .iter()
+                .copied()
+                .filter(|id| id.time_ms > limit && !is_exact)
+                .min();
+            while let Some(id) = next.take() {
+                match self.checkpoint(id).await {
+                    Ok(later) => {
+                        let previous = later.previous.filter(|it| it.series >= head.first_series);
+                        known.extend(previous);
+                        next = previous.filter(|it| it.time_ms > limit && *it < id);
+                    }
+                    Err(error) if error.is_damage() => damage.push(error),
+                    Err(error) => return Err(error),
+                }
+            }
+
+            match known.iter().filter(|id| id.time_ms <= limit).max() {
+                Some(id) => Ok((*id, damage)),
+                None if known.is_empty() => refuse(format!("{} has no checkpoint yet", self.url)),
+                None => refuse("all checkpoints are later; `milena backup list` shows them"),
+            }
+        })
+    }
+
+    /// The head, or an empty one. Readers can do without it and the identity, but must say so.
+    pub(crate) async fn head_or_damage(&self) -> Result<(Head, Vec<Error>)> {
+        let identity = self.read::<Identity>(IDENTITY).await;
+        if matches!(identity, Err(Error::Missing(_))) && self.series_from(0).await?.is_empty() {
+            return refuse(format!("there is no backup at {}", self.url));
+        }
+
+        let head = self.read::<Head>(HEAD).await;
+        let errors = Vec::from_iter(identity.err().into_iter().chain(head.clone().err()));
+        match errors.iter().find(|error| !error.is_damage()) {
+            Some(error) => Err(error.clone()),
+            None => Ok((head.unwrap_or_default(), errors)),
+        }
+    }
+
+    /// The numbers of the series from `first` on, in order.
+    pub(crate) async fn series_from(&self, first: u32) -> Result<Vec<u32>> {
+        let names = self.directories(SERIES).await?;
+        let numbers = names.iter().filter_map(|name| name.parse().ok());
+        Ok(numbers.filter(|number| *number >= first).collect())
+    }
+
+    /// Some checkpoints of `series`, among them the last one up to `time_ms` and the first after it.
+    pub(crate) async fn checkpoints_around(
+        &self,
+        series: u32,
+        time_ms: i64,
+    ) -> Result<Vec<CheckpointId>> {
+        let hours = self.directories(&checkpoints_directory(series)).await?;
+        let wanted = hour_of(time_ms);
+        let later = hours.partition_point(|hour| *hour <= wanted);
+
+        let mut found = Vec::new();
+        for hour in hours.iter().take(later + 1).rev() {
+            found.extend(self.checkpoints_in(series, hour).await?);
+            if found.iter().any(|id| id.time_ms <= time_ms) {
+                break;
+            }
+        }
+        Ok(found)
+    }
+
+    async fn checkpoints_in(&self, series: u32, hour: &str) -> Result<Vec<CheckpointId>> {
+        let objects = self
+            .list(&format!("{}/{hour}", checkpoints_directory(series)))
+            .await?;
+        Ok(objects
+            .iter()
+            .filter_map(|object| CheckpointId::from_key(&object.key))
+            .collect())
+    }
+
+    pub(crate) async fn read<T: DeserializeOwned>(&self, key: &str) -> Result<T> {
+        unseal(key, &self.get(key, None).await?)
+    }
+
+    pub(crate) async fn read_if_there<T: DeserializeOwned>(&self, key: &str) -> Result<Option<T>> {
+        match self.read(key).await {
+            Err(Error::Missing(_)) => Ok(None),
+            other => other.map(Some),
+        }
+    }
+
+    pub(crate) async fn get(&self, key: &str, range: Option<Range<u64>>) -> Result<Bytes> {
+        self.call(key, &|| self.store.get(key, range.clone())).await
+    }
+
+    pub(crate) async fn put(&self, key: &str, content: Bytes) -> Result<()> {
+        self.call(key, &|| self.store.put(key, content.clone()))
+            .await
+    }
+
+    /// Writes an object that others will refer to. A directory whose volume is not mounted takes
+    /// writes too, so this makes sure that the object lies in the backup `backup_id`.
+    pub(crate) async fn add(&self, backup_id: &str, key: &str, content: Bytes) -> Result<()> {
+        self.put(key, content).await?;
+        if self.read::<Identity>(IDENTITY).await?.backup_id != backup_id {
+            return Err(Error::Damaged(IDENTITY.to_owned()));
+        }
+        self.get(key, Some(0..1)).await.map(drop)
+    }
+
+    pub(crate) async fn delete(&self, key: &str) -> Result<()> {
+        self.call(key, &|| self.store.delete(key)).await
+    }
+
+    pub(crate) async fn list(&self, directory: &str) -> Result<Vec<ObjectInfo>> {
+        self.call(directory, &|| self.store.list(directory)).await
+    }
+
+    pub(crate) async fn list_unfinished(&self, directory: &str) -> Result<Vec<ObjectInfo>> {
+        self.call(directory, &|| self.store.list_unfinished(directory))
+            .await
+    }
+
+    pub(crate) async fn directories(&self, directory: &str) -> Result<Vec<String>> {
+        self.call(directory, &|| self.store.directories(directory))
+            .await
+    }
+
+    /// A new random name.
+    pub(crate) fn new_id(&self) -> String {
+        format!("{:016x}", self.runtime.entropy.next_u64())
+    }
+
+    async fn call<'a, T>(
+        &self,
+        key: &str,
+        attempt: &(dyn Fn() -> BoxFuture<'a, StoreResult<T>> + Sync),
+    ) -> Result<T> {
+        let mut attempts = 1;
+        loop {
+            let error = match attempt().await {
+                Ok(value) => return Ok(value),
+                Err(error) => error,
+            };
+            match error.kind {
+                StoreErrorKind::NotFound => return Err(Error::Missing(key.to_owned())),
+                StoreErrorKind::Unavailable if attempts < ATTEMPTS => attempts += 1,
+                StoreErrorKind::Unavailable => {
+                    return Err(Error::Unavailable(format!("{key}: {error}")));
+                }
+                StoreErrorKind::Invalid | StoreErrorKind::Refused => {
+                    return refuse(format!("{key}: {error}"));
+                }
+            }
+            self.runtime.sleep(RETRY_DELAY).await;
+        }
+    }
+}

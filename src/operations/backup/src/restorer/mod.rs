@@ -1,0 +1,145 @@
+//! Brings a checkpoint back into a Milena.
+//!
+//! The topics begin as the read-only copies of a mirror, and end with its fail-over, which aborts the
+//! open transactions and resets the producers. The mirror and the ends of its partitions are all the
+//! state there is, so an interrupted restore goes on when it is repeated.
+
+mod groups;
+mod patience;
+mod plan;
+mod records;
+mod sender;
+mod topics;
+
+use milena_client::Client;
+use milena_mirror::protocol::Command;
+use milena_mirror::{Login, Mirror, MirrorReport, Options, Phase, Source};
+use milena_mirror_client::control;
+use milena_mirror_client::groups::ranges;
+use milena_runtime::BoxFuture;
+
+use self::patience::patiently;
+pub use self::plan::{Plan, PlannedTopic, Request};
+pub use self::records::Progress;
+use self::topics::Protection;
+use crate::archive::Archive;
+use crate::error::{Result, refuse, unavailable};
+use crate::policies;
+
+/// Fails if the restore would overwrite anything, or the cluster would refuse it. This changes nothing.
+pub fn prepare<'a>(
+    target: &'a Client,
+    archive: &'a Archive,
+    request: &'a Request,
+) -> BoxFuture<'a, Result<Plan>> {
+    Box::pin(async move {
+        let plan = Plan::make(target, archive, request).await?;
+        if needs_records(&plan) {
+            patiently(target, &|| Box::pin(topics::validate(target, &plan))).await?;
+            groups::check_idle(target, &plan).await?;
+        }
+        Ok(plan)
+    })
+}
+
+/// Carries out `plan`. Returns further warnings.
+pub fn restore<'a>(
+    target: &'a Client,
+    archive: &'a Archive,
+    plan: &'a Plan,
+    progress: &'a (dyn Fn(Progress) + Sync),
+) -> BoxFuture<'a, Result<Vec<String>>> {
+    Box::pin(async move {
+        let mut warnings = Vec::new();
+        if needs_records(plan) {
+            control::send(target, &plan.mirror, creation_of_mirror(plan)).await?;
+
+            // A topic must not be readable before its denials are here.
+            patiently(target, &|| {
+                Box::pin(policies::create_acls(target, &plan.state.acls))
+            })
+            .await?;
+            let report = patiently(target, &|| Box::pin(create_topics(target, plan))).await?;
+            patiently(target, &|| {
+                Box::pin(topics::configure(target, plan, Protection::Later))
+            })
+            .await?;
+
+            warnings = Box::pin(records::fill(target, archive, plan, &report, progress)).await?;
+            patiently(target, &|| Box::pin(commit_groups(target, plan))).await?;
+            patiently(target, &|| {
+                Box::pin(topics::configure(target, plan, Protection::Now))
+            })
+            .await?;
+        }
+
+        let outcome = milena_mirroring::failover(target, &plan.mirror, &|_| {}).await?;
+        if let Some(shortfall) = first_shortfall(plan, &outcome.report) {
+            return refuse(format!("the topics take writes, but {shortfall}"));
+        }
+
+        // Quotas come last, or they would slow the restore down.
+        patiently(target, &|| {
+            Box::pin(policies::create_quotas(target, &plan.state.quotas))
+        })
+        .await?;
+        control::send(target, &plan.mirror, Command::Delete).await?;
+        Ok(warnings)
+    })
+}
+
+fn needs_records(plan: &Plan) -> bool {
+    let phase = plan.begun.as_ref().map(|report| report.mirror.phase);
+    matches!(phase, None | Some(Phase::Restoring))
+}
+
+fn creation_of_mirror(plan: &Plan) -> Command {
+    let mirror = Mirror {
+        source: Source {
+            servers: vec![plan.id.key()],
+            cluster_id: format!("a backup of {}", plan.state.cluster_id),
+        },
+        options: Options::default(),
+        phase: Phase::Restoring,
+    };
+    Command::Create(Box::new(mirror), Login::default())
+}
+
+async fn create_topics(target: &Client, plan: &Plan) -> Result<MirrorReport> {
+    let report = describe(target, plan).await?;
+    topics::create(target, plan, &report).await?;
+    Ok(report)
+}
+
+async fn commit_groups(target: &Client, plan: &Plan) -> Result<()> {
+    let report = describe(target, plan).await?;
+    if let Some(shortfall) = first_shortfall(plan, &report) {
+        return unavailable(shortfall);
+    }
+
+    groups::commit(target, plan, &ranges(&report, |led| Some(led.committed))).await
+}
+
+async fn describe(target: &Client, plan: &Plan) -> Result<MirrorReport> {
+    match control::list(target).await?.remove(&plan.mirror) {
+        Some(report) => Ok(report),
+        None => unavailable(format!("the brokers do not know {}", plan.mirror)),
+    }
+}
+
+/// The first partition that does not end where the checkpoint does.
+fn first_shortfall(plan: &Plan, report: &MirrorReport) -> Option<String> {
+    for (name, topic) in &plan.topics {
+        let copy = report.topics.get(name.as_str());
+        for (index, log) in topic.saved.logs.iter().enumerate() {
+            let led = copy.and_then(|copy| copy.partitions.get(index)?.as_ref());
+            if led.is_none_or(|led| led.copied_end() != log.end) {
+                return Some(format!(
+                    "no leader confirms that {name}-{index} ends at offset {}",
+                    log.end
+                ));
+            }
+        }
+    }
+    None
+}

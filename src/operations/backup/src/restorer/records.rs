@@ -1,0 +1,192 @@
+//! Fills the partitions of a restore from the packs, beginning where each partition ends.
+
+use std::collections::BTreeMap;
+
+use futures_util::future::join;
+use futures_util::stream::{BoxStream, StreamExt};
+use milena_client::{Bytes, Client};
+use milena_mirror::MirrorReport;
+use milena_mirror::backup::Placement;
+use milena_mirror::follow::bridge;
+use milena_types::{Offset, PartitionIndex, Timestamp, TopicId, TopicPartition};
+
+use super::plan::Plan;
+use super::sender::{Load, Piece, Sender};
+use crate::archive::Archive;
+use crate::error::{Error, Result, refuse};
+use crate::format::Extent;
+use crate::packs::{self, Pack};
+
+/// The leaders get about so many bytes at once, while the next ones are read.
+const LOAD_BYTES: u64 = 8 << 20;
+const LOAD_PACKS: u64 = 1_000;
+
+/// How far a restore has come.
+#[derive(Clone, Copy, Default, Debug)]
+pub struct Progress {
+    /// The packs that it has gone through.
+    pub packs: u64,
+    /// The packs of the checkpoint.
+    pub all_packs: u64,
+    /// The size of the batches that it has taken from them.
+    pub bytes: u64,
+}
+
+/// A partition that lacks records.
+struct Target {
+    name: TopicPartition,
+    topic_id: TopicId,
+    start: i64,
+    /// The end of the batches that were read for it.
+    position: i64,
+    end: i64,
+}
+
+struct Reader<'a> {
+    packs: BoxStream<'a, Result<Pack>>,
+    /// By the ids of their saved logs.
+    targets: BTreeMap<u64, Target>,
+    progress: Progress,
+    /// The packs that cannot be read. The gap in a log shows whether one of them was needed.
+    damage: Vec<String>,
+}
+
+/// `report` has all partitions of the plan. Returns the damage that has done no harm.
+pub(super) async fn fill(
+    target: &Client,
+    archive: &Archive,
+    plan: &Plan,
+    report: &MirrorReport,
+    progress: &(dyn Fn(Progress) + Sync),
+) -> Result<Vec<String>> {
+    let (targets, mut load) = targets(plan, report)?;
+    let positions = BTreeMap::from_iter(targets.iter().map(|(id, target)| (*id, target.position)));
+    let is_wanted = |extent: &Extent| {
+        positions
+            .get(&extent.log)
+            .is_some_and(|position| extent.to > *position)
+    };
+    let mut reader = Reader {
+        packs: packs::read(archive, plan.id.series, plan.runs.clone(), &is_wanted),
+        targets,
+        progress: Progress {
+            all_packs: plan.runs.iter().map(|run| run.packs).sum(),
+            ..Progress::default()
+        },
+        damage: Vec::new(),
+    };
+
+    let sender = Sender::new(target);
+    while !load.is_empty() || !reader.targets.is_empty() {
+        let (sent, next) = join(sender.send(&load), reader.next_load()).await;
+        sent?;
+        load = next?;
+        progress(reader.progress);
+    }
+    Ok(reader.damage)
+}
+
+/// The partitions that need packs, and the batches for those that do not.
+fn targets(plan: &Plan, report: &MirrorReport) -> Result<(BTreeMap<u64, Target>, Load)> {
+    let mut targets = BTreeMap::new();
+    let mut fillers = Load::new();
+    for (name, topic) in &plan.topics {
+        let copy = &report.topics[name.as_str()];
+        let Ok(topic_id) = copy.id.parse() else {
+            return refuse(format!("topic {name} has no valid id"));
+        };
+
+        for ((index, log), led) in (0..).zip(&topic.saved.logs).zip(&copy.partitions) {
+            // An empty log may have been moved to its start on the leader alone.
+            let filled = led.as_ref().filter(|led| led.start < led.committed);
+            let mut target = Target {
+                name: TopicPartition {
+                    topic: name.clone(),
+                    partition: PartitionIndex(index),
+                },
+                topic_id,
+                start: log.start,
+                position: filled.map_or(0, |led| led.committed).max(log.start),
+                end: log.end,
+            };
+
+            if target.position < log.end {
+                targets.insert(log.id, target);
+            } else if log.start == log.end && log.end > 0 {
+                // Only batches are replicated before an answer, so one without records carries the end.
+                target.position = log.end - 1;
+                let filler = bridge(
+                    Offset(target.position)..Offset(log.end),
+                    &[],
+                    Timestamp::NONE,
+                );
+                target.add_to(
+                    &mut fillers,
+                    filler.expect("nothing is to be aborted").remove(0).bytes,
+                );
+            }
+        }
+    }
+    Ok((targets, fillers))
+}
+
+impl Reader<'_> {
+    async fn next_load(&mut self) -> Result<Load> {
+        let before = self.progress;
+        let mut load = Load::new();
+        while let Some(first) = self.targets.values().next()
+            && self.progress.bytes < before.bytes + LOAD_BYTES
+            && self.progress.packs < before.packs + LOAD_PACKS
+        {
+            match self.packs.next().await {
+                Some(Ok(pack)) => self.take(pack, &mut load)?,
+                Some(Err(error)) if error.is_damage() => self.damage.push(error.to_string()),
+                Some(Err(error)) => return Err(error),
+                None => return Err(first.gap(&self.damage)),
+            }
+            self.progress.packs += 1;
+        }
+        Ok(load)
+    }
+
+    fn take(&mut self, pack: Pack, load: &mut Load) -> Result<()> {
+        for (extent, batches) in pack {
+            let Some(target) = self.targets.get_mut(&extent.log) else {
+                continue;
+            };
+            if extent.from > target.position {
+                return Err(target.gap(&self.damage));
+            }
+
+            target.add_to(load, batches);
+            target.position = extent.to;
+            self.progress.bytes += u64::from(extent.bytes);
+            if target.position >= target.end {
+                self.targets.remove(&extent.log);
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Target {
+    fn add_to(&self, load: &mut Load, batches: Bytes) {
+        let piece = load.entry(self.name.clone()).or_insert_with(|| Piece {
+            topic_id: self.topic_id,
+            placement: Placement {
+                start: Offset(self.start),
+                after: Offset(self.position),
+            },
+            batches: Vec::new(),
+        });
+        piece.batches.push(batches);
+    }
+
+    fn gap(&self, damage: &[String]) -> Error {
+        let gap = format!(
+            "the backup lacks {} from offset {}",
+            self.name, self.position
+        );
+        Error::Refused([damage, &[gap]].concat().join("; "))
+    }
+}

@@ -1,0 +1,329 @@
+//! Finds a *cut*: an end for each partition, and the offsets of the groups, that fit together.
+//!
+//! The markers of a commit reach its partitions one by one, and its offsets become visible at yet
+//! another time. So the brokers of a Milena hold new commits and finish the decided ones, before
+//! anything is read. Each transaction is then committed everywhere or nowhere, and a restore aborts
+//! the open ones.
+//!
+//! Another Kafka cannot hold. There the groups are read first, and the ends once the commits of that
+//! moment are complete. A program then repeats work after a restore, but skips none.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use milena_client::{Client, ClientError, RpcError, TransactionFilter, TransactionState};
+use milena_mirror::backup::Hold;
+use milena_mirror_client::source::{EARLIEST, LATEST, Route, list_offsets};
+use milena_mirror_client::topics::FOLLOWED;
+use milena_mirror_client::{check, incomplete};
+use milena_runtime::BoxFuture;
+use milena_types::{ErrorCode, Instant, NodeId, TopicName, TopicPartition};
+
+use super::groups;
+use super::job::{Patterns, Turn};
+use super::layout::Layout;
+use crate::error::{Error, Result, refuse, unavailable};
+use crate::format::{State, TopicSettings};
+use crate::policies;
+
+const TURNS: [Turn; 3] = [Turn::Offsets, Turn::Records, Turn::Schemas];
+const PARTITIONS_PER_REQUEST: usize = 2_000;
+const TOPICS_PER_REQUEST: usize = 200;
+
+const COMMIT_TIMEOUT: Duration = Duration::from_secs(3);
+const COMMIT_POLL_INTERVAL: Duration = Duration::from_millis(10);
+
+/// Kafka logs an error for each hold. It is asked again only because it may have been replaced.
+const HOLD_RETRY_DELAY: Duration = Duration::from_secs(3_600);
+
+const NEVER_SAVED: &str =
+    "SCRAM users, delegation tokens, mirrors, and the settings of brokers and groups";
+
+type Offsets = BTreeMap<TopicPartition, i64>;
+
+pub(super) struct Cut {
+    pub layout: Layout,
+    pub starts: Offsets,
+    pub ends: Offsets,
+    pub settings: BTreeMap<String, TopicSettings>,
+    pub state: State,
+    /// The cut has all that happened before this time,
+    pub began_ms: i64,
+    /// and nothing that happened after this one.
+    pub ended_ms: i64,
+}
+
+pub(super) struct Cutter<'a> {
+    pub client: &'a Client,
+    pub patterns: Patterns,
+    /// The brokers are not asked to hold before this time. `None`: never.
+    pub next_hold: Option<Instant>,
+}
+
+impl Cutter<'_> {
+    pub fn cut(&mut self) -> BoxFuture<'_, Result<Cut>> {
+        Box::pin(async move {
+            let client = self.client;
+            let clock = &client.runtime().clock;
+            let began_ms = clock.wall().get();
+            let layout = Layout::survey(client, &self.patterns).await?;
+
+            // Streams deletes what it has committed, so a later start could lie beyond its group.
+            let starts = offsets(client, &layout, &TURNS, EARLIEST).await?;
+            let mut state = State::default();
+            let ends = self.read_in_hold(&layout, &mut state).await?;
+
+            let settings = read_settings(client, &layout).await?;
+            read_policies(client, &mut state).await?;
+            layout
+                .confirm(client, &self.patterns, &layout.brokers)
+                .await?;
+
+            state.cluster_id.clone_from(&layout.cluster_id);
+            for name in &layout.others {
+                if let Some(reason) = self.patterns.stuck.get(name.as_str()) {
+                    state.stuck.insert(name.to_string(), reason.clone());
+                    state
+                        .left_out
+                        .push(format!("the newer records of topic {name} ({reason})"));
+                    state.has_whole_transactions = false;
+                } else {
+                    state.left_out.push(format!("topic {name}"));
+                }
+            }
+            state.left_out.push(NEVER_SAVED.to_owned());
+            Ok(Cut {
+                layout,
+                starts,
+                ends,
+                settings,
+                state,
+                began_ms,
+                ended_ms: clock.wall().get(),
+            })
+        })
+    }
+
+    async fn read_in_hold(&mut self, layout: &Layout, state: &mut State) -> Result<Offsets> {
+        let client = self.client;
+        let now = client.runtime().clock.now();
+        if self.next_hold.is_none_or(|next| now < next) {
+            return read_groups_and_ends(client, layout, state).await;
+        }
+
+        // With a commit that is stuck, each hold would delay all others for nothing.
+        until_commits_complete(client).await?;
+
+        let id = client.runtime().entropy.next_u64();
+        let held = async {
+            state.has_whole_transactions = tell_all(client, layout, Hold::Begin(id)).await?;
+            read_groups_and_ends(client, layout, state).await
+        };
+        let ends = held.await;
+        let released = tell_all(client, layout, Hold::End(id)).await;
+
+        let ends = ends?;
+        if released? != state.has_whole_transactions {
+            return unavailable("the brokers are changing");
+        }
+        if !state.has_whole_transactions {
+            self.next_hold = Some(now.after(HOLD_RETRY_DELAY));
+        }
+        Ok(ends)
+    }
+}
+
+async fn read_groups_and_ends(
+    client: &Client,
+    layout: &Layout,
+    state: &mut State,
+) -> Result<Offsets> {
+    groups::read(client, &layout.brokers, state).await?;
+
+    let mut ends = Offsets::new();
+    for turn in TURNS {
+        if turn == Turn::Records && !state.has_whole_transactions {
+            until_commits_complete(client).await?;
+        }
+        ends.extend(offsets(client, layout, &[turn], LATEST).await?);
+    }
+    Ok(ends)
+}
+
+/// Returns false if a broker does not know holds.
+async fn tell_all(client: &Client, layout: &Layout, hold: Hold) -> Result<bool> {
+    let mut is_known = true;
+    for answer in join_all(
+        layout
+            .brokers
+            .iter()
+            .map(|broker| tell(client, *broker, hold)),
+    )
+    .await
+    {
+        is_known &= answer?;
+    }
+    Ok(is_known)
+}
+
+async fn tell(client: &Client, broker: NodeId, hold: Hold) -> Result<bool> {
+    let what = format!("holding the commits of broker {broker}");
+    let response = client
+        .connection(broker)
+        .await?
+        .call(&hold.to_request())
+        .await?;
+    let code = response
+        .results
+        .first()
+        .ok_or_else(|| incomplete(&what))?
+        .error_code;
+    match ErrorCode::from_wire(code) {
+        Some(ErrorCode::InvalidRequest) => return Ok(false),
+        Some(ErrorCode::ClusterAuthorizationFailed) => {
+            return refuse(format!(
+                "{what} needs AlterConfigs on the cluster; see --no-hold"
+            ));
+        }
+        _ => check(&what, code, None)?,
+    }
+    Ok(true)
+}
+
+/// Waits until the commits that are decided now have all their markers.
+async fn until_commits_complete(client: &Client) -> Result<()> {
+    let runtime = client.runtime();
+    let deadline = runtime.clock.now().after(COMMIT_TIMEOUT);
+
+    let mut waiting = committing(client).await?;
+    while let Some(id) = waiting.first() {
+        if runtime.clock.now() >= deadline {
+            return unavailable(format!("transaction {id:?} does not complete its commit"));
+        }
+        runtime.sleep(COMMIT_POLL_INTERVAL).await;
+        waiting = &waiting & &committing(client).await?;
+    }
+    Ok(())
+}
+
+/// Kafka cannot tell this before 3.0.
+async fn committing(client: &Client) -> Result<BTreeSet<String>> {
+    let mut filter = TransactionFilter::default();
+    filter.states.push(TransactionState::PrepareCommit);
+    match client.list_transactions(&filter).await {
+        Err(ClientError::Rpc(RpcError::Unsupported { .. })) => Ok(BTreeSet::new()),
+        listed => Ok(listed?.into_iter().map(|listing| listing.id).collect()),
+    }
+}
+
+async fn offsets(
+    client: &Client,
+    layout: &Layout,
+    turns: &[Turn],
+    timestamp: i64,
+) -> Result<Offsets> {
+    let mut by_leader = BTreeMap::<NodeId, Vec<(&TopicPartition, &Route)>>::new();
+    for topic in layout.topics.values() {
+        if topic.turn.is_some_and(|turn| turns.contains(&turn)) {
+            for led in &topic.partitions {
+                by_leader
+                    .entry(led.leader)
+                    .or_default()
+                    .push((&led.name, &led.route));
+            }
+        }
+    }
+
+    let mut questions = Vec::new();
+    for (leader, partitions) in &by_leader {
+        for wanted in partitions.chunks(PARTITIONS_PER_REQUEST) {
+            questions.push(async move {
+                let found =
+                    list_offsets(&client.connection(*leader).await?, wanted, timestamp).await?;
+                Ok::<_, Error>(wanted.iter().zip(found))
+            });
+        }
+    }
+
+    let mut all = Offsets::new();
+    for answer in join_all(questions).await {
+        for (&(name, _), offset) in answer? {
+            if offset.get() < 0 {
+                return unavailable(format!("the leader of {name} does not know its offsets"));
+            }
+            all.insert(name.clone(), offset.get());
+        }
+    }
+    Ok(all)
+}
+
+async fn read_settings(
+    client: &Client,
+    layout: &Layout,
+) -> Result<BTreeMap<String, TopicSettings>> {
+    let mut settings = BTreeMap::new();
+    let names = Vec::from_iter(layout.saved().into_iter().map(|(name, _)| name.clone()));
+    for names in names.chunks(TOPICS_PER_REQUEST) {
+        let mut described = match client.topic_settings(names, &[]).await {
+            Err(error) if error.is_denied() => {
+                return Err(first_denied(client, names).await.unwrap_or(error.into()));
+            }
+            other => other?,
+        };
+        for name in names {
+            let Some(all) = described.remove(name).filter(|all| !all.is_empty()) else {
+                return unavailable(format!("a broker does not know the settings of {name}"));
+            };
+
+            let mut saved = TopicSettings::default();
+            for setting in all {
+                let Some(value) = setting.value else { continue };
+                if setting.is_own {
+                    saved.own.insert(setting.name, value);
+                } else if FOLLOWED.contains(&setting.name.as_str()) {
+                    saved.inherited.insert(setting.name, value);
+                }
+            }
+            settings.insert(name.to_string(), saved);
+        }
+    }
+    Ok(settings)
+}
+
+/// One denial fails the whole call.
+async fn first_denied(client: &Client, names: &[TopicName]) -> Option<Error> {
+    for name in names.chunks(1) {
+        if let Err(error) = client.topic_settings(name, &[]).await
+            && error.code() == Some(ErrorCode::TopicAuthorizationFailed)
+        {
+            return Some(Error::Unreadable {
+                topic: name[0].to_string(),
+                reason: error.to_string(),
+            });
+        }
+    }
+    None
+}
+
+/// Hosted services keep these to themselves, which is no reason to save nothing.
+async fn read_policies(client: &Client, state: &mut State) -> Result<()> {
+    match policies::acls(client).await {
+        Err(Error::Refused(reason)) => {
+            state.lacks_acls = true;
+            state.left_out.push(format!("the ACLs ({reason})"));
+        }
+        acls => state.acls = acls?.unwrap_or_default(),
+    }
+    if state.lacks_acls || !state.acls.is_empty() {
+        state
+            .left_out
+            .push("any topic or group that the login may not describe".to_owned());
+    }
+
+    match policies::quotas(client).await {
+        Err(Error::Refused(reason)) => state.left_out.push(format!("the quotas ({reason})")),
+        quotas => state.quotas = quotas?,
+    }
+    Ok(())
+}

@@ -1,0 +1,106 @@
+//! What a user has asked a backup to do.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use milena_mirror::{Options, Selection};
+
+/// What a backup saves, how often, and for how long. Patterns are Java's, for whole names.
+#[derive(Clone, Debug)]
+pub struct Job {
+    /// The time between checkpoints.
+    pub interval: Duration,
+    /// Every moment within this time can be restored. It is also the time between full copies.
+    /// `None`: what the backup had before, or seven days.
+    pub retention: Option<Duration>,
+    /// Whether the brokers of a Milena are asked to hold commits, for whole transactions.
+    pub holds_commits: bool,
+    /// The pattern of the topics.
+    pub topics: String,
+    /// The pattern of the topics that are left out.
+    pub exclude: String,
+    /// The topics in which programs note how far they have written others, as Connect does.
+    pub offset_topics: String,
+    /// The topics that others refer to, like that of a Schema Registry.
+    pub schema_topics: String,
+}
+
+impl Default for Job {
+    fn default() -> Job {
+        Job {
+            interval: Duration::from_secs(5),
+            retention: None,
+            holds_commits: true,
+            topics: ".*".to_owned(),
+            exclude: String::new(),
+            offset_topics: "(?i).*offset.*".to_owned(),
+            schema_topics: "(?i).*schemas.*".to_owned(),
+        }
+    }
+}
+
+/// When the end of a topic is read. What refers to other records comes before them, so that a
+/// checkpoint has all that it refers to.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Turn {
+    Offsets,
+    Records,
+    Schemas,
+}
+
+/// The compiled patterns of a job.
+pub(super) struct Patterns {
+    /// The topics that are left out for now, with the reason why they cannot be read.
+    pub stuck: BTreeMap<String, String>,
+    saved: Selection,
+    offsets: Selection,
+    schemas: Selection,
+}
+
+impl Job {
+    /// Fails with a sentence if a pattern is wrong.
+    pub fn check(&self) -> Result<(), String> {
+        self.patterns().map(drop)
+    }
+
+    pub(super) fn patterns(&self) -> Result<Patterns, String> {
+        let compile = |topics: &str| {
+            Selection::of(&Options {
+                topics: topics.to_owned(),
+                exclude: self.exclude.clone(),
+                ..Options::default()
+            })
+        };
+        Ok(Patterns {
+            stuck: BTreeMap::new(),
+            saved: compile(&self.topics)?,
+            offsets: compile(&self.offset_topics)?,
+            schemas: compile(&self.schema_topics)?,
+        })
+    }
+}
+
+impl Patterns {
+    pub fn without_topics() -> Patterns {
+        let job = Job {
+            topics: String::new(),
+            ..Job::default()
+        };
+        job.patterns().expect("the default patterns are valid")
+    }
+
+    /// `None` if the topic is not saved.
+    pub fn turn_of(&self, topic: &str) -> Result<Option<Turn>, String> {
+        Ok(
+            if self.stuck.contains_key(topic) || !self.saved.has_topic(topic)? {
+                None
+            } else if self.schemas.has_topic(topic)? {
+                Some(Turn::Schemas)
+            } else if self.offsets.has_topic(topic)? {
+                Some(Turn::Offsets)
+            } else {
+                Some(Turn::Records)
+            },
+        )
+    }
+}

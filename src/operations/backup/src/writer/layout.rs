@@ -1,0 +1,169 @@
+//! The topics of a cluster and their leaders, as all of its brokers see them.
+//!
+//! A leader that was replaced may not know it, and would report an old end of its log. Its successor
+//! does know. So a cut counts only if all brokers tell the same layout before and after it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use futures_util::future::join_all;
+use milena_client::{Client, Cluster};
+use milena_mirror_client::backups;
+use milena_mirror_client::source::Route;
+use milena_tiering::METADATA_TOPIC;
+use milena_types::internal_topics::{CONSUMER_OFFSETS, TRANSACTION_STATE};
+use milena_types::{NodeId, TopicId, TopicName, TopicPartition};
+
+use super::job::{Patterns, Turn};
+use crate::error::{Error, Result, unavailable, unreadable};
+
+/// Each answer describes every partition, so this bounds the memory.
+const BROKERS_AT_ONCE: usize = 3;
+
+pub(super) struct Layout {
+    pub cluster_id: String,
+    pub brokers: Vec<NodeId>,
+    /// The saved topics, and those of the coordinators.
+    pub topics: BTreeMap<TopicName, Topic>,
+    /// The users' topics that are not saved.
+    pub others: BTreeSet<TopicName>,
+}
+
+#[derive(PartialEq, Eq)]
+pub(super) struct Topic {
+    pub id: TopicId,
+    /// `None` for a topic of coordinators.
+    pub turn: Option<Turn>,
+    pub replication_factor: i16,
+    pub partitions: Vec<Led>,
+}
+
+/// A partition with its leader.
+#[derive(PartialEq, Eq)]
+pub(super) struct Led {
+    pub name: TopicPartition,
+    pub leader: NodeId,
+    pub route: Route,
+}
+
+impl Layout {
+    /// Fails unless all brokers agree, and every partition has a leader.
+    pub async fn survey(client: &Client, patterns: &Patterns) -> Result<Layout> {
+        let brokers = client.describe_cluster().await?.brokers;
+        let Some(first) = brokers.into_keys().next() else {
+            return unavailable("the cluster has no live broker");
+        };
+        let layout = Layout::ask(client, patterns, first).await?;
+        if layout.brokers.first() != Some(&first) {
+            return unavailable("the brokers are changing");
+        }
+        layout
+            .confirm(client, patterns, &layout.brokers[1..])
+            .await?;
+        Ok(layout)
+    }
+
+    /// Fails unless `brokers` tell this layout now.
+    pub async fn confirm(
+        &self,
+        client: &Client,
+        patterns: &Patterns,
+        brokers: &[NodeId],
+    ) -> Result<()> {
+        for brokers in brokers.chunks(BROKERS_AT_ONCE) {
+            let questions = brokers
+                .iter()
+                .map(|broker| Layout::ask(client, patterns, *broker));
+            for (broker, told) in brokers.iter().zip(join_all(questions).await) {
+                let told = told?;
+                if told.cluster_id != self.cluster_id
+                    || told.brokers != self.brokers
+                    || told.topics != self.topics
+                {
+                    return unavailable(format!(
+                        "topics or leaders are changing, as broker {broker} shows"
+                    ));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// The topics whose records are saved.
+    pub fn saved(&self) -> Vec<(&TopicName, &Topic)> {
+        self.topics
+            .iter()
+            .filter(|(_, topic)| topic.turn.is_some())
+            .collect()
+    }
+
+    pub fn offsets_topic_id(&self) -> Option<String> {
+        let id = self.topics.get(CONSUMER_OFFSETS)?.id;
+        (!id.is_zero()).then(|| id.to_string())
+    }
+
+    async fn ask(client: &Client, patterns: &Patterns, broker: NodeId) -> Result<Layout> {
+        Layout::of(client.list_topics_at(broker).await?, patterns)
+    }
+
+    fn of(cluster: Cluster, patterns: &Patterns) -> Result<Layout> {
+        let mut topics = BTreeMap::new();
+        let mut others = BTreeSet::new();
+        for (name, info) in cluster.topics {
+            let turn = patterns.turn_of(name.as_str()).map_err(Error::Refused)?;
+            if turn.is_none() && ![CONSUMER_OFFSETS, TRANSACTION_STATE].contains(&name.as_str()) {
+                if !info.is_internal && ![METADATA_TOPIC, backups::TOPIC].contains(&name.as_str()) {
+                    others.insert(name);
+                }
+                continue;
+            }
+
+            let mut partitions = Vec::new();
+            for (expected, (index, partition)) in (0..).zip(&info.partitions) {
+                let name = TopicPartition {
+                    topic: name.clone(),
+                    partition: *index,
+                };
+                if index.get() != expected {
+                    return unavailable(format!("the partition before {name} is not listed"));
+                }
+                let Some(address) = cluster.brokers.get(&partition.leader) else {
+                    return match turn {
+                        Some(_) => Err(unreadable(&name, "it has no leader")),
+                        None => unavailable(format!("{name} has no leader")),
+                    };
+                };
+                let route = Route {
+                    address: address.clone(),
+                    epoch: partition.leader_epoch,
+                    topic_id: info.id,
+                };
+                partitions.push(Led {
+                    name,
+                    leader: partition.leader,
+                    route,
+                });
+            }
+
+            // A partition that is moving has more replicas.
+            let fewest = info
+                .partitions
+                .values()
+                .map(|partition| partition.replicas.len())
+                .min();
+            let topic = Topic {
+                id: info.id,
+                turn,
+                replication_factor: fewest.unwrap_or(1) as i16,
+                partitions,
+            };
+            topics.insert(name, topic);
+        }
+
+        Ok(Layout {
+            cluster_id: cluster.cluster_id.unwrap_or_default(),
+            brokers: cluster.brokers.into_keys().collect(),
+            topics,
+            others,
+        })
+    }
+}

@@ -1,0 +1,113 @@
+//! Tells the caller, the log and the cluster how a backup is doing.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use milena_client::Client;
+use milena_mirror_client::backups::{BackupStatus, Publisher};
+use milena_runtime::Runtime;
+
+use crate::format::{Checkpoint, CheckpointId};
+
+const PUBLISH_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// What a writer tells its caller.
+pub enum Event<'a> {
+    /// It has written this checkpoint.
+    Saved(CheckpointId, &'a Checkpoint),
+    /// The last checkpoint without a stuck topic has this time, whoever has written it.
+    CompleteAt(i64),
+}
+
+pub(super) type Tell<'a> = &'a (dyn Fn(Event<'_>) + Sync);
+
+pub(super) struct Reporter<'a> {
+    runtime: Runtime,
+    tell: Tell<'a>,
+    publisher: Publisher,
+    status: BackupStatus,
+    /// Whether somebody relies on this writer. A command with a mistyped URL leaves no finding behind.
+    pub is_established: bool,
+    /// What the log has said already.
+    left_out: BTreeSet<String>,
+    is_unpublished: bool,
+}
+
+impl<'a> Reporter<'a> {
+    pub fn new(
+        client: &Client,
+        url: &str,
+        interval: Option<Duration>,
+        tell: Tell<'a>,
+    ) -> Reporter<'a> {
+        Reporter {
+            runtime: client.runtime().clone(),
+            tell,
+            publisher: Publisher::new(&client.with_own_connections()),
+            status: BackupStatus {
+                url: url.to_owned(),
+                checkpoint_ms: None,
+                interval_ms: interval.map(|interval| interval.as_millis() as u64),
+                problem: None,
+            },
+            is_established: false,
+            left_out: BTreeSet::new(),
+            is_unpublished: false,
+        }
+    }
+
+    pub fn knows_checkpoint(&self) -> bool {
+        self.status.checkpoint_ms.is_some()
+    }
+
+    pub fn complete_at(&mut self, time_ms: i64) {
+        self.status.checkpoint_ms = Some(time_ms);
+        (self.tell)(Event::CompleteAt(time_ms));
+    }
+
+    pub async fn saved(&mut self, id: CheckpointId, checkpoint: &Checkpoint) {
+        // A command prints what its first checkpoint lacks.
+        let left_out = BTreeSet::from_iter(checkpoint.state.left_out.iter().cloned());
+        if self.is_established {
+            for what in left_out.difference(&self.left_out) {
+                tracing::warn!("not saved: {what}");
+            }
+        }
+        self.left_out = left_out;
+        self.is_established = true;
+
+        (self.tell)(Event::Saved(id, checkpoint));
+        let problem = checkpoint.state.stuck.values().next().cloned();
+        if problem.is_none() {
+            self.complete_at(id.time_ms);
+        }
+        self.report(problem).await;
+    }
+
+    pub async fn behind(&mut self, reason: String) {
+        self.report(Some(reason)).await;
+    }
+
+    async fn report(&mut self, problem: Option<String>) {
+        if problem != self.status.problem {
+            match &problem {
+                Some(problem) => tracing::warn!("the backup is behind: {problem}"),
+                None => tracing::warn!("the backup has caught up"),
+            }
+        }
+        self.status.problem = problem;
+        if !self.is_established {
+            return;
+        }
+
+        let publishing = self.publisher.publish(&self.status);
+        if let Ok(published) = self.runtime.timeout(PUBLISH_TIMEOUT, publishing).await {
+            if let Err(error) = &published
+                && !self.is_unpublished
+            {
+                tracing::warn!("`milena doctor` will not know how this backup is doing: {error}");
+            }
+            self.is_unpublished = published.is_err();
+        }
+    }
+}
