@@ -277,12 +277,14 @@ class AtTwoSites(Incident):
     def test_the_front_page_has_the_copies_of_records(self) -> None:
         self.cluster.milena("topic", "create", "history", "--set=remote.storage.enable=true", "--set=local.retention.ms=1")
         self.cluster.milena("produce", "history", stdin="a\nb\nc\n")
+        self.cluster.milena("backup", "run", "--to", str(self.cluster.lab.folder / "saved"), "--once")
         self.source.milena("produce", "orders", stdin="".join(f"{os.urandom(500).hex()}\n" for _ in range(5_000)))
         self.cluster.milena("mirror", "create", "east", "--from", self.source.bootstrap, "--topics", "orders", "--throttle", "10000")
 
         self.front_page()
         expect(self.row_in("Tiered storage")).to_have_text(["history", "3", "0"])
         expect(self.row_in("Mirrors")).to_contain_text(["east", self.source.bootstrap, "Following", "1", ","])
+        expect(self.row_in("Backups")).to_contain_text(["saved", "On time", "once"])
         self.look("copies")
 
         self.cluster.milena("mirror", "pause", "east")

@@ -33,7 +33,8 @@ def create_topics(cluster: Cluster) -> None:
 
 def main() -> None:
     with Lab() as lab:
-        cluster = Cluster(lab, services=("console",))
+        # A busy machine must not fence the broker while it creates the logs.
+        cluster = Cluster(lab, services=("console",), settings={"broker.session.timeout.ms": 120_000})
         create_topics(cluster)
         page = Browser(lab).open(cluster.url("console"))
 

@@ -162,6 +162,7 @@ def test_a_change_spares_what_its_preview_has_not_shown(secured: SecuredCluster)
     add_topic_and_group(secured, "growing")
     records = admin.previewed("delete-records", {"name": "growing", "before": "end"})
     topic = admin.previewed("delete-topic", {"name": "growing"})
+    assert "group growing reads the topic, with a lag of 2" in admin.preview("delete-topic", topic).text
     reset = admin.previewed("reset-group", {"name": "growing", "to": "end"})
 
     secured.milena("produce", "growing", stdin="later\n")
@@ -248,15 +249,18 @@ def test_the_problems_name_only_what_the_user_may_describe(secured: SecuredClust
     for name in ("shown", "hidden-topic", "hidden-group"):
         add_topic_and_group(secured, name)
         secured.milena("topic", "delete-records", name, "--before", "end")
+    create_topic(secured, "__milena_backups")
+    secured.milena("produce", "__milena_backups", stdin='{"url": "file:///hidden-store"}\n')
     resources = ["--cluster", "--topic=shown", "--group=shown", "--topic=hidden-group", "--group=hidden-topic"]
     secured.milena("acl", "allow", "ops", *resources, "-o", "describe")
 
     def problems(user: str) -> str:
         return console(secured, user).get("problems").text
 
-    until("the administrator sees all", lambda: all(name in problems("admin") for name in ("hidden-topic-0", "hidden-group-0")))
+    until("the administrator sees all", lambda: all(name in problems("admin") for name in ("hidden-topic-0", "hidden-group-0", "hidden-store")))
     seen = until("the operator sees one", lambda: text if "shown-0" in (text := problems("ops")) else None)
-    assert "hidden-" not in seen
+    assert "hidden-" not in seen and "the backups: the user lacks a permission" in seen
+    assert [console(secured, user).get("backups").json()["total"] for user in ("admin", "ops")] == [1, 0]
 
     explained = secured.milena("acl", "explain", "ops", "admin", "--topic=shown", "-o", "describe")
     assert "an ACL allows it" in explained and "super user" in explained

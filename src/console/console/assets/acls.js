@@ -92,6 +92,7 @@ function verdictOf(page, { wanted, is_allowed, summary, acls, doubts }) {
       { class: `finding ${is_allowed ? "good" : "bad"}` },
       el("b", {}, sentence(summary)),
       doubts.map((doubt) => el("p", {}, sentence(`but ${doubt}`))),
+      wanted.resource_type === "Topic" && wanted.operation === "Read" && el("p", {}, "A consumer also needs Read on its group."),
       lacksAcl && el("p", {}, fixedChangeButton(page, "Allow it", "add-acls", { acls: [wanted] })),
     ),
     acls.length > 0 && new Table(columns(page)).show(acls).node,

@@ -1,7 +1,7 @@
 // The page of the cluster, and that of one broker.
 
 import { checkup } from "./checkup.js";
-import { mirrorSection, tieringSection } from "./copies.js";
+import { backupSection, mirrorSection, tieringSection } from "./copies.js";
 import { el, update } from "./dom.js";
 import { explanation } from "./explain.js";
 import { UNKNOWN, bytes, count, plural } from "./format.js";
@@ -82,6 +82,7 @@ export async function clusterPage(page) {
     section("Brokers", brokers.node),
     mirrors.node,
     tieringSection(page),
+    backupSection(page),
     section(topicsTitle, topics.node),
   ];
 }

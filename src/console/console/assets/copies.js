@@ -1,7 +1,7 @@
 // The parts of the front page about copies of records: in mirrors, in the object store and in backups.
 
 import { el, update } from "./dom.js";
-import { count, plural, words } from "./format.js";
+import { count, duration, plural, time, words } from "./format.js";
 import { badge, code, faint, link, notice, section } from "./layout.js";
 import { SLOW_REFRESH_MS } from "./page.js";
 import { Table } from "./table.js";
@@ -20,6 +20,13 @@ const TIER_COLUMNS = [
   { title: "Topic", class: "main", cell: (topic) => link("topic", topic.name) },
   { title: "Offsets in the store", class: "number", cell: (topic) => count(topic.in_store) },
   { title: "Only on disk", class: "number", cell: (topic) => count(topic.only_local) },
+];
+
+const BACKUP_COLUMNS = [
+  { title: "Store", class: "main wraps", cell: (backup) => [code(backup.url), backup.problem && el("p", {}, faint(backup.problem))] },
+  { title: "State", cell: backupBadge },
+  { title: "Runs", class: "wide", cell: (backup) => (backup.interval_ms === null ? "once" : `every ${duration(backup.interval_ms)}`) },
+  { title: "Last checkpoint", class: "number", cell: (backup) => time(backup.checkpoint_ms) },
 ];
 
 /** A section that appears once its table has rows, or could not be loaded. */
@@ -50,6 +57,17 @@ export function mirrorSection() {
 
 export function tieringSection(page) {
   return watchedSection(page, "Tiered storage", TIER_COLUMNS, () => page.get("tiering", { limit: TIERED_TOPICS }));
+}
+
+export function backupSection(page) {
+  return watchedSection(page, "Backups", BACKUP_COLUMNS, () => page.get("backups"));
+}
+
+function backupBadge({ is_overdue, problem }) {
+  if (is_overdue) {
+    return badge("Overdue", "bad");
+  }
+  return problem === null ? badge("On time", "good") : badge("Failing", "warn");
 }
 
 function mirrorBadge({ problems, phase }) {

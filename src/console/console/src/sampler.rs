@@ -255,7 +255,7 @@ impl Sample {
         *size = size.saturating_add(bytes);
     }
 
-    async fn read_groups(&mut self, client: &Client) -> Result<(), ClientError> {
+    pub async fn read_groups(&mut self, client: &Client) -> Result<(), ClientError> {
         let listed = client.list_groups(&GroupFilter::default()).await?;
         let names = Vec::from_iter(listed.into_iter().map(|group| group.id));
 

@@ -12,7 +12,7 @@ use milena_runtime::sync::Semaphore;
 use serde_json::{Value as Json, json};
 
 use crate::api::{
-    access, cluster, connectors, explain, groups, problems, schemas, sql, tiering, topics,
+    access, backups, cluster, connectors, explain, groups, problems, schemas, sql, tiering, topics,
     transactions,
 };
 use crate::call::{Call, Context, Settings};
@@ -114,6 +114,7 @@ impl Console {
             ("GET", ["cluster"]) => cluster::overview(call).await?,
             ("GET", ["problems"]) => problems::list(call).await?,
             ("GET", ["tiering"]) => tiering::list(call).await?,
+            ("GET", ["backups"]) => backups::list(call).await?,
             ("GET", ["broker"]) => cluster::broker(call).await?,
             ("GET", ["topics"]) => topics::list(call).await?,
             ("GET", ["topic"]) => topics::describe(call).await?,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::{join, join_all, join4};
-use milena_client::{Client, Cluster};
+use milena_client::Client;
 use milena_mirror_client::{backups, control};
 use milena_runtime::BoxFuture;
 use milena_types::{ErrorCode, NodeId};
@@ -51,7 +51,8 @@ fn check(observer: Observer, older_than: Duration) -> BoxFuture<'static, Result<
     Box::pin(async move {
         let observer = &observer;
         let mut cluster = observer.client.list_topics().await?;
-        let topics = cluster.topics.keys().map(ToString::to_string).collect();
+        let topics = BTreeSet::from_iter(cluster.topics.keys().map(ToString::to_string));
+        let has_backups = topics.contains(backups::TOPIC);
         let visible = observer.allowed(Right::DescribeTopic, topics).await;
         cluster
             .topics
@@ -118,7 +119,9 @@ fn check(observer: Observer, older_than: Duration) -> BoxFuture<'static, Result<
         findings.extend(connectors.iter().flat_map(rules::connect::findings));
         findings.extend(of_queues);
         findings.extend(of_mirrors);
-        findings.extend(overdue_backups(observer, &facts.cluster).await);
+        if has_backups {
+            findings.extend(overdue_backups(observer).await);
+        }
 
         findings.sort_by_key(|finding| finding.severity);
         Ok(Checkup {
@@ -225,11 +228,11 @@ async fn mirrors(observer: &Observer, broker: Option<NodeId>) -> Vec<Finding> {
     findings
 }
 
-async fn overdue_backups(observer: &Observer, cluster: &Cluster) -> Vec<Finding> {
-    if !cluster
-        .topics
-        .keys()
-        .any(|name| name.as_str() == backups::TOPIC)
+async fn overdue_backups(observer: &Observer) -> Vec<Finding> {
+    let topics = [backups::TOPIC.to_owned()].into();
+    if !observer
+        .may_see("the backups", Right::ReadTopic, topics)
+        .await
     {
         return Vec::new();
     }

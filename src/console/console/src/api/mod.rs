@@ -1,6 +1,7 @@
 //! The JSON of the pages, with one file for each kind of resource.
 
 pub mod access;
+pub mod backups;
 pub mod cluster;
 pub mod connectors;
 pub mod explain;

@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 
 use milena_access::{Need, Operation};
+use milena_admin::acls::WILDCARD;
 use milena_admin::quotas::{self, Entity};
 use milena_admin::users;
-use milena_client::{AclBinding, AclFilter, Permission, ScramMechanism, ScramUser};
+use milena_client::{AclBinding, AclFilter, PatternType, Permission, ScramMechanism, ScramUser};
 use milena_http::StatusCode;
 use serde::Deserialize;
 
@@ -73,6 +74,9 @@ pub async fn add_acls(call: &Call<'_>, body: NewAcls, applies: bool) -> Result<R
     if new.iter().any(|acl| acl.permission == Permission::Deny) {
         report.warn("A denial wins over every ACL that allows, also for you and this console.");
     }
+    if new.iter().any(has_odd_name) {
+        report.warn("Spaces count as part of a name, and so does a * unless it is the whole name.");
+    }
     if new.iter().any(|acl| is_alone(acl, &existing)) {
         report.warn(
             "This is the first ACL of the resource. If allow.everyone.if.no.acl.found is on, \
@@ -121,6 +125,12 @@ pub async fn remove_acl(call: &Call<'_>, body: Acl, applies: bool) -> Result<Rep
     Ok(report)
 }
 
+/// A group can have such a name, but more often it is a mistake, and the ACL never applies.
+fn has_odd_name(acl: &AclBinding) -> bool {
+    let is_wildcard = acl.name == WILDCARD && acl.pattern_type == PatternType::Literal;
+    acl.name.trim() != acl.name || (acl.name.contains(WILDCARD) && !is_wildcard)
+}
+
 /// Whether no other of `all` applies to the resource of `acl`.
 fn is_alone(acl: &AclBinding, all: &[AclBinding]) -> bool {
     !all.iter().any(|other| {
@@ -157,6 +167,9 @@ pub async fn set_user(call: &Call<'_>, body: SetUser, applies: bool) -> Result<R
         old.as_ref().map(users::mechanisms),
         Some(users::mechanisms(&new)),
     );
+    if name.trim() != name {
+        report.warn("The name begins or ends with a space.");
+    }
     if old.is_some() {
         report.warn("Clients with the old password cannot log in again. This console may be one.");
     }

@@ -22,8 +22,9 @@ use crate::call::{Call, valid_name};
 use crate::error::{Error, Result};
 use crate::permissions;
 use crate::position::Position;
+use crate::sampler::Sample;
 
-const READERS_NAMED_MAX: usize = 10;
+const READERS_NAMED_MAX: usize = 3;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -116,14 +117,27 @@ impl Deletable {
         report.pin("topic_id", json!(self.info.id.to_string()));
         report.warn("This cannot be undone. The counts include compacted records and markers.");
 
-        let sample = call.context.sampler.latest().await;
-        let mut readers = Vec::from_iter(topics::readers(call, &sample, &self.name).await?);
-        readers.truncate(READERS_NAMED_MAX);
-        if !readers.is_empty() {
+        // The latest sample can be a minute old. A failed coordinator must not prevent a deletion.
+        let mut sample = Sample::default();
+        if let Err(error) = sample.read_groups(call.client()).await {
             report.warn(format!(
-                "The groups that read it include {}.",
-                readers.join(", ")
+                "It is not known which groups read the topic: {error}."
             ));
+        }
+
+        let mut readers = Vec::new();
+        for group in topics::readers(call, &sample, &self.name).await? {
+            readers.push((sample.groups[&group].lags[&self.name], group));
+        }
+        readers.sort();
+        for (lag, group) in readers.iter().rev().take(READERS_NAMED_MAX) {
+            report.warn(match lag {
+                Some(lag) => format!("The group {group} reads the topic, with a lag of {lag}."),
+                None => format!("The group {group} reads the topic."),
+            });
+        }
+        if readers.len() > READERS_NAMED_MAX {
+            report.warn(format!("In all, {} groups read it.", readers.len()));
         }
         Ok(report)
     }
@@ -232,6 +246,9 @@ pub async fn records(call: &Call<'_>, body: Records, applies: bool) -> Result<Re
     let summary = format!("Delete up to {total} of the records of {}.", topic.name);
     let mut report = topic.report(call, summary).await?;
     report.pin("previewed", json!(pinned));
+    if planned.iter().all(|(_, log)| log.offset == log.end) {
+        report.warn("No record stays in these partitions.");
+    }
     for (partition, log) in &planned {
         let before = in_words(&(log.start..log.end));
         let after = in_words(&(log.offset..log.end));

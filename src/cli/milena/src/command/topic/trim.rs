@@ -3,23 +3,17 @@
 use std::ops::Range;
 
 use clap::Args;
+use milena_admin::records::{PAST_THE_END, delete, in_words};
 use milena_client::{Client, Isolation};
 use milena_runtime::Runtime;
 use milena_terminal::input::position::{Moment, Position, parse_position};
 use milena_terminal::input::time::show_time;
 use milena_terminal::{Problem, output};
-use milena_types::{ErrorCode, NodeId, Offset, TopicName, TopicPartition};
-use milena_wire::Str;
-use milena_wire::messages::delete_records_request::{
-    DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic,
-};
+use milena_types::{NodeId, Offset, TopicName, TopicPartition};
 
 use super::CHANGE_MS;
 use crate::command::dry_run::DryRun;
-use crate::command::request::check;
 use crate::command::{Bootstrap, contact, partitions};
-
-const PAST_THE_END: &str = "the offset is past the end, which milena topic offsets shows";
 
 /// The options of `milena topic delete-records`.
 #[derive(Args)]
@@ -89,7 +83,10 @@ pub async fn run(runtime: &Runtime, options: DeleteRecords) -> Result<(), Proble
             .and_then(|info| info.partitions.get(&partition.partition))
             .map_or(NodeId::NONE, |info| info.leader);
 
-        let deletion = delete(&client, leader, &partition, offsets.end);
+        let deletion = async {
+            let start = delete(&client, leader, &partition, offsets.end, CHANGE_MS).await;
+            start.map_err(|error| error.to_string())
+        };
         let start = contact::wait_for(runtime, &format!("the replicas of {partition}"), deletion)
             .await
             .map_err(|problem| format!("{partition}: {problem}"))?;
@@ -115,62 +112,4 @@ async fn offsets_before(
         return Err(format!("{partition}: {PAST_THE_END}"));
     }
     Ok(start..first_kept)
-}
-
-/// Compacted records and transaction markers count too, as in a lag.
-fn in_words(offsets: &Range<Offset>) -> String {
-    let first = offsets.start.get();
-    let last = offsets.end.get() - 1;
-    match last - first + 1 {
-        ..=0 => "no records".to_owned(),
-        1 => format!("1 record (offset {first})"),
-        count => format!("{count} records (offsets {first} to {last})"),
-    }
-}
-
-/// Returns the first offset of the partition afterwards.
-async fn delete(
-    client: &Client,
-    leader: NodeId,
-    partition: &TopicPartition,
-    before: Offset,
-) -> Result<i64, Problem> {
-    let request = DeleteRecordsRequest {
-        topics: vec![DeleteRecordsTopic {
-            name: Str::from(&partition.topic),
-            partitions: vec![DeleteRecordsPartition {
-                partition_index: partition.partition.get(),
-                offset: before.get(),
-                ..Default::default()
-            }],
-            ..Default::default()
-        }],
-        timeout_ms: CHANGE_MS,
-        ..Default::default()
-    };
-
-    let connection = client
-        .connection(leader)
-        .await
-        .map_err(|error| error.to_string())?;
-    let response = connection
-        .call(&request)
-        .await
-        .map_err(|error| error.to_string())?;
-    let mut results = response.topics.iter().flat_map(|topic| &topic.partitions);
-    let result = results.next().ok_or("the response is empty")?;
-
-    let explanation = match ErrorCode::from_wire(result.error_code) {
-        Some(ErrorCode::OffsetOutOfRange) => PAST_THE_END,
-        Some(ErrorCode::PolicyViolation) => {
-            "records can be deleted only if the topic's cleanup.policy includes delete, \
-             milena.deletion.protection is off, and it is not a mirror's copy"
-        }
-        Some(ErrorCode::RequestTimedOut) => {
-            "not all replicas have deleted the records yet; repeat the command to wait for them"
-        }
-        _ => "",
-    };
-    check(result.error_code, Some(&Str::from(explanation)))?;
-    Ok(result.low_watermark)
 }
