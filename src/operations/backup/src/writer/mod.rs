@@ -140,10 +140,8 @@ impl<'a> Writer<'a> {
     async fn claim_and_write(&mut self, claim: &Claim<'_>) -> Result<()> {
         let archive = self.archive;
         let identity = archive.read_if_there::<Identity>(IDENTITY).await?;
-        if identity.is_none() {
-            let probe = self.client.committed_offsets(&[PROBE_GROUP]);
-            let _ = archive.runtime.timeout(PROBE_TIMEOUT, probe).await;
-        }
+        let probe = self.client.committed_offsets(&[PROBE_GROUP]);
+        let _ = archive.runtime.timeout(PROBE_TIMEOUT, probe).await;
         let layout = Layout::survey(self.client, &job::Patterns::without_topics()).await?;
         if let Some(identity) = &identity {
             check_owner(archive, identity, &layout)?;

@@ -16,7 +16,7 @@ use super::job::Job;
 use super::layout::Layout;
 use super::series::{Reach, Series};
 use crate::archive::Archive;
-use crate::error::{Error, Result, refuse};
+use crate::error::{Error, Result, refuse, unavailable};
 use crate::format::{
     Checkpoint, CheckpointId, Contents, HEAD, Head, IDENTITY, Identity, progress_key, seal,
 };
@@ -270,14 +270,12 @@ pub(super) async fn create_backup(archive: &Archive, layout: &Layout) -> Result<
 /// Fails unless the backup belongs to the cluster. An empty cluster in the place of a lost one must
 /// not add its checkpoints: a restore would choose them, and the retention would delete the others.
 pub(super) fn check_owner(archive: &Archive, identity: &Identity, layout: &Layout) -> Result<()> {
-    let owner = if identity.cluster_id != layout.cluster_id {
-        "another cluster"
-    } else if identity.offsets_topic_id.is_some()
-        && identity.offsets_topic_id != layout.offsets_topic_id()
-    {
-        "an earlier cluster with the same id"
-    } else {
-        return Ok(());
+    let owner = match (&identity.offsets_topic_id, &layout.offsets_topic_id()) {
+        _ if identity.cluster_id != layout.cluster_id => "another cluster",
+        (Some(saved), Some(shown)) if saved != shown => "an earlier cluster with the same id",
+        // A broker with ZooKeeper answers before it knows its topics.
+        (Some(_), None) => return unavailable("the cluster does not show __consumer_offsets"),
+        _ => return Ok(()),
     };
     refuse(format!(
         "{} is the backup of {owner}, {}: choose another prefix",
