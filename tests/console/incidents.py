@@ -115,6 +115,59 @@ class InASecuredCluster(Incident):
         expect(self.page.locator(".finding", has_text="reports")).to_have_count(0)
         self.assertEqual(self.read_as("reports", "clicks"), ["kept"])
 
+    def test_a_full_dead_letter_topic(self) -> None:
+        self.cluster.milena("produce", "scans", "-H", "by=gate", stdin="".join(f"parcel {number}\n" for number in range(300)))
+        file = self.cluster.lab.folder / "scans.txt"
+        config = {
+            "name": "tracker",
+            "connector.class": "FileStreamSink",
+            "topics": "scans",
+            "file": str(file),
+            "value.converter": JSON_CONVERTER,
+            "errors.tolerance": "all",
+            "errors.deadletterqueue.topic.name": "scans-dlq",
+            "errors.deadletterqueue.context.headers.enable": "true",
+        }
+        self.visit("Connectors")
+        self.press("Create connector")
+        self.fill("Configuration", json.dumps(config))
+        self.change("Create the connector tracker")
+        until("all records are dead letters", lambda: len(self.cluster.records("scans-dlq")) == 300)
+
+        self.front_page()
+        finding = self.page.locator(".finding", has_text="dead letters")
+        expect(finding).to_contain_text("scans-dlq holds about 300")
+        self.follow("Topic scans-dlq")
+        self.fill("Where", "ROWVAL = 'parcel 7'")
+        self.press("Search")
+        expect(self.rows()).to_have_count(1)
+        self.look("dead-letters")
+        self.press("7")
+        expect(self.page.get_by_role("dialog")).to_contain_text("tracker")
+        self.look("dead-letter")
+        self.press("Send again")
+        expect(self.page.get_by_label("Topic", exact=True)).to_have_value("scans")
+        self.fill("Value", '{"schema": null, "payload": "mended"}')
+        self.change("value, changed", "send-again")
+        until("the mended record is in the file", lambda: "mended" in file.read_text())
+
+        # The task creates the new file when it has the new converter.
+        file = file.with_name("scans.log")
+        self.visit("Connectors", "tracker")
+        self.press("Alter")
+        shown = self.page.get_by_label("Configuration").input_value()
+        self.fill("Configuration", shown.replace(JSON_CONVERTER, STRING_CONVERTER).replace("scans.txt", file.name))
+        self.change(STRING_CONVERTER)
+        until("the task has restarted", file.exists)
+
+        self.visit("Topics", "scans-dlq")
+        self.press("Send back")
+        self.change("Send 300 dead letters", "send-back")
+        until("the records are in the file", lambda: file.read_text().count("parcel") == 300)
+        self.assertEqual([record["headers"] for record in self.cluster.records("scans")], [[{"key": "by", "value": "gate"}]] * 601)
+        self.front_page()
+        expect(finding).to_have_count(0)
+
     def test_a_failed_connector(self) -> None:
         self.cluster.milena("produce", "views", stdin="not JSON\n")
         file = self.cluster.lab.folder / "views.txt"

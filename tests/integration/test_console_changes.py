@@ -181,6 +181,35 @@ def test_a_change_spares_what_its_preview_has_not_shown(secured: SecuredCluster)
     assert len(secured.records("growing")) == 2
 
 
+def test_records_go_back_with_the_rights_of_the_user_and_as_previewed(secured: SecuredCluster) -> None:
+    def reject(offset: int) -> None:
+        headers = {"__dlq.errors.topic": "work", "__dlq.errors.partition": 0, "__dlq.errors.offset": offset}
+        secured.milena("produce", "dlq.work", "--json", stdin=json.dumps({"value": None, "headers": headers}))
+
+    secured.milena("produce", "work", stdin="a\nb\n")
+    reject(0)
+    ann = console(secured, "ann")
+    request = console(secured).previewed("send-back", {"name": "dlq.work"})
+    copy = {"name": "work", "copy_of": {"name": "work", "partition": 0, "offset": 0}}
+
+    def grant_when_missed(operation: str, kind: str, name: str) -> None:
+        need = f"{operation} on {kind} {name}"
+        until(need, lambda: need in ann.apply("send-back", request).text.replace('\\"', ""))
+        assert ann.apply("produce", copy).status == 403
+        secured.milena("acl", "allow", "ann", f"--{kind}", name, "-o", operation)
+
+    grant_when_missed("Read", "topic", "dlq.work")
+    grant_when_missed("Read", "group", "milena-dead-letters")
+    grant_when_missed("Write", "topic", "work")
+    grant_when_missed("Read", "topic", "work")
+    until("the ACLs hold", lambda: ann.preview("produce", copy).status == 200)
+
+    reject(1)
+    assert [ann.apply("send-back", request).status for _ in range(2)] == [200, 409]
+    assert [record["value"] for record in secured.records("work")] == ["a", "b", "a"]
+    assert console(secured, "listed").preview("produce", {"name": "connect-configs", "value": "{}"}).status == 403
+
+
 def test_bad_input_is_refused_with_its_reason(secured: SecuredCluster) -> None:
     create_topic(secured, "wide", "--partitions", "2")
     create_topic(secured, "guarded", "--set", "milena.deletion.protection=true")
@@ -291,5 +320,5 @@ def test_each_cluster_below_a_base_path_has_its_own_login(secured: SecuredCluste
     assert unprotected.send("/api/topics", Host="other.test").status == 403
     unprotected.apply("create-topic", {"name": "only-here"}).json()
     assert prod.get("topic?name=only-here").status == 404
-    for kind, body in {**ADMINISTRATION, **REPAIRS}.items():
+    for kind, body in {**ADMINISTRATION, **REPAIRS, "send-back": {"name": "kept"}}.items():
         assert "read-only" in prod.apply(kind, body).text, kind

@@ -31,8 +31,19 @@ def user() -> Iterator[User]:
         yield User(lab, ("console", "registry"))
 
 
-def search(user: User, topic: str, **parameters: str) -> Any:
+def step(user: User, topic: str, **parameters: str) -> Any:
     return json.loads(user.get("records?" + urlencode({"name": topic, "from": "oldest", **parameters}, quote_via=quote)))
+
+
+def search(user: User, topic: str, **parameters: str) -> Any:
+    """All steps as one answer. On a slow machine, even a few records take several."""
+    steps = [step(user, topic, **parameters)]
+    while not steps[-1]["is_done"]:
+        steps.append(step(user, topic, **parameters, cursor=steps[-1]["cursor"]))
+    return {
+        "records": [record for answer in steps for record in answer["records"]],
+        "warning": " ".join(answer["warning"] or "" for answer in steps),
+    }
 
 
 def matching(user: User, topic: str, condition: str) -> list[int]:
@@ -63,17 +74,17 @@ def test_a_filter_selects_by_fields(user: User) -> None:
         assert matching(user, "orders", condition) == offsets, condition
 
     assert user.run("consume", "orders", *EVERYTHING, "--where", "id IS NULL", "-n", "1").stdout == "{not JSON\n"
-    assert search(user, "orders", where="amuont > id")["unseen_fields"] == ["amuont"]
+    assert step(user, "orders", where="amuont > id")["unseen_fields"] == ["amuont"]
     assert "no record has the field amuont" in user.run("consume", "orders", *EVERYTHING, "--where", "amuont > 1").stderr
-    assert "ADDRESS->CITY" in search(user, "orders", where="address.city = 'x'")["error"]
+    assert "ADDRESS->CITY" in step(user, "orders", where="address.city = 'x'")["error"]
 
 
 def test_the_work_of_a_filter_has_a_limit(user: User) -> None:
     user.produce("sizes", {"value": {"n": 10}}, {"value": {"n": 3_000_000}}, {"value": {"n": 10}})
     costly = "LEN(LPAD('', CAST(n AS INT), 'x')) > 0"
     assert matching(user, "sizes", costly) == [0, 2]
-    assert "1 of 3 records, which are left out; first at offset 1" in search(user, "sizes", where=costly)["warning"]
-    assert "at most 8192 bytes" in search(user, "sizes", where="n=" + "1" * 9000)["error"]
+    assert "left out; first at offset 1" in search(user, "sizes", where=costly)["warning"]
+    assert "at most 8192 bytes" in step(user, "sizes", where="n=" + "1" * 9000)["error"]
 
 
 @pytest.mark.parametrize(

@@ -4,8 +4,10 @@ import json
 from collections.abc import Iterator
 
 import pytest
+from harness.browser import Browser, expect
 from harness.lab import Lab
-from harness.user import User
+from harness.user import EVERYTHING, User
+from harness.waiting import until
 
 
 @pytest.fixture(scope="module")
@@ -41,7 +43,7 @@ def test_each_record_goes_back_whole_and_once(user: User) -> None:
     assert preview.stdout == "would send 3 records to jobs\n"
     for warning in ["their record is gone: 1", "the same record: 1", "deleted keys", "may lack the headers"]:
         assert warning in preview.stderr
-    assert findings(user, "dlq.jobs") == ["dead-letters-waiting"]
+    until("the finding", lambda: findings(user, "dlq.jobs") == ["dead-letters-waiting"])
 
     assert user.run("topic", "send-back", "dlq.jobs", "--execute").stdout == "sent 3 records to jobs\n"
     assert user.run("topic", "send-back", "dlq.jobs", "--execute").stdout == "sent no records\n"
@@ -82,3 +84,37 @@ def test_a_refused_letter_keeps_waiting(user: User) -> None:
         assert "offset 1 of tight-dlq-0 was not sent" in refusal
         assert f"so were {sent_after} after it" in refusal
         assert user.values("wide") == [b"before", b"after"]
+
+
+def test_a_record_with_a_schema_is_produced_and_sent_again(user: User, browser: Browser) -> None:
+    schema_id = user.register("pay", {"type": "record", "name": "Pay", "fields": [{"name": "cents", "type": "long"}]})
+    user.run("topic", "create", "pay", "-p", "5")
+    page = browser.open(user.cluster.url("console"))
+    page.goto("#/topic?name=pay")
+
+    def preview(value: str, expected: str) -> None:
+        page.get_by_label("Value", exact=True).fill(value)
+        page.get_by_role("button", name="Preview").click()
+        expect(page.locator(".outcome")).to_contain_text(expected)
+
+    # A browser's field would change this key's line end.
+    page.get_by_role("button", name="Produce").click()
+    page.get_by_label("Key format").select_option("hex")
+    page.get_by_label("Key", exact=True).fill("61 0d 0a")
+    page.get_by_role("dialog").get_by_label("Partition").fill("4")
+    page.get_by_label("Headers").fill("a=1\nb=2")
+    preview('{"cents": 1}', "pay has a schema")
+    page.get_by_label("Value format").select_option("schema")
+    preview('{"euros": 1}', "does not fit")
+    preview('{"cents": 1}', f"(schema {schema_id})")
+    page.get_by_role("button", name="Apply").click()
+
+    page.get_by_role("button", name="0", exact=True).click()
+    page.get_by_role("button", name="Send again").click()
+    page.get_by_label("Keep a").uncheck()
+    preview('{"cents": 2}', "value, changed")
+    page.get_by_role("button", name="Apply").click()
+    expect(page.locator("td.main")).to_have_count(2)
+
+    printed = user.run("consume", "pay", *EVERYTHING, "-f", r"%p %k{hex} %v{hex} %h\n").stdout
+    assert printed == f"4 610d0a {schema_id:010x}02 a=1,b=2\n4 610d0a {schema_id:010x}04 b=2\n"

@@ -4,7 +4,7 @@
 import * as api from "./api.js";
 import { el, replace } from "./dom.js";
 import { count } from "./format.js";
-import { code, faint, field, notice, openDialog, select, toast } from "./layout.js";
+import { code, faint, field, notice, openDialog, toast } from "./layout.js";
 import { currentCluster, href } from "./page.js";
 import { Table } from "./table.js";
 
@@ -56,31 +56,6 @@ export function alterTopicButton(page, currentTopic) {
 
     const hint = "One key=value on each line. Remove a line to return to the default.";
     return { fields: [field("Partitions", partitions), field("Settings", settings, hint)], request };
-  });
-}
-
-export function produceButton(page, name) {
-  return changeButton(page, "Produce", "produce", () => {
-    const key = el("input", { spellcheck: "false", placeholder: "none" });
-    const partition = el("input", { type: "number", min: 0, placeholder: "by key" });
-    const value = lines('{"id": 7}');
-    const headers = lines("source=console", 2);
-    const isTombstone = el("input", { type: "checkbox", onchange: () => (value.disabled = isTombstone.checked) });
-    return {
-      fields: [
-        el("div", { class: "row" }, field("Key", key), field("Partition", partition)),
-        field("Value", value),
-        el("label", { class: "check" }, isTombstone, "Send a tombstone instead of a value"),
-        field("Headers", headers, "One name=value on each line."),
-      ],
-      request: () => ({
-        name,
-        partition: numberOf(partition),
-        key: key.value === "" ? null : key.value,
-        value: isTombstone.checked ? null : value.value,
-        headers: pairsOf(headers).map(([header, text]) => ({ name: header, value: text })),
-      }),
-    };
   });
 }
 

@@ -13,7 +13,8 @@ export function explanation(page, kind, name) {
   const history = el("div", { class: "history" });
 
   function show(answer) {
-    update(findings, answer.findings.map(findingOf));
+    const isOwn = (about) => about?.kind === kind && about.name === name;
+    update(findings, answer.findings.map((finding) => findingOf(isOwn(finding.about) ? { ...finding, about: null } : finding)));
     update(verdict, answer.findings.length === 0 && `${sentence(answer.summary)} `, el("b", {}, historyTitle(answer)));
     update(
       history,

@@ -5,6 +5,7 @@ import { el, replace } from "./dom.js";
 import { bytes, count, time } from "./format.js";
 import { coloured, indented, looksLikeJson } from "./json.js";
 import { badge, code, facts, faint, notice, openDialog } from "./layout.js";
+import { sendAgainButton } from "./record-send.js";
 
 const PREVIEW_CHARACTERS = 160;
 
@@ -42,19 +43,26 @@ export function preview(data, searched) {
   return [tag, code([before, el("mark", {}, searched), text.slice(end, end + PREVIEW_CHARACTERS)])];
 }
 
-export async function openRecord(page, topic, listed, decoders = {}) {
+export async function openRecord(page, topic, listed, decoders) {
   const place = { name: topic, partition: listed.partition, offset: listed.offset };
   const content = el("div", {}, details(place, listed));
-  openDialog(`Partition ${listed.partition}, offset ${listed.offset}`, content, "drawer");
+  const actions = el("div", { class: "actions" });
+  const drawer = openDialog(`Partition ${listed.partition}, offset ${listed.offset}`, [actions, content], "drawer");
 
-  // The list holds only the start of a large record.
-  const parts = [listed.key, listed.value, ...listed.headers.map((header) => header.value)];
-  if (parts.some((data) => data?.is_cut) || listed.header_count > listed.headers.length) {
-    try {
-      replace(content, details(place, await page.get("record", { ...place, ...decoders })));
-    } catch (error) {
-      content.prepend(notice(error.message, "bad"));
+  try {
+    const record = await page.get("record", place);
+    const sendAgain = sendAgainButton(page, place, record);
+    sendAgain.addEventListener("click", () => drawer.close(), { capture: true });
+    replace(actions, sendAgain);
+
+    // The list holds only the start of a large record.
+    const parts = [listed.key, listed.value, ...listed.headers.map((header) => header.value)];
+    if (parts.some((data) => data?.is_cut) || listed.header_count > listed.headers.length) {
+      const hasDecoder = decoders.key_as || decoders.value_as;
+      replace(content, details(place, hasDecoder ? await page.get("record", { ...place, ...decoders }) : record));
     }
+  } catch (error) {
+    content.prepend(notice(error.message, "bad"));
   }
 }
 

@@ -9,6 +9,7 @@ import { sleep } from "./page.js";
 import { positionFields } from "./position.js";
 import { openRecord, preview, transactionBadge } from "./record.js";
 import { decoderFields } from "./record-decoders.js";
+import { sendBackButton } from "./record-send.js";
 import { Table } from "./table.js";
 
 /** A search pauses after this many matches, or after this time, until the user asks for more. */
@@ -47,6 +48,7 @@ class RecordBrowser {
   #live = el("button", { type: "button", class: "live", "aria-pressed": "false", onclick: () => this.#toggleTail() }, "Live");
   #download = el("a", { class: "button", download: true, title: "As JSON lines" }, "Download");
   #csv = el("a", { class: "button", download: true, title: "For a spreadsheet" }, "CSV");
+  #letters = el("div", { class: "letters notice none", hidden: true });
   #progress = el("div", { class: "progress", role: "status" });
   #warning = el("div", { role: "alert" });
   #more = el("div", { class: "more" });
@@ -68,7 +70,8 @@ class RecordBrowser {
     this.#topic = topic;
     this.#table = new Table(this.#columns(), { opens: true });
     this.#form = this.#buildForm(page.parameters);
-    this.node = el("div", { class: "records" }, this.#form, this.#progress, this.#warning, this.#table.node, this.#more);
+    this.#letters.append("This is a dead-letter topic. Letters stay here after they are sent back.", sendBackButton(page, topic.name));
+    this.node = el("div", { class: "records" }, this.#letters, this.#form, this.#progress, this.#warning, this.#table.node, this.#more);
     this.#search();
   }
 
@@ -167,6 +170,9 @@ class RecordBrowser {
 
   async #fetch(query, cursor, signal) {
     const answer = await api.get("records", { ...query, cursor }, signal);
+    if (answer.is_dead_letter_topic || answer.records.some((record) => record.is_dead_letter)) {
+      this.#letters.hidden = false;
+    }
     if (answer.warning) {
       replace(this.#warning, notice(answer.warning, "warn"));
     }

@@ -1,6 +1,6 @@
 // The page of one topic.
 
-import { alterTopicButton, produceButton } from "./changes.js";
+import { alterTopicButton } from "./changes.js";
 import { deleteButtons } from "./deletions.js";
 import { el, update } from "./dom.js";
 import { explanation } from "./explain.js";
@@ -9,6 +9,7 @@ import { badge, faint, heading, link, tabs } from "./layout.js";
 import { list } from "./list.js";
 import { href } from "./page.js";
 import { TrafficPlots } from "./plot.js";
+import { produceButton } from "./record-send.js";
 import { recordBrowser } from "./records.js";
 import { settingsTable } from "./settings.js";
 import { Table } from "./table.js";
@@ -59,7 +60,8 @@ export async function topicPage(page) {
 function summaryOf(topic) {
   const parts = [plural(topic.partitions, "partition"), plural(topic.replication_factor, "replica")];
   if (topic.records !== null) {
-    parts.push(plural(topic.records, "record"));
+    // It counts offsets, so compacted records and transaction markers too.
+    parts.push(topic.records === 0 ? "no records" : `about ${plural(topic.records, "record")}`);
   }
   return parts.join(" · ");
 }

@@ -10,7 +10,7 @@ export const TOPIC_COLUMNS = [
   { title: "Health", sort: "health", cell: healthBadge },
   { title: "Partitions", class: "number wide", sort: "partitions", cell: (topic) => count(topic.partitions) },
   { title: "Replicas", class: "number wide", cell: (topic) => count(topic.replication_factor) },
-  { title: "Records", class: "number wide", cell: (topic) => count(topic.records) },
+  { title: "Records (estimate)", class: "number wide", cell: (topic) => count(topic.records) },
   { title: "Records/s", class: "number wide", sort: "rate", cell: (topic) => short(topic.rate) },
   { title: "Size", class: "number", sort: "bytes", cell: (topic) => bytes(topic.bytes) },
 ];

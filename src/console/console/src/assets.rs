@@ -37,6 +37,7 @@ const ASSETS: &[(&str, &str)] = assets![
     "position.js",
     "record.js",
     "record-decoders.js",
+    "record-send.js",
     "records.css",
     "records.js",
     "schemas.js",

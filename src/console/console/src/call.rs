@@ -44,6 +44,8 @@ pub struct Context {
     pub sampler: Sampler,
     /// Limits the requests that read records at the same time, and so their memory.
     pub scans: Semaphore,
+    /// Lets one request at a time send dead letters back, so that two do not send the same.
+    pub sending_back: Semaphore,
 }
 
 pub struct Call<'a> {

@@ -64,6 +64,7 @@ impl Console {
             sampler: Sampler::start(client.with_own_connections()),
             client,
             scans: Semaphore::new(SCANS_MAX),
+            sending_back: Semaphore::new(1),
         };
         let bootstrap = Vec::from_iter(login.bootstrap.iter().map(ToString::to_string)).join(",");
         Arc::new(Console { context, bootstrap })

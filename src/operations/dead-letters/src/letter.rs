@@ -26,6 +26,8 @@ pub struct Letter {
     pub topic: Option<TopicName>,
     /// Why the record was given up.
     pub reason: Option<String>,
+    /// How the names of the writer's headers start.
+    pub header_prefix: &'static str,
     pub(crate) position: Option<(PartitionIndex, Offset)>,
     pub(crate) writer: Writer,
     /// The headers that the writer has not added.
@@ -62,9 +64,17 @@ impl Letter {
         Some(Letter {
             topic: text("topic").and_then(|name| TopicName::new(name).ok()),
             reason: text(reason).map(str::to_owned),
+            header_prefix: prefix,
             position,
             writer,
             headers,
         })
     }
+}
+
+/// Whether people give this name to a dead-letter topic. It spares reading every topic.
+pub fn is_dead_letter_topic(name: &str) -> bool {
+    let name = name.to_ascii_lowercase();
+    let words = Vec::from_iter(name.split(['.', '-', '_']));
+    words.contains(&"dlq") || words.last() == Some(&"dlt") || words.concat().contains("deadletter")
 }

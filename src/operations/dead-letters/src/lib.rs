@@ -9,7 +9,7 @@ mod plan;
 mod send;
 mod waiting;
 
-pub use letter::Letter;
+pub use letter::{Letter, is_dead_letter_topic};
 pub use plan::{Plan, Tally, plan};
 pub use send::{SendError, send};
 pub use waiting::{GROUP, Waiting, first_record, skip_committed, stored, waiting};

@@ -151,7 +151,7 @@ impl Deletable {
 }
 
 /// Whether the node's worker names `topic`, or its name is like `docker-connect-offsets`.
-fn is_of_connect(call: &Call<'_>, topic: &str) -> bool {
+pub fn is_of_connect(call: &Call<'_>, topic: &str) -> bool {
     const ENDINGS: [&str; 5] = ["config", "configs", "offsets", "status", "statuses"];
 
     let has_word = topic.split(['-', '_', '.']).any(|word| word == "connect");

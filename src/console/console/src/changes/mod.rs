@@ -8,6 +8,7 @@ mod produce;
 mod report;
 mod reset;
 mod schemas;
+mod send_back;
 mod topics;
 
 use milena_admin::connectors::Order;
@@ -25,6 +26,7 @@ pub async fn run(call: &Call<'_>, kind: &str) -> Result<Json> {
         "create-topic" => topics::create(call, call.body()?, applies).await?,
         "alter-topic" => topics::alter(call, call.body()?, applies).await?,
         "produce" => produce::produce(call, call.body()?, applies).await?,
+        "send-back" => send_back::send_back(call, call.body()?, applies).await?,
         "reset-group" => reset::reset(call, call.body()?, applies).await?,
         "skip-record" => reset::skip(call, call.body()?, applies).await?,
         "delete-records" => delete::records(call, call.body()?, applies).await?,

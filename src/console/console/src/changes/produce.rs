@@ -12,6 +12,7 @@ use milena_search::{Data, Decoded, Shown};
 use milena_types::{Offset, PartitionIndex, Timestamp, TopicName, TopicPartition};
 use serde::Deserialize;
 
+use super::delete::is_of_connect;
 use super::report::Report;
 use crate::call::Call;
 use crate::companions::Companion;
@@ -96,8 +97,7 @@ struct TextHeader {
 
 pub async fn produce(call: &Call<'_>, body: Produce, applies: bool) -> Result<Report> {
     let topic = TopicName::new(&body.name).map_err(Error::invalid)?;
-    let needs = [Need::topic(Operation::Write, &topic)];
-    call.caller.require(&needs).await?;
+    require_write(call, &topic).await?;
 
     let info = call.describe_topic(&topic).await?;
     if info.is_internal {
@@ -144,7 +144,7 @@ pub async fn produce(call: &Call<'_>, body: Produce, applies: bool) -> Result<Re
         Some(value) if value.with_schema().is_none() && has_schema(call, &topic).await => {
             report.warnings.push(format!(
                 "{topic} has a schema, but this value is sent without one, so its consumers may not \
-                 be able to read it."
+                 be able to read it. Choose the format “JSON with a schema”."
             ));
         }
         Some(_) => {}
@@ -181,6 +181,15 @@ pub async fn produce(call: &Call<'_>, body: Produce, applies: bool) -> Result<Re
     report.row("partition", None, Some(index.to_string()));
     report.row("offset", None, delivered.offset.map(|it| it.to_string()));
     Ok(report)
+}
+
+/// A record in one of Connect's topics can create a connector, so it needs what that change needs.
+pub async fn require_write(call: &Call<'_>, topic: &TopicName) -> Result<()> {
+    if is_of_connect(call, topic.as_str()) {
+        call.require_own_rights()?;
+    }
+    let needs = [Need::topic(Operation::Write, topic)];
+    Ok(call.caller.require(&needs).await?)
 }
 
 async fn read_original(

@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use milena_access::{Need, Operation};
+use milena_dead_letters::{Letter, is_dead_letter_topic};
 use milena_http::header::{CONTENT_DISPOSITION, HeaderValue};
 use milena_http::{Response, StatusCode, response};
 use milena_search::{Condition, csv};
@@ -23,6 +24,7 @@ use serde_json::json;
 use crate::call::Call;
 use crate::error::{Error, Result};
 use crate::position::Position;
+use cursor::Cursor;
 use log_reader::{Direction, Marked};
 use scan::{Limits, Scan};
 use view::{Detail, Filter, Form};
@@ -30,7 +32,6 @@ use view::{Detail, Filter, Form};
 pub use connect_topics::{
     refuse_connect_patterns, refuse_connect_sink, refuse_connect_sources, refuse_connect_topics,
 };
-pub use cursor::Cursor;
 pub use decode::{Decoder, sentence};
 pub use log_reader::Outcome;
 
@@ -69,9 +70,11 @@ pub async fn search(call: &Call<'_>) -> Result<Response> {
     let is_done = scan.is_done();
     let warning = json!(scan.warning());
     let unseen_fields = json!(scan.unseen_fields());
+    let is_for_letters = is_dead_letter_topic(call.name()?);
     let body = format!(
         "{{\"records\":[{records}],\"scanned\":{scanned},\"cursor\":\"{cursor}\",\
-         \"is_done\":{is_done},\"warning\":{warning},\"unseen_fields\":{unseen_fields}}}"
+         \"is_done\":{is_done},\"warning\":{warning},\"unseen_fields\":{unseen_fields},\
+         \"is_dead_letter_topic\":{is_for_letters}}}"
     );
     Ok(response(StatusCode::OK, "application/json", body))
 }
@@ -160,6 +163,10 @@ pub async fn one(call: &Call<'_>) -> Result<Response> {
             let mut decoder = Decoder::of(call)?;
             let decoded = decoder.decode(&partition, &record).await;
             let mut json = view::page_json(partition.partition, &decoded, outcome, Detail::PAGE);
+            if let Some(letter) = Letter::of(&record) {
+                let topic = letter.topic.as_ref().map(TopicName::as_str);
+                json["letter"] = json!({ "topic": topic, "header_prefix": letter.header_prefix });
+            }
             if !decoder.warnings.is_empty() {
                 json["warning"] = decoder.warnings.join(" ").into();
             }

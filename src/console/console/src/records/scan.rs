@@ -17,7 +17,7 @@ use super::log_reader::{Direction, LogReader};
 use super::view::{self, Filter, Form};
 use crate::position::Located;
 
-/// How long the records of one chunk may be decoded and tested. A costly filter would otherwise go
+/// How long a condition may test the records of one chunk. A costly condition would otherwise go
 /// on long after its user has cancelled the search.
 const CHUNK_TIME_MAX: Duration = Duration::from_secs(1);
 
@@ -203,7 +203,8 @@ impl Scan {
             let chunk_deadline = clock.now().after(CHUNK_TIME_MAX);
             let now = clock.wall();
             for (tested, (record, outcome)) in chunk.iter().enumerate() {
-                let is_late = tested > 0 && clock.now() >= chunk_deadline;
+                let is_late =
+                    self.filter.condition.is_some() && tested > 0 && clock.now() >= chunk_deadline;
                 if is_late || limits.are_reached(found.len(), bytes) {
                     reader.position = self.direction.before(record.offset);
                     return found;

@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use milena_client::{Client, ClientError, GroupFilter};
-use milena_dead_letters::{Letter, Waiting, first_record};
+use milena_dead_letters::{Letter, Waiting, first_record, is_dead_letter_topic};
 use milena_types::TopicPartition;
 
 use super::observer::{Observer, topics_of};
 use crate::Right;
-use crate::rules::dead_letters::{Unread, is_dead_letter_topic};
+use crate::rules::dead_letters::Unread;
 
 /// Looks at the dead-letter topics among `partitions`, whose leaders answer.
 pub(crate) async fn unread(

@@ -15,13 +15,6 @@ pub(crate) struct Unread {
     pub first: Option<Letter>,
 }
 
-/// Only its name can tell, unless each check reads every topic.
-pub(crate) fn is_dead_letter_topic(name: &str) -> bool {
-    let name = name.to_ascii_lowercase();
-    let words = Vec::from_iter(name.split(['.', '-', '_']));
-    words.contains(&"dlq") || words.last() == Some(&"dlt") || words.concat().contains("deadletter")
-}
-
 pub(crate) fn finding(unread: &Unread) -> Finding {
     let topic = &unread.topic;
     let what = format!(
