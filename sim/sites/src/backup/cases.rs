@@ -1,7 +1,8 @@
-//! What the seeds do not draw: damaged objects, histories that change, and misuse.
+//! What seeds draw seldom or never: damaged objects, histories that change, and misuse.
 
 use std::time::Duration;
 
+use futures_util::future::join;
 use milena_backup::format::CheckpointId;
 use milena_backup::restorer::Request;
 use milena_backup::verify;
@@ -18,8 +19,9 @@ use milena_wire::messages::produce_request::{
     PartitionProduceData, ProduceRequest, TopicProduceData,
 };
 
+use super::checks;
 use super::lab::{Lab, PREFIX};
-use super::users::COMPACTED;
+use super::users::{COMPACTED, Users};
 use crate::site::partition;
 
 /// Runs `story` on one node with the topic `log`, which has the record `a`.
@@ -382,5 +384,23 @@ fn verify_tells_of_records_that_were_deleted_before_they_were_saved() {
             found.left_out,
             ["offsets 1 to 1 of log-0, which were deleted too soon"]
         );
+    });
+}
+
+#[test]
+fn no_cut_falls_between_the_markers_of_a_commit() {
+    run_on(3, async |lab| {
+        let users = &Users::set_up(lab).await;
+        let saving = async {
+            let mut all = Vec::new();
+            for _ in 0..40 {
+                all.push(save(lab).await);
+            }
+            users.stop();
+            all
+        };
+        let (all, ()) = join(saving, users.write()).await;
+        lab.stage.world.sleep(Duration::from_secs(1)).await;
+        checks::checkpoints(lab, users, &all).await;
     });
 }

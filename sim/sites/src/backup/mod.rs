@@ -74,7 +74,7 @@ async fn story(stage: Stage, args: Backup) {
     let users = &Users::set_up(lab).await;
 
     let job = Job {
-        interval: Duration::from_millis(700),
+        interval: Duration::from_millis(100 + stage.draw(400)),
         retention: args.expiring.then_some(Duration::from_secs(4)),
         ..Job::default()
     };

@@ -157,7 +157,10 @@ impl<'a> Users<'a> {
                     &CommittedOffsets::from([(partition("plain", 0), position)]),
                 )
                 .await?;
-            stage.pause(150).await;
+            // Commits come in bursts, so that a cut often meets one.
+            if stage.draw(8) == 0 {
+                stage.pause(1_000).await;
+            }
             match stage.draw(4) {
                 0 => transaction.abort().await?,
                 _ => transaction.commit().await?,
