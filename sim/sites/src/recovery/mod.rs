@@ -111,7 +111,7 @@ async fn story(stage: Stage, args: Recovery) {
         .await
         .unwrap();
     let recent = Ledger::default();
-    let counters = use_until_disaster(stage, site, &recent, &safe, args.us).await;
+    let counters = use_until_disaster(stage, &old, &recent, &safe, args.us).await;
 
     stage.world.partition(&nodes(&lost), &nodes(&new));
     for machine in if args.alive { &survivors } else { &old } {
@@ -227,11 +227,12 @@ fn name_controllers(machines: &mut [Machine], former: &[Machine], args: Recovery
 /// Writes under faults. At the end one broker falls behind, so that the logs differ.
 async fn use_until_disaster(
     stage: &Stage,
-    site: &Site,
+    machines: &[Machine],
     recent: &Ledger,
     safe: &Ledger,
     span: Duration,
 ) -> Counters {
+    let site = &site_of(stage, machines);
     let mut counters = None;
     let trouble = async {
         stage
@@ -243,10 +244,15 @@ async fn use_until_disaster(
         until_replicated(stage, site).await;
         counters = Some(Counters::of(site).await);
 
-        let mut others = site.nodes.clone();
+        let mut others = machines.to_vec();
         let behind = [others.remove(stage.draw(3) as usize)];
-        stage.world.partition(&behind, &others);
+        stage.world.partition(&nodes(&behind), &nodes(&others));
         stage.pause(8_000).await;
+
+        // The first producer still waits for that broker. Another one finds the new leader.
+        let majority = site_of(stage, &others);
+        let writing = Box::pin(recent.write(stage, &majority, 1));
+        let _ = stage.users.timeout(Duration::from_secs(1), writing).await;
         stage.world.heal_all();
     };
 
