@@ -1,11 +1,11 @@
 //! The description of a drill, from which its plans are drawn, read and run.
 
 use futures_util::future::LocalBoxFuture;
-use milena_sim_cluster::plan::typed::Arguments;
-use milena_sim_cluster::plan::{Act, Args, Plan, PlanError};
+use milena_sim_cluster::plan::{Act, Args, Plan};
 use milena_world::{Ratio, Salt, Stream, World};
 
-use crate::stage::{Stage, Watch};
+use crate::kind::Kind;
+use crate::stage::{Check, Stage, Watch};
 use crate::{DRILLS, fault};
 
 /// The longest round of faults that a seed draws.
@@ -23,41 +23,6 @@ pub struct Drill {
     pub(crate) draw: fn(&mut Stream) -> Args,
     /// Plays the story with those arguments.
     pub(crate) story: fn(Stage, Args) -> LocalBoxFuture<'static, ()>,
-}
-
-/// A kind of `act` in the plan of a drill.
-#[non_exhaustive]
-pub struct Kind {
-    /// Its name in plans.
-    pub name: &'static str,
-    /// What happens, for tables.
-    pub what: &'static str,
-    /// Checks the arguments.
-    pub check: fn(&Args) -> Result<(), PlanError>,
-}
-
-impl Kind {
-    /// A kind with the arguments `A`.
-    pub(crate) const fn taking<A: Arguments>(name: &'static str, what: &'static str) -> Kind {
-        Kind {
-            name,
-            what,
-            check: |args| {
-                args.check(A::NUMBERS, A::WORDS)?;
-                A::read(args).map(drop)
-            },
-        }
-    }
-}
-
-/// A promise that a drill checks.
-#[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
-pub struct Check {
-    /// The rule that a failure names.
-    pub id: &'static str,
-    /// What must be true.
-    pub promise: &'static str,
 }
 
 /// The kinds of `act` that plans of drills have.
@@ -106,8 +71,14 @@ impl Drill {
     /// Runs `plan` in `world`.
     ///
     /// # Panics
-    /// If `plan` is no drill.
+    /// If `plan` is no drill, or has a fault in a round that this drill lacks.
     pub fn run(&self, world: World, plan: Plan, watch: Watch) -> LocalBoxFuture<'static, ()> {
+        assert!(
+            fault::of_plan(&plan).all(|(_, fault)| fault.round < self.rounds),
+            "the plan is invalid: `round=` must be below {}",
+            self.rounds
+        );
+
         let args = plan.drill().expect("the plan of a drill").args.clone();
         (self.story)(Stage::new(world, plan, watch), args)
     }

@@ -9,7 +9,7 @@ use milena_sim_cluster::plan::typed::{Arguments, arguments, words};
 use milena_sim_cluster::plan::{Act, Args, Plan};
 use milena_world::{Node, Stream, World};
 
-use crate::drill::Kind;
+use crate::kind::Kind;
 
 pub(crate) const KIND: Kind = Kind::taking::<SiteFault>(
     SITE_FAULT,
@@ -66,11 +66,10 @@ pub(crate) fn draw(random: &mut Stream, round: u16, round_us: u64) -> Vec<Act> {
     acts
 }
 
-/// The faults of `round`, each with its time.
-pub(crate) fn of_round(plan: &Plan, round: u16) -> impl Iterator<Item = (Duration, SiteFault)> {
+/// The faults of `plan`, each with its time.
+pub(crate) fn of_plan(plan: &Plan) -> impl Iterator<Item = (Duration, SiteFault)> {
     let acts = plan.acts.iter().filter(|act| act.kind == SITE_FAULT);
     acts.map(|act| (Duration::from_micros(act.at_us), SiteFault::of(&act.args)))
-        .filter(move |(_, fault)| fault.round == round)
 }
 
 impl SiteFault {

@@ -8,6 +8,7 @@
 
 mod drill;
 mod fault;
+mod kind;
 mod site;
 mod stage;
 #[cfg(test)]
@@ -17,14 +18,9 @@ mod backup;
 mod mirror;
 mod recovery;
 
-pub use drill::{Check, Drill, Kind, checks, kinds};
-pub use stage::Watch;
+pub use drill::{Drill, checks, kinds};
+pub use kind::Kind;
+pub use stage::{Check, Watch};
 
 /// Every drill. To add one, write its folder, and name it here and in `plan::drills`.
-pub const DRILLS: &[&Drill] = &[
-    // A cluster is copied.
-    &mirror::DRILL,
-    &backup::DRILL,
-    // A cluster is lost, or its quorum.
-    &recovery::DRILL,
-];
+pub const DRILLS: &[&Drill] = &[&mirror::DRILL, &backup::DRILL, &recovery::DRILL];

@@ -9,11 +9,20 @@ use milena_runtime::{Runtime, Signal};
 use milena_sim_cluster::plan::Plan;
 use milena_world::{Node, Salt, World};
 
-use crate::drill::Check;
 use crate::fault;
 
 /// After this time without a fault, all nodes know their leaders.
 const SETTLING: Duration = Duration::from_secs(5);
+
+/// A promise that a drill checks.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct Check {
+    /// The rule that a failure names.
+    pub id: &'static str,
+    /// What must be true.
+    pub promise: &'static str,
+}
 
 /// Who watches a drill.
 pub struct Watch {
@@ -93,7 +102,8 @@ impl Stage {
         let is_done = &Cell::new(false);
         let signal = &Signal::new();
 
-        let faults = fault::of_round(&self.plan, round).map(|(delay, fault)| async move {
+        let of_round = fault::of_plan(&self.plan).filter(|(_, fault)| fault.round == round);
+        let faults = of_round.map(|(delay, fault)| async move {
             let done = signal.until(|| is_done.get());
             if self.users.timeout(delay, done).await.is_err() {
                 (self.watch.count)(fault::KIND.name);
