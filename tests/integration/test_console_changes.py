@@ -204,6 +204,9 @@ def test_records_go_back_with_the_rights_of_the_user_and_as_previewed(secured: S
     grant_when_missed("Read", "topic", "work")
     until("the ACLs hold", lambda: ann.preview("produce", copy).status == 200)
 
+    assert "The value is null" in ann.preview("produce", {**copy, "value": None}).text
+    assert "no copy" in ann.preview("produce", {**copy, "copy_of": {"name": "dlq.work", "partition": 0, "offset": 0}}).text
+
     reject(1)
     assert [ann.apply("send-back", request).status for _ in range(2)] == [200, 409]
     assert [record["value"] for record in secured.records("work")] == ["a", "b", "a"]

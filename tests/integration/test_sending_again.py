@@ -82,7 +82,7 @@ def test_a_refused_letter_keeps_waiting(user: User) -> None:
     for sent_after in [1, 0]:
         refusal = user.run("topic", "send-back", "tight-dlq", "--execute", code=1).stderr
         assert "offset 1 of tight-dlq-0 was not sent" in refusal
-        assert f"so were {sent_after} after it" in refusal
+        assert f"sent again: {sent_after};" in refusal
         assert user.values("wide") == [b"before", b"after"]
 
 

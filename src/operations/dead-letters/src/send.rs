@@ -25,8 +25,8 @@ pub enum SendError {
     /// A topic has not taken a record.
     #[error(
         "the letter at offset {offset} of {partition} was not sent: {cause}; those before it were \
-         sent, and so were {sent_after} after it, which will be sent again; to skip letters, reset \
-         the group {GROUP}"
+         sent; later ones that were sent and will be sent again: {sent_after}; to skip letters, \
+         reset the group {GROUP}"
     )]
     Produce {
         /// The partition of the letter.

@@ -6,11 +6,14 @@ use std::time::Duration;
 use bytes::Bytes;
 use milena_access::{Need, Operation};
 use milena_client::registry::{RecordPart, Registry};
-use milena_client::{Header, ProduceError, Producer, ProducerConfig, ProducerRecord, Record};
+use milena_client::{
+    Configured, Header, ProduceError, Producer, ProducerConfig, ProducerRecord, Record,
+};
+use milena_dead_letters::Letter;
 use milena_records::{Encoder, from_hex};
 use milena_search::{Data, Decoded, Shown};
 use milena_types::{Offset, PartitionIndex, Timestamp, TopicName, TopicPartition};
-use serde::Deserialize;
+use serde::{Deserialize, Deserializer};
 
 use super::delete::is_of_connect;
 use super::report::Report;
@@ -31,13 +34,24 @@ const SHOWN_BYTES_MAX: usize = 1024;
 pub struct Produce {
     name: String,
     partition: Option<i32>,
-    key: Option<String>,
-    value: Option<String>,
+    #[serde(default, deserialize_with = "given")]
+    key: Option<Option<String>>,
+    #[serde(default, deserialize_with = "given")]
+    value: Option<Option<String>>,
     #[serde(default)]
     headers: Vec<TextHeader>,
-    key_encoding: Option<Encoding>,
-    value_encoding: Option<Encoding>,
+    #[serde(default)]
+    key_encoding: Encoding,
+    #[serde(default)]
+    value_encoding: Encoding,
     copy_of: Option<Original>,
+}
+
+/// Tells `null` from a field that is left out.
+fn given<'de, D: Deserializer<'de>>(
+    field: D,
+) -> std::result::Result<Option<Option<String>>, D::Error> {
+    Option::deserialize(field).map(Some)
 }
 
 impl Produce {
@@ -45,8 +59,8 @@ impl Produce {
     /// not tell them.
     fn keeps(&self, part: RecordPart) -> bool {
         let is_left_out = match part {
-            RecordPart::Key => self.key.is_none() && self.key_encoding.is_none(),
-            RecordPart::Value => self.value.is_none() && self.value_encoding.is_none(),
+            RecordPart::Key => self.key.is_none(),
+            RecordPart::Value => self.value.is_none(),
         };
         is_left_out && self.copy_of.is_some()
     }
@@ -64,9 +78,10 @@ impl Produce {
 }
 
 /// How the text of a key or value becomes bytes.
-#[derive(Deserialize)]
+#[derive(Deserialize, Default)]
 #[serde(deny_unknown_fields, rename_all = "lowercase")]
 enum Encoding {
+    #[default]
     Text,
     Hex,
     /// `name` is an id, a subject, or `SUBJECT@VERSION`.
@@ -136,6 +151,12 @@ pub async fn produce(call: &Call<'_>, body: Produce, applies: bool) -> Result<Re
     };
     compare(before.as_ref(), &after, &mut report);
 
+    if original.is_some() && may_be_compacted(call, &topic).await {
+        report.warn(
+            "In a compacted topic, the copy replaces a newer value of its key, or brings a deleted \
+             key back.",
+        );
+    }
     match &after.value {
         None => {
             let warning = "The value is null. In a compacted topic, that deletes the key.";
@@ -217,10 +238,10 @@ async fn read_original(
         let warning = "The original is aborted, or may still be. Its copy is committed.";
         report.warnings.push(warning.to_owned());
     }
-    if record.key.is_some() {
-        let warning = "In a compacted topic, the copy replaces a newer value of its key, or brings a \
-                       deleted key back.";
-        report.warnings.push(warning.to_owned());
+    if record.key.is_none() && record.value.is_none() && Letter::of(&record).is_some() {
+        return Err(Error::invalid(
+            "This dead letter has no copy of its record. “Send back” reads the original.",
+        ));
     }
     Ok((partition, record))
 }
@@ -289,7 +310,7 @@ async fn encode(
         return Ok(old.cloned().flatten());
     }
 
-    let bytes = match (encoding.as_ref().unwrap_or(&Encoding::Text), text) {
+    let bytes = match (encoding, text.as_ref().and_then(Option::as_ref)) {
         (_, None) => return Ok(None),
         (Encoding::Text, Some(text)) => text.clone().into(),
         (Encoding::Hex, Some(text)) => {
@@ -373,6 +394,20 @@ fn shown(data: &Data) -> String {
         Shown::Schema(decoded) => format!("{text} (schema {})", decoded.schema.to_json()),
         Shown::Text(_) | Shown::Chosen { .. } => text,
     }
+}
+
+async fn may_be_compacted(call: &Call<'_>, topic: &TopicName) -> bool {
+    let settings = call
+        .client()
+        .settings(Configured::Topic(topic.as_str()))
+        .await;
+    let policy = settings
+        .iter()
+        .flatten()
+        .find(|setting| setting.name == "cleanup.policy");
+    policy
+        .and_then(|policy| policy.value.as_ref())
+        .is_none_or(|policy| policy.contains("compact"))
 }
 
 async fn has_schema(call: &Call<'_>, topic: &TopicName) -> bool {
