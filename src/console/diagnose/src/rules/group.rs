@@ -337,9 +337,13 @@ fn out_of_range(facts: &GroupFacts) -> Option<Finding> {
         "the offsets of the group in {} are not in the log",
         list(&facts.out_of_range)
     );
-    let cause = "the records were deleted before the group read them, or the topic is new";
+    let cause = "the records were deleted before the group read them, the log has lost its end, or \
+                 the topic is new";
     let outcome = match facts.group.group_type {
-        GroupType::Share => "members go on at the start of the log",
+        GroupType::Share => {
+            "members go on at the start of the log, but skip all new records below an offset that \
+             is beyond its end"
+        }
         _ => "consumers go on where auto.offset.reset says",
     };
     let advice = format!("{outcome}; to choose the place yourself, use `milena group reset`");

@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
 use milena_node::StoppedNode;
-use milena_recovery::{Choices, Plan, Survey, apply};
+use milena_recovery::{Choices, Plan, Survey, Warning, apply};
 use milena_runtime::Runtime;
 use milena_terminal::input::configuration::Configuration;
 use milena_terminal::input::time::show_time;
@@ -222,5 +222,13 @@ fn show_plan(plan: &Plan) {
         for subject in subjects {
             output::line(format_args!("  {subject}"));
         }
+    }
+
+    let losses = [Warning::NoLog, Warning::NoneInSync, Warning::TooFewLeft];
+    if losses.iter().any(|loss| plan.warnings.contains_key(loss)) {
+        output::line(format_args!(
+            "\nLost offsets are used again. Before producers return, reset each group that \
+             `milena doctor` finds beyond the end of a log, or it skips new records."
+        ));
     }
 }
