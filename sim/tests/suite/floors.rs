@@ -40,6 +40,20 @@ fn every_operation_has_a_unique_name_and_a_floor() {
 }
 
 #[test]
+fn every_drill_has_floors() {
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/floors.toml");
+    let floors = Settings::read(&std::fs::read_to_string(path).unwrap()).unwrap();
+
+    for drill in milena_sim_sites::DRILLS {
+        let section = format!("{}.runs-per-1000", drill.kind.name);
+        assert!(
+            floors.number(&section, "node: kills") > Some(0),
+            "{section}"
+        );
+    }
+}
+
+#[test]
 fn every_family_has_a_floor() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/floors.toml");
     let floors = Settings::read(&std::fs::read_to_string(path).unwrap()).unwrap();

@@ -148,7 +148,7 @@ const SECTIONS: &[Section] = &[
         name: "recovery-faults",
         shows: "a lost quorum is recovered by commands that crash, and the old one cannot return",
         command: &[
-            "cargo", "campaign", "run", "--focus", "recovery", "--seeds", "300",
+            "cargo", "campaign", "run", "--focus", "recovery", "--seeds", "300", "--floors",
         ],
     },
     Section {
