@@ -50,8 +50,8 @@ def start_mirror_maker(kafka: Kafka, target: Cluster) -> list[Process]:
     return [Process(target.lab, "mirror-maker", [*command, target.lab.properties("mirror-maker", settings), "--clusters", "new"])]
 
 
-def copied(target: Cluster) -> int:
-    listed = run([programs.milena(), "topic", "offsets", "load", "--json", "-b", target.bootstrap], check=False)
+def records_in(cluster: Cluster | Kafka) -> int:
+    listed = run([programs.milena(), "topic", "offsets", "load", "--json", "-b", cluster.bootstrap], check=False)
     return sum(partition["end"] or 0 for partition in json.loads(listed or "[]"))
 
 
@@ -65,12 +65,12 @@ def peak_mib(process: Process) -> int:
 
 
 def measure(target: Cluster, processes: list[Process]) -> str:
-    megabytes = (RECORDS - until("the copying begins", lambda: copied(target))) / 1000
+    megabytes = (RECORDS - until("the copying begins", lambda: records_in(target))) / 1000
     assert megabytes > 0, "too few RECORDS to measure"
     began = time.monotonic()
     cpu_before = sum(map(cpu_seconds, processes))
 
-    until("the copying ends", lambda: copied(target) >= RECORDS, seconds=3600)
+    until("the copying ends", lambda: records_in(target) >= RECORDS, seconds=3600)
     rate = megabytes / (time.monotonic() - began)
     cpu = (sum(map(cpu_seconds, processes)) - cpu_before) / megabytes * 1000
     return f"{rate:.0f} MB/s, {cpu:.1f} CPU seconds per GB, {sum(map(peak_mib, processes))} MiB"
@@ -82,7 +82,10 @@ def test_cost(partitions: int) -> None:
         kafka = Kafka(lab, NEWEST)
         run([programs.milena(), "topic", "create", "load", "--partitions", str(partitions), "-b", kafka.bootstrap])
         load = ["--topic=load", f"--num-records={RECORDS}", "--record-size=1000", "--throughput=-1"]
+        # While Kafka creates many partitions, it can refuse an idempotent producer's first batches for good.
+        load.append("--command-property=enable.idempotence=false")
         Java().run("org.apache.kafka.tools.ProducerPerformance", *load, f"--bootstrap-server={kafka.bootstrap}")
+        assert records_in(kafka) == RECORDS
 
         for name, start in (("mirror", start_mirror), ("MirrorMaker 2", start_mirror_maker)):
             with Lab() as own:
