@@ -152,6 +152,11 @@ const SECTIONS: &[Section] = &[
         ],
     },
     Section {
+        name: "recovery-features",
+        shows: "users, transactions and a mirror go on after two of three nodes are lost",
+        command: &["tests/backup/run", "-k", "lost_quorum"],
+    },
+    Section {
         name: "backup-faults",
         shows: "a simulated cluster that is destroyed at any moment comes back as of its checkpoint",
         command: &[
