@@ -28,6 +28,7 @@ jobs:
           - seeds cluster-seeds
           - tiering-seeds security-seeds registry-seeds
           - connect-seeds streams-seeds sql-seeds
+          - mirror-seeds backup-seeds recovery-seeds
           - sweeps found-plans double-run
           - kcat queue golden mutations differential
           - lean-client lean-binary lean-simulator outside-crate

@@ -145,7 +145,7 @@ const SECTIONS: &[Section] = &[
         ],
     },
     Section {
-        name: "recovery-faults",
+        name: "recovery-seeds",
         shows: "a lost quorum is recovered by commands that crash, and the old one cannot return",
         command: &[
             "cargo", "campaign", "run", "--focus", "recovery", "--seeds", "300", "--floors",
@@ -157,7 +157,7 @@ const SECTIONS: &[Section] = &[
         command: &["tests/backup/run", "-k", "lost_quorum"],
     },
     Section {
-        name: "backup-faults",
+        name: "backup-seeds",
         shows: "a simulated cluster that is destroyed at any moment comes back as of its checkpoint",
         command: &[
             "cargo", "campaign", "run", "--focus", "backup", "--seeds", "300", "--floors",
@@ -179,7 +179,7 @@ const SECTIONS: &[Section] = &[
         command: &["tests/backup/run", "-k", "cost"],
     },
     Section {
-        name: "mirror-faults",
+        name: "mirror-seeds",
         shows: "a mirror loses, changes and skips no record on its way there and back, under \
                 faults on two simulated clusters",
         command: &[
