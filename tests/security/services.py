@@ -333,7 +333,7 @@ def served(directory, ca, nodes):
             other.expect("ann", "registry", "GET /subjects", 200, has="shop-value", lacks="wages")
 
 
-# what docs/use/security-clients.md says that each service needs
+# what docs/operate/http-services.md says that each service needs
 GRANTS = [
     "registry --topic _schemas --topic _dek_registry_keys -o read,write,create,describe-configs",
     "registry --cluster -o describe-configs",
