@@ -34,8 +34,14 @@ const ROWS: &[&[&str]] = &[
 
 /// The simulated world, which only the simulator and tests may use.
 const WORLD: &str = "milena-world";
-/// The seam, and its real and simulated implementations.
-const TOKIO_USERS: [&str; 4] = ["milena-runtime", "milena-host", WORLD, "milena-sim"];
+/// The seam, and its real and simulated implementations. `milena-features` has no code.
+const TOKIO_USERS: [&str; 5] = [
+    "milena-runtime",
+    "milena-host",
+    WORLD,
+    "milena-sim",
+    "milena-features",
+];
 
 /// A member of the workspace.
 pub struct Crate {
@@ -101,7 +107,7 @@ pub fn problems(crates: &[Crate]) -> Vec<String> {
 }
 
 impl Crate {
-    fn package(&self) -> &str {
+    pub fn package(&self) -> &str {
         self.text_of("name").unwrap_or_default()
     }
 

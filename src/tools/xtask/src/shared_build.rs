@@ -1,57 +1,70 @@
-//! Checks that `cargo milena` and `cargo sim` share their build. Cargo compiles a crate once for each
-//! set of its features, and with it all that depends on the crate. So a single feature of `serde`
-//! that only the simulator asks for would compile the whole broker twice.
+//! Checks that `cargo milena`, `cargo sim` and the tests of each crate share one build. Cargo
+//! compiles a crate once for each set of its features, and with it all that depends on the crate. So
+//! a single feature of `serde` that only one test asks for would compile the whole broker twice.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::process::Command;
 
-/// What the two aliases in `.cargo/config.toml` select.
-const MILENA: &[&str] = &["-pmilena", "--no-default-features", "--features=console"];
-const SIMULATOR: &[&str] = &["-pmilena-sim"];
+use crate::layers::Crate;
 
-/// No part of the node depends on this crate.
-const MAY_DIFFER: &str = "tracing-subscriber ";
+/// What the aliases in `.cargo/config.toml` select.
+const ALIASES: [&str; 3] = [
+    "-p milena --no-default-features --features console,shared-build",
+    "-p milena-sim --features shared-build",
+    "-p milena-xtask",
+];
 
-/// One sentence for each crate whose features differ between the two builds.
-pub fn problems(root: &Path) -> Vec<String> {
-    let of_milena = features(root, MILENA);
-    let of_simulator = features(root, SIMULATOR);
-
-    let mut found = Vec::new();
-    for (package, features) in &of_milena {
-        let Some(other_features) = of_simulator.get(package) else {
-            continue;
-        };
-
-        if !features.is_subset(other_features) && !package.starts_with(MAY_DIFFER) {
-            found.push(format!(
-                "Cargo.toml: `cargo milena` builds {package} with {features:?}, and `cargo sim` with \
-                 {other_features:?}; give both the same features"
-            ));
-        }
-    }
-    found
-}
+/// `cargo milena` leaves the companions out of these two, and no other crate depends on them.
+const MAY_DIFFER: [&str; 2] = ["milena v", "milena-services v"];
 
 /// The lists of features of each package in a build. A package that macros also use can have two.
-fn features(root: &Path, selection: &[&str]) -> BTreeMap<String, BTreeSet<String>> {
+type Features = BTreeMap<String, BTreeSet<String>>;
+
+/// One sentence for each package that some command builds otherwise than the whole workspace does.
+pub fn problems(root: &Path, crates: &[Crate]) -> Vec<String> {
+    let of_workspace = features(root, "--workspace");
+    let aliases = ALIASES.map(|alias| format!("{alias} --edges no-dev"));
+    let tests = crates
+        .iter()
+        .map(|member| format!("-p {}", member.package()));
+
+    let mut found = BTreeMap::new();
+    for selection in aliases.into_iter().chain(tests) {
+        for (package, selected) in features(root, &selection) {
+            let wanted = &of_workspace[&package];
+            let may_differ = MAY_DIFFER.iter().any(|name| package.starts_with(name));
+            if may_differ || selected.is_subset(wanted) {
+                continue;
+            }
+
+            let place = if package.starts_with("milena") {
+                "that crate's [dev-dependencies]"
+            } else {
+                "src/base/features/Cargo.toml"
+            };
+            let problem = format!(
+                "`{selection}` builds {package} with {selected:?}, and the workspace with \
+                 {wanted:?}; add the missing features in {place}"
+            );
+            found.entry(package).or_insert(problem);
+        }
+    }
+
+    found.into_values().collect()
+}
+
+fn features(root: &Path, selection: &str) -> Features {
     let tree = Command::new(env!("CARGO"))
-        .args([
-            "tree",
-            "--edges=no-dev",
-            "--prefix=none",
-            "--format={p}|{f}",
-        ])
-        .args(["--color=never"])
-        .args(selection)
+        .args(["tree", "--prefix=none", "--format={p}|{f}", "--color=never"])
+        .args(selection.split(' '))
         .current_dir(root)
         .output()
         .expect("cargo can be started");
     let complaint = String::from_utf8_lossy(&tree.stderr);
     assert!(tree.status.success(), "cargo tree failed: {complaint}");
 
-    let mut packages: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
+    let mut packages = Features::new();
     for line in String::from_utf8_lossy(&tree.stdout).lines() {
         // The star marks a package that was listed before.
         if let Some((package, features)) = line.trim_end_matches(" (*)").rsplit_once('|') {

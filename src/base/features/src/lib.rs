@@ -1,0 +1,1 @@
+//! Has no code. Its manifest makes all everyday commands share one build.
