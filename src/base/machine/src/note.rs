@@ -108,12 +108,16 @@ pub enum EventKind {
     FetchFailed,
     /// A log directory or a log went out of service.
     StorageFailed,
+    /// The controller keeps replicas of the broker out of their ISRs; the message says why.
+    Sidelined,
+    /// It no longer does.
+    Readmitted,
     /// Anything else.
     Other,
 }
 
 impl EventKind {
-    const NAMES: [(EventKind, &'static str); 16] = [
+    const NAMES: [(EventKind, &'static str); 18] = [
         (EventKind::LeftIsr, "left-isr"),
         (EventKind::LeaderLost, "leader-lost"),
         (EventKind::UncleanElection, "unclean-election"),
@@ -130,6 +134,8 @@ impl EventKind {
         (EventKind::Unfenced, "unfenced"),
         (EventKind::FetchFailed, "fetch-failed"),
         (EventKind::StorageFailed, "storage-failed"),
+        (EventKind::Sidelined, "sidelined"),
+        (EventKind::Readmitted, "readmitted"),
     ];
 
     /// Its name for programs.

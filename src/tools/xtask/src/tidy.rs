@@ -71,7 +71,7 @@ pub fn problems(root: &Path) -> Vec<String> {
     }
 
     found.extend(request_fields::problems(root, &files));
-    found.extend(shared_build::problems(root, &layers::crates(root)));
+    found.extend(shared_build::problems(root, &crates));
     found.extend(docs::dead_paths(root));
     found.extend(docs::unlisted_pages(root));
     found

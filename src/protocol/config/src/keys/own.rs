@@ -313,6 +313,17 @@ pub(super) static KEYS: &[Key] = &[
          `az://container/prefix` or `file:///directory`. Its keys and endpoint are set with \
          `milena.remote.storage.option.NAME`.",
     ),
+    key(
+        "milena.replica.sick.time.ms",
+        Kind::Int,
+        Text("4000"),
+        AtLeast(-1),
+    )
+    .supported(
+        "How long a disk must hang or be far slower than its peers, or a broker be unreachable, \
+         before its replicas hand over leadership and leave the ISR, in milliseconds, at least \
+         2000. With -1 this broker reports none of that, nor a full disk.",
+    ),
     key("milena.sql.config", Kind::Text, Null, Any).supported(
         "The properties file of the SQL server that http.listeners starts, with the keys of \
          ksql-server.properties.",

@@ -24,7 +24,12 @@ pub struct ReplicationConfig {
     pub fetch_backoff: Duration,
     /// `replica.socket.timeout.ms`: how long a follower waits for a response.
     pub socket_timeout: Duration,
+    /// `milena.replica.sick.time.ms`: how long a symptom must last. `None` if none is reported.
+    pub sick_time: Option<Duration>,
 }
+
+/// In a shorter time, the controller would not hear whether other brokers have the same symptom.
+const SICK_TIME_MIN: Duration = Duration::from_secs(2);
 
 impl ReplicationConfig {
     pub(crate) fn new(settings: &Settings) -> Result<ReplicationConfig, ConfigError> {
@@ -41,6 +46,7 @@ impl ReplicationConfig {
             return Err(settings.refuse("replica.lag.time.max.ms", "Value must be at least 1"));
         }
 
+        let sick_ms = u64::try_from(long(settings, "milena.replica.sick.time.ms")).ok();
         Ok(ReplicationConfig {
             lag_time_max,
             fetch_wait_max: span("replica.fetch.wait.max.ms"),
@@ -49,6 +55,7 @@ impl ReplicationConfig {
             fetch_response_max_bytes: bytes("replica.fetch.response.max.bytes"),
             fetch_backoff: span("replica.fetch.backoff.ms"),
             socket_timeout: span("replica.socket.timeout.ms"),
+            sick_time: sick_ms.map(|ms| Duration::from_millis(ms).max(SICK_TIME_MIN)),
         })
     }
 }

@@ -129,6 +129,20 @@ impl Reserve {
         done.as_ref().is_err_and(is_no_space) && self.release().await
     }
 
+    /// Writes the first block of the file again and syncs it, which shows how fast the disk is
+    /// without taking any space. Does nothing while there is no reserve.
+    pub async fn probe(&self) -> io::Result<()> {
+        // An open file would keep its space after a release.
+        let _changing = self.changing.lock().await;
+        if self.state.with_now(|state| *state != State::Held) {
+            return Ok(());
+        }
+
+        let file = self.disk.reopen(RESERVE, Open::Write).await?;
+        file.write_at(0, &[Bytes::from_static(&[0; 4096])]).await?;
+        self.disk.sync(&file).await
+    }
+
     async fn make(&self) -> io::Result<bool> {
         match self.disk.open(RESERVE, Open::Read).await {
             Ok(file) if file.len().await? == RESERVE_BYTES => return Ok(true),
