@@ -86,6 +86,11 @@ def minio() -> Path:
     return _from_conda_forge("minio", "MINIO_BIN", "minio-server=2025.01.20.14.49.07")
 
 
+def mdbook() -> Path:
+    """The folder of mdbook."""
+    return _from_conda_forge("mdbook", "MDBOOK_BIN", "mdbook=0.5.2")
+
+
 def _in_path(program: str, remedy: str) -> str:
     if found := shutil.which(program):
         return found
@@ -110,5 +115,5 @@ def _download(name: str, *command: str | Path) -> Path:
 
 
 if __name__ == "__main__":
-    for find in (chromium, java, kafka_jars, postgres, mysql, minio):
+    for find in (chromium, java, kafka_jars, postgres, mysql, minio, mdbook):
         print(f"{find.__name__}: {find()}")
