@@ -1,5 +1,5 @@
 //! An ordered map whose clones share their entries. The metadata image is cloned for each batch of
-//! records, so neither a clone nor the next change may copy all ACLs, users or quotas.
+//! records, so neither a clone nor the next change may copy all topics, ACLs or users.
 //!
 //! `imbl::OrdMap` has the same order and needs no random hashing, but the crate has 18,000 lines,
 //! and always brings its hash maps and vectors with their libraries for SIMD and random numbers.
@@ -7,6 +7,7 @@
 use std::borrow::Borrow;
 use std::cmp::Ordering;
 use std::fmt;
+use std::ops::Index;
 use std::sync::Arc;
 
 use milena_probe::always;
@@ -51,6 +52,11 @@ impl<K, V> SharedMap<K, V> {
         entries
     }
 
+    /// All keys in order.
+    pub fn keys(&self) -> impl Iterator<Item = &K> {
+        self.iter().map(|(key, _)| key)
+    }
+
     /// All values by key.
     pub fn values(&self) -> impl Iterator<Item = &V> {
         self.iter().map(|(_, value)| value)
@@ -63,6 +69,35 @@ impl<K, V> SharedMap<K, V> {
     {
         let (found, value) = self.floor(key)?;
         (found.borrow() == key).then_some(value)
+    }
+
+    /// The value of `key`, for a change. It is copied first if a clone shares it.
+    pub fn get_mut<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<&mut V>
+    where
+        K: Borrow<Q> + Clone,
+        V: Clone,
+    {
+        let mut link = &mut self.root;
+        loop {
+            let node = Arc::make_mut(link.as_mut()?);
+            match key.cmp(node.entry.0.borrow()) {
+                Ordering::Less => link = &mut node.children[LEFT],
+                Ordering::Equal => return Some(&mut Arc::make_mut(&mut node.entry).1),
+                Ordering::Greater => link = &mut node.children[RIGHT],
+            }
+        }
+    }
+
+    /// As [`SharedMap::get_mut`], but a new key gets the default value first.
+    pub fn get_or_default(&mut self, key: &K) -> &mut V
+    where
+        K: Ord + Clone,
+        V: Clone + Default,
+    {
+        if !self.contains_key(key) {
+            self.insert(key.clone(), V::default());
+        }
+        self.get_mut(key).expect("the key was just added")
     }
 
     /// Whether `key` has a value.
@@ -137,6 +172,90 @@ impl<K, V> SharedMap<K, V> {
             self.len -= 1;
         }
         is_known
+    }
+
+    /// The keys that were added, removed or written since `earlier` was a clone of this map, in
+    /// order. Shared subtrees are skipped, so the cost follows the number of those keys. Maps that
+    /// were built apart share nothing, and all their keys count.
+    pub fn changed_since<'a>(&'a self, earlier: &'a SharedMap<K, V>) -> Vec<&'a K>
+    where
+        K: Ord,
+    {
+        let mut old = Walk::of(earlier);
+        let mut new = Walk::of(self);
+        let mut changed = Vec::new();
+
+        loop {
+            match (old.parts.last(), new.parts.last()) {
+                (None, None) => return changed,
+                (Some(left), Some(right)) if left.is_shared_with(right) => {
+                    old.parts.pop();
+                    new.parts.pop();
+                }
+                (Some(Part::Entry(left)), Some(Part::Entry(right))) => match left.0.cmp(&right.0) {
+                    Ordering::Less => changed.extend(old.step()),
+                    Ordering::Greater => changed.extend(new.step()),
+                    Ordering::Equal => {
+                        old.parts.pop();
+                        changed.extend(new.step());
+                    }
+                },
+                // The higher subtree is split, since it may contain the lower one.
+                (left, right) if left.map(Part::height) > right.map(Part::height) => {
+                    changed.extend(old.step());
+                }
+                _ => changed.extend(new.step()),
+            }
+        }
+    }
+}
+
+/// A walk through a map by key, which can skip whole subtrees.
+struct Walk<'a, K, V> {
+    /// What is still to come, the next part last.
+    parts: Vec<Part<'a, K, V>>,
+}
+
+enum Part<'a, K, V> {
+    Subtree(&'a Node<K, V>),
+    Entry(&'a (K, V)),
+}
+
+impl<'a, K, V> Walk<'a, K, V> {
+    fn of(map: &'a SharedMap<K, V>) -> Walk<'a, K, V> {
+        let parts = Vec::from_iter(map.root.as_deref().map(Part::Subtree));
+        Walk { parts }
+    }
+
+    /// Passes the next entry and returns its key, or splits the next subtree.
+    fn step(&mut self) -> Option<&'a K> {
+        match self.parts.pop()? {
+            Part::Entry((key, _)) => Some(key),
+            Part::Subtree(node) => {
+                let [left, right] = &node.children;
+                self.parts.extend(right.as_deref().map(Part::Subtree));
+                self.parts.push(Part::Entry(&node.entry));
+                self.parts.extend(left.as_deref().map(Part::Subtree));
+                None
+            }
+        }
+    }
+}
+
+impl<K, V> Part<'_, K, V> {
+    fn height(&self) -> u8 {
+        match self {
+            Part::Subtree(node) => node.height,
+            Part::Entry(_) => 0,
+        }
+    }
+
+    fn is_shared_with(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Part::Subtree(left), Part::Subtree(right)) => std::ptr::eq(*left, *right),
+            (Part::Entry(left), Part::Entry(right)) => std::ptr::eq(*left, *right),
+            _ => false,
+        }
     }
 }
 
@@ -273,6 +392,33 @@ impl<'a, K, V> Iterator for Entries<'a, K, V> {
     }
 }
 
+impl<'a, K, V> IntoIterator for &'a SharedMap<K, V> {
+    type Item = (&'a K, &'a V);
+    type IntoIter = Entries<'a, K, V>;
+
+    fn into_iter(self) -> Entries<'a, K, V> {
+        self.iter()
+    }
+}
+
+impl<K: Ord, V> FromIterator<(K, V)> for SharedMap<K, V> {
+    fn from_iter<I: IntoIterator<Item = (K, V)>>(entries: I) -> Self {
+        let mut map = SharedMap::new();
+        for (key, value) in entries {
+            map.insert(key, value);
+        }
+        map
+    }
+}
+
+impl<K: Ord, V> Index<&K> for SharedMap<K, V> {
+    type Output = V;
+
+    fn index(&self, key: &K) -> &V {
+        self.get(key).expect("the key is in the map")
+    }
+}
+
 impl<K, V> Clone for Node<K, V> {
     fn clone(&self) -> Self {
         Node {
@@ -344,6 +490,10 @@ mod tests {
             for (key, value) in changes {
                 match value {
                     0 => assert_eq!(map.remove(&key), model.remove(&key).is_some()),
+                    1 => {
+                        *map.get_or_default(&key) += 1;
+                        *model.entry(key).or_default() += 1;
+                    }
                     _ => assert_eq!(map.insert(key, value), model.insert(key, value).is_none()),
                 }
                 clones.push((map.clone(), model.clone(), 59 - key));
@@ -356,6 +506,25 @@ mod tests {
                 assert_eq!(map.floor(&key), model.range(..=key).next_back());
                 assert_eq!(map.get(&key), model.get(&key));
             }
+        }
+
+        #[test]
+        fn the_changed_keys_are_those_that_were_written(
+            keys in prop::collection::vec(0..100_u8, 0..100),
+            changes in prop::collection::vec((0..100_u8, 0..3_u8), 0..30)
+        ) {
+            let earlier: SharedMap<u8, u8> = keys.into_iter().map(|key| (key, 0)).collect();
+            let mut map = earlier.clone();
+            for (key, change) in changes {
+                match change {
+                    0 => _ = map.remove(&key),
+                    1 => _ = map.insert(key, 1),
+                    _ => *map.get_or_default(&key) += 1,
+                }
+            }
+
+            let differing = (0..100).filter(|key| map.get(key) != earlier.get(key));
+            assert!(map.changed_since(&earlier).into_iter().copied().eq(differing));
         }
     }
 
