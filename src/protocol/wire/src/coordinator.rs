@@ -72,7 +72,7 @@ pub(crate) fn decode<K: Record, V: Message>(
         return Ok((key, None));
     };
 
-    let mut d = Decoder::new(value);
+    let mut d = Decoder::of_stored(value);
     d.name(V::NAME);
     let version = d.int16("value version")?;
     let value = V::decode(&mut d, version)?;

@@ -55,6 +55,7 @@ pub struct Decoder<'a> {
     /// tagged field.
     rest: &'a [u8],
     budget: usize,
+    array_length_max: usize,
     message: &'static str,
     version: i16,
 }
@@ -71,8 +72,19 @@ impl<'a> Decoder<'a> {
             frame,
             rest: frame,
             budget,
+            array_length_max: ARRAY_LENGTH_MAX,
             message: "a frame",
             version: -1,
+        }
+    }
+
+    /// Decodes data that a node has stored. State can outgrow the limits for a request, so only the
+    /// size of the data limits arrays and memory.
+    pub(crate) fn of_stored(data: &'a Bytes) -> Decoder<'a> {
+        let budget = data.len().saturating_mul(BUDGET_PER_BYTE);
+        Decoder {
+            array_length_max: usize::MAX,
+            ..Decoder::with_budget(data, budget.max(BUDGET_BYTES_MIN))
         }
     }
 
@@ -472,7 +484,7 @@ impl<'a> Decoder<'a> {
 
     /// Checks the length of an array and charges its memory to the budget.
     fn check_array<T>(&mut self, length: usize, field: Field) -> Result<(), DecodeError> {
-        let limit = self.remaining().min(ARRAY_LENGTH_MAX);
+        let limit = self.remaining().min(self.array_length_max);
         if length > limit {
             let problem = DecodeProblem::ArrayTooLong {
                 length: length as u64,

@@ -38,7 +38,8 @@ pub use generated::{
     group_record, messages, metadata_record, remote_log_record, share_record, transaction_record,
 };
 pub use message::{
-    Message, Record, Request, TaggedField, UnknownTags, decode, decode_prefix, encode,
+    Message, Record, Request, TaggedField, UnknownTags, decode, decode_prefix, decode_stored,
+    encode,
 };
 pub use records::{Piece, Records, RecordsPiece};
 pub use text::Str;

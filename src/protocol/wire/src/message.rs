@@ -115,7 +115,15 @@ impl Debug for UnknownTags {
 /// Decodes the message in `bytes`. Fails if there are bytes after it. (Kafka ignores such bytes in
 /// requests, and so does [`decode_prefix`].)
 pub fn decode<M: Message>(bytes: Bytes, version: i16) -> Result<M, DecodeError> {
-    let mut decoder = Decoder::new(&bytes);
+    decode_whole(Decoder::new(&bytes), version)
+}
+
+/// Like [`decode`], for data that a node has stored. Its arrays may be longer than a request's.
+pub fn decode_stored<M: Message>(bytes: &Bytes, version: i16) -> Result<M, DecodeError> {
+    decode_whole(Decoder::of_stored(bytes), version)
+}
+
+fn decode_whole<M: Message>(mut decoder: Decoder<'_>, version: i16) -> Result<M, DecodeError> {
     let message = M::decode(&mut decoder, version)?;
     decoder.finish()?;
     Ok(message)

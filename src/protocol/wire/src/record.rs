@@ -21,7 +21,7 @@ pub(crate) fn encode<R: Record>(record: &R, version: i16) -> Result<Bytes, Encod
 
 /// Decodes the record type and version. Returns them with a decoder for the record itself.
 pub(crate) fn decode_header(frame: &Bytes) -> Result<(u32, i16, Decoder<'_>), DecodeError> {
-    let mut d = Decoder::new(frame);
+    let mut d = Decoder::of_stored(frame);
     d.name("a framed record");
     let frame_version = d.unsigned_varint("frame version")?;
     if frame_version != FRAME_VERSION {
