@@ -5,7 +5,6 @@ mod principal;
 pub mod quota;
 #[cfg(feature = "sasl")]
 pub mod sasl;
-mod shared_map;
 
+pub use milena_machine::{Entries, SharedMap};
 pub use principal::{Identity, InvalidPrincipal, Principal};
-pub use shared_map::{Entries, SharedMap};

@@ -34,6 +34,7 @@ use crate::metrics::{BrokerMetrics, Turns};
 use crate::mirror_status::MirrorStatus;
 use crate::partition::PartitionServices;
 use crate::partition::counters::PartitionCounters;
+use crate::partition::producer_memory::ProducerMemory;
 use crate::partition::report_queue::ReportQueue;
 use crate::partition::settings::BrokerSettings;
 use crate::placement::assignments::DirectoryReports;
@@ -176,6 +177,7 @@ impl Broker {
             directory_reports: ReportQueue::new(runtime),
             throttles: Throttles::new(runtime),
             cache_memory: Default::default(),
+            producer_memory: ProducerMemory::new(runtime, config.server.producer_entries_max),
             counters: Arc::new(PartitionCounters::new(runtime)),
         };
 

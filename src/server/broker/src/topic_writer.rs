@@ -98,7 +98,7 @@ impl TopicWriter {
         let name = topic.name.as_str();
         self.schemas.check(name, &settings, &batches).await?;
 
-        let appended = partition.append(batches, Acks::All, None).await?;
+        let appended = partition.append(batches, Acks::All, None, None).await?;
         let acknowledged = partition.until_acknowledged(appended.wait, deadline).await;
         Ok(acknowledged.unwrap_or(ErrorCode::RequestTimedOut))
     }

@@ -35,7 +35,8 @@
 //!   These files are synced together with the records after the segment, so they are trusted only
 //!   if something after the segment was synced too, or after a clean shutdown
 //!   ([`RecoveryPoints::trust_clean_shutdown`]). The log is read from the first segment that fails
-//!   a check. So opening reads what was not synced, and the segment where that starts.
+//!   a check. So opening reads what was not synced, and the segment where that starts from its
+//!   newest resume point on (`write::resume_points`).
 //! - A batch below the recovery point is damaged if it is missing, does not parse, fails its CRC or
 //!   breaks the order of offsets. Nothing is truncated or changed, so that intact batches after it
 //!   are kept. If its header still shows its offsets and the next batch follows, reads of these

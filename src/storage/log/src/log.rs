@@ -17,6 +17,7 @@ use crate::epochs::LeaderEpochs;
 use crate::journal::format::Place;
 use crate::producers::Producers;
 use crate::segment::Segment;
+use crate::segment::rolled::Rolled;
 use crate::{AppendError, Journal, LogConfig, LogError, LogStep, LogView};
 
 /// The log of one partition, owned by its only writer.
@@ -40,7 +41,7 @@ pub struct Log {
     pub(crate) remote_start: Option<Offset>,
     pub(crate) start_marker: StartMarker,
     /// The segments before the active one, oldest first.
-    pub(crate) rolled: Arc<Vec<Arc<Segment>>>,
+    pub(crate) rolled: Rolled,
     pub(crate) active: Segment,
     pub(crate) active_created: Timestamp,
     pub(crate) epochs: Arc<LeaderEpochs>,
@@ -53,6 +54,10 @@ pub struct Log {
     pub(crate) unsynced_others: Vec<Arc<dyn File>>,
     /// The offsets of the producer snapshots.
     pub(crate) snapshots: BTreeSet<Offset>,
+    /// The offsets of the resume points.
+    pub(crate) resume_points: BTreeSet<Offset>,
+    /// Whether producers have expired that an opening after a crash would bring back.
+    pub(crate) has_unsaved_expiry: bool,
     /// The base offsets of deleted segments whose files may not all be renamed yet.
     pub(crate) gone: Vec<Offset>,
     pub(crate) file_state: FileState,
@@ -218,15 +223,16 @@ impl Log {
 
     /// Removes producers that have not appended for `producer.id.expiration.ms`. The time counts
     /// from when this node appended their newest batch, or opened the log. Call this from time to
-    /// time.
+    /// time, and then [`Log::save_resume_point`].
     pub fn expire_producers(&mut self, now: Timestamp) {
-        let before = self.producers.entries().count();
+        let before = self.producers.entries().len();
         self.producers
             .expire(now, self.config.producer_id_expiration_ms);
 
         // the snapshot of a clean stop must not bring them back
-        if self.producers.entries().count() < before {
+        if self.producers.entries().len() < before {
             self.note_change();
+            self.has_unsaved_expiry = true;
             audit!(self, LogStep::Expired);
         }
     }
@@ -238,12 +244,23 @@ impl Log {
 
     /// The size of all batches in bytes.
     pub fn size(&self) -> u64 {
-        let rolled: u64 = self
-            .rolled
-            .iter()
-            .map(|segment| u64::from(segment.size))
-            .sum();
-        rolled + u64::from(self.active.size)
+        self.rolled.bytes() + u64::from(self.active.size)
+    }
+
+    /// The rolled segment at `base`, or else the active one.
+    pub(crate) fn segment_at(&self, base: Offset) -> &Segment {
+        self.rolled
+            .get(base)
+            .map_or(&self.active, |rolled| &**rolled)
+    }
+
+    /// Replaces the segment that has the base offset of `segment`.
+    pub(crate) fn replace_segment(&mut self, segment: Segment) {
+        if segment.base == self.active.base {
+            self.active = segment;
+        } else {
+            self.rolled.insert(segment);
+        }
     }
 
     /// The base offsets of the segments; the last one is active.

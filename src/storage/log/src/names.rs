@@ -102,6 +102,16 @@ pub fn restart_epochs_file(at: Offset) -> String {
     format!("{:020}.epochs", at.get())
 }
 
+/// The file of the resume point at `end`. It is specific to Milena; Kafka ignores it.
+pub fn resume_point_file(end: Offset) -> String {
+    format!("{:020}.resume", end.get())
+}
+
+/// The offset in `name` if it is the name of a resume point.
+pub fn resume_point_of(name: &str) -> Option<Offset> {
+    segment_of(name).filter(|end| name == resume_point_file(*end))
+}
+
 /// The base offset in `name` if it is the name of a segment's `file`; otherwise `None`.
 pub fn base_of(name: &str, file: SegmentFile) -> Option<Offset> {
     let digits = name.strip_suffix(file.suffix())?;

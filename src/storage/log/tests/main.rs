@@ -8,6 +8,7 @@ mod deleted_producers;
 mod deletion;
 mod durability_claims;
 mod follow;
+mod growth;
 mod holes;
 mod idle;
 mod index;
@@ -18,6 +19,7 @@ mod old_formats;
 mod producer_snapshots;
 mod recovery;
 mod reserve;
+mod resume_points;
 mod scrub;
 mod side_files;
 mod support;
@@ -25,3 +27,6 @@ mod swap_names;
 mod tiered;
 mod truncation;
 mod unexpected_files;
+
+#[global_allocator]
+static METER: milena_meter::Meter = milena_meter::Meter;

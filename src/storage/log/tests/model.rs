@@ -32,6 +32,7 @@ enum Op {
     Commit,
     Take,
     FlushPoints,
+    ResumePoint,
     Truncate {
         part: u8,
     },
@@ -61,7 +62,8 @@ fn op() -> impl Strategy<Value = Op> {
         4 => (0..3i64, 1..5usize, prop::bool::weighted(0.3)).prop_map(|(id, count, retry)| Op::Produce { id, count, retry }),
         3 => Just(Op::Commit),
         1 => Just(Op::Take),
-        1 => Just(Op::FlushPoints),
+        2 => Just(Op::FlushPoints),
+        3 => Just(Op::ResumePoint),
         1 => any::<u8>().prop_map(|part| Op::Truncate { part }),
         3 => (any::<u8>(), 0..3000usize, any::<u8>(), any::<bool>())
             .prop_map(|(from, max, below, at_least_one)| Op::Read { from, max, below, at_least_one }),
@@ -572,6 +574,11 @@ impl Test {
                 Err(_) => self.log.as_mut().unwrap().fence("flushing points".into()),
                 Ok(()) => {}
             },
+            Op::ResumePoint => {
+                let log = self.log.as_mut().unwrap();
+                self.refused =
+                    log.fenced().is_some() || block_on(log.write_resume_point()).is_err();
+            }
             Op::Truncate { part } => self.truncate(part),
             Op::Read {
                 from,

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use milena_batch::{Batch, BatchBuilder, Compression};
+use milena_batch::{Batch, BatchBuilder, Compression, EndMarker};
 use milena_log::{Committer, Log, LogConfig, LogError, RecoveryPoints, RecoveryReport};
 use milena_runtime::{Disk, Lane, OffLane, Runtime};
 use milena_types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, Timestamp, Uuid};
@@ -100,6 +100,21 @@ pub fn batch(tag: u32, count: usize, size: usize, at: i64) -> Batch {
 pub fn produced(tag: u32, count: usize, at: i64, id: i64, epoch: i16, sequence: i32) -> Batch {
     let producer = (ProducerId(id), ProducerEpoch(epoch), Sequence(sequence));
     Batch::parse(builder(tag, count, 20, at, Some(producer)).build(Offset::ZERO)).unwrap()
+}
+
+/// A transaction of one record: its batch and its marker.
+pub fn transaction(id: i64, sequence: i32, committed: bool) -> [Batch; 2] {
+    let producer = |sequence| Some((ProducerId(id), ProducerEpoch(0), sequence));
+    let data = builder(0, 1, 20, 1000, producer(Sequence(sequence)));
+
+    let marker = EndMarker {
+        committed,
+        coordinator_epoch: 0,
+    };
+    let mut end = builder(0, 0, 0, 1000, producer(Sequence::NONE));
+    end.append_control(Timestamp(1000), marker.kind(), &marker.value());
+
+    [data, end].map(|batch| Batch::parse(batch.transactional(true).build(Offset::ZERO)).unwrap())
 }
 
 /// A complete batch as another leader has appended it.

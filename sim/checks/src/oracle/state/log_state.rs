@@ -238,7 +238,7 @@ impl Digests {
     /// The open transactions, except those that began before `since`.
     fn add_open(&mut self, log: &Log, replayed: &Replayed, since: Offset) {
         let name = |id| format!("the start of the open transaction of producer {id}");
-        for (first, id) in log.producers().transactions().open() {
+        for (first, id) in log.producers().transactions().open().iter() {
             self.actual.set(name(id), first);
         }
 

@@ -21,6 +21,7 @@ const CONNECTIONS_MIN: f64 = 1_000.0;
 const CERTIFICATE_NOTICE: Duration = Duration::from_secs(30 * 86_400);
 
 const CLIENT_DESCRIPTORS: &str = "descriptors.for.clients";
+const PRODUCER_ENTRIES: &str = "milena.producer.state.max.entries";
 const RAISE_OPEN_FILES: &str =
     "raise the limit of open files: `ulimit -Hn`, or LimitNOFILE under systemd";
 
@@ -66,6 +67,9 @@ pub(crate) fn findings(id: NodeId, facts: &NodeFacts, now: Timestamp) -> Vec<Fin
     }
     for ended in facts.series("milena_companion_last_failure_timestamp_seconds") {
         findings.extend(service(id, facts, ended, now));
+    }
+    for client in facts.series("milena_producer_state_client_entries") {
+        findings.extend(producers(id, facts, client));
     }
     for disk in facts.series("milena_disk_info") {
         findings.extend(file_system(id, disk));
@@ -135,6 +139,40 @@ fn limit(id: NodeId, facts: &NodeFacts, used: &Sample) -> Option<Finding> {
         "find the clients that use it up; if a setting has this name, you can raise that"
     };
     Some(Finding::warning("limit", what, advice))
+}
+
+/// A client that has used up its share of the producer state, once half of the budget is in use.
+fn producers(id: NodeId, facts: &NodeFacts, client: &Sample) -> Option<Finding> {
+    let is_budget = |sample: &&Sample| label(sample, "limit") == PRODUCER_ENTRIES;
+    let used = facts.series("milena_limit_used").find(is_budget)?.value;
+    let max = facts.series("milena_limit_max").find(is_budget)?.value;
+    if used < max / 2.0 {
+        return None;
+    }
+
+    let name = format!(
+        "client {} of {} at {}",
+        label(client, "client_id"),
+        label(client, "user"),
+        label(client, "host")
+    );
+    let advice = format!(
+        "make the application reuse its producers; to free memory sooner, lower \
+         producer.id.expiration.ms, or else raise {PRODUCER_ENTRIES}"
+    );
+    let finding = if used >= max {
+        let what = format!("broker {id} refuses new producers of {name}");
+        Finding::error("too-many-producers", what, advice)
+    } else {
+        let what = format!("{name} fills the producer state of broker {id}");
+        Finding::warning("too-many-producers", what, advice)
+    };
+
+    let cause = format!(
+        "the client has recently created {} entries, and the broker holds {used} of {max}",
+        client.value
+    );
+    Some(finding.because(Some(cause)))
 }
 
 fn service(id: NodeId, facts: &NodeFacts, ended: &Sample, now: Timestamp) -> Option<Finding> {

@@ -266,8 +266,11 @@ pub(super) static KEYS: &[Key] = &[
         "The most series of one metric in an answer of /metrics. milena_metrics_omitted_series \
          counts the others.",
     ),
-    key(
-        "milena.registry.compatibility.level",
+    key("milena.producer.state.max.entries", Kind::Int, Text("2000000"), AtLeast(1)).supported(
+"The budget for the state of idempotent and transactional producers on a broker: one \
+         entry for each producer in each replica, of about 300 bytes. Above it, clients that have \
+         more than their share get no new entries."),
+key("milena.registry.compatibility.level",
         Kind::Text,
         Text("BACKWARD"),
         OneOfAnyCase(&[

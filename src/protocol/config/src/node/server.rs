@@ -82,6 +82,8 @@ pub struct ServerConfig {
     pub initial_task_delay: Duration,
     /// `producer.id.expiration.check.interval.ms`.
     pub producer_expiry_interval: Duration,
+    /// `milena.producer.state.max.entries`.
+    pub producer_entries_max: usize,
     /// `controlled.shutdown.enable`.
     pub controlled_shutdown: bool,
     /// `broker.heartbeat.interval.ms`.
@@ -287,6 +289,7 @@ impl ServerConfig {
             retention_check_interval: span(&settings, "log.retention.check.interval.ms")?,
             initial_task_delay: millis(&settings, "log.initial.task.delay.ms"),
             producer_expiry_interval: millis(&settings, "producer.id.expiration.check.interval.ms"),
+            producer_entries_max: size(&settings, "milena.producer.state.max.entries"),
             controlled_shutdown: flag(&settings, "controlled.shutdown.enable"),
             broker_heartbeat_interval: span(&settings, "broker.heartbeat.interval.ms")?,
             broker_session_timeout: span(&settings, "broker.session.timeout.ms")?,

@@ -2,6 +2,7 @@
 //! 599 and 612). Time is passed in. Memory is bounded, however many clients appear.
 
 mod mutations;
+mod producers;
 mod rate;
 mod recent;
 mod settings;
@@ -10,6 +11,7 @@ mod tests;
 mod usage;
 
 pub use mutations::{MutationUsage, Overdraft};
+pub use producers::{ProducerBudget, ProducerOwner};
 pub use rate::Windows;
 pub use settings::{Client, ClientQuotas, Entity, Kind, Limit, Name};
 pub use usage::{ConnectionUsage, FetchVerdict, Usage};

@@ -1,6 +1,5 @@
-//! Writes the recovery points and high watermarks of each log directory at regular intervals, so
-//! that the next start does not need to read what is known to be synced. Acknowledgements never
-//! wait for it.
+//! Writes the recovery points, high watermarks and resume points of each log directory at regular
+//! intervals, so that the next start does not need to read what is known to be synced.
 
 use std::time::Duration;
 
@@ -43,6 +42,9 @@ pub(crate) fn start(
 
                 note(&metadata, &directory).await;
                 write(&directory).await;
+                for partition in metadata.snapshot().await.online_in(directory.id()) {
+                    partition.save_resume_point().await;
+                }
             }
         });
     }

@@ -78,6 +78,7 @@ impl BrokerMetrics {
         self.report_cluster(report, &snapshot.image);
         self.report_purgatory(report);
         self.services.cache_memory.report_metrics(report);
+        self.services.producer_memory.report_metrics(report);
         traffic::report(report, &snapshot.image, counters);
         partitions::report(report, runtime, &snapshot, server.node_id).await;
         replicas::report(report, runtime, &snapshot, server, &self.directories).await;

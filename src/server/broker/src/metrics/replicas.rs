@@ -178,7 +178,6 @@ impl Reading {
     fn of(partition: &Partition, runtime: &Runtime) -> Reading {
         let now = runtime.now();
 
-        // The size of a log is a sum over its segments, so it is computed outside the lock.
         let view = partition.state.with_now(|state| state.view());
         let bytes = view.bytes();
         let seen_at = view.producers.transaction_seen_at;

@@ -10,6 +10,7 @@ use milena_batch::Batch;
 use milena_log::{AppendError, Log};
 use milena_probe::{always, buggify, sometimes};
 use milena_replica::{AckWait, Acknowledgement, Acks, Event};
+use milena_rpc::Request;
 use milena_tiering::METADATA_TOPIC;
 use milena_types::{
     ErrorCode, Instant, LeaderEpoch, LogEndOffset, LogStartOffset, Offset, Timestamp, TopicName,
@@ -26,10 +27,15 @@ const DISK_FULL: &str =
     "The disk is full: topics can be read and not written until there is space again.";
 
 /// The source of an append.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum Origin {
-    /// A client. A verification permits the first batch of a transaction.
-    Client(Option<Verification>),
+#[derive(Clone, Copy)]
+pub(crate) enum Origin<'a> {
+    /// A client.
+    Client {
+        /// Permits the first batch of a transaction.
+        verification: Option<Verification>,
+        /// `None` if this broker is the client.
+        request: Option<&'a Request>,
+    },
     /// A coordinator of this cluster, whose transactional batches have no sequences.
     Coordinator,
 }
@@ -63,8 +69,12 @@ impl Partition {
         batches: Vec<Batch>,
         acks: Acks,
         verification: Option<Verification>,
+        request: Option<&Request>,
     ) -> Result<Appended, Refused> {
-        let origin = Origin::Client(verification);
+        let origin = Origin::Client {
+            verification,
+            request,
+        };
         self.append_checked(batches, acks, origin, LeaderEpoch::UNKNOWN)
             .await
     }
@@ -93,7 +103,7 @@ impl Partition {
         self: &Arc<Partition>,
         batches: Vec<Batch>,
         acks: Acks,
-        origin: Origin,
+        origin: Origin<'_>,
         expected: LeaderEpoch,
     ) -> Result<Appended, Refused> {
         let mut writer = self.writer.lock().await;
@@ -107,7 +117,7 @@ impl Partition {
         log: &mut Log,
         batches: Vec<Batch>,
         acks: Acks,
-        origin: Origin,
+        origin: Origin<'_>,
         expected: LeaderEpoch,
     ) -> Result<Appended, Refused> {
         always!(!batches.is_empty(), "an append of nothing");
@@ -129,9 +139,25 @@ impl Partition {
         let bytes: usize = batches.iter().map(|batch| batch.bytes.len()).sum();
         let now = self.runtime.clock.wall();
         let appended = match origin {
-            Origin::Client(verification) => {
+            Origin::Client {
+                verification,
+                request,
+            } => {
                 self.check_transactions(log, &batches, verification.as_ref(), leader_epoch)?;
+                let memory = &self.services.producer_memory;
+                let new_owner = match request {
+                    Some(request) => {
+                        memory.admit(log, &batches, request, self.runtime.clock.now())?
+                    }
+                    None => None,
+                };
+
                 let appended = log.append(batches, leader_epoch, now).await;
+                if appended.is_ok()
+                    && let Some(owner) = new_owner
+                {
+                    memory.charge(owner);
+                }
                 if appended.is_ok()
                     && let Some(verification) = verification
                 {

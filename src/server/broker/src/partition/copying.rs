@@ -70,7 +70,7 @@ impl Partition {
         let producers = self.log_if(&mut writer, expected)?.producers();
 
         let mut open = Vec::new();
-        for (first, id) in producers.transactions().open() {
+        for (first, id) in producers.transactions().open().iter() {
             let producer = producers
                 .get(*id)
                 .expect("an open transaction has a producer");

@@ -12,6 +12,7 @@ pub(crate) mod flush;
 pub(crate) mod follower_cache;
 pub(crate) mod metadata_changes;
 mod padding;
+pub(crate) mod producer_memory;
 pub(crate) mod read;
 pub(crate) mod refused;
 pub(crate) mod report_queue;
@@ -46,6 +47,7 @@ use fetcher_link::FetcherLink;
 use flush::FlushState;
 use follower_cache::{CacheMemory, FollowerCache};
 use metadata_changes::{MetadataChange, PendingChange};
+use producer_memory::{HeldProducers, ProducerMemory};
 use report_queue::ReportQueue;
 use settings::PartitionSettings;
 use traffic::Traffic;
@@ -99,6 +101,7 @@ pub(crate) struct PartitionServices {
     pub(crate) directory_reports: ReportQueue<()>,
     pub(crate) throttles: Throttles,
     pub(crate) cache_memory: CacheMemory,
+    pub(crate) producer_memory: Arc<ProducerMemory>,
     pub(crate) counters: Arc<PartitionCounters>,
 }
 
@@ -106,6 +109,7 @@ pub(crate) struct PartitionServices {
 pub(crate) struct State {
     pub(crate) replica: Replica,
     view: Arc<LogView>,
+    held_producers: HeldProducers,
     pub(crate) flush: FlushState,
     /// Whether a task will look at the padding of the log.
     is_padding_watched: bool,
@@ -169,6 +173,7 @@ impl State {
 
     /// As [`State::show`], for a new log that replaced this one and can start at a lower offset.
     pub(crate) fn show_replacement(&mut self, view: Arc<LogView>) {
+        self.held_producers.set(view.producers.count);
         self.view = view;
 
         // A follower sends its log start and its last epoch to the leader.
@@ -231,6 +236,10 @@ impl Partition {
             replica: Replica::new(services.node_id, settings.replica, opened),
             view: log.view(),
             flush: FlushState::new(settings.flush, log.log_end_offset()),
+            held_producers: HeldProducers::new(
+                &services.producer_memory,
+                log.producers().entries().len(),
+            ),
             is_padding_watched: false,
             fetcher: FetcherLink::new(id),
             follower_cache: FollowerCache::default(),
@@ -480,10 +489,28 @@ impl Partition {
         writer.as_ref().map(|log| read(log.producers()))
     }
 
+    /// Saves the state of the log if that is due, so that a start after a crash reads less.
+    pub(crate) async fn save_resume_point(&self) {
+        if let Some(log) = self.writer.lock().await.as_mut() {
+            self.save_resume_point_of(log).await;
+        }
+    }
+
+    async fn save_resume_point_of(&self, log: &mut Log) {
+        if self.directory().has_failed() {
+            return;
+        }
+
+        let high_watermark = self.state.with_now(|state| state.replica.high_watermark());
+        log.replicated_up_to(high_watermark.offset());
+        log.save_resume_point().await;
+    }
+
     /// Removes the state of producers that have been inactive for too long.
     pub(crate) async fn expire_producers(&self) {
         if let Some(log) = self.writer.lock().await.as_mut() {
             log.expire_producers(self.runtime.clock.wall());
+            self.save_resume_point_of(log).await;
 
             // The view has the number of producers, and no append may follow that renews it.
             if !self.directory().has_failed() && log.fenced().is_none() {

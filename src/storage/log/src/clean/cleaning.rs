@@ -74,8 +74,8 @@ pub struct Cleaning {
     /// Set by `prepare`.
     /// `None` before `prepare`, and while a blocking job has it.
     filter: Option<Filter>,
-    /// The index of the first segment of the next group.
-    next_segment: usize,
+    /// The end of the groups that were cleaned so far.
+    groups_end: Offset,
     /// The number of segments in each remaining group, in reverse order.
     groups: Vec<usize>,
 }
@@ -140,7 +140,7 @@ impl Log {
             last_batches: LastBatches::of(&self.producers, dirt.end),
             now,
             filter: None,
-            next_segment: 0,
+            groups_end: Offset::ZERO,
             groups: Vec::new(),
         }
     }
@@ -165,7 +165,8 @@ impl Cleaning {
                 .view
                 .rolled
                 .iter()
-                .rfind(|segment| segment.end <= undecided);
+                .take_while(|segment| segment.end <= undecided)
+                .last();
             self.dirt.end = last_decided.map_or(self.dirt.first_dirty, |last| last.end);
         }
 
@@ -212,9 +213,14 @@ impl Cleaning {
         context: &TaskContext<'_>,
     ) -> Result<Option<NewSegment>, CleanError> {
         while let Some(count) = self.groups.pop() {
-            let from = self.next_segment;
-            self.next_segment += count;
-            let old = self.view.rolled[from..self.next_segment].to_vec();
+            let old: Vec<_> = self
+                .view
+                .rolled
+                .ending_after(self.groups_end)
+                .take(count)
+                .cloned()
+                .collect();
+            self.groups_end = old[count - 1].end;
             let mut new = self.new_segment(&old).await?;
 
             let filter = self.filter_mut();

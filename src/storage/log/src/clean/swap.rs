@@ -132,13 +132,10 @@ impl Log {
         // a truncation may have removed the newer value because of which an older one was dropped;
         // then the key would be lost
         let is_as_read = self.fenced.is_none() && self.cuts == new.cuts;
-        let first = match self.position_of(&new.old) {
-            Some(first) if is_as_read => first,
-            _ => {
-                new.discard().await;
-                return Err(CleanError::Stopped("the log has changed in the meantime"));
-            }
-        };
+        if !is_as_read || !self.has_all(&new.old) {
+            new.discard().await;
+            return Err(CleanError::Stopped("the log has changed in the meantime"));
+        }
 
         if let Err(error) = self.expect_holes().await {
             new.discard().await;
@@ -163,29 +160,25 @@ impl Log {
         reachable!("log: a cleaned segment was swapped in");
         let start = self.log_start_offset();
         let end = self.log_end_offset();
-        let count = new.old.len();
-        let others: Vec<Offset> = new.old[1..].iter().map(|segment| segment.base).collect();
-        self.snapshots.retain(|offset| !others.contains(offset));
+        for other in &new.old[1..] {
+            self.snapshots.remove(&other.base);
+            self.rolled.remove(other.base);
+        }
+        always!(new.segment.base == new.old[0].base);
+        self.rolled.insert(new.segment);
         self.note_change();
-        Arc::make_mut(&mut self.rolled).splice(first..first + count, [Arc::new(new.segment)]);
 
         self.check_invariants();
         always!(self.log_start_offset() == start && self.log_end_offset() == end);
         Ok(())
     }
 
-    /// The index of the first of `segments` among the rolled ones, if the log still has them all.
-    fn position_of(&self, segments: &[Arc<Segment>]) -> Option<usize> {
-        let first = self
-            .rolled
-            .iter()
-            .position(|segment| Arc::ptr_eq(segment, &segments[0]))?;
-        let current = self.rolled.get(first..first + segments.len())?;
-        let is_same = current
-            .iter()
-            .zip(segments)
-            .all(|(current, old)| Arc::ptr_eq(current, old));
-        is_same.then_some(first)
+    /// Whether the log still has all of these rolled `segments`.
+    fn has_all(&self, segments: &[Arc<Segment>]) -> bool {
+        segments.iter().all(|old| {
+            let current = self.rolled.get(old.base);
+            current.is_some_and(|current| Arc::ptr_eq(current, old))
+        })
     }
 
     /// Sets the log's offset in the cleaner checkpoint to `to`; the caller flushes the checkpoint.

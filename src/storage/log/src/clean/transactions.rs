@@ -9,6 +9,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use milena_batch::{Batch, BatchError, BatchHeader, ControlRecordType, Limits, read_control};
+use milena_machine::SharedMap;
 use milena_probe::always;
 use milena_types::{Offset, ProducerId};
 
@@ -52,7 +53,7 @@ pub struct Survey {
 
 impl Survey {
     /// A survey that begins where the transactions `open` have begun already.
-    pub fn within(open: &BTreeMap<Offset, ProducerId>) -> Survey {
+    pub fn within(open: &SharedMap<Offset, ProducerId>) -> Survey {
         Survey {
             open: open
                 .iter()

@@ -193,6 +193,11 @@ impl RecoveryPoints {
         self.enter(|state| state.get(dir))
     }
 
+    /// The highest recovery point that the file may have for the log in `dir`.
+    pub(crate) fn written(&self, dir: &str) -> Offset {
+        self.enter(|state| state.written.get(dir).copied().unwrap_or_default())
+    }
+
     /// Lowers the recovery point of the log in `dir` before it is truncated to `offset` (0 if it
     /// was deleted or is new). When this returns, the file has no higher value. The log must not
     /// have pending syncs.

@@ -76,7 +76,9 @@ impl Log {
             start: Offset::ZERO,
             remote_start: None,
             start_marker: StartMarker::Absent,
-            rolled: Arc::default(),
+            rolled: Default::default(),
+            resume_points: Default::default(),
+            has_unsaved_expiry: false,
             active: Segment::empty(Offset::ZERO, file, config.index_interval_bytes),
             // there is no clock here; without timestamps, only the size limit rolls the first
             // segment

@@ -17,6 +17,7 @@ mod format5;
 mod rebuild;
 pub mod recovery;
 mod reindex;
+mod resume;
 mod tiered_start;
 mod unchanged;
 pub(crate) mod unexpected_files;
@@ -264,6 +265,9 @@ impl Log {
             .map_err(io("removing its marker for the journal failed"))?;
 
         let mut log = opener.build_log(topic_id, &mut found, points, file_state);
+        log.revoke_lost_resume_points()
+            .await
+            .map_err(io("removing resume points failed"))?;
         opener
             .begin_at(&mut log, start, below)
             .await
@@ -348,13 +352,23 @@ impl Log {
             local_start: start,
             log_start_offset: LogStartOffset(start),
             log_end_offset: LogEndOffset(active.end),
-            rolled: Arc::new(found.segments.into_iter().map(Arc::new).collect()),
+            rolled: found.segments.into_iter().collect(),
             active,
             epochs: Arc::new(found.epochs),
             transactions: found.producers.transactions().clone(),
             producers: found.producers.summary(),
             damaged: Arc::new(found.damaged),
         }))
+    }
+
+    /// Removes the resume points of records that a crash has taken, durably.
+    async fn revoke_lost_resume_points(&mut self) -> io::Result<()> {
+        if self.resume_points.last() <= Some(&self.active.end) {
+            return Ok(());
+        }
+
+        self.revoke_resume_points(self.active.end.next()).await?;
+        self.disk.sync_dir(&self.dir).await
     }
 
     /// Resets the cleaner checkpoint to the log start offset, as in Kafka, if the log ends below
@@ -593,7 +607,7 @@ impl Opener<'_> {
             start: rolled.first().map_or(active.base, |first| first.base),
             remote_start: None,
             start_marker: StartMarker::Absent,
-            rolled: Arc::new(rolled.into_iter().map(Arc::new).collect()),
+            rolled: rolled.into_iter().collect(),
             active,
             active_created: self.now,
             epochs: Arc::new(std::mem::take(&mut found.epochs)),
@@ -603,6 +617,8 @@ impl Opener<'_> {
             unsynced_dirs: Default::default(),
             unsynced_others: Vec::new(),
             snapshots: std::mem::take(&mut found.snapshots),
+            resume_points: std::mem::take(&mut found.resume_points),
+            has_unsaved_expiry: false,
             gone: Vec::new(),
             file_state,
             fenced: None,

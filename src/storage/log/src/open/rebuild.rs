@@ -11,12 +11,13 @@ use milena_types::Offset;
 
 use super::recovery::{Cut, Fault, ScannedSegment, UnscannedSegment, trusted_segments};
 use super::reindex::Kept;
+use super::resume::segment_at;
 use super::unexpected_files::{copy_aside, set_aside};
 use crate::damage::Damaged;
 use crate::epochs::LeaderEpochs;
 use crate::files::checkpoint::read_text;
 use crate::files::listing::of_kind;
-use crate::names::{LEADER_EPOCH_CHECKPOINT, SegmentFile, join, parent};
+use crate::names::{LEADER_EPOCH_CHECKPOINT, SegmentFile, join, parent, resume_point_of};
 use crate::open::Opener;
 use crate::producers::{ProducerBatch, Producers};
 use crate::segment::index::{self, BatchShape, Entries, IndexFiles};
@@ -47,6 +48,8 @@ pub(crate) struct Findings {
     pub snapshots: BTreeSet<Offset>,
     /// The offsets of producer snapshots that may not be on the disk yet.
     pub snapshots_in_doubt: BTreeSet<Offset>,
+    /// The offsets of the resume points.
+    pub resume_points: BTreeSet<Offset>,
     /// The offsets of `.batches` files without a snapshot.
     pub batches_alone: Vec<Offset>,
     /// The producer state at the start of each segment that was read, except the first.
@@ -108,6 +111,10 @@ impl Opener<'_> {
         found
             .batches_alone
             .retain(|offset| known.binary_search(offset).is_err());
+
+        for entry in entries {
+            found.resume_points.extend(resume_point_of(&entry.name));
+        }
 
         // newer snapshots may not be synced, or are of records that are lost
         (found.snapshots, found.snapshots_in_doubt) = known.into_iter().partition(|offset| {
@@ -464,17 +471,45 @@ impl Opener<'_> {
         let len = file.len().await?;
         let mut segment = Segment::empty(base, file.clone(), self.config.index_interval_bytes);
         let mut aborted = Vec::new();
+
+        let resumption = self
+            .resumption(&segment, next, &mut found.resume_points)
+            .await?;
+        if let Some((point, producers)) = resumption.start {
+            segment = segment_at(&point, &segment);
+            segment.touched = self.now;
+            aborted = point.aborted;
+            found.producers = producers;
+            for entry in point.epochs.entries() {
+                found.epochs.assign(entry.epoch, entry.start);
+            }
+
+            // If all records were deleted, the point has no epochs.
+            let last = point.last_batch;
+            found.epochs.assign(last.leader_epoch, last.base_offset);
+        }
+        let resumed_at = u64::from(segment.size);
         let mut first_unsynced = BatchStart {
-            position: 0,
-            offset: base,
+            position: resumed_at,
+            offset: segment.end,
         };
 
         // positions in an index have 31 bits, so no log has data after that
-        let mut scan = Scan::new(file, len.min(i32::MAX as u64), base, found.epochs.latest())
-            .over(self.config.compacted);
+        let mut scan = Scan::new(
+            file,
+            len.min(i32::MAX as u64),
+            segment.end,
+            found.epochs.latest(),
+        )
+        .over(self.config.compacted)
+        .from(resumed_at);
         let mut fault =
             (len > i32::MAX as u64).then(|| Fault::Torn(format!("a segment of {len} bytes")));
         loop {
+            if let Some(unexpired) = resumption.unexpired.get(&segment.end) {
+                found.producers.forget_expired(unexpired);
+            }
+
             let (position, header) = match scan.step().await? {
                 Step::Batch { position, batch } => {
                     let producer_batch = ProducerBatch::of(&batch);
@@ -520,7 +555,7 @@ impl Opener<'_> {
 
             segment.size = scan.position() as u32;
             segment.end = scan.next_offset();
-            segment.has_holes = scan.has_holes();
+            segment.has_holes |= scan.has_holes();
             segment.touched = self.now;
             if segment.end <= self.recovery_point {
                 first_unsynced = BatchStart {
@@ -537,7 +572,7 @@ impl Opener<'_> {
             )));
         }
 
-        found.bytes_scanned += len;
+        found.bytes_scanned += len - resumed_at;
         if fault.is_some() {
             found.intact_beyond += scan.count_intact_behind().await?;
             found.bytes_beyond += len - good_len;
@@ -745,11 +780,8 @@ impl Opener<'_> {
             found.states.push((end, found.producers.clone()));
         }
 
-        let is_rewritten = |offset: &Offset| found.states.iter().any(|(state, _)| state == offset);
-        let mut obsolete: Vec<Offset> = in_doubt
-            .into_iter()
-            .filter(|offset| !is_rewritten(offset))
-            .collect();
+        let rewritten = found.states.iter().map(|(offset, _)| *offset).collect();
+        let mut obsolete: Vec<Offset> = in_doubt.difference(&rewritten).copied().collect();
         obsolete.extend(snapshots::strays(&found.snapshots, &bases));
         for offset in obsolete {
             snapshots::remove_at(self.disk, self.dir, offset).await?;

@@ -12,7 +12,8 @@ use crate::files::copied;
 use crate::journal::marker::is_marker_file;
 use crate::names::{
     ASIDE_SUFFIX, DELETED_SUFFIX, LEADER_EPOCH_CHECKPOINT, PARTITION_METADATA, REMOTE_PART,
-    REMOTE_PART_NEXT, SegmentFile, TRUNCATING, is_aside, join, segment_file, segment_of,
+    REMOTE_PART_NEXT, SegmentFile, TRUNCATING, is_aside, join, resume_point_file, segment_file,
+    segment_of,
 };
 use crate::segment::Segment;
 use crate::segment::remove::remove_segment;
@@ -148,9 +149,10 @@ pub(crate) fn is_known(name: &str) -> bool {
     let Some(base) = segment_of(whole) else {
         return false;
     };
-    SegmentFile::ALL
-        .iter()
-        .any(|kind| segment_file(base, *kind) == whole)
+    whole == resume_point_file(base)
+        || SegmentFile::ALL
+            .iter()
+            .any(|kind| segment_file(base, *kind) == whole)
 }
 
 /// Whether the metadata log may also have such a file.

@@ -14,7 +14,6 @@ mod snapshot;
 mod transactions;
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use milena_batch::{Batch, BatchHeader, EndMarker, Limits, TimestampType, read_end_marker};
 use milena_probe::always;
@@ -107,7 +106,7 @@ fn end_marker(batch: &Batch) -> Option<EndMarker> {
 #[derive(Clone, Debug, Default)]
 pub struct Producers {
     entries: BTreeMap<ProducerId, ProducerEntry>,
-    transactions: Arc<Transactions>,
+    transactions: Transactions,
 }
 
 /// What a view of a log tells about its producers.
@@ -167,23 +166,37 @@ impl Producers {
     pub(crate) fn restore_age(&mut self, before: &Producers) {
         self.entries.retain(|id, entry| {
             let Some(known) = before.entries.get(id) else {
+                if let Some(first) = entry.transaction_start() {
+                    self.transactions.forget(first);
+                }
                 return false;
             };
             entry.copy_age(known);
             true
         });
-
-        let entries = &self.entries;
-        Arc::make_mut(&mut self.transactions).retain(|id| entries.contains_key(&id));
         self.check_invariants();
     }
 
     /// Ends the producer's open transaction without a marker, because none of its batches is left.
     pub(crate) fn forget_transaction(&mut self, producer_id: ProducerId) {
-        if let Some(entry) = self.entries.get_mut(&producer_id) {
+        if let Some(entry) = self.entries.get_mut(&producer_id)
+            && let Some(first) = entry.transaction_start()
+        {
             entry.forget_transaction();
+            self.transactions.forget(first);
         }
-        Arc::make_mut(&mut self.transactions).retain(|id| id != producer_id);
+    }
+
+    /// Removes the producers that `known` lacks, a state at the same offset, because they had expired.
+    pub(crate) fn forget_expired(&mut self, known: &Producers) {
+        self.entries.retain(|id, entry| {
+            entry.transaction_start().is_some() || known.entries.contains_key(id)
+        });
+    }
+
+    /// Restores an item of [`Transactions::unreplicated`], which a snapshot does not have.
+    pub(crate) fn restore_unreplicated(&mut self, first: Offset, marker: Offset) {
+        self.transactions.add_unreplicated(first, marker);
     }
 
     /// Removes producers without an open transaction that have not appended for `expiration_ms`.
@@ -197,7 +210,7 @@ impl Producers {
     }
 
     /// All producers and their state.
-    pub fn entries(&self) -> impl Iterator<Item = (ProducerId, &ProducerEntry)> {
+    pub fn entries(&self) -> impl ExactSizeIterator<Item = (ProducerId, &ProducerEntry)> {
         self.entries.iter().map(|(id, entry)| (*id, entry))
     }
 
@@ -207,14 +220,14 @@ impl Producers {
     }
 
     /// The open transactions, and those whose end may not be replicated yet.
-    pub fn transactions(&self) -> &Arc<Transactions> {
+    pub fn transactions(&self) -> &Transactions {
         &self.transactions
     }
 
     /// The facts that readers of the log get.
     pub(crate) fn summary(&self) -> ProducerSummary {
-        let oldest = self.transactions.open().values().next();
-        let producer = oldest.and_then(|producer_id| self.entries.get(producer_id));
+        let oldest = self.transactions.open().first();
+        let producer = oldest.and_then(|(_, producer_id)| self.entries.get(producer_id));
         ProducerSummary {
             count: self.entries.len(),
             transaction_seen_at: producer.map(ProducerEntry::last_seen),
@@ -223,9 +236,7 @@ impl Producers {
 
     /// Removes transactions that ended below `high_watermark`, because they are stable.
     pub fn replicated_up_to(&mut self, high_watermark: Offset) {
-        if self.transactions.has_replicated(high_watermark) {
-            Arc::make_mut(&mut self.transactions).replicated_up_to(high_watermark);
-        }
+        self.transactions.replicated_up_to(high_watermark);
     }
 
     fn check_invariants(&self) {

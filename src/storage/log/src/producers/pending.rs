@@ -2,7 +2,6 @@
 //! this copy, and the log applies it only after the bytes are written.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use milena_types::{Offset, ProducerId, Timestamp};
 
@@ -13,7 +12,7 @@ use crate::AppendError;
 #[derive(Clone, Debug)]
 pub struct PendingProducers {
     touched: BTreeMap<ProducerId, ProducerEntry>,
-    transactions: Arc<Transactions>,
+    transactions: Transactions,
     ended: Vec<EndedTxn>,
     /// Whether the append has a reset, after which the known producers do not count.
     has_reset: bool,
@@ -99,14 +98,13 @@ impl PendingProducers {
         if let Some(start) = entry.transaction_start()
             && start_before != Some(start)
         {
-            Arc::make_mut(&mut self.transactions).begin(start, id);
+            self.transactions.begin(start, id);
         }
 
         if let (Some(start), Some(marker)) = (ended, batch.marker) {
-            let transactions = Arc::make_mut(&mut self.transactions);
             let is_aborted = !marker.committed;
             self.ended
-                .push(transactions.end(id, start, base, is_aborted));
+                .push(self.transactions.end(id, start, base, is_aborted));
         }
     }
 
@@ -132,7 +130,7 @@ impl PendingProducers {
         &self.ended
     }
 
-    pub(super) fn into_parts(self) -> (BTreeMap<ProducerId, ProducerEntry>, Arc<Transactions>) {
+    pub(super) fn into_parts(self) -> (BTreeMap<ProducerId, ProducerEntry>, Transactions) {
         (self.touched, self.transactions)
     }
 }

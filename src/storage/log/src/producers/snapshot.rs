@@ -2,7 +2,6 @@
 //! the entries. It has only the last batch of each producer; `retained` has the others. Pure.
 
 use std::collections::VecDeque;
-use std::sync::Arc;
 
 use bytes::Bytes;
 use milena_batch::crc32c;
@@ -55,7 +54,7 @@ impl Producers {
     /// and no sequences, so it refuses nothing that a new producer with the same id sends.
     pub fn encode_open_transactions(&self) -> Bytes {
         let mut entries = Vec::new();
-        for (start, id) in self.transactions.open() {
+        for (start, id) in self.transactions.open().iter() {
             entries.push(producer_snapshot::ProducerEntry {
                 producer_id: id.get(),
                 epoch: 0,
@@ -110,10 +109,10 @@ impl Producers {
         }
 
         let snapshot: ProducerSnapshot =
-            milena_wire::decode(bytes.slice(VERSION_LEN..), VERSION)
+            milena_wire::decode_stored(&bytes.slice(VERSION_LEN..), VERSION)
                 .map_err(|error| BadSnapshot::Content(error.to_string()))?;
         let mut producers = Producers::default();
-        let transactions = Arc::make_mut(&mut producers.transactions);
+        let transactions = &mut producers.transactions;
 
         for known in &snapshot.producer_entries {
             let (id, entry) = decode_entry(known, offset, now)?;
@@ -161,7 +160,7 @@ fn decode_entry(
     if known.last_offset >= 0 {
         let is_within = known.last_offset < offset.get()
             && (0..=known.last_offset).contains(&known.offset_delta.into());
-        if !is_within || known.last_sequence < 0 {
+        if !is_within || known.last_sequence < Sequence::NONE.get() {
             return bad("an impossible last batch");
         }
 
@@ -194,6 +193,11 @@ fn decode_entry(
 
 /// The sequence `count` records before `last`. Sequences wrap at 0 (KIP-98).
 fn before(last: Sequence, count: i32) -> Sequence {
+    // The batches of a coordinator may have no sequences.
+    if last == Sequence::NONE {
+        return last;
+    }
+
     let modulus = i64::from(i32::MAX) + 1;
     Sequence((i64::from(last.get()) - i64::from(count)).rem_euclid(modulus) as i32)
 }

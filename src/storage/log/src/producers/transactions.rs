@@ -2,21 +2,21 @@
 //! may not be replicated yet. The last stable offset is the start of the first of them, or the high
 //! watermark. Pure.
 
-use std::collections::BTreeMap;
-
+use milena_machine::SharedMap;
 use milena_probe::always;
 use milena_types::{Offset, ProducerId};
 
 use crate::segment::txn_index::AbortedTxn;
 
-/// The transactions of a log.
+/// The transactions of a log. Every view and every append has a clone, which copies nothing.
 #[derive(Clone, Debug, Default)]
 pub struct Transactions {
     /// The producers with open transactions, by first offset.
-    open: BTreeMap<Offset, ProducerId>,
-    /// Ended transactions whose marker may not be replicated yet: first offset → offset of the
-    /// marker.
-    unreplicated: BTreeMap<Offset, Offset>,
+    open: SharedMap<Offset, ProducerId>,
+    /// Ended transactions whose marker may not be replicated yet: offset of the marker → first
+    /// offset. A transaction that lies within another one is left out, because it never decides the
+    /// last stable offset. So the first offsets ascend like the markers.
+    unreplicated: SharedMap<Offset, Offset>,
 }
 
 /// A transaction that ended.
@@ -48,13 +48,13 @@ impl EndedTxn {
 
 impl Transactions {
     /// The producers with open transactions, by first offset.
-    pub fn open(&self) -> &BTreeMap<Offset, ProducerId> {
+    pub fn open(&self) -> &SharedMap<Offset, ProducerId> {
         &self.open
     }
 
     /// The first offset of the open transactions. It is not stable, whatever is replicated.
     pub fn first_open(&self) -> Option<Offset> {
-        self.open.first_key_value().map(|(first, _)| *first)
+        self.open.first().map(|(first, _)| *first)
     }
 
     /// The last stable offset for this high watermark: the limit for read_committed consumers. A
@@ -65,11 +65,7 @@ impl Transactions {
             stable = stable.min(first);
         }
 
-        let unreplicated = self
-            .unreplicated
-            .iter()
-            .find(|(_, marker)| **marker >= high_watermark);
-        if let Some((first, _)) = unreplicated {
+        if let Some((_, first)) = self.unreplicated.range_from(&high_watermark).next() {
             stable = stable.min(*first);
         }
 
@@ -77,8 +73,8 @@ impl Transactions {
     }
 
     pub(super) fn begin(&mut self, first: Offset, producer_id: ProducerId) {
-        let before = self.open.insert(first, producer_id);
-        always!(before.is_none(), "two transactions start at {first}");
+        let is_new = self.open.insert(first, producer_id);
+        always!(is_new, "two transactions start at {first}");
     }
 
     pub(super) fn end(
@@ -88,12 +84,12 @@ impl Transactions {
         marker: Offset,
         is_aborted: bool,
     ) -> EndedTxn {
-        let was_open = self.open.remove(&first);
         always!(
-            was_open == Some(producer_id),
+            self.open.get(&first) == Some(&producer_id),
             "an ended transaction was open before"
         );
-        self.unreplicated.insert(first, marker);
+        self.open.remove(&first);
+        self.add_unreplicated(first, marker);
 
         let last_stable_offset = self.first_open().unwrap_or(marker.next());
         EndedTxn {
@@ -105,30 +101,58 @@ impl Transactions {
         }
     }
 
-    pub(super) fn has_replicated(&self, high_watermark: Offset) -> bool {
+    /// The first offset and the marker of the ended transactions that may still hold back the last
+    /// stable offset, in order.
+    pub(crate) fn unreplicated(&self) -> impl Iterator<Item = (Offset, Offset)> {
         self.unreplicated
-            .values()
-            .any(|marker| *marker < high_watermark)
+            .iter()
+            .map(|(marker, first)| (*first, *marker))
+    }
+
+    /// Adds the transaction with the newest marker.
+    pub(super) fn add_unreplicated(&mut self, first: Offset, marker: Offset) {
+        while let Some((&inner_marker, &inner_first)) = self.unreplicated.last()
+            && inner_first > first
+        {
+            self.unreplicated.remove(&inner_marker);
+        }
+        self.unreplicated.insert(marker, first);
     }
 
     pub(super) fn replicated_up_to(&mut self, high_watermark: Offset) {
-        self.unreplicated
-            .retain(|_, marker| *marker >= high_watermark);
+        while let Some((&marker, _)) = self.unreplicated.first()
+            && marker < high_watermark
+        {
+            self.unreplicated.remove(&marker);
+        }
     }
 
-    pub(super) fn retain(&mut self, is_known: impl Fn(ProducerId) -> bool) {
-        self.open.retain(|_, id| is_known(*id));
+    /// Removes the open transaction that starts at `first`, without a marker.
+    pub(super) fn forget(&mut self, first: Offset) {
+        self.open.remove(&first);
     }
 
     /// Adds an open transaction from a snapshot. Returns false if another one starts at `first`.
     pub(super) fn restore(&mut self, first: Offset, producer_id: ProducerId) -> bool {
-        self.open.insert(first, producer_id).is_none()
+        self.open.insert(first, producer_id)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_transaction_around_another_holds_back_the_last_stable_offset() {
+        let mut transactions = Transactions::default();
+        transactions.begin(Offset(1), ProducerId(1));
+        transactions.begin(Offset(2), ProducerId(2));
+        transactions.end(ProducerId(2), Offset(2), Offset(3), false);
+        transactions.end(ProducerId(1), Offset(1), Offset(4), false);
+
+        let stable = [3, 4, 5].map(|at| transactions.last_stable_offset(Offset(at)).get());
+        assert_eq!(stable, [1, 1, 5]);
+    }
 
     #[test]
     fn an_ended_transaction_is_stable_once_its_marker_is_below_the_high_watermark() {

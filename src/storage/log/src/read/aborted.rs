@@ -15,7 +15,7 @@ impl LogView {
         upto: Offset,
     ) -> Result<Vec<AbortedTxn>, ReadError> {
         let mut found = Vec::new();
-        for segment in self.segments().filter(|segment| segment.end > from) {
+        for segment in self.segments_ending_after(from) {
             if let Some(aborted) = &segment.aborted
                 && aborted.collect(from, upto, &mut found).await?
             {

@@ -57,8 +57,8 @@ impl LogView {
     /// The closed segment with these `offsets`. Fails if it is known to be damaged: the other
     /// replicas would delete their intact copies.
     pub async fn closed_segment(&self, offsets: Range<Offset>) -> io::Result<ClosedSegment> {
-        let mut closed = self.rolled.iter();
-        let Some(segment) = closed.find(|segment| (segment.base..segment.end) == offsets) else {
+        let closed = self.rolled.get(offsets.start);
+        let Some(segment) = closed.filter(|segment| segment.end == offsets.end) else {
             return Err(io::Error::other("the log no longer has this segment"));
         };
 

@@ -15,16 +15,17 @@ use crate::damage::Damaged;
 use crate::epochs::LeaderEpochs;
 use crate::producers::{ProducerSummary, Transactions};
 use crate::segment::Segment;
+use crate::segment::rolled::Rolled;
 
 /// The state of a log when [`crate::Log::view`] was called. Later appends are not visible. After a
 /// truncation, drop old views: reads of removed offsets fail, or return the records that replaced
 /// them.
 #[derive(Clone, Debug)]
 pub struct LogView {
-    pub(crate) rolled: Arc<Vec<Arc<Segment>>>,
+    pub(crate) rolled: Rolled,
     pub(crate) active: Segment,
     pub(crate) epochs: Arc<LeaderEpochs>,
-    pub(crate) transactions: Arc<Transactions>,
+    pub(crate) transactions: Transactions,
     pub(crate) damaged: Arc<Damaged>,
     pub(crate) local_start: Offset,
     /// The log start offset. In a tiered log it may be below [`LogView::local_start`].
@@ -135,7 +136,16 @@ impl LogView {
 
     /// The size of all batches in bytes.
     pub fn bytes(&self) -> u64 {
-        self.segments().map(|segment| u64::from(segment.size)).sum()
+        self.rolled.bytes() + u64::from(self.active.size)
+    }
+
+    /// The segments that end after `offset`.
+    pub(crate) fn segments_ending_after(&self, offset: Offset) -> impl Iterator<Item = &Segment> {
+        let active = (self.active.end > offset).then_some(&self.active);
+        self.rolled
+            .ending_after(offset)
+            .map(|segment| &**segment)
+            .chain(active)
     }
 
     pub(crate) fn segments(&self) -> impl Iterator<Item = &Segment> {
@@ -156,9 +166,7 @@ impl LogView {
             return Ok(&self.active);
         }
 
-        let after = self
-            .rolled
-            .partition_point(|segment| segment.base <= offset);
-        Ok(&self.rolled[after - 1])
+        let segment = self.rolled.floor(offset);
+        Ok(segment.expect("the first segment contains the local start"))
     }
 }

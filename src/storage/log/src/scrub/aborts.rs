@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 
 use milena_batch::Batch;
+use milena_machine::SharedMap;
 use milena_types::{Offset, ProducerId};
 
 use crate::clean::transactions::{Marker, Survey};
@@ -23,7 +24,7 @@ pub(super) struct Aborts {
 impl Aborts {
     /// `open` are the transactions that are open before the first batch, if they are known and no
     /// batch was compacted.
-    pub fn new(open: Option<&BTreeMap<Offset, ProducerId>>) -> Aborts {
+    pub fn new(open: Option<&SharedMap<Offset, ProducerId>>) -> Aborts {
         Aborts {
             survey: open.map(Survey::within).unwrap_or_default(),
             is_exact: open.is_some(),

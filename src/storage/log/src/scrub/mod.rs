@@ -35,8 +35,8 @@ impl Log {
     /// Prepares a scrub of the segment at `base`. Of the active segment, the current data is
     /// scrubbed. `None` if the segment no longer exists.
     pub fn begin_scrub(&self, base: Offset) -> Option<Scrub> {
-        let segment = match self.rolled_index_of(base) {
-            Some(index) => self.rolled[index].clone(),
+        let segment = match self.rolled.get(base) {
+            Some(rolled) => rolled.clone(),
             None if self.active.base == base && self.active.size > 0 => {
                 Arc::new(self.active.clone())
             }
@@ -50,8 +50,7 @@ impl Log {
     /// damaged ranges. The results are ignored if the segment was replaced or deleted, or the log
     /// was truncated, in the meantime, because the file may have other data now.
     pub fn apply_scrub(&mut self, scrubbed: Scrubbed) -> usize {
-        let rolled_index = self.rolled_index_of(scrubbed.base);
-        let segment = rolled_index.map_or(&self.active, |index| &*self.rolled[index]);
+        let segment = self.segment_at(scrubbed.base);
         let base = segment.base;
         let end = segment.end;
         let is_same = base == scrubbed.base && Arc::ptr_eq(&segment.file, &scrubbed.file);
@@ -82,7 +81,7 @@ impl Log {
             }
         }
 
-        if let Some(rolled_index) = rolled_index
+        if let Some(rolled) = self.rolled.get(base)
             && let Some((index, reason)) = scrubbed.right_index
         {
             reachable!("log: the scrubber found a wrong index");
@@ -97,9 +96,9 @@ impl Log {
 
             let segment = Segment {
                 index: SegmentIndex::Growing(index),
-                ..(*self.rolled[rolled_index]).clone()
+                ..Segment::clone(rolled)
             };
-            Arc::make_mut(&mut self.rolled)[rolled_index] = Arc::new(segment);
+            self.rolled.insert(segment);
         }
 
         self.check_invariants();
@@ -114,8 +113,7 @@ impl Log {
         };
         self.check_not_fenced()?;
 
-        let rolled_index = self.rolled_index_of(scrubbed.base);
-        let segment = rolled_index.map_or(&self.active, |index| &*self.rolled[index]);
+        let segment = self.segment_at(scrubbed.base);
         if self.cuts != scrubbed.cuts || !Arc::ptr_eq(&segment.file, &scrubbed.file) {
             return Ok(());
         }
@@ -146,17 +144,16 @@ impl Log {
         self.disk.sync(&index.handle()).await.map_err(io())?;
         self.disk.rename(&temporary, &path).await.map_err(io())?;
 
-        let segment = match rolled_index {
-            Some(number) => Arc::make_mut(&mut Arc::make_mut(&mut self.rolled)[number]),
-            None => &mut self.active,
+        let repaired = Segment {
+            aborted: Some(index),
+            ..segment.clone()
         };
-        segment.aborted = Some(index);
-        self.disk.sync_dir(&dir).await.map_err(io())
-    }
+        self.replace_segment(repaired);
 
-    fn rolled_index_of(&self, base: Offset) -> Option<usize> {
-        self.rolled
-            .binary_search_by_key(&base, |segment| segment.base)
-            .ok()
+        // They may have a copy of the wrong entries.
+        self.revoke_resume_points(scrubbed.base)
+            .await
+            .map_err(io())?;
+        self.disk.sync_dir(&dir).await.map_err(io())
     }
 }

@@ -6,11 +6,11 @@
 //! ends according to its header, or where an index entry points. Everything before that is marked
 //! as damaged.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
 use milena_batch::{BatchHeader, MAGIC};
+use milena_machine::SharedMap;
 use milena_probe::{always, sometimes};
 use milena_runtime::{Disk, File, io};
 use milena_types::{Offset, Timestamp};
@@ -192,7 +192,7 @@ impl Scrub {
             return Ok(Aborts::new(None));
         }
         if segment.base == Offset::ZERO {
-            return Ok(Aborts::new(Some(&BTreeMap::new())));
+            return Ok(Aborts::new(Some(&SharedMap::new())));
         }
 
         let snapshot = stored_snapshot(&self.disk, &self.dir, segment.base).await?;

@@ -314,7 +314,7 @@ impl Log {
 
         if self.would_hide_age(incoming.max_timestamp)
             && let Err(LogError::ReadFailed { what, error, .. }) =
-                Box::pin(self.confirm_age(self.rolled.len())).await
+                Box::pin(self.confirm_age(self.active.base)).await
         {
             return Err(self.append_failed(what, &error));
         }
@@ -485,7 +485,7 @@ impl Log {
         }
 
         self.active = Segment::empty(base, file, self.config.index_interval_bytes);
-        Arc::make_mut(&mut self.rolled).push(Arc::new(full));
+        self.rolled.insert(full);
         self.active_created = now;
         self.unsynced_dirs.insert(self.dir.clone());
         self.check_invariants();

@@ -3,7 +3,6 @@
 //! cut short, a later batch can be newer.
 
 use std::ops::Range;
-use std::sync::Arc;
 
 use milena_types::{Offset, Timestamp};
 
@@ -15,17 +14,17 @@ impl Log {
     /// Compares the ages of the segments that overlap `offsets` with their batches. Returns
     /// true as soon as it has corrected one; then publish a new view, and call it again.
     pub async fn correct_ages(&mut self, offsets: Range<Offset>) -> Result<bool, LogError> {
-        let first = self
+        let bases: Vec<Offset> = self
             .rolled
-            .partition_point(|segment| segment.end <= offsets.start);
-        let end = self
-            .segments()
-            .take_while(|segment| segment.base < offsets.end)
-            .count();
+            .ending_after(offsets.start)
+            .map(|segment| segment.base)
+            .chain([self.active.base])
+            .take_while(|base| *base < offsets.end)
+            .collect();
 
-        for number in first..end {
+        for base in bases {
             // An error in a later segment must not keep the caller from publishing this one.
-            if self.confirm_age(number).await? {
+            if self.confirm_age(base).await? {
                 return Ok(true);
             }
         }
@@ -40,13 +39,10 @@ impl Log {
         !index.is_max_confirmed() && index.max().is_some_and(|(indexed, _)| timestamp > indexed)
     }
 
-    /// Compares the age of the segment with this `number` with its batches. Returns whether it had
+    /// Compares the age of the segment at `base` with its batches. Returns whether it had
     /// to be corrected. The only error is [`LogError::ReadFailed`].
-    pub(crate) async fn confirm_age(&mut self, number: usize) -> Result<bool, LogError> {
-        let segment = self
-            .rolled
-            .get(number)
-            .map_or(&self.active, |rolled| &**rolled);
+    pub(crate) async fn confirm_age(&mut self, base: Offset) -> Result<bool, LogError> {
+        let segment = self.segment_at(base);
         let is_confirmed = match &segment.index {
             SegmentIndex::Growing(index) => index.is_max_confirmed(),
             SegmentIndex::Files(files) => files.is_max_confirmed(),
@@ -73,14 +69,12 @@ impl Log {
             );
         }
 
-        let segment = match Arc::make_mut(&mut self.rolled).get_mut(number) {
-            Some(rolled) => Arc::make_mut(rolled),
-            None => &mut self.active,
-        };
+        let mut segment = segment.clone();
         match &mut segment.index {
             SegmentIndex::Growing(index) => index.confirm_max(newest),
             SegmentIndex::Files(files) => files.confirm_max(newest),
         }
+        self.replace_segment(segment);
         Ok(newest != indexed)
     }
 }

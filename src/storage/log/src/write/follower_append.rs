@@ -145,6 +145,7 @@ impl Log {
     /// Creates an empty segment at `base` with an empty producer snapshot, durably.
     async fn empty_segment(&mut self, base: Offset) -> io::Result<Segment> {
         self.writer.lower(base).await?;
+        self.revoke_resume_points(Offset::ZERO).await?;
         let path = join(&self.dir, &segment_file(base, SegmentFile::Log));
         let file = self.disk.open(&path, Open::Write).await?;
         file.set_len(0).await?;
@@ -297,7 +298,7 @@ impl Log {
         full.has_holes = true;
 
         if full.size > 0 {
-            Arc::make_mut(&mut self.rolled).push(Arc::new(full));
+            self.rolled.insert(full);
         } else {
             // an empty segment is removed, and the previous one ends here instead
             self.extend_last_to(to, full.base).await?;
@@ -317,13 +318,16 @@ impl Log {
 
     /// Removes the empty segment at `empty`. The previous segment now ends at `to`.
     async fn extend_last_to(&mut self, to: Offset, empty: Offset) -> io::Result<()> {
-        let rolled = Arc::make_mut(&mut self.rolled);
-        let last = rolled
-            .last_mut()
+        let last = self
+            .rolled
+            .last()
             .expect("a log with records has a segment with records");
-        let last = Arc::make_mut(last);
-        last.end = to;
-        last.has_holes = true;
+        let extended = Segment {
+            end: to,
+            has_holes: true,
+            ..Segment::clone(last)
+        };
+        self.rolled.insert(extended);
 
         self.snapshots.remove(&empty);
         remove_segments(&self.disk, &self.dir, &[empty]).await

@@ -157,7 +157,7 @@ impl Log {
 
         let recovery_point = self.writer.points().get(&self.dir);
         self.rolled
-            .iter()
+            .ending_after(recovery_point)
             .map(|segment| &**segment)
             .chain([&self.active])
             .filter(|segment| segment.end > recovery_point)

@@ -12,6 +12,7 @@ mod padding;
 mod prepare;
 mod replace;
 mod replay;
+pub(crate) mod resume_points;
 pub(crate) mod retain;
 pub mod roll;
 pub(crate) mod snapshots;

@@ -51,8 +51,9 @@ impl Log {
         }
 
         let draft = self.plan_retention(bound, now);
-        for number in draft.delete - draft.by_time..draft.delete {
-            self.confirm_age(number).await?;
+        let bases = self.segment_bases();
+        for base in &bases[draft.delete - draft.by_time..draft.delete] {
+            self.confirm_age(*base).await?;
         }
 
         let mut plan = self.plan_retention(bound, now);
@@ -168,11 +169,16 @@ impl Log {
             "the active segment is never detached"
         );
 
-        let gone: Vec<Offset> = Arc::make_mut(&mut self.rolled)
-            .drain(..count)
+        let gone: Vec<Offset> = self
+            .rolled
+            .iter()
+            .take(count)
             .map(|segment| segment.base)
             .collect();
-        self.snapshots.retain(|offset| !gone.contains(offset));
+        for base in &gone {
+            self.rolled.remove(*base);
+            self.snapshots.remove(base);
+        }
         self.note_change();
 
         always!(
@@ -206,6 +212,7 @@ impl Log {
 
     /// Renames all files of the removed segments, and adds them to the deletion queue.
     async fn rename_gone(&self) -> io::Result<()> {
+        always!(self.gone.is_sorted(), "the oldest segments go first");
         for entry in self.disk.list(&self.dir).await? {
             let Some(base) = segment_of(&entry.name) else {
                 continue;
@@ -216,7 +223,7 @@ impl Log {
                 .iter()
                 .any(|kind| base_of(&entry.name, *kind).is_some());
             let is_left_over = is_derived && Some(&base) < self.gone.first();
-            let is_gone = self.gone.contains(&base) || is_left_over;
+            let is_gone = self.gone.binary_search(&base).is_ok() || is_left_over;
             let has_last_name = entry.name.ends_with(DELETED_SUFFIX) || is_aside(&entry.name);
             if !is_gone || entry.kind != EntryKind::File || has_last_name {
                 continue;

@@ -61,7 +61,7 @@ impl Log {
             error,
         };
 
-        if !self.segments().any(|segment| segment.base == offset) {
+        if self.segment_at(offset).base != offset {
             let error = io::Error::other(format!("no segment starts at offset {offset}"));
             return Err(unreadable(error));
         }
@@ -115,7 +115,9 @@ impl Log {
         let dispensable_to = retention.copied_to.max(self.start);
         let dispensable = self
             .rolled
-            .partition_point(|segment| segment.end <= dispensable_to);
+            .iter()
+            .take_while(|segment| segment.end <= dispensable_to)
+            .count();
 
         // Only closed segments are copied, and no append may come that closes this one.
         let is_due = plan.roll_active && dispensable == self.rolled.len();
@@ -137,7 +139,10 @@ impl Log {
         }
 
         always!(
-            self.rolled[plan.delete - 1].end <= dispensable_to,
+            self.rolled
+                .iter()
+                .take(plan.delete)
+                .all(|segment| segment.end <= dispensable_to),
             "a local segment goes only if the store has it, or if it is below the start"
         );
         let deleted = self.delete_oldest(plan.delete).await;
@@ -160,7 +165,11 @@ impl Log {
     async fn delete_oldest(&mut self, count: usize) -> io::Result<usize> {
         self.disk.sync_dir(&self.dir).await?;
         for deleted in 0..count {
-            let oldest = self.rolled[0].clone();
+            let oldest = self
+                .rolled
+                .first()
+                .expect("the active segment stays")
+                .clone();
             self.sync_snapshot(oldest.end).await?;
 
             let name = segment_file(oldest.base, SegmentFile::Log);

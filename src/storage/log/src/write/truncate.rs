@@ -173,6 +173,7 @@ impl Log {
             damaged,
         } = replayed;
 
+        self.revoke_resume_points(last.end.next()).await?;
         for base in self.segment_bases()[keep..].iter().rev() {
             remove_segment(&self.disk, &self.dir, *base).await?;
         }
@@ -201,7 +202,7 @@ impl Log {
 
         self.unsynced_dirs.clear();
         std::mem::swap(&mut self.active, &mut last);
-        Arc::make_mut(&mut self.rolled).truncate(keep - 1);
+        self.rolled.truncate(self.active.base);
         Arc::make_mut(&mut self.epochs).truncate_from_end(self.active.end);
 
         for (range, resume) in damaged {

@@ -20,6 +20,7 @@ const OFFERED: &[&str] = &[
     "milena_certificate_expiry_timestamp_seconds",
     "milena_disk_full",
     "milena_disk_info",
+    "milena_producer_state_client_entries",
     "milena_remote_store_failing",
     "milena_remote_stalled_partitions",
     "milena_remote_damaged_downloads_total",

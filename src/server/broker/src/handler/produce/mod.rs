@@ -58,9 +58,8 @@ const ADMIN_CLIENT: &str = "__admin_client";
 const ACKS: &str = "acks is one of 0, 1 and -1 (all).";
 
 /// How records are appended.
-struct AppendRules {
-    /// The version of the request.
-    version: i16,
+struct AppendRules<'a> {
+    request: &'a Request,
     acks: Result<Acks, UnknownAcks>,
     /// Whether the request has a transactional id.
     has_transaction: bool,
@@ -93,9 +92,8 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     }
 
     let acks = Acks::try_from(produce.acks);
-    let client_id = request.client_id.as_deref();
     let (mut response, pending) = match check_transactional_id(access, &mut produce) {
-        Ok(()) => append_all(broker, access, produce, request.version, client_id).await,
+        Ok(()) => append_all(broker, access, produce, &request).await,
         Err(code) => (answer::all_rejected(&produce, code), Vec::new()),
     };
     if acks == Ok(Acks::None) {
@@ -127,9 +125,10 @@ async fn append_all(
     broker: &Arc<Broker>,
     access: &Access,
     produce: ProduceRequest,
-    version: i16,
-    client_id: Option<&str>,
+    request: &Request,
 ) -> (ProduceResponse, Vec<Pending>) {
+    let version = request.version;
+    let client_id = request.client_id.as_deref();
     let acks = Acks::try_from(produce.acks);
     let snapshot = broker.snapshot().await;
     let mut verified = verify(broker, access, &snapshot, &produce, version).await;
@@ -184,7 +183,7 @@ async fn append_all(
                 }
                 Ok(verification) => {
                     let rules = AppendRules {
-                        version,
+                        request,
                         acks,
                         has_transaction,
                         verification,
@@ -263,17 +262,17 @@ async fn append(
     topic: Result<&Topic, ErrorCode>,
     data: &PartitionProduceData,
     AppendRules {
-        version,
+        request,
         acks,
         has_transaction,
         verification,
-    }: AppendRules,
+    }: AppendRules<'_>,
     budget: &mut WorkBudget,
 ) -> Result<(Arc<Partition>, Appended), Refused> {
     let topic = topic?;
     let (partition, settings) = snapshot.partition_of(topic, data.index)?;
     let records = records_of(data)?;
-    let rules = settings.produce_rules(broker.runtime.clock.wall(), version >= ZSTD_SINCE);
+    let rules = settings.produce_rules(broker.runtime.clock.wall(), request.version >= ZSTD_SINCE);
 
     // the topic first and then the batch's form, as in Kafka
     let Ok(acks) = acks else {
@@ -295,7 +294,9 @@ async fn append(
             .schemas
             .check(topic.name.as_str(), &settings, &batches)
             .await?;
-        partition.append(batches, acks, verification).await
+        partition
+            .append(batches, acks, verification, Some(request))
+            .await
     };
 
     match appended.await {

@@ -108,6 +108,24 @@ impl<K, V> SharedMap<K, V> {
         self.get(key).is_some()
     }
 
+    /// The entry with the lowest key.
+    pub fn first(&self) -> Option<(&K, &V)> {
+        self.outermost(LEFT)
+    }
+
+    /// The entry with the highest key.
+    pub fn last(&self) -> Option<(&K, &V)> {
+        self.outermost(RIGHT)
+    }
+
+    fn outermost(&self, side: usize) -> Option<(&K, &V)> {
+        let mut node = self.root.as_ref()?;
+        while let Some(child) = &node.children[side] {
+            node = child;
+        }
+        Some((&node.entry.0, &node.entry.1))
+    }
+
     /// The last entry whose key is not above `key`.
     pub fn floor<Q: Ord + ?Sized>(&self, key: &Q) -> Option<(&K, &V)>
     where
@@ -502,6 +520,8 @@ mod tests {
                 checked_height(&map.root);
                 assert_eq!(map.len(), model.len());
                 assert!(map.iter().eq(model.iter()));
+                assert_eq!(map.first(), model.first_key_value());
+                assert_eq!(map.last(), model.last_key_value());
                 assert!(map.range_from(&key).eq(model.range(key..)));
                 assert_eq!(map.floor(&key), model.range(..=key).next_back());
                 assert_eq!(map.get(&key), model.get(&key));
