@@ -2,7 +2,7 @@
 //! file, only the last batch of each producer is known, and the retry of an earlier batch is
 //! rejected or appended twice.
 
-use crate::support::{DIR, SMALL, produced};
+use crate::support::{DIR, SMALL, batch, produced};
 use milena_log::names::{SegmentFile, join, segment_file};
 use milena_log::{Log, RecoveryPoints};
 use milena_types::{LeaderEpoch, Offset, Timestamp, Uuid};
@@ -116,4 +116,29 @@ fn batches_without_a_snapshot_are_removed_at_a_later_start() {
         .into_iter()
         .filter(|path| path.ends_with(SegmentFile::Batches.suffix()));
     assert_eq!(left.collect::<Vec<_>>(), [path(3, SegmentFile::Batches)]);
+}
+
+#[test]
+fn a_lost_snapshot_is_rebuilt_before_its_records_are_deleted() {
+    let disk = closed_twice(1);
+    let (mut log, points) = open(&disk, true);
+    for tag in 0..3 {
+        let filler = vec![batch(tag, 1, 1500, 1000)];
+        block_on(log.append(filler, LeaderEpoch(3), Timestamp(0))).unwrap();
+    }
+    close(log, &points);
+    for path in disk.paths() {
+        if path.ends_with(SegmentFile::Snapshot.suffix()) {
+            disk.vanish(&path);
+        }
+    }
+
+    let (mut log, _) = open(&disk, true);
+    block_on(log.raise_start(Offset(5), Offset(6))).unwrap();
+    block_on(log.retain(Offset(6), Timestamp(0))).unwrap();
+    assert_eq!(log.segment_bases(), [Offset(5)]);
+
+    disk.kill();
+    let (mut log, _) = open(&disk, false);
+    assert!(produce(&mut log, 2), "the retry is recognised");
 }

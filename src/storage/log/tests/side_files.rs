@@ -107,6 +107,16 @@ fn leader_epochs_from_before_the_first_record_are_rebuilt() {
 }
 
 #[test]
+fn an_old_log_start_inside_a_segment_gets_its_leader_epochs_back() {
+    let disk = written_at(&[1000; 3]);
+    disk.plant("orders-0/leader-epoch-checkpoint", b"0\n1\n3 8\n");
+    disk.plant(LOG_STARTS, b"0\n1\norders 0 5\n");
+
+    let (log, _) = open(&disk, true).unwrap();
+    assert_eq!(log.view().epoch_at(Offset(5)), Some(LeaderEpoch(3)));
+}
+
+#[test]
 fn without_a_recovery_point_the_bytes_after_damage_are_kept() {
     let disk = written_at(&[1000; 3]);
     disk.vanish(RECOVERY_POINTS);

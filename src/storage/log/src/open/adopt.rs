@@ -116,6 +116,12 @@ impl Opener<'_> {
             )));
         }
 
+        // An old checkpoint of log starts can bring back records whose epochs were dropped.
+        if (base..end).contains(&self.start) && epochs.epoch_at(self.start).is_none() {
+            let first_served = adopted!(to_adopted(header_at(&segment, self.start).await)?);
+            adopted!(check_epoch(epochs, self.start, &first_served));
+        }
+
         adopted!(to_adopted(check_markers(&segment).await)?);
         Ok(Ok(segment))
     }
@@ -227,7 +233,8 @@ impl Opener<'_> {
 fn check_epoch(epochs: &LeaderEpochs, start: Offset, header: &BatchHeader) -> Result<(), String> {
     let offset = header.base_offset;
     let epoch = header.partition_leader_epoch;
-    if epoch.get() >= 0 && offset >= start && epochs.epoch_at(offset).is_none() {
+    let is_served = header.last_offset() >= start;
+    if epoch.get() >= 0 && is_served && epochs.epoch_at(offset.max(start)).is_none() {
         return Err(format!(
             "the checkpoint has no leader epoch for offset {offset}"
         ));
@@ -271,12 +278,7 @@ async fn check_markers(segment: &Segment) -> Result<(), ReadError> {
         }
 
         let offset = aborted.last_offset;
-        let indexed = segment.entry_for(offset).await?;
-        let mut walk = Walk::new(segment, indexed.map_or(0, |entry| entry.position));
-        let (_, header) = walk
-            .find(offset, |header| header.last_offset() >= offset)
-            .await?;
-
+        let header = header_at(segment, offset).await?;
         let is_marker = header.base_offset == offset && header.attributes.is_control();
         if !is_marker || header.producer_id != producer {
             let reason = format!("the transaction index expects a marker of producer {producer}");
@@ -284,6 +286,16 @@ async fn check_markers(segment: &Segment) -> Result<(), ReadError> {
         }
     }
     Ok(())
+}
+
+/// The header of the first batch that ends at or after `offset`.
+async fn header_at(segment: &Segment, offset: Offset) -> Result<BatchHeader, ReadError> {
+    let indexed = segment.entry_for(offset).await?;
+    let mut walk = Walk::new(segment, indexed.map_or(0, |entry| entry.position));
+    let (_, header) = walk
+        .find(offset, |header| header.last_offset() >= offset)
+        .await?;
+    Ok(header)
 }
 
 /// Checks the first and last entry of a time index, as Kafka does.

@@ -27,7 +27,7 @@ pub(crate) struct Replayed {
     pub last: Segment,
     /// The number of segments.
     pub keep: usize,
-    /// The producers of the remaining records.
+    /// The producers of the remaining records, without their ages and including expired ones.
     pub producers: Producers,
     /// The damaged offsets that were found, and the position of the next batch if readers need it.
     pub damaged: Vec<(Range<Offset>, Option<u32>)>,
@@ -119,15 +119,12 @@ impl Log {
         }
 
         let Replay {
-            mut producers,
-            damaged,
-            ..
+            producers, damaged, ..
         } = replay;
         if let Some(aborted) = last.aborted.take() {
             last.aborted = Some(aborted.ends_below(last.end).await?);
         }
 
-        producers.restore_age(&self.producers);
         always!(last.base == last_base && last.end <= offset);
         Ok(Ok(Replayed {
             last,

@@ -201,10 +201,10 @@ pub(crate) fn strays(snapshots: &BTreeSet<Offset>, bases: &[Offset]) -> Vec<Offs
 }
 
 impl Log {
-    /// Syncs the snapshot at `offset`, if there is one, before the records below it are deleted.
-    pub(crate) async fn sync_snapshot(&self, offset: Offset) -> io::Result<()> {
+    /// Syncs the snapshot of the segment at `offset`, before the records below it are deleted.
+    pub(crate) async fn sync_snapshot(&mut self, offset: Offset) -> io::Result<()> {
         if !self.snapshots.contains(&offset) {
-            return Ok(());
+            Box::pin(self.rebuild_snapshot(offset)).await?;
         }
 
         let mut files = Vec::new();
@@ -221,6 +221,32 @@ impl Log {
         }
 
         self.disk.sync_dir(&self.dir).await
+    }
+
+    /// Writes the lost snapshot of the segment at `offset` from the records below it. Once they are
+    /// deleted, no other file may have their producers.
+    async fn rebuild_snapshot(&mut self, offset: Offset) -> io::Result<()> {
+        reachable!("log: a lost snapshot was rebuilt before a deletion");
+        let reason = match self.replay(offset).await? {
+            Err(damage) => damage.reason,
+            Ok(replayed) => match write(&self.disk, &self.dir, offset, &replayed.producers).await {
+                Ok(_) => {
+                    self.snapshots.insert(offset);
+                    return Ok(());
+                }
+                // The deletion is what frees the disk.
+                Err(error) if crate::is_no_space(&error) => error.to_string(),
+                Err(error) => return Err(error),
+            },
+        };
+
+        tracing::warn!(
+                    log = %self.dir,
+                    %offset,
+                    reason,
+                    "a lost snapshot cannot be rebuilt, so a crash may lose the producers of deleted records"
+        );
+        Ok(())
     }
 
     /// Writes a snapshot at the log end offset, unless the log never had records. It is synced with

@@ -169,7 +169,7 @@ impl Log {
         let Replayed {
             mut last,
             keep,
-            producers,
+            mut producers,
             damaged,
         } = replayed;
 
@@ -218,6 +218,7 @@ impl Log {
                 .is_none_or(|last| *last <= self.active.end),
             "the snapshots of removed records went with them"
         );
+        producers.restore_age(&self.producers);
         self.producers = producers;
 
         if self.active.end < self.start {
