@@ -110,6 +110,9 @@ impl HostDisk {
     ) -> BoxFuture<'a, io::Result<Arc<dyn File>>> {
         let traits = self.traits.clone();
         self.run("open", path, move |path| {
+            // The caller counts on the descriptors of the files that it has dropped.
+            traits.closes.catch_up();
+
             // without this flag, opening a pipe for reading would wait for a writer; regular files
             // are not affected
             options.custom_flags(rustix::fs::OFlags::NONBLOCK.bits() as i32);
@@ -123,6 +126,7 @@ impl HostDisk {
                 return Err(io::Error::new(io::ErrorKind::InvalidData, "it is a pipe"));
             }
 
+            system::current().keep_access_time(&file);
             let file = HostFile::new(file, path.display().to_string(), traits);
             Ok(Arc::new(file) as Arc<dyn File>)
         })

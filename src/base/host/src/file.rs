@@ -1,5 +1,5 @@
-//! Open files. Operations that the page cache can serve at once run on the calling worker. Those
-//! that may wait for the disk run as blocking jobs, except for the syncs of a task with its own thread.
+//! Open files. The calling worker only reads what the page cache has. Every call that a disk can
+//! block runs on another thread, unless the task has a thread of its own.
 
 use std::any::Any;
 use std::fmt;
@@ -9,7 +9,6 @@ use std::ops::Range;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
-use std::time::Instant;
 
 use bytes::{Buf, Bytes};
 use milena_probe::always;
@@ -17,9 +16,9 @@ use milena_runtime::{BoxFuture, File};
 use rustix::buffer::spare_capacity;
 use rustix::io::{Errno, pread, pwritev, retry_on_intr};
 
+use crate::call_queue::CallQueue;
 use crate::jobs::{DISK_JOBS_MAX, DiskJobs, REPEATED_SYNCS_MAX, SYNC_JOBS_MAX};
 use crate::own_thread;
-use crate::stalls::Stalls;
 use crate::system::{self, UncachedWriter};
 
 /// The maximum size of a read as a blocking job, which needs an extra buffer.
@@ -41,7 +40,12 @@ pub(crate) struct DiskTraits {
     /// Replies wait for the syncs of a file such as the metadata log, so these do not queue behind
     /// large groups.
     repeated_syncs: DiskJobs,
-    pub(crate) stalls: Stalls,
+    /// Writes to the page cache.
+    writes: CallQueue,
+    /// Requests to begin a write-back, which wait while the device is busy.
+    write_backs: CallQueue,
+    /// Closing a file can free its blocks, which waits for the file system.
+    pub(crate) closes: CallQueue,
     /// Whether the file system has no non-blocking reads (macOS, overlayfs and many network file
     /// systems). Then all reads run as blocking jobs, because it is unknown whether they would
     /// wait.
@@ -50,12 +54,15 @@ pub(crate) struct DiskTraits {
 
 impl DiskTraits {
     pub(crate) fn new() -> DiskTraits {
+        let cores = std::thread::available_parallelism().map_or(1, usize::from);
         DiskTraits {
             jobs: DiskJobs::new(DISK_JOBS_MAX),
             reads: DiskJobs::new(DISK_JOBS_MAX),
             syncs: DiskJobs::new(SYNC_JOBS_MAX),
             repeated_syncs: DiskJobs::new(REPEATED_SYNCS_MAX),
-            stalls: Stalls::new(),
+            writes: CallQueue::new(cores.min(DISK_JOBS_MAX)),
+            write_backs: CallQueue::new(1),
+            closes: CallQueue::new(1),
             reads_may_wait: AtomicBool::new(false),
         }
     }
@@ -66,7 +73,8 @@ impl DiskTraits {
 pub(crate) struct HostFile(Arc<Opened>);
 
 struct Opened {
-    file: fs::File,
+    /// `None` only while it is dropped.
+    file: Option<fs::File>,
     path: String,
     disk: Arc<DiskTraits>,
     /// Whether [`HostFile::sync_alone`] has run as a job before.
@@ -85,7 +93,7 @@ enum InPlace {
 impl HostFile {
     pub(crate) fn new(file: fs::File, path: String, disk: Arc<DiskTraits>) -> HostFile {
         HostFile(Arc::new(Opened {
-            file,
+            file: Some(file),
             path,
             disk,
             was_synced_alone: AtomicBool::new(false),
@@ -95,7 +103,7 @@ impl HostFile {
 
     /// The underlying file.
     pub(crate) fn file(&self) -> &fs::File {
-        &self.0.file
+        self.0.file()
     }
 
     /// Adds the operation and the path to a sync error.
@@ -107,7 +115,7 @@ impl HostFile {
     /// because the kernel may have dropped the dirty pages, and the next sync would then report
     /// success.
     pub(crate) fn sync(&self) -> io::Result<()> {
-        let synced = system::current().sync_data(&self.0.file);
+        let synced = system::current().sync_data(self.file());
         synced.map_err(|error| self.failed_to_sync(error))
     }
 
@@ -157,7 +165,18 @@ impl HostFile {
     }
 }
 
+impl Drop for Opened {
+    fn drop(&mut self) {
+        let file = self.file.take();
+        self.disk.closes.start(move || drop(file));
+    }
+}
+
 impl Opened {
+    fn file(&self) -> &fs::File {
+        self.file.as_ref().expect("it is open until it is dropped")
+    }
+
     fn failed(&self, verb: &str, error: io::Error) -> io::Error {
         io::Error::new(
             error.kind(),
@@ -172,7 +191,7 @@ impl Opened {
         while done < len {
             let want = scratch.len().min(len - done);
             // stop at the end of the file, or at an error that sending will report
-            match pread(&self.file, &mut scratch[..want], offset + done as u64) {
+            match pread(self.file(), &mut scratch[..want], offset + done as u64) {
                 Ok(read) if read > 0 => done += read,
                 _ => break,
             }
@@ -185,10 +204,10 @@ impl Opened {
             return Ok(InPlace::WouldWait);
         }
 
-        match system::current().read_cached(&self.file, offset, buffer) {
+        match system::current().read_cached(self.file(), offset, buffer) {
             // some kernels return 0 for existing data that is not cached, so 0 is valid only at the
             // end of the file
-            Ok(0) if offset < self.file.metadata()?.len() => Ok(InPlace::WouldWait),
+            Ok(0) if offset < self.file().metadata()?.len() => Ok(InPlace::WouldWait),
             Ok(read) => Ok(InPlace::Read(read)),
             Err(Errno::AGAIN | Errno::INTR) => Ok(InPlace::WouldWait),
             Err(Errno::OPNOTSUPP | Errno::NOSYS) => {
@@ -201,22 +220,16 @@ impl Opened {
 
     fn read_waiting(&self, offset: u64, len: usize) -> io::Result<Vec<u8>> {
         let mut bytes = Vec::with_capacity(len);
-        retry_on_intr(|| pread(&self.file, spare_capacity(&mut bytes), offset))?;
+        retry_on_intr(|| pread(self.file(), spare_capacity(&mut bytes), offset))?;
         Ok(bytes)
     }
 
-    /// Writes all pieces and notes whether that stalled. `began` is the current time.
-    fn write_all(&self, offset: u64, pieces: &[Bytes], began: Instant) -> io::Result<()> {
-        // A direct write always waits for the disk, which says nothing about other writes.
+    /// Writes all pieces. Blocks.
+    fn write_all(&self, mut offset: u64, pieces: &[Bytes]) -> io::Result<()> {
         if let Some(direct) = self.direct.get() {
-            return direct.write(&self.file, offset, pieces);
+            return direct.write(self.file(), offset, pieces);
         }
 
-        let write = || self.write_all_untimed(offset, pieces);
-        self.disk.stalls.observe(began, write)
-    }
-
-    fn write_all_untimed(&self, mut offset: u64, pieces: &[Bytes]) -> io::Result<()> {
         let mut left: &[Bytes] = pieces;
 
         // the number of bytes of `left[0]` that are already written
@@ -237,7 +250,7 @@ impl Opened {
                 slices.push(IoSlice::new(piece));
             }
 
-            let mut written = retry_on_intr(|| pwritev(&self.file, &slices, offset))?;
+            let mut written = retry_on_intr(|| pwritev(self.file(), &slices, offset))?;
             if written == 0 {
                 return Err(io::ErrorKind::WriteZero.into());
             }
@@ -313,15 +326,18 @@ impl File for HostFile {
             addressable(offset, pieces.iter().map(Bytes::len).sum())?;
 
             let opened = &self.0;
-            let now = Instant::now();
-            let may_wait = opened.direct.get().is_some() || opened.disk.stalls.expected(now);
-            let written = if may_wait && !own_thread::may_block() {
+            let written = if own_thread::may_block() {
+                opened.write_all(offset, pieces)
+            } else {
                 let file = opened.clone();
                 let pieces = pieces.to_vec();
-                let job = move || file.write_all(offset, &pieces, Instant::now());
-                opened.disk.jobs.run(job).await
-            } else {
-                opened.write_all(offset, pieces, now)
+                let write = move || file.write_all(offset, &pieces);
+
+                // A direct write always waits for the device, and would hold up the quick ones.
+                match opened.direct.get() {
+                    Some(_) => opened.disk.jobs.run(write).await,
+                    None => opened.disk.writes.run(write).await,
+                }
             };
             written.map_err(|error| opened.failed("write", error))
         })
@@ -330,40 +346,54 @@ impl File for HostFile {
     fn set_len<'a>(&'a self, len: u64) -> BoxFuture<'a, io::Result<()>> {
         Box::pin(async move {
             let opened = self.0.clone();
-            let set = self.0.disk.jobs.run(move || opened.file.set_len(len)).await;
+            let set = self
+                .0
+                .disk
+                .jobs
+                .run(move || opened.file().set_len(len))
+                .await;
             set.map_err(|error| self.0.failed("change the length of", error))
         })
     }
 
     fn len<'a>(&'a self) -> BoxFuture<'a, io::Result<u64>> {
-        // this does not block, because the system has the metadata of an open file in memory
-        let len = match self.0.file.metadata() {
-            Ok(metadata) => Ok(metadata.len()),
-            Err(error) => Err(self.0.failed("look at", error)),
-        };
-        Box::pin(std::future::ready(len))
+        Box::pin(async move {
+            // A local file system has the length of an open file in memory. Others may ask a server.
+            let disk = &self.0.disk;
+            let metadata = if disk.reads_may_wait.load(Ordering::Relaxed) {
+                let file = self.clone();
+                disk.reads.run(move || file.file().metadata()).await
+            } else {
+                self.file().metadata()
+            };
+
+            let metadata = metadata.map_err(|error| self.0.failed("look at", error))?;
+            Ok(metadata.len())
+        })
     }
 
     fn start_write_back(&self, range: Range<u64>) {
-        // It waits if the disk's queue is full, so it counts as a write.
-        let stalls = &self.0.disk.stalls;
-        let now = Instant::now();
-        if range.is_empty() || stalls.expected(now) {
+        if range.is_empty() {
             return;
         }
 
-        let start = || system::current().start_write_back(&self.0.file, range);
-        stalls.observe(now, start);
+        // A request that waits must not keep a descriptor open.
+        let file = Arc::downgrade(&self.0);
+        self.0.disk.write_backs.start(move || {
+            if let Some(opened) = file.upgrade() {
+                system::current().start_write_back(opened.file(), range);
+            }
+        });
     }
 
     fn bypass_cache(&self) {
-        if let Some(writer) = system::current().bypass_cache(&self.0.file) {
+        if let Some(writer) = system::current().bypass_cache(self.file()) {
             self.0.direct.get_or_init(|| writer);
         }
     }
 
     fn fd(&self) -> Option<BorrowedFd<'_>> {
-        Some(self.0.file.as_fd())
+        Some(self.file().as_fd())
     }
 
     fn handle(&self) -> Option<Arc<dyn File>> {
@@ -403,7 +433,7 @@ mod tests {
         let file = HostFile::new(file, "warm".to_owned(), Arc::new(DiskTraits::new()));
         let len = 1 << 20;
         let content = [Bytes::from(vec![1; len])];
-        file.0.write_all(0, &content, Instant::now()).unwrap();
+        file.0.write_all(0, &content).unwrap();
         file.sync().unwrap();
 
         let was_warm = file.is_warm(0, len);
@@ -418,7 +448,7 @@ mod tests {
             file.is_warm(len as u64, 10),
             "reads after the end do not wait"
         );
-        rustix::fs::fadvise(&file.0.file, 0, None, rustix::fs::Advice::DontNeed).unwrap();
+        rustix::fs::fadvise(file.file(), 0, None, rustix::fs::Advice::DontNeed).unwrap();
         if file.is_warm(0, len) {
             println!("skipped: the temporary directory keeps its files in memory");
             return;
@@ -433,38 +463,6 @@ mod tests {
             let mut bytes = vec![0; len];
             assert_eq!(file.read_at(0, &mut bytes).await.unwrap(), len);
             assert!(bytes.iter().all(|&byte| byte == 1));
-        });
-    }
-
-    #[test]
-    fn after_a_stall_writes_run_off_the_worker() {
-        let path = std::env::temp_dir().join(format!("milena-host-stall-{}", std::process::id()));
-        let file = fs::File::options()
-            .read(true)
-            .write(true)
-            .create_new(true)
-            .open(&path)
-            .unwrap();
-        fs::remove_file(&path).unwrap();
-
-        let file = HostFile::new(file, "stall".to_owned(), Arc::new(DiskTraits::new()));
-        let now = Instant::now();
-        file.0
-            .disk
-            .stalls
-            .note_stall(now, now + Duration::from_secs(60));
-        assert!(file.0.disk.stalls.expected(Instant::now()));
-
-        let runtime = tokio::runtime::Builder::new_current_thread()
-            .build()
-            .unwrap();
-        runtime.block_on(async {
-            file.write_at(1, &[Bytes::from_static(b"ab"), Bytes::from_static(b"c")])
-                .await
-                .unwrap();
-            let mut bytes = [9; 4];
-            assert_eq!(file.read_at(0, &mut bytes).await.unwrap(), 4);
-            assert_eq!(&bytes, b"\0abc");
         });
     }
 

@@ -8,6 +8,7 @@
 //! code.
 
 mod application;
+mod call_queue;
 mod clock;
 mod confined;
 mod disk;
@@ -25,7 +26,6 @@ mod panics;
 mod real_path;
 mod signals;
 mod spellings;
-mod stalls;
 mod storage;
 mod stream;
 mod sync_choice;

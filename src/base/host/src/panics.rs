@@ -6,6 +6,10 @@ use std::cell::Cell;
 use std::fmt::Write as _;
 use std::io::Write as _;
 use std::panic::PanicHookInfo;
+use std::time::Duration;
+
+/// How long the process waits until the message of a panic is written.
+const MESSAGE_TIMEOUT: Duration = Duration::from_secs(2);
 
 thread_local! {
     static TASK: Cell<Option<&'static str>> = const { Cell::new(None) };
@@ -23,6 +27,13 @@ pub(crate) fn named<T>(task: &'static str, poll: impl FnOnce() -> T) -> T {
 pub(crate) fn abort_on_panic() {
     std::panic::set_hook(Box::new(|panic| {
         let message = message(panic, &Backtrace::capture());
+
+        // Standard error may be a file on a frozen disk.
+        let _ = std::thread::Builder::new().spawn(|| {
+            std::thread::sleep(MESSAGE_TIMEOUT);
+            std::process::abort();
+        });
+
         // write directly to stderr, because the test harness captures `eprintln`; ignore errors, so
         // that the process still aborts
         let _ = std::io::stderr().lock().write_all(message.as_bytes());

@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use milena_config::{ConnectionsConfig, Listener, ServerConfig};
 use milena_rpc::ConnectionLimits;
-use milena_runtime::{Runtime, io};
+use milena_runtime::sync::oneshot;
+use milena_runtime::{Lane, Runtime, io};
 
 use crate::error::StartError;
 
@@ -60,10 +61,13 @@ impl Listeners {
 
         let mut bound = BTreeMap::new();
         for listener in wanted {
-            bound.insert(
-                listener.name.clone(),
-                listen(runtime, listener.clone()).await?,
-            );
+            let mut of_controller = config.controller_listeners();
+            let socket = if of_controller.any(|own| own.name == listener.name) {
+                listen_on_control_lane(runtime, listener.clone()).await?
+            } else {
+                listen(runtime, listener.clone()).await?
+            };
+            bound.insert(listener.name.clone(), socket);
         }
 
         let mut take = |listener: &Listener| {
@@ -206,6 +210,21 @@ pub(crate) async fn shared_limits(
     }
 
     (limits, unknown)
+}
+
+/// A socket belongs to the lane that creates it, and accepts nothing while that lane is busy.
+async fn listen_on_control_lane(
+    runtime: &Runtime,
+    config: Listener,
+) -> Result<BoundListener, StartError> {
+    let (sender, bound) = oneshot::channel();
+    let task_runtime = runtime.clone();
+    runtime.spawn(Lane::Control, "controller-listener", async move {
+        // The receiver is gone if the start was cancelled.
+        let _ = sender.send(listen(&task_runtime, config).await);
+    });
+
+    bound.await.expect("the task always sends a result")
 }
 
 /// Binds the listener `config`.

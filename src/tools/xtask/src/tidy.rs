@@ -37,6 +37,7 @@ const PLAIN_LOCKS: &[&str] = &[
     "src/net/rpc/src/service.rs",
     // they only write logs
     "src/cli/terminal/src/logging/mod.rs",
+    "src/cli/terminal/src/logging/outlet.rs",
     "src/rules/security/src/acl/audit.rs",
 ];
 /// The crates that implement the real or the simulated environment, and tools. They may use plain

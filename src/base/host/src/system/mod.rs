@@ -77,8 +77,9 @@ pub(crate) trait System: Sync {
     /// Unpredictable bytes.
     fn random(&self) -> io::Result<[u8; 8]>;
 
-    /// How often this thread has given up its core to wait, if the system counts that.
-    fn sleeps_of_thread(&self) -> Option<libc::c_long>;
+    /// Asks that reads of `file` leave its access time alone. Changing that time waits for the file
+    /// system's journal, even in a read from the page cache.
+    fn keep_access_time(&self, file: &File);
 
     /// What this process uses. It waits for no disk.
     fn usage(&self) -> ProcessUsage;

@@ -92,9 +92,7 @@ impl System for Portable {
         }
     }
 
-    fn sleeps_of_thread(&self) -> Option<libc::c_long> {
-        None
-    }
+    fn keep_access_time(&self, _: &File) {}
 
     fn usage(&self) -> ProcessUsage {
         let duration = |time: libc::timeval| {
@@ -113,7 +111,7 @@ impl System for Portable {
 
 /// Calls getrusage(2).
 #[expect(unsafe_code, reason = "rustix does not support this system call")]
-pub(super) fn resources_of(who: libc::c_int) -> libc::rusage {
+fn resources_of(who: libc::c_int) -> libc::rusage {
     // SAFETY: `rusage` consists of integers, so zeroes are valid, and the call writes only to it.
     unsafe {
         let mut usage: libc::rusage = std::mem::zeroed();

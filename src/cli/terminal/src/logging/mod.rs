@@ -11,12 +11,14 @@
 
 mod levels;
 mod line;
+mod outlet;
 mod repeats;
 
 use std::collections::BTreeMap;
-use std::fs::{File, OpenOptions};
+use std::fs::OpenOptions;
 use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, Once, OnceLock, PoisonError};
 use std::time::Duration;
 
@@ -32,12 +34,16 @@ use tracing_subscriber::{EnvFilter, Layer, Registry, reload};
 use crate::{Problem, output};
 use levels::Levels;
 use line::{Format, Line};
+use outlet::Outlet;
 use repeats::Repeats;
 
 const LOGGER: &str = "milena::logging";
 
 /// How often the counts of repeated lines are written.
 const REPEAT_INTERVAL: Duration = Duration::from_secs(10);
+
+/// How long a process that ends waits for each destination of its log.
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(5);
 
 static LOG: OnceLock<Log> = OnceLock::new();
 
@@ -49,7 +55,10 @@ struct Log {
     /// an event that is switched off costs one atomic load.
     filter: reload::Handle<EnvFilter, Registry>,
     repeats: Mutex<Repeats>,
-    audit_file: OnceLock<File>,
+    standard_error: Outlet,
+    audit_file: OnceLock<Outlet>,
+    /// The lines that standard error had no room for, since that was last reported.
+    dropped: AtomicU64,
 }
 
 /// Logs the audit log, and warnings and errors or what `RUST_LOG` selects, in the format of
@@ -59,13 +68,18 @@ pub fn start() -> Result<(), Problem> {
     let selected = Levels::parse(&std::env::var("RUST_LOG").unwrap_or_default());
     let levels = selected.as_ref().cloned().unwrap_or_default();
 
+    // There is no place to report that the log cannot be written, and the node must go on.
+    let standard_error = Outlet::start(|text| drop(io::stderr().write_all(text.as_bytes())))?;
+
     let (filter, handle) = reload::Layer::new(levels.filter());
     LOG.get_or_init(|| Log {
         format,
         levels: Mutex::new(levels),
         filter: handle,
         repeats: Mutex::default(),
+        standard_error,
         audit_file: OnceLock::new(),
+        dropped: AtomicU64::new(0),
     });
     tracing_subscriber::registry()
         .with(filter)
@@ -87,8 +101,15 @@ pub fn audit_to(path: Option<&str>) -> Result<(), Problem> {
         .create(true)
         .mode(0o600)
         .open(path);
-    let file = file.map_err(|error| format!("milena.audit.log: cannot open {path}: {error}"))?;
-    log().audit_file.get_or_init(|| file);
+    let mut file =
+        file.map_err(|error| format!("milena.audit.log: cannot open {path}: {error}"))?;
+
+    let outlet = Outlet::start(move |text| {
+        if file.write_all(text.as_bytes()).is_err() {
+            log().write_to_standard_error(text);
+        }
+    })?;
+    log().audit_file.get_or_init(|| outlet);
     Ok(())
 }
 
@@ -108,19 +129,29 @@ pub fn omit_warnings(targets: &[&str]) {
     });
 }
 
-/// Writes the counts of repeated lines. Call it before the process ends.
+/// Writes the counts of repeated and dropped lines, and the lines that wait. Call it before the
+/// process ends.
 pub fn flush() {
     let Some(log) = LOG.get() else { return };
     let counted = lock(&log.repeats).end_interval();
     for line in &counted {
         log.write(line);
     }
+
+    if let Some(file) = log.audit_file.get() {
+        file.flush(FLUSH_TIMEOUT);
+    }
+    log.report_dropped();
+    log.standard_error.flush(FLUSH_TIMEOUT);
 }
 
 /// Writes the reason why the process ends, whatever the levels are.
 pub fn fatal(problem: &str) {
     match LOG.get() {
-        Some(log) if log.format == Format::Json => log.write(&Line::fatal(problem)),
+        Some(log) if log.format == Format::Json => {
+            log.write(&Line::fatal(problem));
+            log.standard_error.flush(FLUSH_TIMEOUT);
+        }
         _ => output::problem(problem),
     }
 }
@@ -176,19 +207,43 @@ impl Log {
     /// Writes a whole line at once. Audit lines go to standard error if they have no file, or if
     /// that fails.
     fn write(&self, line: &Line) {
-        let mut timestamp = String::new();
-        let _ = SystemTime.format_time(&mut Writer::new(&mut timestamp));
-        let text = line.render(self.format, &timestamp);
-
+        let text = self.render(line);
         if line.logger == AUDIT_TARGET
-            && let Some(mut file) = self.audit_file.get()
-            && file.write_all(text.as_bytes()).is_ok()
+            && let Some(file) = self.audit_file.get()
+            && file.offer(&text)
         {
             return;
         }
 
-        // There is no place to report that the log cannot be written, and the node must go on.
-        let _ = io::stderr().write_all(text.as_bytes());
+        self.write_to_standard_error(&text);
+    }
+
+    fn write_to_standard_error(&self, text: &str) {
+        if !self.standard_error.offer(text) {
+            self.dropped.fetch_add(1, Ordering::Relaxed);
+            start_flushing();
+        }
+    }
+
+    fn report_dropped(&self) {
+        let dropped = self.dropped.swap(0, Ordering::Relaxed);
+        if dropped == 0 {
+            return;
+        }
+
+        let problem = format!("{dropped} log lines were dropped while standard error was blocked");
+        if !self
+            .standard_error
+            .offer(&self.render(&Line::fatal(&problem)))
+        {
+            self.dropped.fetch_add(dropped, Ordering::Relaxed);
+        }
+    }
+
+    fn render(&self, line: &Line) -> String {
+        let mut timestamp = String::new();
+        let _ = SystemTime.format_time(&mut Writer::new(&mut timestamp));
+        line.render(self.format, &timestamp)
     }
 }
 

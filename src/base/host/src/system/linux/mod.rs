@@ -11,11 +11,12 @@ use std::os::fd::{AsRawFd, BorrowedFd};
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
-use rustix::fs::{OFlags, PROC_SUPER_MAGIC, fdatasync, fstatfs, sendfile, statfs};
+use rustix::fs::{
+    OFlags, PROC_SUPER_MAGIC, fcntl_getfl, fcntl_setfl, fdatasync, fstatfs, sendfile, statfs,
+};
 use rustix::io::{Errno, ReadWriteFlags, preadv2, retry_on_intr};
 use rustix::rand::{GetRandomFlags, getrandom};
 
-use super::portable::resources_of;
 use super::{ProcessUsage, System, UncachedWriter, WholeFileSystem};
 
 pub(super) struct Linux;
@@ -106,9 +107,9 @@ impl System for Linux {
         Ok(bytes)
     }
 
-    fn sleeps_of_thread(&self) -> Option<libc::c_long> {
-        // its voluntary context switches
-        Some(resources_of(libc::RUSAGE_THREAD).ru_nvcsw)
+    fn keep_access_time(&self, file: &File) {
+        // Only the owner of the file may ask for that.
+        let _ = fcntl_getfl(file).and_then(|flags| fcntl_setfl(file, flags | OFlags::NOATIME));
     }
 
     fn usage(&self) -> ProcessUsage {
