@@ -35,6 +35,7 @@ mod role;
 mod setup;
 #[cfg(test)]
 mod simulation;
+mod slow_disk;
 #[cfg(test)]
 mod sole_voter_tests;
 mod state;

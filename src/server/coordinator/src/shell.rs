@@ -20,6 +20,10 @@ use crate::{Coordinator, Settings};
 const PAUSE_MIN: Duration = Duration::from_millis(50);
 /// The longest pause after an error. Errors before a longer time without one are forgotten.
 const PAUSE_MAX: Duration = Duration::from_secs(10);
+/// A timer that is later than this shows that the process was paused.
+const OVERSLEPT_MIN: Duration = Duration::from_secs(1);
+/// Then nothing expires for up to this long: the usual interval of heartbeats.
+const GRACE_MAX: Duration = Duration::from_secs(5);
 
 /// The coordinator's task.
 pub(crate) struct Shell<R: Rules> {
@@ -128,6 +132,7 @@ impl<R: Rules> Shell<R> {
     async fn work(&self, active: &mut Active<R>) -> Result<std::convert::Infallible, LogError> {
         let log = &*self.log;
         let mut timer: Option<(Instant, BoxFuture<'static, ()>)> = None;
+        let mut expires_from = Instant::default();
         active.activate(self.runtime.now())?;
 
         loop {
@@ -135,7 +140,7 @@ impl<R: Rules> Shell<R> {
             active.append(log).await?;
             active.release(log, self.runtime.clock.now())?;
 
-            if let Some(deadline) = active.next_deadline()
+            if let Some(deadline) = active.next_deadline().map(|due| due.max(expires_from))
                 && timer
                     .as_ref()
                     .is_none_or(|(fires_at, _)| deadline < *fires_at)
@@ -147,6 +152,8 @@ impl<R: Rules> Shell<R> {
             if active.has_room() && !self.inbox.is_empty() {
                 self.runtime.tasks.yield_now().await;
             } else {
+                let began = self.runtime.clock.now();
+                let wakes_by = timer.as_ref().map(|(fires_at, _)| began.max(*fires_at));
                 let due = async {
                     match &mut timer {
                         Some((_, due)) => due.await,
@@ -157,6 +164,15 @@ impl<R: Rules> Shell<R> {
                     () = log.changed() => {}
                     () = self.inbox.changed() => {}
                     () = due => timer = None,
+                }
+
+                // The process was paused, and could not hear its clients. They get time to speak.
+                let now = self.runtime.clock.now();
+                if let Some(wakes_by) = wakes_by
+                    && now > wakes_by.after(OVERSLEPT_MIN)
+                {
+                    sometimes!("a coordinator noticed its own pause");
+                    expires_from = now.after(now.since(began).min(GRACE_MAX));
                 }
             }
 
@@ -171,7 +187,9 @@ impl<R: Rules> Shell<R> {
             }
 
             // after the requests, so that a heartbeat that has arrived counts
-            active.expire(self.runtime.now())?;
+            if self.runtime.clock.now() >= expires_from {
+                active.expire(self.runtime.now())?;
+            }
 
             for inspection in self.inbox.take_inspections() {
                 inspection(active.core());

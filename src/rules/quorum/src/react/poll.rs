@@ -22,9 +22,12 @@ impl Quorum {
             return;
         }
 
+        self.watch_disk(now.monotonic);
+
         // While the shell has a log operation pending, the role must not change.
         let mut steps = 0;
         while !self.stopping && self.pending.is_none() && self.step(now, actions) {
+            self.watch_disk(now.monotonic);
             steps += 1;
             always!(
                 steps < STEPS_MAX,
@@ -50,10 +53,24 @@ impl Quorum {
         self.wake_parked(now, actions);
     }
 
+    fn watch_disk(&mut self, now: Instant) {
+        let is_durable = self.is_state_durable();
+        let committed = match &self.role {
+            Role::Leader(leader) => leader.high_watermark().map(|mark| mark.offset()),
+            _ => None,
+        };
+
+        let disk = &mut self.slow_disk;
+        disk.note_state(is_durable, &self.timeouts, now);
+        disk.note_log(self.durable_end, committed, &self.timeouts, now);
+    }
+
     /// Changes the role if that is due and the state that it needs is durable. Returns whether it
     /// did.
     fn step(&mut self, now: Now, actions: &mut Vec<Action>) -> bool {
-        let has_passed = |deadline: Instant| deadline <= now.monotonic;
+        let disk = self.slow_disk;
+        let is_due = |at: Instant| at <= now.monotonic;
+        let has_passed = |deadline: Instant| disk.with_patience(deadline).is_some_and(is_due);
         let is_late = self.role.election_deadline().is_some_and(has_passed);
 
         match &self.role {
@@ -80,6 +97,10 @@ impl Quorum {
             Role::Candidate(_) => return self.step_candidate(is_late, now, actions),
             Role::Leader(leader) if has_passed(leader.check_deadline) && !self.is_sole_voter() => {
                 reachable!("quorum: a leader cut off from the majority resigned");
+                self.become_resigned(now, actions);
+            }
+            Role::Leader(_) if disk.overtaken_deadline().is_some_and(is_due) => {
+                reachable!("quorum: a leader whose disk fell behind resigned");
                 self.become_resigned(now, actions);
             }
             Role::Leader(_) if self.was_removed() => {
@@ -157,20 +178,24 @@ impl Quorum {
             _ if self.stopping => None,
             Role::Follower(follower) if self.may_be_candidate() => follower.fetch_deadline,
             _ if self.is_sole_voter() => None,
-            Role::Leader(leader) if leader.epoch_start.is_some() => {
-                Some(leader.begin_deadline.min(leader.check_deadline))
-            }
             Role::Leader(leader) => Some(leader.check_deadline),
             Role::Resigned(resigned) if resigned.epoch >= EPOCH_MAX => None,
             role => role.election_deadline(),
         };
+        let step = step.and_then(|deadline| self.slow_disk.with_patience(deadline));
+        let overtaken = self.slow_disk.overtaken_deadline();
 
+        let begin = match &self.role {
+            _ if self.stopping || self.is_sole_voter() => None,
+            Role::Leader(leader) if leader.epoch_start.is_some() => Some(leader.begin_deadline),
+            _ => None,
+        };
         let request = self.connections.next_deadline();
         let parked = self.parked.iter().map(|parked| parked.until).min();
         let change = self.voter_change.as_ref().map(|change| change.until);
         let removal = self.removal.as_ref().map(|removal| removal.until);
 
-        let deadlines = [step, request, parked, change, removal];
+        let deadlines = [step, overtaken, begin, request, parked, change, removal];
         deadlines.into_iter().flatten().min()
     }
 }

@@ -17,7 +17,7 @@ impl Simulation {
                 self.nodes[index].disk.persists.push_back(state);
                 let wait = match self.defect {
                     Some(Defect::EarlyPersisted) => millis(self.rng.below(2000)),
-                    _ => self.disk_time(),
+                    _ => self.disk_time() + self.nodes[index].disk.delay,
                 };
 
                 let incarnation = self.nodes[index].incarnation;
@@ -182,7 +182,7 @@ impl Simulation {
         let incarnation = node.incarnation;
         let wait = match self.defect {
             Some(Defect::EarlySynced) => millis(0),
-            _ => self.disk_time(),
+            _ => self.disk_time() + self.nodes[index].disk.delay,
         };
 
         let synced = Scheduled::Synced {

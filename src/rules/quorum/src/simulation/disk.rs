@@ -31,6 +31,8 @@ pub(super) struct Disk {
     pub(super) synced: usize,
     /// How many records the sync in progress covers.
     pub(super) covered: usize,
+    /// How much longer than usual each write takes.
+    pub(super) delay: std::time::Duration,
 }
 
 /// Converts the bits of `mask` to a voter set.

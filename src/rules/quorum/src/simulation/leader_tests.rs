@@ -300,3 +300,36 @@ fn a_leader_whose_process_ends_is_replaced_within_a_second() {
         "the election took too long in {slow} of 100 runs"
     );
 }
+
+#[test]
+fn a_leader_whose_disk_hangs_is_replaced() {
+    for seed in 0..20 {
+        let (mut simulation, leader) = with_leader(seed, 3, None);
+        simulation.nodes[leader].disk.delay = millis(3_600_000);
+        simulation.client_append();
+        simulation.run(millis(6_000));
+
+        let next = simulation.leader();
+        assert!(next.is_some_and(|next| next != leader), "seed {seed}");
+    }
+}
+
+#[test]
+fn voters_whose_disks_are_slower_than_an_election_elect_a_leader_and_keep_it() {
+    for seed in 0..20 {
+        let mut simulation = Simulation::new(seed, 3, 0, Knobs::CALM, None);
+        for node in &mut simulation.nodes {
+            node.disk.delay = millis(1_800);
+        }
+        simulation.run(millis(120_000));
+
+        let leader = simulation.leader();
+        let leader = leader.unwrap_or_else(|| panic!("seed {seed}: no leader"));
+        let before = epoch(&simulation, leader);
+        for _ in 0..10 {
+            simulation.client_append();
+            simulation.run(millis(3_000));
+        }
+        assert_eq!(epoch(&simulation, leader), before, "seed {seed}");
+    }
+}

@@ -12,6 +12,7 @@ use milena_types::{HighWatermark, Instant, LeaderEpoch, LogEndOffset, NodeId, Of
 
 use crate::jitter::Jitter;
 use crate::role::{Follower, Resigned, Role, Unattached};
+use crate::slow_disk::SlowDisk;
 use crate::state::connections::Connections;
 use crate::state::waiting::{Held, Parked, Removal, VoterChange};
 use crate::{
@@ -60,6 +61,7 @@ pub struct Quorum {
     pub(crate) held: Vec<Held>,
     /// Fetches that wait for something new.
     pub(crate) parked: Vec<Parked>,
+    pub(crate) slow_disk: SlowDisk,
     pub(crate) started: bool,
     pub(crate) stopping: bool,
     /// The leadership that was last reported to the shell.
@@ -122,6 +124,7 @@ impl Quorum {
             connections: Connections::new(setup.timeouts),
             held: Vec::new(),
             parked: Vec::new(),
+            slow_disk: SlowDisk::default(),
             started: false,
             stopping: false,
             announced: None,
