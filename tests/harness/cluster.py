@@ -1,11 +1,12 @@
 """Nodes of Milena, and the command line against them."""
 
 import json
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
 from . import programs
-from .lab import Lab, Process, Settings, free_port, run
+from .lab import Command, Lab, Process, Settings, free_port, run
 
 CLUSTER_ID = "c2hvcC1vZi10aGUtZG9jcw"
 ALL_SERVICES = ("console", "registry", "connect", "sql")
@@ -17,8 +18,16 @@ Record = dict[str, Any]
 class Cluster:
     """Each node is broker and controller, and node 1 also runs `services`. A lab holds one cluster."""
 
+    READY = "milena: listening on"
+
     def __init__(
-        self, lab: Lab, nodes: int = 1, services: tuple[str, ...] = (), settings: Settings | None = None, cluster_id: str = CLUSTER_ID
+        self,
+        lab: Lab,
+        nodes: int = 1,
+        services: tuple[str, ...] = (),
+        settings: Settings | None = None,
+        cluster_id: str = CLUSTER_ID,
+        settings_of: Callable[["Cluster", int], Settings] = lambda cluster, node: {},
     ) -> None:
         self.cluster_id = cluster_id
         self.lab = lab
@@ -31,12 +40,12 @@ class Cluster:
 
         self.nodes: dict[int, Process] = {}
         for node in self.ids:
-            file = self._format(node, settings or {})
-            self.nodes[node] = Process(lab, f"node{node}", [programs.milena(), "serve", "--config", file])
+            file = self._format(node, {**(settings or {}), **settings_of(self, node)})
+            self.nodes[node] = Process(lab, f"node{node}", self._serve_command(file))
 
         # No node serves before a majority runs.
         for process in self.nodes.values():
-            process.until_printed("milena: listening on")
+            process.until_printed(self.READY)
         for service in services:
             self.nodes[1].until_printed(f"milena: {service} at")
 
@@ -69,6 +78,12 @@ class Cluster:
                 server = ["-b", self.bootstrap]
         return [programs.milena(), *arguments, *server]
 
+    def _serve_command(self, file: Path) -> Command:
+        return [programs.milena(), "serve", "--config", file]
+
+    def _format_command(self, file: Path) -> Command:
+        return [programs.milena(), "format", "--config", file, "--cluster-id", self.cluster_id]
+
     def _format(self, node: int, settings: Settings) -> Path:
         """Formats the directory of a node, and returns its properties file."""
         worker = self.lab.properties("connect", {"offset.storage.partitions": 1, "status.storage.partitions": 1})
@@ -96,5 +111,5 @@ class Cluster:
             "milena.sql.config": sql,
         }
         file = self.lab.properties(f"node{node}", {**defaults, **settings})
-        run([programs.milena(), "format", "--config", file, "--cluster-id", self.cluster_id])
+        run(self._format_command(file))
         return file

@@ -6,6 +6,7 @@
 import os
 import shutil
 import subprocess
+import unittest
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -47,6 +48,13 @@ def go() -> str:
 
 def ps() -> str:
     return _in_path("ps", "apt-get install procps")
+
+
+def as_root(program: str, package: str) -> str:
+    """Root cannot be installed, so without it a test is always skipped."""
+    if os.geteuid() != 0:
+        raise unittest.SkipTest(f"{program} needs root")
+    return _in_path(program, f"apt-get install {package}")
 
 
 def kafka_jars() -> Path:

@@ -168,7 +168,7 @@ fn describe(
             let reason = match (reasons.get(&id), change) {
                 (Some(reason), _) => format!(", because {reason}"),
                 (None, Change::FellBehind(_)) => {
-                    ", because it did not catch up within replica.lag.time.max.ms".to_owned()
+                    ", because it was sick, or behind for replica.lag.time.max.ms".to_owned()
                 }
                 (None, _) => String::new(),
             };

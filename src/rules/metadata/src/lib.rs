@@ -48,6 +48,7 @@ mod requests;
 mod scram_credentials;
 mod sessions;
 mod settings;
+mod sickness;
 mod state;
 #[cfg(test)]
 mod tests;
@@ -79,5 +80,6 @@ pub use requester::Requester;
 pub use requests::{Reply, Request};
 pub use scram_credentials::describe_scram_credentials;
 pub use settings::{ConfigRules, SecuritySettings, Settings, TokenRules, TopicConfigEntry};
+pub use sickness::{DiskSymptoms, LeaderClaim, Sickness, Sidelined, Symptoms, Verdict};
 pub use state::{CommittedReply, Metadata, RequestInput, Token};
 pub use topic_name::check_topic_name;

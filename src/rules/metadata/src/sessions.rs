@@ -91,6 +91,15 @@ impl Sessions {
         }
     }
 
+    /// Makes every session last longer by `span`, but no longer than one that begins at `now`.
+    pub(crate) fn extend(&mut self, span: Duration, now: Instant) {
+        for session in self.brokers.values_mut() {
+            if let Some(contact) = &mut session.last_contact {
+                *contact = contact.after(span).min(now);
+            }
+        }
+    }
+
     /// Starts a session for a registration, unless it has one. It replaces the session of an
     /// earlier registration.
     pub(crate) fn register(&mut self, id: NodeId, epoch: BrokerEpoch) {

@@ -1,12 +1,15 @@
 //! The active controller: its image, which may be ahead of the committed records, and its soft
 //! state. This file authorizes and dispatches each request to its decision in `decide/`.
 
+use std::time::Duration;
+
 use milena_machine::{Decide, Note, Now, Outcome};
 use milena_probe::{always, expensive, sometimes};
 use milena_security::Identity;
 use milena_security::acl::{self, Access};
 use milena_security::quota::MutationUsage;
 use milena_types::{BrokerEpoch, ErrorCode, Instant, NodeId, Offset};
+use milena_wire::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
 use milena_wire::metadata_record::MetadataRecord;
 
 use crate::api_error::ApiError;
@@ -21,6 +24,7 @@ use crate::requester::Requester;
 use crate::requests::{Reply, Request};
 use crate::sessions::Sessions;
 use crate::settings::Settings;
+use crate::sickness::{Sidelines, Symptoms};
 
 /// Identifies a request until its reply is sent.
 pub type Token = u64;
@@ -52,6 +56,7 @@ pub struct Metadata {
     pub(crate) settings: Settings,
     pub(crate) image: Image,
     pub(crate) sessions: Sessions,
+    sidelines: Sidelines,
     /// The next election of preferred leaders.
     balance_at: Option<Instant>,
     /// The next unclean election for partitions without a leader, where the configuration allows
@@ -84,6 +89,7 @@ impl Metadata {
         Metadata {
             token_index,
             sessions: Sessions::new(settings.session_timeout),
+            sidelines: Sidelines::default(),
             mutations: MutationUsage::new(settings.security.quota_windows),
             settings,
             image,
@@ -128,6 +134,12 @@ impl Metadata {
             .broker(broker)
             .is_some_and(|known| known.epoch == epoch && !known.fenced);
         is_unfenced && self.sessions.process_ended(broker, epoch, since)
+    }
+
+    /// Reports that this controller took no requests for the `pause` before `now`. Heartbeats may
+    /// have waited for that long, so that time counts against no broker.
+    pub fn was_paused(&mut self, pause: Duration, now: Instant) {
+        self.sessions.extend(pause, now);
     }
 
     /// The image, which may be ahead of the committed records.
@@ -224,6 +236,38 @@ impl Metadata {
         Decision::of(vec![MetadataRecord::NoOp(Default::default())])
     }
 
+    /// Renews the broker's session, and then judges the symptoms that it reports.
+    fn heartbeat(&mut self, request: BrokerHeartbeatRequest, now: Now) -> (Decision, Reply) {
+        let Metadata {
+            image,
+            settings,
+            sessions,
+            sidelines,
+            ..
+        } = self;
+        let broker = request.broker_id;
+        let symptoms = Symptoms::of(&request);
+
+        let (mut decision, mut response) =
+            decide::heartbeat(image, settings, sessions, request, now);
+        if response.error_code == ErrorCode::None.code() {
+            let verdict = decide::judge_symptoms(
+                image,
+                sessions,
+                sidelines,
+                broker,
+                symptoms,
+                now.monotonic,
+                &mut decision,
+            );
+            if let Some(verdict) = verdict {
+                response.unknown_tagged_fields = verdict.to_tags();
+            }
+        }
+
+        (decision, Reply::Heartbeat(response))
+    }
+
     /// Dispatches a request that has passed [`check_api`] to its decision.
     fn answer(&mut self, input: RequestInput, access: &Access, now: Now) -> (Decision, Reply) {
         let RequestInput {
@@ -293,16 +337,13 @@ impl Metadata {
                 let decided = decide::register_controller(image, &body);
                 with_reply(decided, Reply::RegisterController)
             }
-            Request::Heartbeat(body) => {
-                let decided = decide::heartbeat(image, settings, sessions, body, now);
-                with_reply(decided, Reply::Heartbeat)
-            }
+            Request::Heartbeat(body) => self.heartbeat(body, now),
             Request::AllocateProducerIds(body) => {
                 let decided = decide::allocate_producer_ids(image, body);
                 with_reply(decided, Reply::AllocateProducerIds)
             }
             Request::AlterPartition(body) => {
-                let decided = decide::alter_partition(image, settings, &body);
+                let decided = decide::alter_partition(image, settings, &self.sidelines, &body);
                 with_reply(decided, Reply::AlterPartition)
             }
             Request::AssignDirectories(body) => {

@@ -40,6 +40,7 @@ mod random;
 mod reassignments;
 mod replace_configs;
 mod security;
+mod sickness;
 mod simultaneous_crash;
 mod topics;
 

@@ -120,6 +120,8 @@ pub enum Event {
     },
     /// A follower fetched.
     Fetched(FollowerFetch),
+    /// A follower fetched that the controller keeps out of ISRs, because it is sick.
+    SidelinedFetched(FollowerFetch),
     /// The controller answered an AlterPartition request.
     Altered {
         /// The partition epoch of the request.

@@ -255,6 +255,21 @@ impl Leader {
         true
     }
 
+    /// Forgets the progress of the sender of `fetch`, except for its log start, which DeleteRecords
+    /// waits for. Returns whether that rose.
+    pub(crate) fn keep_only_log_start(&mut self, fetch: &FollowerFetch) -> bool {
+        let Some(follower) = self.followers.get_mut(&fetch.replica) else {
+            return false;
+        };
+
+        let before = follower.log_start;
+        *follower = Follower {
+            log_start: before.max(fetch.log_start),
+            ..Follower::new(None)
+        };
+        before < fetch.log_start
+    }
+
     /// All replicas except this node.
     pub(crate) fn followers(&self) -> impl Iterator<Item = (NodeId, &Follower)> {
         self.followers

@@ -224,6 +224,23 @@ impl Replica {
         }
     }
 
+    /// The high watermark waits for a follower that is about to join the ISR. It must not wait for a
+    /// sick one, unless the partition takes no writes without it.
+    fn sidelined_fetched(&mut self, fetch: FollowerFetch, now: Instant, actions: &mut Vec<Action>) {
+        let config = self.config;
+        let Some(leader) = self.leader_mut() else {
+            return;
+        };
+        if leader.may_be_in_sync(fetch.replica) || leader.is_under_min_isr(config) {
+            return self.fetched(fetch, now, actions);
+        }
+
+        let has_deleted_more = leader.keep_only_log_start(&fetch);
+        if self.advance(now, actions) || has_deleted_more {
+            actions.push(Action::ReviewWaiters);
+        }
+    }
+
     fn check_follower_lag(&mut self, now: Instant, actions: &mut Vec<Action>) {
         let node = self.node;
         let log_end = self.log_end;
@@ -411,6 +428,7 @@ impl React for Replica {
                 self.leader_high_watermark(leader_epoch, high_watermark, now, actions);
             }
             Event::Fetched(fetch) => self.fetched(fetch, now, actions),
+            Event::SidelinedFetched(fetch) => self.sidelined_fetched(fetch, now, actions),
             Event::Altered { asked_on, outcome } => self.altered(asked_on, outcome, now, actions),
             Event::BrokersChanged(active) => {
                 self.brokers_changed(active.clone(), now, actions);

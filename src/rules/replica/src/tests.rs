@@ -813,3 +813,31 @@ fn a_follower_fetches_from_its_durable_end_and_ignores_outdated_answers() {
         (end(20), watermark(20))
     );
 }
+
+#[test]
+fn a_sidelined_follower_is_not_waited_for_unless_the_isr_needs_it() {
+    for (min_insync_replicas, is_needed) in [(1, false), (2, true)] {
+        let config = ReplicaConfig {
+            min_insync_replicas,
+            ..CONFIG
+        };
+        let mut replica = opened(config, 3, 3);
+        let active = [(LOCAL, BrokerEpoch(5)), (NodeId(2), BrokerEpoch(6))];
+        send(&mut replica, Event::BrokersChanged(Arc::new(active.into())));
+        send(
+            &mut replica,
+            Event::BecomeLeader(leadership(4, 7, &[1, 2], &[1])),
+        );
+
+        let Event::Fetched(fetch) = fetched(2, 3) else {
+            unreachable!()
+        };
+        send(&mut replica, Event::SidelinedFetched(fetch));
+        assert_eq!(replica.may_be_in_sync(NodeId(2)), is_needed);
+        assert_eq!(replica.low_watermark(START), Ok(START));
+
+        send(&mut replica, Event::Appended { log_end: end(8) });
+        send(&mut replica, Event::Durable { log_end: end(8) });
+        assert_eq!(replica.high_watermark() == watermark(3), is_needed);
+    }
+}

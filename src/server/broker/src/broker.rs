@@ -52,6 +52,7 @@ use crate::replication::{leader, replica_repair};
 use crate::replication_throttles::Throttles;
 use crate::schema_validation::SchemaValidation;
 use crate::share::{DeadLetterWriter, ShareServices, Shares, inherited_letters};
+use crate::sickness::SicknessWatch;
 use crate::snapshot::{Hosted, Snapshot};
 use crate::telemetry::Telemetry;
 use crate::tier::own_topics::METADATA_WRITER;
@@ -97,6 +98,7 @@ pub struct Broker {
     pub(crate) coordinators: Arc<Coordinators>,
     pub(crate) moves: Arc<ReplicaMoves>,
     pub(crate) recorder: Recorder,
+    pub(crate) sickness: Arc<SicknessWatch>,
     /// `None` until the node has set it.
     pub(crate) node_metrics: Shared<Option<NodeMetrics>>,
     /// `None` until the node has set it.
@@ -190,6 +192,13 @@ impl Broker {
             directories: directories.clone(),
         });
 
+        let sickness = Arc::new(SicknessWatch::new(
+            runtime,
+            &config,
+            &directories,
+            &metadata,
+            &recorder,
+        ));
         let lifecycle = Lifecycle {
             runtime: runtime.clone(),
             config: config.clone(),
@@ -200,6 +209,7 @@ impl Broker {
             metadata: metadata.clone(),
             registration: registration.clone(),
             reports: reports.clone(),
+            sickness: sickness.clone(),
         };
 
         let producer_ids = Arc::new(ProducerIds::new(&controller, &registration));
@@ -250,6 +260,7 @@ impl Broker {
             directories: directories.clone(),
             throttle: services.throttles.follower.clone(),
             unreachable: runtime.shared(Default::default()),
+            peers: sickness.peers.clone(),
             tier: tier.clone(),
             recorder: recorder.clone(),
         });
@@ -308,6 +319,7 @@ impl Broker {
             auto_topic_creation,
             moves,
             recorder,
+            sickness,
             node_metrics: runtime.shared(None),
             mirrors: runtime.shared(None),
             commit_gate: CommitGate::new(runtime),
@@ -359,6 +371,7 @@ impl Broker {
         };
 
         self.lifecycle.start_heartbeats();
+        self.sickness.start(registration);
         checkpoints::start(
             runtime,
             directories,
@@ -511,6 +524,7 @@ impl Broker {
         self.auto_topic_creation.report_metrics(report);
         self.telemetry.report_metrics(report);
         self.recorder.report_metrics(report);
+        self.sickness.report_metrics(report);
         self.remote_reads.report_metrics(report);
         if let Some(mirrors) = self.mirrors.with_now(|slot| slot.clone()) {
             mirrors.report_metrics(&self.snapshot_now(), report);

@@ -33,6 +33,7 @@ mod running_config;
 mod schema_validation;
 mod service;
 mod share;
+mod sickness;
 mod snapshot;
 mod telemetry;
 mod tier;

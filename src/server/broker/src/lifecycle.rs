@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use milena_machine::exponential_backoff;
-use milena_metadata::{Reply, Request, SYNCS_BEFORE_ACK, registered_features};
+use milena_metadata::{Reply, Request, SYNCS_BEFORE_ACK, Verdict, registered_features};
 use milena_probe::{always, buggify, sometimes};
 use milena_runtime::{Lane, Runtime, select};
 use milena_types::{BrokerEpoch, DirectoryId, ErrorCode, Uuid};
@@ -22,6 +22,7 @@ use crate::log_directories::LogDirectories;
 use crate::metadata_view::MetadataView;
 use crate::placement::assignments::DirectoryReports;
 use crate::registration::Registration;
+use crate::sickness::SicknessWatch;
 
 /// The first wait after a request that no controller answered.
 const RETRY: Duration = Duration::from_millis(20);
@@ -56,6 +57,7 @@ pub(crate) struct Lifecycle {
     pub(crate) metadata: MetadataView,
     pub(crate) registration: Registration,
     pub(crate) reports: Arc<DirectoryReports>,
+    pub(crate) sickness: Arc<SicknessWatch>,
 }
 
 impl Lifecycle {
@@ -188,14 +190,38 @@ impl Lifecycle {
         }
     }
 
-    /// Sends one heartbeat; `None` if there was no answer.
+    /// Sends a heartbeat; `None` if there was no answer. A late answer may mean a dead connection, so
+    /// further heartbeats keep the session alive. It may also mean a slow controller, which would
+    /// answer none of those in time, so the first one is not given up.
     async fn heartbeat(&self, wanted: WantedState) -> Option<BrokerHeartbeatResponse> {
+        let patience = (self.config.server.broker_session_timeout / 4).max(FENCED_INTERVAL);
+        let further = async {
+            self.runtime.sleep(patience).await;
+            loop {
+                let next = self.send_heartbeat(wanted);
+                if let Ok(answer) = self.runtime.timeout(patience, next).await {
+                    return answer;
+                }
+            }
+        };
+        let answer = select! {
+            answer = self.send_heartbeat(wanted) => answer?,
+            answer = further => answer?,
+        };
+
+        let verdict = Verdict::of(&answer).unwrap_or_default();
+        self.sickness.follow(verdict).await;
+        Some(answer)
+    }
+
+    async fn send_heartbeat(&self, wanted: WantedState) -> Option<BrokerHeartbeatResponse> {
         let offline_log_dirs = self.directories.failed_ids();
         sometimes!(
             "a node went on without a log directory that failed",
             !offline_log_dirs.is_empty() && !self.directories.has_failed()
         );
 
+        let symptoms = self.sickness.symptoms().map(|symptoms| symptoms.to_tags());
         let request = BrokerHeartbeatRequest {
             broker_id: self.registration.node_id.get(),
             broker_epoch: self.registration.epoch().get(),
@@ -204,7 +230,7 @@ impl Lifecycle {
             want_shut_down: wanted == WantedState::Stopped,
             offline_log_dirs,
             cordoned_log_dirs: self.cordoned(),
-            ..Default::default()
+            unknown_tagged_fields: symptoms.unwrap_or_default(),
         };
 
         let committed = self

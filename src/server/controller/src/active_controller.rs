@@ -2,6 +2,7 @@
 //! records, and the replies that wait for commits. It must never be used after its epoch.
 
 use std::collections::VecDeque;
+use std::time::Duration;
 
 use milena_history::{History, NewEvent};
 use milena_machine::{Decide, Note, Now};
@@ -77,6 +78,11 @@ impl ActiveController {
     /// When [`ActiveController::expire`] must be called next.
     pub(crate) fn next_deadline(&self) -> Option<Instant> {
         self.metadata.next_deadline()
+    }
+
+    /// Keeps the `pause` before `now` from counting against the brokers.
+    pub(crate) fn was_paused(&mut self, pause: Duration, now: Instant) {
+        self.metadata.was_paused(pause, now);
     }
 
     /// Decides a request, logs its records, and keeps the reply until the commit.

@@ -1,6 +1,7 @@
 //! The connection to the active controller, in this process or on the node that leads the metadata
 //! log. If a node is not the active controller or does not answer, the request is sent again, as
-//! Kafka's brokers do, so it may take effect twice. No call waits longer than its deadline.
+//! Kafka's brokers do, so it may take effect twice. No attempt begins after the deadline, and only
+//! a heartbeat waits longer for its answer.
 //!
 //! AlterPartition is the exception. The controller may refuse a second copy, and accept the first
 //! one afterwards. A leader that saw only the refusal would commit records without the replica that
@@ -11,14 +12,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::future::select_ok;
+use milena_machine::exponential_backoff;
 use milena_metadata::{CommittedReply, Reply, Request, Requester};
 use milena_metalog::{Endpoint, Leadership, MetaLog};
 use milena_probe::sometimes;
 use milena_rpc::{
     ClientSecurity, Reply as Sent, Request as Received, RpcClient, RpcConfig, RpcError,
 };
-use milena_runtime::{Lane, Runtime, Shared, select};
-use milena_types::{ErrorCode, Instant, Offset};
+use milena_runtime::{BoxFuture, Lane, Runtime, Shared, select};
+use milena_types::{ErrorCode, Instant, NodeId, Offset};
 use milena_wire::messages::describe_quorum_response::PartitionData as DescribedQuorum;
 
 use crate::ControllerService;
@@ -44,9 +47,9 @@ pub struct ChannelConfig {
     pub connect_timeout: Duration,
     /// The maximum wait for a response.
     pub request_timeout: Duration,
-    /// The maximum wait for the response to a registration or heartbeat. It must be shorter than a
-    /// session, so that a dead connection is replaced before the session ends.
-    pub liveness_timeout: Duration,
+    /// The first wait for the response to a registration. It is short, so that a dead connection is
+    /// replaced soon. It doubles with each timeout, so that a slow controller is heard in the end.
+    pub registration_timeout: Duration,
     /// How this node authenticates itself and the controllers.
     pub security: ClientSecurity,
 }
@@ -81,6 +84,8 @@ struct Inner {
 enum Purpose {
     /// Registrations and heartbeats.
     Liveness,
+    /// Heartbeats to this voter, which may not be the leader.
+    Voter(NodeId),
     /// Requests of partition leaders and replicas.
     Partitions,
     /// Requests of clients, and of this node on their behalf.
@@ -201,6 +206,34 @@ impl Channel {
         })
     }
 
+    /// Like [`Channel::send`], for the heartbeat of a node whose metadata log may stand still. Such a
+    /// node does not learn of a new leader, so it also asks all other voters.
+    pub async fn send_to_all(
+        &self,
+        heartbeat: Request,
+        patience: Duration,
+    ) -> Result<CommittedReply, Unreachable> {
+        let heartbeat = &heartbeat;
+        let to_leader = self.send(heartbeat.clone(), None, patience);
+        let mut attempts: Vec<BoxFuture<'_, _>> = vec![Box::pin(to_leader)];
+
+        for (voter, endpoints) in self.0.metalog.other_voters() {
+            attempts.push(Box::pin(async move {
+                let calling = self
+                    .0
+                    .call_alone(Purpose::Voter(voter), &endpoints, heartbeat);
+                let reply = calling.await.map_err(|_| Unreachable::Late)?;
+                Ok(CommittedReply {
+                    reply,
+                    visible_at: Offset::ZERO,
+                })
+            }));
+        }
+
+        let (answer, _) = select_ok(attempts).await?;
+        Ok(answer)
+    }
+
     /// Forwards a client's request to the active controller and waits up to `patience` for the
     /// reply.
     pub async fn forward(
@@ -262,12 +295,18 @@ impl Channel {
     async fn call(&self, query: &Query, deadline: Instant) -> Result<QueryAnswer, Unreachable> {
         let inner = &self.0;
         let mut tries = 0_u64;
+        let mut timeouts = 0;
         loop {
             let leadership = inner.metalog.leadership();
-            let reason = match inner.attempt(query, leadership, deadline).await {
+            let until = inner.end_of_attempt(query, deadline, timeouts);
+            let reason = match inner.attempt(query, leadership, until).await {
                 Ok(answer) => return Ok(answer),
                 Err(reason) => reason,
             };
+
+            if matches!(reason, CallError::Rpc(RpcError::TimedOut { .. })) {
+                timeouts += 1;
+            }
 
             tries += 1;
             sometimes!("a request to the controller was sent again", tries > 1);
@@ -302,6 +341,25 @@ impl Channel {
 }
 
 impl Inner {
+    /// How long an attempt that begins now waits, after so many `timeouts`.
+    fn end_of_attempt(&self, query: &Query, deadline: Instant, timeouts: u32) -> Instant {
+        let Query::Decide(request, _) = query else {
+            return deadline;
+        };
+
+        let now = self.runtime.clock.now();
+        let longest = self.config.request_timeout;
+        match **request {
+            // Its sender does not wait with the next ones.
+            Request::Heartbeat(_) => deadline.max(now.after(longest)),
+            Request::RegisterBroker(_) | Request::RegisterController(_) => {
+                let wait = exponential_backoff(self.config.registration_timeout, longest, timeouts);
+                deadline.min(now.after(wait))
+            }
+            _ => deadline,
+        }
+    }
+
     /// One attempt, which ends when the leader changes.
     async fn attempt(
         &self,
@@ -349,7 +407,11 @@ impl Inner {
 
         let purpose = match request {
             Request::RegisterBroker(_) | Request::Heartbeat(_) | Request::RegisterController(_) => {
-                Purpose::Liveness
+                let endpoints = self.metalog.leader_endpoints();
+                let reply = self
+                    .call_alone(Purpose::Liveness, &endpoints, request)
+                    .await?;
+                return Ok(QueryAnswer::Decided(Box::new(reply), Some(Offset::ZERO)));
             }
             Request::AlterPartition(_) | Request::AssignDirectories(_) => Purpose::Partitions,
             _ => Purpose::Clients,
@@ -395,10 +457,47 @@ impl Inner {
         }
     }
 
-    /// The connection to the leader for `purpose`. It is opened anew when it broke, or when the
-    /// leader has another endpoint now.
+    /// Sends `request` on a connection that nothing else uses meanwhile. If it is dead, or the answer
+    /// is slow, the next request opens another one.
+    async fn call_alone(
+        &self,
+        purpose: Purpose,
+        endpoints: &[Endpoint],
+        request: &Request,
+    ) -> Result<Reply, CallError> {
+        let idle = self.connections.with(|all| all.remove(&purpose)).await;
+        let connected = self.connect(endpoints, idle).await?;
+        let reply = call::call(&connected.client, request, None).await;
+
+        self.connections
+            .with(|all| all.insert(purpose, connected))
+            .await;
+        reply
+    }
+
+    /// The shared connection to the leader for `purpose`.
     async fn client(&self, purpose: Purpose) -> Result<RpcClient, CallError> {
-        let endpoints = self.metalog.leader_endpoints();
+        let known = self
+            .connections
+            .with(|all| all.get(&purpose).cloned())
+            .await;
+        let connected = self
+            .connect(&self.metalog.leader_endpoints(), known)
+            .await?;
+
+        let client = connected.client.clone();
+        self.connections
+            .with(|all| all.insert(purpose, connected))
+            .await;
+        Ok(client)
+    }
+
+    /// The `known` connection, or a new one if it broke or leads to another node's endpoint.
+    async fn connect(
+        &self,
+        endpoints: &[Endpoint],
+        known: Option<Connected>,
+    ) -> Result<Connected, CallError> {
         let named = endpoints
             .iter()
             .find(|endpoint| endpoint.name == self.config.listener);
@@ -407,37 +506,20 @@ impl Inner {
             .cloned()
             .ok_or(CallError::NoLeader)?;
 
-        let known = self
-            .connections
-            .with(|all| all.get(&purpose).cloned())
-            .await;
         if let Some(known) = known.filter(|known| known.to == to && known.client.broken().is_none())
         {
-            return Ok(known.client);
+            return Ok(known);
         }
 
-        let timeout_max = match purpose {
-            Purpose::Liveness => self.config.liveness_timeout,
-            Purpose::Partitions | Purpose::Clients => Duration::MAX,
-        };
-
         let config = RpcConfig {
-            connect_timeout: self.config.connect_timeout.min(timeout_max),
-            request_timeout: self.config.request_timeout.min(timeout_max),
+            connect_timeout: self.config.connect_timeout,
+            request_timeout: self.config.request_timeout,
             lane: Lane::Control,
             security: self.config.security.clone(),
             ..RpcConfig::new(&self.config.client_id)
         };
         let client = RpcClient::connect_with(&self.runtime, &to.host, to.port, &config).await?;
-
-        let connected = Connected {
-            to,
-            client: client.clone(),
-        };
-        self.connections
-            .with(|all| all.insert(purpose, connected))
-            .await;
-        Ok(client)
+        Ok(Connected { to, client })
     }
 }
 

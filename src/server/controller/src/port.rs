@@ -47,6 +47,9 @@ pub(crate) trait LeaderInfo: Send + Sync + 'static {
     /// The endpoints of the leader.
     fn leader_endpoints(&self) -> Vec<Endpoint>;
 
+    /// The other voters with their endpoints.
+    fn other_voters(&self) -> Vec<(NodeId, Vec<Endpoint>)>;
+
     /// While this node leads: the high watermark, which also covers the records of earlier leaders.
     fn committed(&self) -> BoxFuture<'_, Option<Offset>>;
 }
@@ -62,6 +65,19 @@ impl LeaderInfo for MetaLog {
 
     fn leader_endpoints(&self) -> Vec<Endpoint> {
         MetaLog::leader_endpoints(self)
+    }
+
+    fn other_voters(&self) -> Vec<(NodeId, Vec<Endpoint>)> {
+        let Some(voters) = self.voters() else {
+            return Vec::new();
+        };
+        let others = voters
+            .set
+            .iter()
+            .filter(|voter| voter.key.id != self.node_id());
+        others
+            .map(|voter| (voter.key.id, voter.endpoints.clone()))
+            .collect()
     }
 
     fn committed(&self) -> BoxFuture<'_, Option<Offset>> {

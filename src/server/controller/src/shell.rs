@@ -2,6 +2,7 @@
 //! and handles one request at a time. It must never make two decisions at once.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use milena_history::History;
 use milena_metadata::{DecisionEvents, Image, Request, RequestInput, Settings};
@@ -16,6 +17,9 @@ use crate::broker_liveness::{BrokerLiveness, Ended};
 use crate::metrics::ControllerMetrics;
 use crate::port::{Log, Subscription};
 use crate::{Call, NotController};
+
+/// A timer that is later than this shows a pause.
+const PAUSE_MIN: Duration = Duration::from_millis(50);
 
 /// The controller's state.
 pub(crate) struct Shell {
@@ -84,6 +88,8 @@ impl Shell {
             let wake = self
                 .wait(subscription.as_mut(), &mut calls, &mut ended)
                 .await;
+            self.notice_pause();
+
             let handled = match wake {
                 Wake::Event(Some(event)) => self.handle_event(event).await,
                 Wake::Call(Some(call)) => self.handle_call(call).await,
@@ -139,9 +145,11 @@ impl Shell {
         let Some(active) = &self.active else {
             return;
         };
-        let Some(deadline) = active.next_deadline() else {
-            return;
-        };
+
+        // A timer that is always near shows how long this task was paused.
+        let now = self.runtime.clock.now();
+        let tick = now.after((self.settings.session_timeout / 4).max(PAUSE_MIN));
+        let deadline = active.next_deadline().unwrap_or(tick).clamp(now, tick);
 
         if self
             .timer
@@ -149,6 +157,20 @@ impl Shell {
             .is_none_or(|(set_for, _)| deadline < *set_for)
         {
             self.timer = Some((deadline, self.runtime.sleep_until(deadline)));
+        }
+    }
+
+    /// An overdue timer means that the process was paused, or that an append waited for the disk.
+    fn notice_pause(&mut self) {
+        let (Some(active), Some((due, _))) = (&mut self.active, &self.timer) else {
+            return;
+        };
+
+        let now = self.runtime.clock.now();
+        if now > due.after(PAUSE_MIN) {
+            sometimes!("a controller noticed its own pause");
+            active.was_paused(now.since(*due), now);
+            self.timer = None;
         }
     }
 
@@ -309,7 +331,10 @@ impl Shell {
     }
 
     async fn expire(&mut self) -> Result<(), AppendFailed> {
+        // The next timer runs during the appends, which may wait for the disk.
         self.timer = None;
+        self.set_timer();
+
         match &mut self.active {
             Some(active) => active.expire(self.log.as_ref(), self.runtime.now()).await,
             None => Ok(()),

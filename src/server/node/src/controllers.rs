@@ -10,7 +10,9 @@ use milena_controller::{
     Channel, ChannelConfig, Controller, ControllerService, Registration, ServiceConfig,
 };
 use milena_log::meta_properties::MetaProperties;
-use milena_metadata::{CommittedReply, Loggers, Request, Requester, SecuritySettings, TokenRules};
+use milena_metadata::{
+    CommittedReply, Loggers, Request, Requester, SecuritySettings, Symptoms, TokenRules,
+};
 use milena_metalog::names::BOOTSTRAP_RECORDS;
 use milena_metalog::{MetaLog, MetaLogError};
 use milena_rpc::{ClientSecurity, Reply};
@@ -165,8 +167,7 @@ pub(crate) fn channel(
         client_id: format!("node-{}-to-controller", config.node_id),
         connect_timeout: config.quorum.request_timeout,
         request_timeout: config.request_timeout,
-        // must be short, so that a heartbeat can be sent again over a new connection in time
-        liveness_timeout: config.broker_session_timeout / 4,
+        registration_timeout: config.broker_session_timeout / 4,
         security,
     };
     Channel::new(runtime, channel, metalog.clone(), own)
@@ -274,7 +275,7 @@ impl ControllerPort for OwnController {
 /// The connection to the active controller, wherever it is.
 pub(crate) struct AnyController {
     channel: Channel,
-    /// The timeout for heartbeats. Later answers are useless.
+    /// How long a heartbeat is repeated. After that, its content is out of date.
     heartbeat_timeout: Duration,
     timeout: Duration,
 }
@@ -292,15 +293,18 @@ impl AnyController {
 impl ControllerPort for AnyController {
     fn send(&self, request: Request) -> BoxFuture<'static, Result<CommittedReply, NoController>> {
         let channel = self.channel.clone();
-        let timeout = match request {
-            Request::Heartbeat(_) => self.heartbeat_timeout,
-            _ => self.timeout,
+        let (timeout, symptoms) = match &request {
+            Request::Heartbeat(heartbeat) => (self.heartbeat_timeout, Symptoms::of(heartbeat)),
+            _ => (self.timeout, None),
         };
+
         Box::pin(async move {
-            channel
-                .send(request, None, timeout)
-                .await
-                .map_err(|_| NoController)
+            let answered = if symptoms.is_some_and(|symptoms| symptoms.is_metadata_disk_sick) {
+                channel.send_to_all(request, timeout).await
+            } else {
+                channel.send(request, None, timeout).await
+            };
+            answered.map_err(|_| NoController)
         })
     }
 

@@ -61,8 +61,10 @@ impl Listeners {
 
         let mut bound = BTreeMap::new();
         for listener in wanted {
-            let mut of_controller = config.controller_listeners();
-            let socket = if of_controller.any(|own| own.name == listener.name) {
+            let is_for_controller = config
+                .controller_listeners()
+                .any(|own| own.name == listener.name);
+            let socket = if is_for_controller {
                 listen_on_control_lane(runtime, listener.clone()).await?
             } else {
                 listen(runtime, listener.clone()).await?

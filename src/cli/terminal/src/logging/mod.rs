@@ -232,10 +232,11 @@ impl Log {
         }
 
         let problem = format!("{dropped} log lines were dropped while standard error was blocked");
-        if !self
-            .standard_error
-            .offer(&self.render(&Line::fatal(&problem)))
-        {
+        let line = Line {
+            level: LogLevel::Error,
+            ..Line::fatal(&problem)
+        };
+        if !self.standard_error.offer(&self.render(&line)) {
             self.dropped.fetch_add(dropped, Ordering::Relaxed);
         }
     }

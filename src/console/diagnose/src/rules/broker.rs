@@ -55,6 +55,7 @@ pub(crate) fn summary(facts: &BrokerFacts) -> String {
 pub(crate) fn findings(facts: &BrokerFacts, now: Timestamp) -> Vec<Finding> {
     let mut findings = Vec::new();
     findings.extend(contact(facts));
+    findings.extend(sidelined(facts));
     findings.extend(tiering::findings(facts.id, &facts.node));
     findings.extend(unstable(facts, now));
     findings.extend(refused_registration(facts, now));
@@ -116,6 +117,24 @@ fn contact(facts: &BrokerFacts) -> Option<Finding> {
             Some(Finding::error("wrong-address", what, advice))
         }
     }
+}
+
+/// The event that says why replicas of a broker with this history are kept out of ISRs now.
+pub(crate) fn sickness(history: &[Event]) -> Option<&Event> {
+    last(
+        after_last(history, EventKind::Readmitted),
+        EventKind::Sidelined,
+    )
+}
+
+fn sidelined(facts: &BrokerFacts) -> Option<Finding> {
+    let cause = sickness(&facts.history)?;
+    let what = format!(
+        "replicas of broker {} stay out of the ISR wherever enough others are in sync",
+        facts.id
+    );
+    let advice = "mend its disk or its network; the replicas then return by themselves";
+    Some(Finding::error("sidelined", what, advice).caused_by(Some(cause)))
 }
 
 fn unstable(facts: &BrokerFacts, now: Timestamp) -> Option<Finding> {

@@ -6,7 +6,7 @@ use milena_client::{PartitionInfo, Reassignment, TopicInfo};
 use milena_history::{Event, EventKind};
 use milena_types::{NodeId, PartitionIndex, Timestamp, TopicName, TopicPartition};
 
-use super::broker::{fencing_cause, storage_failure};
+use super::broker::{fencing_cause, sickness, storage_failure};
 use super::events::{last, recent};
 use crate::finding::Finding;
 use crate::text::{count, last_argument, list, numbered};
@@ -210,6 +210,7 @@ fn under_replicated(facts: &TopicFacts, broker: NodeId, partitions: &[PartitionI
         |event: &&Event| event.kind == EventKind::LeftIsr && event.broker == Some(broker.get());
     let left = facts.history.iter().rfind(has_left);
     let cause = outage(facts, broker, partitions)
+        .or_else(|| sickness(history_of(facts, broker)).map(|event| event.text.clone()))
         .or_else(|| failed_fetch(facts, broker, partitions))
         .or_else(|| left.map(|event| event.text.clone()));
 

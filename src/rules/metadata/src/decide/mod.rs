@@ -33,6 +33,7 @@ pub(crate) use partitions::assign_directories::assign_directories;
 pub(crate) use partitions::balance::{ELECTIONS_MAX, balance_leaders};
 pub(crate) use partitions::elect_leaders::elect_leaders;
 pub(crate) use partitions::list_reassignments::list_reassignments;
+pub(crate) use partitions::sideline::judge_symptoms;
 pub(crate) use partitions::unclean_election::{elect_uncleanly, may_allow_unclean};
 pub(crate) use security::acls::{create_acls, created as acl_created, delete_acls, failed_filter};
 pub(crate) use security::client_quotas::{alter_client_quotas, answer as quota_altered};

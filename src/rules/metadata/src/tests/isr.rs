@@ -87,7 +87,7 @@ impl World {
         response.topics.remove(0).partitions.remove(0)
     }
 
-    fn set_isr(&mut self, name: &str, isr: &[i32]) -> i16 {
+    pub(super) fn set_isr(&mut self, name: &str, isr: &[i32]) -> i16 {
         let leader = self
             .partition(name, 0)
             .leader

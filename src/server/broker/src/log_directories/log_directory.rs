@@ -37,6 +37,8 @@ pub struct LogDirectory {
     missing: Shared<BTreeSet<String>>,
     /// Notified when a log was created or deleted.
     changed: Arc<Notify>,
+    /// Whether an append has found no space since the last probe.
+    lacked_space: Shared<bool>,
     /// Why it is out of service. Every read and append asks, so this takes no lock.
     failure: Arc<OnceLock<String>>,
     /// Raised when any directory of the node fails.
@@ -75,6 +77,7 @@ impl LogDirectory {
             high_watermarks,
             missing: runtime.shared(BTreeSet::new()),
             changed: Arc::default(),
+            lacked_space: runtime.shared(false),
             failure: Arc::default(),
             failed: Arc::new(Signal::new()),
         })
@@ -156,6 +159,16 @@ impl LogDirectory {
             what: "forgetting its high watermark failed",
             error,
         })
+    }
+
+    /// Notes that an append has found no space.
+    pub(crate) fn note_lack_of_space(&self) {
+        self.lacked_space.with_now(|lacked| *lacked = true);
+    }
+
+    /// Whether that has happened since the last call.
+    pub(crate) fn take_lack_of_space(&self) -> bool {
+        self.lacked_space.with_now(std::mem::take)
     }
 
     /// Its files.

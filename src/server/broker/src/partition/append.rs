@@ -27,14 +27,13 @@ const DISK_FULL: &str =
     "The disk is full: topics can be read and not written until there is space again.";
 
 /// The source of an append.
-#[derive(Clone, Copy)]
-pub(crate) enum Origin<'a> {
+pub(crate) enum Origin {
     /// A client.
     Client {
         /// Permits the first batch of a transaction.
         verification: Option<Verification>,
         /// `None` if this broker is the client.
-        request: Option<&'a Request>,
+        request: Option<Request>,
     },
     /// A coordinator of this cluster, whose transactional batches have no sequences.
     Coordinator,
@@ -73,7 +72,7 @@ impl Partition {
     ) -> Result<Appended, Refused> {
         let origin = Origin::Client {
             verification,
-            request,
+            request: request.cloned(),
         };
         self.append_checked(batches, acks, origin, LeaderEpoch::UNKNOWN)
             .await
@@ -103,12 +102,18 @@ impl Partition {
         self: &Arc<Partition>,
         batches: Vec<Batch>,
         acks: Acks,
-        origin: Origin<'_>,
+        origin: Origin,
         expected: LeaderEpoch,
     ) -> Result<Appended, Refused> {
-        let mut writer = self.writer.lock().await;
-        let log = writer.as_mut().ok_or(ErrorCode::NotLeaderOrFollower)?;
-        self.append_to(log, batches, acks, origin, expected).await
+        let mut writer = self.writer_of_leader().await?;
+        let partition = self.clone();
+        let append = async move {
+            let log = writer.as_mut().ok_or(ErrorCode::NotLeaderOrFollower)?;
+            partition
+                .append_to(log, batches, acks, origin, expected)
+                .await
+        };
+        self.unless_deposed(append).await
     }
 
     /// Appends to the locked log in the leader epoch `expected`, or in any if it is unknown.
@@ -117,7 +122,7 @@ impl Partition {
         log: &mut Log,
         batches: Vec<Batch>,
         acks: Acks,
-        origin: Origin<'_>,
+        origin: Origin,
         expected: LeaderEpoch,
     ) -> Result<Appended, Refused> {
         always!(!batches.is_empty(), "an append of nothing");
@@ -145,7 +150,7 @@ impl Partition {
             } => {
                 self.check_transactions(log, &batches, verification.as_ref(), leader_epoch)?;
                 let memory = &self.services.producer_memory;
-                let new_owner = match request {
+                let new_owner = match &request {
                     Some(request) => {
                         memory.admit(log, &batches, request, self.runtime.clock.now())?
                     }
@@ -225,10 +230,15 @@ impl Partition {
         self.directory().points().reserve().is_released() && !may_use_reserve(&self.name.topic)
     }
 
-    /// Makes room for the retry of an append that has failed with `error`, if this partition may.
+    /// Notes if `error` is a lack of space, and makes room for the retry if this partition may.
     pub(crate) async fn release_reserve_for(&self, error: Option<&AppendError>) {
-        if matches!(error, Some(AppendError::NoSpace { .. })) && may_use_reserve(&self.name.topic) {
-            let directory = self.directory();
+        if !matches!(error, Some(AppendError::NoSpace { .. })) {
+            return;
+        }
+
+        let directory = self.directory();
+        directory.note_lack_of_space();
+        if may_use_reserve(&self.name.topic) {
             Box::pin(directory.points().reserve().release()).await;
         }
     }

@@ -7,6 +7,7 @@ pub(crate) mod condition;
 pub(crate) mod copying;
 pub(crate) mod counters;
 pub(crate) mod deletion;
+mod deposition;
 pub(crate) mod fetcher_link;
 pub(crate) mod flush;
 pub(crate) mod follower_cache;
@@ -61,7 +62,7 @@ pub struct Partition {
     pub name: TopicPartition,
     pub(crate) runtime: Runtime,
     /// `None` once the log is closed.
-    pub(crate) writer: Mutex<Option<Log>>,
+    pub(crate) writer: Arc<Mutex<Option<Log>>>,
     pub(crate) state: Shared<State>,
     /// The requests and fetch sessions that wait for a change.
     pub(crate) waiters: Waiters,
@@ -71,6 +72,8 @@ pub struct Partition {
     pending_change: Shared<PendingChange>,
     /// Raised when all changes are applied.
     changes_applied: Signal,
+    /// Raised when the leader is deposed without the writer.
+    deposed: Signal,
     /// Raised when a submission to the group commit has ended.
     pub(crate) synced: Signal,
     /// The log directory that holds the log.
@@ -133,6 +136,8 @@ pub(crate) struct State {
     has_nothing_to_restore: bool,
     /// Who may append. It changes with the writer locked, and is set before the first leader.
     gate: Gate,
+    /// The last leader epoch that ended without the writer.
+    deposed_in: Option<LeaderEpoch>,
 }
 
 impl State {
@@ -252,6 +257,7 @@ impl Partition {
             is_restored: settings.is_restored,
             has_nothing_to_restore: false,
             gate: Gate::ORDINARY,
+            deposed_in: None,
         };
 
         let topics = &services.counters.traffic;
@@ -261,12 +267,13 @@ impl Partition {
             id,
             name,
             runtime: runtime.clone(),
-            writer: Mutex::new(Some(log)),
+            writer: Arc::new(Mutex::new(Some(log))),
             state: runtime.shared(state),
             waiters: Waiters::new(runtime),
             verifications: runtime.shared(Verifications::default()),
             pending_change: runtime.shared(PendingChange::default()),
             changes_applied: Signal::new(),
+            deposed: Signal::new(),
             synced: Signal::new(),
             place: runtime.shared(Arc::new(directory.clone())),
             maintenance: Mutex::new(()),
@@ -524,7 +531,10 @@ impl Partition {
 /// as it is.
 fn is_progress_of_replicas(event: &Event, replica: &Replica) -> bool {
     match event {
-        Event::Durable { .. } | Event::Fetched(_) | Event::Altered { .. } => true,
+        Event::Durable { .. }
+        | Event::Fetched(_)
+        | Event::SidelinedFetched(_)
+        | Event::Altered { .. } => true,
         // the same leader with another ISR
         Event::BecomeLeader(leadership) => {
             replica.is_leader() && leadership.leader_epoch == replica.leader_epoch()

@@ -46,7 +46,7 @@ impl Partition {
         &self,
         batch: &TransactionalBatch,
     ) -> Result<Option<Verification>, ErrorCode> {
-        let writer = self.writer.lock().await;
+        let writer = self.writer_of_leader().await?;
         let log = writer.as_ref().ok_or(ErrorCode::NotLeaderOrFollower)?;
         let leader_epoch = self
             .state
@@ -108,7 +108,7 @@ impl Partition {
         &self,
         batch: &TransactionalBatch,
     ) -> Result<(Verification, bool), ErrorCode> {
-        let writer = self.writer.lock().await;
+        let writer = self.writer_of_leader().await?;
         let log = writer.as_ref().ok_or(ErrorCode::NotLeaderOrFollower)?;
         let leader_epoch = self
             .state
@@ -146,7 +146,7 @@ impl Partition {
         new: &NewMarker,
         send: impl FnOnce() -> R,
     ) -> Result<OffsetsMarker<R>, Refused> {
-        let writer = self.writer.lock().await;
+        let writer = self.writer_of_leader().await?;
         let log = writer.as_ref().ok_or(ErrorCode::NotLeaderOrFollower)?;
         let leader_epoch = self
             .state
@@ -178,8 +178,21 @@ impl Partition {
         self: &Arc<Partition>,
         new: &NewMarker,
     ) -> Result<AckWait, Refused> {
-        let mut writer = self.writer.lock().await;
-        let log = writer.as_mut().ok_or(ErrorCode::NotLeaderOrFollower)?;
+        let mut writer = self.writer_of_leader().await?;
+        let partition = self.clone();
+        let new = *new;
+        let append = async move {
+            let log = writer.as_mut().ok_or(ErrorCode::NotLeaderOrFollower)?;
+            partition.append_marker_to(log, &new).await
+        };
+        self.unless_deposed(append).await
+    }
+
+    async fn append_marker_to(
+        self: &Arc<Partition>,
+        log: &mut Log,
+        new: &NewMarker,
+    ) -> Result<AckWait, Refused> {
         let leader_epoch = self
             .state
             .with(|state| state.replica.check_append(Acks::All))

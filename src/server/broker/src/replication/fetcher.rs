@@ -8,6 +8,7 @@
 //! A fetcher never has two requests under way. A round visits only the partitions that have changed.
 
 use std::collections::BTreeMap;
+use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -34,10 +35,13 @@ use crate::replication::follower::{FetchPosition, NextStep};
 use crate::replication::leader_offsets::LeaderOffsets;
 use crate::replication::tiered_start::TieredStarts;
 use crate::replication_throttles::Throttle;
+use crate::sickness::peer_probes::PeerProbes;
 use crate::tier::Tier;
 
 /// The longest wait before a throttled fetcher checks the rate again.
 const THROTTLED_MAX: Duration = Duration::from_secs(1);
+/// An answer is late this long after the time for which the leader may wait for records.
+const LATE: Duration = Duration::from_millis(500);
 
 /// What all fetchers on a node use.
 #[derive(Clone)]
@@ -53,6 +57,7 @@ pub(crate) struct FetcherContext {
     /// The logged failure of each leader that does not answer. Another fetcher than the one that failed
     /// may be the first to reach it again.
     pub(crate) unreachable: Shared<BTreeMap<NodeId, String>>,
+    pub(crate) peers: PeerProbes,
     pub(crate) tier: Option<Tier>,
 }
 
@@ -131,6 +136,7 @@ impl Fetcher {
             Err(reason) => {
                 self.client = None;
                 self.log_failure(&reason);
+                self.context.peers.suspect(self.leader).await;
                 let wait =
                     exponential_backoff(fetch_backoff::FIRST, self.backoff_max(), self.failures);
                 self.failures = self.failures.saturating_add(1);
@@ -283,6 +289,7 @@ impl Fetcher {
         let answered = select! {
             answered = request => Some(answered?),
             () = until_obsolete(&self.followed.inbox.changes, &self.wanted) => None,
+            never = suspect_while_late(&self.context, self.leader) => match never {},
         };
         let Some((client, answers)) = answered else {
             // a leader that lost its power never answers earlier requests, even after it is back
@@ -444,6 +451,15 @@ async fn connect(
     let client = RpcClient::connect_with(runtime, &endpoint.host, endpoint.port, &config).await?;
     *kept = Some(client.clone());
     Ok(client)
+}
+
+/// Has the leader probed while its answer is late. The fetch itself waits much longer.
+async fn suspect_while_late(context: &FetcherContext, leader: NodeId) -> Infallible {
+    let usual_wait = context.config.server.replication.fetch_wait_max;
+    loop {
+        context.runtime.sleep(usual_wait + LATE).await;
+        context.peers.suspect(leader).await;
+    }
 }
 
 /// Waits until the answer to a fetch of `partitions` cannot be used any more, because all their

@@ -35,6 +35,8 @@ pub(crate) struct FollowerRequest {
     pub from: Offset,
     /// The start of its log; -1: unknown.
     pub log_start: LogStartOffset,
+    /// Whether the controller keeps it out of the ISR, because it is sick.
+    pub is_sidelined: bool,
 }
 
 /// The answer to a follower.
@@ -239,7 +241,12 @@ impl Partition {
             let has_only_deleted_records = request.from == view.log_start_offset.offset()
                 && (Offset::ZERO..request.from).contains(&request.log_start.offset());
             if !has_only_deleted_records || state.replica.may_be_in_sync(request.replica) {
-                self.react(state, Event::Fetched(fetch));
+                let event = if request.is_sidelined {
+                    Event::SidelinedFetched(fetch)
+                } else {
+                    Event::Fetched(fetch)
+                };
+                self.react(state, event);
             }
         }
 
@@ -300,7 +307,14 @@ pub(crate) fn start_lag_checks(runtime: &Runtime, metadata: &MetadataView, lag_t
     let interval = (lag_time_max / 2).max(Duration::from_millis(1));
     runtime.spawn(Lane::Data, "isr-expiration", async move {
         loop {
+            let began = timer.clock.now();
             timer.sleep(interval).await;
+
+            // While this process was paused, no follower could fetch from it.
+            if timer.clock.now().since(began) > interval * 3 / 2 {
+                timer.sleep(interval).await;
+            }
+
             for hosted in metadata.snapshot().await.hosted.values() {
                 if let Hosted::Online(partition) = hosted {
                     partition.check_follower_lag().await;

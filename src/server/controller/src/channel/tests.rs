@@ -14,6 +14,7 @@ use milena_wire::messages::alter_partition_response::AlterPartitionResponse;
 use milena_wire::messages::api_versions_response::{ApiVersion, ApiVersionsResponse};
 use milena_wire::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
 use milena_wire::messages::broker_heartbeat_response::BrokerHeartbeatResponse;
+use milena_wire::messages::broker_registration_response::BrokerRegistrationResponse;
 use milena_wire::messages::create_partitions_request::CreatePartitionsRequest;
 use milena_wire::messages::create_partitions_response::CreatePartitionsResponse;
 use milena_wire::messages::describe_quorum_response::{
@@ -57,6 +58,10 @@ impl LeaderInfo for Leader {
         }]
     }
 
+    fn other_voters(&self) -> Vec<(NodeId, Vec<Endpoint>)> {
+        Vec::new()
+    }
+
     fn committed(&self) -> BoxFuture<'_, Option<Offset>> {
         Box::pin(async { None })
     }
@@ -83,6 +88,7 @@ impl Service for FaultyController {
         let is_supported = match key {
             ApiKey::ApiVersions => true,
             ApiKey::BrokerHeartbeat
+            | ApiKey::BrokerRegistration
             | ApiKey::AlterPartition
             | ApiKey::Envelope
             | ApiKey::DescribeQuorum
@@ -124,6 +130,7 @@ impl FaultyController {
     fn answer(&self, request: &Received) -> Sent {
         match request.key {
             ApiKey::BrokerHeartbeat => Sent::of(request, &BrokerHeartbeatResponse::default()),
+            ApiKey::BrokerRegistration => Sent::of(request, &BrokerRegistrationResponse::default()),
             ApiKey::AlterPartition => Sent::of(request, &AlterPartitionResponse::default()),
             ApiKey::Envelope => {
                 let envelope: EnvelopeRequest = request.decode().expect("the channel encoded it");
@@ -251,7 +258,7 @@ fn config() -> ChannelConfig {
         client_id: "node-1".to_owned(),
         connect_timeout: Duration::from_secs(10),
         request_timeout: Duration::from_secs(4),
-        liveness_timeout: LIFE,
+        registration_timeout: LIFE,
         security: ClientSecurity::default(),
     }
 }
@@ -265,13 +272,14 @@ fn heartbeat() -> Request {
 }
 
 #[test]
-fn a_dead_connection_is_replaced_before_the_session_ends() {
-    let (answered, took) = send(Behaviour::FirstHangs, heartbeat());
+fn a_registration_soon_replaces_a_dead_connection() {
+    let registration = Request::RegisterBroker(Default::default());
+    let (answered, took) = send(Behaviour::FirstHangs, registration);
     assert!(
         matches!(
             answered,
             Ok(CommittedReply {
-                reply: Reply::Heartbeat(_),
+                reply: Reply::RegisterBroker(_),
                 ..
             })
         ),

@@ -138,7 +138,7 @@ impl Reserve {
             return Ok(());
         }
 
-        let file = self.disk.reopen(RESERVE, Open::Write).await?;
+        let file = self.disk.open(RESERVE, Open::Write).await?;
         file.write_at(0, &[Bytes::from_static(&[0; 4096])]).await?;
         self.disk.sync(&file).await
     }

@@ -20,6 +20,7 @@ use crate::decide::{Decision, check_broker_epoch};
 use crate::features::ELIGIBLE_LEADER_REPLICAS;
 use crate::image::{Image, LeaderRecovery, Partition, Topic, online_directory};
 use crate::settings::Settings;
+use crate::sickness::Sidelines;
 
 /// The broker epoch of a replica in old request versions, which do not have it.
 const EPOCH_UNKNOWN: BrokerEpoch = BrokerEpoch(-1);
@@ -34,6 +35,7 @@ struct Requested {
 pub(crate) fn alter_partition(
     image: &Image,
     settings: &Settings,
+    sidelines: &Sidelines,
     request: &AlterPartitionRequest,
 ) -> (Decision, AlterPartitionResponse) {
     let leader = NodeId(request.broker_id);
@@ -55,7 +57,15 @@ pub(crate) fn alter_partition(
             // The image does not change within a request, so a second change of a partition would
             // use an outdated state.
             let altered = if seen.insert((topic.topic_id, requested.partition_index)) {
-                alter(image, settings, leader, known, requested, &mut decision)
+                alter(
+                    image,
+                    settings,
+                    sidelines,
+                    leader,
+                    known,
+                    requested,
+                    &mut decision,
+                )
             } else {
                 Err(ErrorCode::InvalidRequest)
             };
@@ -87,6 +97,7 @@ fn partition_error(requested: &PartitionData, code: ErrorCode) -> Altered {
 fn alter(
     image: &Image,
     settings: &Settings,
+    sidelines: &Sidelines,
     leader: NodeId,
     topic: Option<&Topic>,
     data: &PartitionData,
@@ -98,6 +109,14 @@ fn alter(
         .partition(index)
         .ok_or(ErrorCode::UnknownTopicOrPartition)?;
     let requested = check(image, leader, partition, data)?;
+
+    // A sidelined replica joins only an ISR that takes no writes without it.
+    let adds_sidelined = requested.isr.iter().any(|&(replica, _)| {
+        !partition.isr.contains(&replica) && sidelines.covers(partition, replica)
+    });
+    if adds_sidelined && partition.isr.len() >= image.min_insync_replicas(topic.name.as_str()) {
+        return Err(ErrorCode::IneligibleReplica);
+    }
 
     // A leader that an operator elected after its log was lost reports its directory only later.
     let acceptable = |replica| {

@@ -10,4 +10,5 @@ pub(super) mod leadership;
 pub(super) mod list_reassignments;
 mod partition_change;
 mod reassignment;
+pub(super) mod sideline;
 pub(super) mod unclean_election;

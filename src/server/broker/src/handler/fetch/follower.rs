@@ -1,5 +1,6 @@
 //! Reads partitions for followers: all records up to the end of the log, copied into memory.
 
+use milena_metadata::{Image, Sidelined};
 use milena_types::{BrokerEpoch, ErrorCode, LogStartOffset, NodeId, Offset};
 use milena_wire::messages::fetch_request::FetchRequest;
 use milena_wire::messages::fetch_response::PartitionData;
@@ -8,6 +9,7 @@ use super::results::{FetchResults, PartitionRead, ReadLimit, blank, diverging_ep
 use crate::fetch::session_partitions::PartitionFetch;
 use crate::partition::Partition;
 use crate::replication::leader::FollowerRequest;
+use crate::sickness::SicknessWatch;
 
 /// Lower than the epoch of any registration.
 const NOT_REGISTERED: BrokerEpoch = BrokerEpoch(0);
@@ -16,33 +18,35 @@ const NOT_REGISTERED: BrokerEpoch = BrokerEpoch(0);
 pub(super) struct Follower {
     pub id: NodeId,
     pub broker_epoch: BrokerEpoch,
+    /// Which of its replicas the controller keeps out of ISRs.
+    pub sidelined: Vec<Sidelined>,
 }
 
 impl Follower {
     /// The follower that sent `fetch`; `None` for a consumer.
-    pub(super) fn of(fetch: &FetchRequest) -> Option<Follower> {
+    pub(super) fn of(fetch: &FetchRequest, sickness: &SicknessWatch) -> Option<Follower> {
         // Version 15 has the broker epoch (KIP-903), so a follower without one is not registered.
         let state = &fetch.replica_state;
-        if state.replica_id >= 0 {
-            return Some(Follower {
-                id: NodeId(state.replica_id),
-                broker_epoch: BrokerEpoch(state.replica_epoch).max(NOT_REGISTERED),
-            });
-        }
+        let (id, broker_epoch) = if state.replica_id >= 0 {
+            let epoch = BrokerEpoch(state.replica_epoch).max(NOT_REGISTERED);
+            (NodeId(state.replica_id), epoch)
+        } else if fetch.replica_id >= 0 {
+            (NodeId(fetch.replica_id), BrokerEpoch(-1))
+        } else {
+            return None;
+        };
 
-        if fetch.replica_id >= 0 {
-            return Some(Follower {
-                id: NodeId(fetch.replica_id),
-                broker_epoch: BrokerEpoch(-1),
-            });
-        }
-
-        None
+        Some(Follower {
+            id,
+            broker_epoch,
+            sidelined: sickness.sidelined_of(id),
+        })
     }
 
     /// Reads `partition`.
     pub(super) async fn read(
         &self,
+        image: &Image,
         partition: &Partition,
         params: &PartitionFetch,
         limit: ReadLimit,
@@ -52,6 +56,11 @@ impl Follower {
             .unwrap_or(0)
             .min(limit.bytes);
 
+        let is_sidelined = self.sidelined.iter().any(|sidelined| {
+            let registered = image.partition(partition.id.topic_id, partition.id.partition);
+            registered.is_some_and(|registered| sidelined.covers(registered, self.id))
+        });
+
         let request = FollowerRequest {
             replica: self.id,
             broker_epoch: self.broker_epoch,
@@ -59,6 +68,7 @@ impl Follower {
             last_fetched: params.last_fetched,
             from: params.from,
             log_start: LogStartOffset(params.log_start),
+            is_sidelined,
         };
         let answer = partition
             .serve_follower(request, bytes, limit.at_least_one_batch)

@@ -109,7 +109,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         }
     };
 
-    let client = match Follower::of(&body) {
+    let client = match Follower::of(&body, &broker.sickness) {
         Some(follower) => Client::Follower(follower),
         None => Client::Consumer(Consumer {
             isolation,
@@ -408,7 +408,11 @@ async fn read_partition(
 
     let bytes_before = results.bytes;
     let read = match &fetch.client {
-        Client::Follower(follower) => follower.read(&partition, params, limit, results).await,
+        Client::Follower(follower) => {
+            follower
+                .read(sources.image, &partition, params, limit, results)
+                .await
+        }
         Client::Consumer(consumer) => {
             consumer
                 .read(sources, &partition, params, limit, results)

@@ -1,0 +1,123 @@
+//! Takes sick replicas out of their ISRs (`sickness`). No ISR falls below `min.insync.replicas`
+//! here, and each new leader was in sync.
+
+use milena_probe::{always, sometimes};
+use milena_types::{Instant, NodeId, PartitionIndex, Uuid};
+use milena_wire::metadata_record::MetadataRecord;
+
+use super::partition_change::{Change, Election};
+use super::reassignment::Assignment;
+use crate::decide::Decision;
+use crate::features::ELIGIBLE_LEADER_REPLICAS;
+use crate::image::{Image, Partition, Topic, online_directory};
+use crate::sessions::Sessions;
+use crate::sickness::{Sidelines, Symptoms, Verdict};
+
+/// Adds to the `decision` of a heartbeat what follows from its `symptoms`.
+pub(crate) fn judge_symptoms(
+    image: &Image,
+    sessions: &Sessions,
+    sidelines: &mut Sidelines,
+    broker: i32,
+    symptoms: Option<Symptoms>,
+    now: Instant,
+    decision: &mut Decision,
+) -> Option<Verdict> {
+    let Some(mut symptoms) = symptoms else {
+        sidelines.forget(broker);
+
+        // Its leaders must still know whom not to wait for.
+        let sidelined = sidelines.current().to_vec();
+        return (!sidelined.is_empty()).then(|| Verdict {
+            sidelined,
+            ..Verdict::default()
+        });
+    };
+
+    let mut deposed = std::mem::take(&mut symptoms.claims);
+    deposed.retain(|claim| {
+        let partition = image.partition(Uuid(claim.topic), PartitionIndex(claim.partition));
+        partition.is_some_and(|partition| partition.leader_epoch.get() > claim.epoch)
+    });
+
+    for added in sidelines.report(image, broker, symptoms, now) {
+        let directory = Uuid(added.directory.unwrap_or_default());
+        let reason = added.sickness.describe(&format!("directory {directory}"));
+        decision.warn(format!(
+            "broker {} is sidelined because {reason}",
+            added.broker
+        ));
+    }
+
+    // The image does not show the records that the heartbeat has caused so far.
+    if decision.records.is_empty() && sidelines.begin_review(now) {
+        let is_alive = |id: NodeId| {
+            let broker = image.broker(id).filter(|broker| broker.is_active());
+            broker.is_some_and(|broker| sessions.may_be_alive(id, broker.epoch, now))
+        };
+
+        for topic in image.topics() {
+            for (index, partition) in &topic.partitions {
+                let change =
+                    without_sidelined(image, sidelines, &is_alive, topic, *index, partition);
+                decision.records.extend(change);
+            }
+        }
+    }
+
+    Some(Verdict {
+        sidelined: sidelines.current().to_vec(),
+        deposed,
+        metadata_offset: image.next_offset().get() - 1,
+    })
+}
+
+/// The change that removes the sidelined members of an ISR, if enough healthy ones remain.
+fn without_sidelined(
+    image: &Image,
+    sidelines: &Sidelines,
+    is_alive: &dyn Fn(NodeId) -> bool,
+    topic: &Topic,
+    index: PartitionIndex,
+    partition: &Partition,
+) -> Option<MetadataRecord> {
+    let leader = partition.leader?;
+    let is_sidelined = |replica: &NodeId| sidelines.covers(partition, *replica);
+    if !partition.isr.iter().any(is_sidelined) {
+        return None;
+    }
+
+    let mut isr = partition.isr.clone();
+    isr.retain(|replica| !is_sidelined(replica));
+
+    let can_serve = |replica| is_alive(replica) && online_directory(image, partition, replica);
+    let healthy = isr.iter().filter(|replica| can_serve(**replica)).count();
+    let min_insync_replicas = image.min_insync_replicas(topic.name.as_str());
+    if healthy < min_insync_replicas.max(1) {
+        sometimes!("a sick replica stayed in an ISR that needs it");
+        return None;
+    }
+
+    sometimes!("a sick follower left its ISR", isr.contains(&leader));
+    sometimes!("a sick leader handed over", !isr.contains(&leader));
+    let change = Change {
+        topic: topic.id,
+        index,
+        partition,
+        assignment: Assignment::of(partition),
+        isr,
+        unclean_shutdown: None,
+        acceptable: &can_serve,
+        min_insync_replicas,
+        remember_eligible: image.feature(ELIGIBLE_LEADER_REPLICAS) > 0,
+        election: Election::Online,
+        leader_recovery: partition.leader_recovery,
+    };
+
+    let record = change.decide()?;
+    always!(
+        record.leader != NodeId::NONE.get(),
+        "a healthy replica leads: {record:?}"
+    );
+    Some(MetadataRecord::PartitionChange(record))
+}

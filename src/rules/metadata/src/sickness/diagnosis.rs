@@ -1,0 +1,131 @@
+//! Compares the symptoms of all brokers, and says what is sick now. Except for a full disk, what
+//! most brokers suffer from is nobody's sickness: moving replicas would not help.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use milena_types::Instant;
+
+use super::messages::{Sickness, Sidelined, Symptoms};
+
+/// A disk whose probes are faster than this is never slow.
+const SLOW_MS_MIN: u64 = 200;
+/// A disk is slow if its best probe takes this many times as long as the worst of a usual peer.
+/// When all disks slow down at once, each has a bad probe long before any has only bad ones.
+const SLOW_FACTOR: u64 = 8;
+/// An older report does not show that a peer is well now.
+const FRESH: Duration = Duration::from_secs(1);
+/// The ends of broken links report them at slightly different times. Blaming a broker for the first
+/// report could hit the wrong end.
+const LINKS_SETTLE: Duration = Duration::from_secs(1);
+
+/// The last symptoms of an active broker.
+#[derive(Debug)]
+pub(super) struct Report {
+    pub symptoms: Symptoms,
+    pub received: Instant,
+    /// When the list of unreachable brokers last changed.
+    pub links_changed: Instant,
+}
+
+pub(super) type Reports = BTreeMap<i32, Report>;
+
+pub(super) fn diagnose(reports: &Reports, now: Instant) -> Vec<Sidelined> {
+    let mut sick = sick_disks(reports, now);
+
+    let without_metadata = reports
+        .iter()
+        .filter(|(_, report)| report.symptoms.misses_metadata)
+        .map(|(broker, _)| *broker);
+    let whole_brokers = [
+        (Sickness::Unreachable, cut_off(reports, now)),
+        (Sickness::MissesMetadata, without_metadata.collect()),
+    ];
+
+    for (sickness, brokers) in whole_brokers {
+        if brokers.len() * 2 > reports.len() {
+            continue;
+        }
+        for broker in brokers {
+            sick.push(Sidelined {
+                broker,
+                directory: None,
+                sickness,
+            });
+        }
+    }
+    sick
+}
+
+fn sick_disks(reports: &Reports, now: Instant) -> Vec<Sidelined> {
+    let mut sick = Vec::new();
+    for (&broker, report) in reports {
+        for disk in &report.symptoms.disks {
+            let is_far_slower = disk.fastest_ms >= SLOW_MS_MIN
+                && usual_probe_ms(reports, broker, now)
+                    .is_some_and(|usual| disk.fastest_ms / SLOW_FACTOR >= usual);
+
+            let sickness = if disk.is_full {
+                Sickness::Full
+            } else if !is_far_slower {
+                continue;
+            } else if disk.is_hung {
+                Sickness::Hung
+            } else {
+                Sickness::Slow
+            };
+            sick.push(Sidelined {
+                broker,
+                directory: Some(disk.directory),
+                sickness,
+            });
+        }
+    }
+    sick
+}
+
+/// The median of the slowest probes on the disks of all brokers but `except`.
+fn usual_probe_ms(reports: &Reports, except: i32, now: Instant) -> Option<u64> {
+    let mut times = Vec::new();
+    for (&broker, report) in reports {
+        if broker != except && now.since(report.received) <= FRESH {
+            let probed = report.symptoms.disks.iter().filter(|disk| !disk.is_full);
+            times.extend(probed.map(|disk| disk.slowest_ms));
+        }
+    }
+
+    times.sort_unstable();
+    times.get(times.len().saturating_sub(1) / 2).copied()
+}
+
+/// A few brokers without which no link between a follower and its leader is broken.
+fn cut_off(reports: &Reports, now: Instant) -> Vec<i32> {
+    let mut broken = BTreeSet::new();
+    for (&follower, report) in reports {
+        for &leader in &report.symptoms.unreachable {
+            if now.since(report.links_changed) < LINKS_SETTLE {
+                return Vec::new();
+            }
+            if reports.contains_key(&leader) {
+                broken.insert((follower, leader));
+            }
+        }
+    }
+
+    // The broker with the most broken links goes first. Of equal ones, the one that is not reached.
+    let mut blamed = Vec::new();
+    while !broken.is_empty() {
+        let suspicion = |broker: &i32| {
+            let outgoing = broken.iter().filter(|(from, _)| from == broker).count();
+            let incoming = broken.iter().filter(|(_, to)| to == broker).count();
+            (outgoing + incoming, Reverse(outgoing))
+        };
+        let worst = reports.keys().copied().max_by_key(suspicion);
+        let worst = worst.expect("both ends of a link have reported");
+
+        broken.retain(|&(from, to)| from != worst && to != worst);
+        blamed.push(worst);
+    }
+    blamed
+}

@@ -1,0 +1,161 @@
+//! What heartbeats and their answers say about sickness. It travels as JSON in a tagged field, which
+//! Apache Kafka ignores.
+
+use milena_types::{NodeId, Uuid};
+use milena_wire::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
+use milena_wire::messages::broker_heartbeat_response::BrokerHeartbeatResponse;
+use milena_wire::{TaggedField, UnknownTags};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use crate::image::Partition;
+
+/// Far above the tags that Kafka assigns.
+const TAG: u32 = 0x4d10;
+
+/// What a broker has observed.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Symptoms {
+    /// Its working directories for partitions.
+    pub disks: Vec<DiskSymptoms>,
+    /// The active brokers that it has been unable to reach for a while.
+    pub unreachable: Vec<i32>,
+    /// Whether the disk of its metadata log hangs or is full. It may not learn of a new controller.
+    pub is_metadata_disk_sick: bool,
+    /// Whether, on such a disk, its metadata stands still while the controller has more.
+    pub misses_metadata: bool,
+    /// While it is sidelined: the partitions that it believes it leads.
+    pub claims: Vec<LeaderClaim>,
+}
+
+/// The results of a directory's recent probes. A probe writes and syncs one block.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct DiskSymptoms {
+    /// The directory's id.
+    pub directory: [u8; 16],
+    /// Whether it has no room for records.
+    pub is_full: bool,
+    /// Whether no probe has ended lately.
+    pub is_hung: bool,
+    /// The milliseconds of the fastest probe; on a disk that hangs, of the running one.
+    pub fastest_ms: u64,
+    /// The milliseconds of the slowest probe, including the running one.
+    pub slowest_ms: u64,
+}
+
+/// A broker's belief that it leads a partition.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct LeaderClaim {
+    /// The topic's id.
+    pub topic: [u8; 16],
+    /// The partition's index.
+    pub partition: i32,
+    /// The leader epoch.
+    pub epoch: i32,
+}
+
+/// The controller's answer to [`Symptoms`].
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Verdict {
+    /// What is sidelined in the whole cluster.
+    pub sidelined: Vec<Sidelined>,
+    /// The claims that are over. A broker with a sick disk may be unable to apply that metadata.
+    pub deposed: Vec<LeaderClaim>,
+    /// The offset of the controller's last metadata record.
+    pub metadata_offset: i64,
+}
+
+/// Replicas that are kept out of their ISRs.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Sidelined {
+    /// Their broker.
+    pub broker: i32,
+    /// Their directory; `None` for all of the broker.
+    pub directory: Option<[u8; 16]>,
+    /// The reason.
+    pub sickness: Sickness,
+}
+
+/// Why replicas cannot do their work.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub enum Sickness {
+    /// The disk is full.
+    Full,
+    /// The disk hangs, and those of other brokers do not.
+    Hung,
+    /// The disk is far slower than those of other brokers.
+    Slow,
+    /// Replication between the broker and others fails, in either direction.
+    Unreachable,
+    /// The broker cannot store new metadata.
+    MissesMetadata,
+    /// A reason of a later release.
+    #[serde(other)]
+    Other,
+}
+
+impl Symptoms {
+    /// `None` if the broker reports none.
+    pub fn of(heartbeat: &BrokerHeartbeatRequest) -> Option<Symptoms> {
+        read(&heartbeat.unknown_tagged_fields)
+    }
+
+    /// The tagged fields of a heartbeat.
+    pub fn to_tags(&self) -> UnknownTags {
+        write(self)
+    }
+}
+
+impl Verdict {
+    /// `None` if the controller gives none.
+    pub fn of(answer: &BrokerHeartbeatResponse) -> Option<Verdict> {
+        read(&answer.unknown_tagged_fields)
+    }
+
+    pub(crate) fn to_tags(&self) -> UnknownTags {
+        write(self)
+    }
+}
+
+impl Sidelined {
+    /// Whether this includes the replica of `partition` on `broker`.
+    pub fn covers(&self, partition: &Partition, broker: NodeId) -> bool {
+        if self.broker != broker.get() {
+            return false;
+        }
+
+        match (self.directory, partition.directory_of(broker)) {
+            // A log whose creation hangs has not been assigned to its directory yet.
+            (Some(sick), Some(assigned)) => assigned == Uuid(sick) || assigned.is_reserved(),
+            _ => true,
+        }
+    }
+}
+
+impl Sickness {
+    /// The reason in words. `disk` names the directory, if the sickness is one of a disk.
+    pub fn describe(self, disk: &str) -> String {
+        match self {
+            Sickness::Full => format!("the disk of {disk} is full"),
+            Sickness::Hung => format!("the disk of {disk} hangs"),
+            Sickness::Slow => format!("the disk of {disk} is far slower than those of its peers"),
+            Sickness::Unreachable => "connections between it and other brokers fail".to_owned(),
+            Sickness::MissesMetadata => "the disk of its metadata log takes no writes".to_owned(),
+            Sickness::Other => "the controller finds it sick".to_owned(),
+        }
+    }
+}
+
+fn read<T: DeserializeOwned>(tags: &UnknownTags) -> Option<T> {
+    let field = tags.iter().find(|field| field.tag == TAG)?;
+    serde_json::from_slice(&field.data).ok()
+}
+
+fn write(value: &impl Serialize) -> UnknownTags {
+    let json = serde_json::to_vec(value).expect("numbers and lists are valid JSON");
+    let data = json.into();
+    UnknownTags::from(vec![TaggedField { tag: TAG, data }])
+}

@@ -1,0 +1,19 @@
+//! Replicas that are alive but cannot do their work. The rule: **such a replica hands over leadership
+//! and leaves the ISR, if enough others are in sync.** It is then *sidelined*.
+//!
+//! 1. Each heartbeat carries the broker's [`Symptoms`]. A broker cannot judge them, since it does
+//!    not know whether its peers are any better.
+//! 2. `diagnosis` compares them, and names the disks and brokers that are sick now.
+//! 3. `sidelines` keeps those out until they have been well for a while.
+//! 4. `decide/partitions/sideline.rs` changes the partitions, and the answer to each heartbeat
+//!    carries the [`Verdict`].
+//!
+//! All of this is soft state. The metadata log gets only ordinary changes of partitions, so no
+//! mistake here can lose a committed record.
+
+mod diagnosis;
+mod messages;
+mod sidelines;
+
+pub use messages::{DiskSymptoms, LeaderClaim, Sickness, Sidelined, Symptoms, Verdict};
+pub(crate) use sidelines::Sidelines;

@@ -1,0 +1,179 @@
+//! Sick replicas leave their ISRs and return, and a controller's own pause fences nobody.
+
+use super::*;
+use crate::{DiskSymptoms, LeaderClaim, Sickness, Symptoms, Verdict};
+
+const INTERVAL: Duration = Duration::from_millis(500);
+
+/// The state of a broker.
+#[derive(Clone, Copy, Debug)]
+enum Health {
+    Well,
+    Full,
+    /// The milliseconds of its fastest and slowest probe.
+    Probes(u64, u64),
+    CannotReach(&'static [i32]),
+    MissesMetadata,
+}
+use Health::*;
+
+const SLOW: Health = Probes(900, 1_000);
+
+fn symptoms(broker: i32, health: Health) -> Symptoms {
+    let mut symptoms = Symptoms::default();
+    let mut disk = DiskSymptoms {
+        directory: directory_of(broker).0,
+        ..Default::default()
+    };
+    match health {
+        Well => {}
+        Full => disk.is_full = true,
+        Probes(fastest, slowest) => {
+            disk.fastest_ms = fastest;
+            disk.slowest_ms = slowest;
+        }
+        CannotReach(peers) => symptoms.unreachable = peers.to_vec(),
+        MissesMetadata => symptoms.misses_metadata = true,
+    }
+
+    symptoms.disks.push(disk);
+    symptoms
+}
+
+impl World {
+    /// Broker 1 leads `t`, which has three replicas and needs two.
+    fn of_three() -> World {
+        let mut world = World::new();
+        for broker in 1..=3 {
+            world.start(broker);
+        }
+
+        let topic = assigned("t", &[(0, &[1, 2, 3])]);
+        world.create(vec![with_config(
+            topic,
+            &[("min.insync.replicas", Some("2"))],
+        )]);
+        world
+    }
+
+    fn report(&mut self, broker: i32, symptoms: &Symptoms) -> Verdict {
+        let mut heartbeat = self.heartbeat(broker);
+        heartbeat.unknown_tagged_fields = symptoms.to_tags();
+        Verdict::of(&self.beat(heartbeat)).expect("symptoms get a verdict")
+    }
+
+    fn live(&mut self, seconds: u64, health: [Health; 3]) {
+        for _ in 0..2 * seconds {
+            self.pass(INTERVAL);
+            for (broker, health) in (1..).zip(health) {
+                self.report(broker, &symptoms(broker, health));
+            }
+        }
+    }
+
+    fn leader_and_isr(&self) -> (i32, Vec<i32>) {
+        let partition = self.partition("t", 0);
+        let isr = partition.isr.iter().map(|replica| replica.get());
+        (partition.leader.unwrap().get(), isr.collect())
+    }
+}
+
+#[test]
+fn a_sick_replica_leaves_only_if_enough_others_are_better() {
+    let cases: &[([Health; 3], i32, &[i32])] = &[
+        ([Full, Well, Well], 2, &[2, 3]),
+        ([Well, Well, Full], 1, &[1, 2]),
+        ([SLOW, Well, Well], 2, &[2, 3]),
+        ([MissesMetadata, Well, Well], 2, &[2, 3]),
+        ([Well, CannotReach(&[1]), CannotReach(&[1])], 2, &[2, 3]),
+        ([Well, CannotReach(&[1]), Well], 2, &[2, 3]),
+        ([Well, CannotReach(&[1, 3]), Well], 1, &[1, 3]),
+        // Nothing would be gained.
+        ([SLOW, SLOW, SLOW], 1, &[1, 2, 3]),
+        ([SLOW, SLOW, Well], 1, &[1, 2, 3]),
+        (
+            [
+                CannotReach(&[2, 3]),
+                CannotReach(&[1, 3]),
+                CannotReach(&[1, 2]),
+            ],
+            1,
+            &[1, 2, 3],
+        ),
+        // The others have just begun to be slow.
+        ([SLOW, Probes(1, 900), Probes(1, 900)], 1, &[1, 2, 3]),
+        // One slow probe, and a disk that is merely slower.
+        ([Probes(1, 5_000), Well, Well], 1, &[1, 2, 3]),
+        ([Probes(150, 150), Well, Well], 1, &[1, 2, 3]),
+    ];
+
+    for &(health, leader, isr) in cases {
+        let mut world = World::of_three();
+        world.live(3, health);
+        assert_eq!(world.leader_and_isr(), (leader, isr.to_vec()), "{health:?}");
+    }
+}
+
+#[test]
+fn a_replica_returns_after_a_probation_that_doubles_with_each_relapse() {
+    let mut world = World::of_three();
+    for probation in [10, 20, 40] {
+        world.live(1, [Well, Well, Full]);
+        assert_eq!(world.leader_and_isr(), (1, vec![1, 2]));
+
+        world.live(probation - 1, [Well; 3]);
+        assert_eq!(
+            world.set_isr("t", &[1, 2, 3]),
+            code(ErrorCode::IneligibleReplica)
+        );
+        world.live(2, [Well; 3]);
+        assert_eq!(world.set_isr("t", &[1, 2, 3]), 0);
+    }
+}
+
+#[test]
+fn a_slow_replica_joins_an_isr_that_needs_it_and_leaves_when_another_is_back() {
+    let mut world = World::of_three();
+    world.live(2, [Well, Well, SLOW]);
+    assert_eq!(world.set_isr("t", &[1]), 0);
+
+    assert_eq!(world.set_isr("t", &[1, 3]), 0);
+    world.live(2, [Well, Well, SLOW]);
+    assert_eq!(world.leader_and_isr(), (1, vec![1, 3]));
+
+    assert_eq!(world.set_isr("t", &[1, 2, 3]), 0);
+    world.live(2, [Well, Well, SLOW]);
+    assert_eq!(world.leader_and_isr(), (1, vec![1, 2]));
+}
+
+#[test]
+fn a_sick_leader_is_told_why_and_what_it_no_longer_leads() {
+    let mut world = World::of_three();
+    let claim = LeaderClaim {
+        topic: world.controller.image().topic("t").unwrap().id.0,
+        partition: 0,
+        epoch: world.partition("t", 0).leader_epoch.get(),
+    };
+    let claiming = |health| Symptoms {
+        claims: vec![claim],
+        ..symptoms(1, health)
+    };
+    assert_eq!(world.report(1, &claiming(Well)).deposed, []);
+
+    world.live(1, [Full, Well, Well]);
+    let verdict = world.report(1, &claiming(Full));
+    assert_eq!(verdict.deposed, [claim]);
+    assert_eq!(verdict.sidelined[0].sickness, Sickness::Full);
+}
+
+#[test]
+fn a_pause_of_the_controller_only_puts_off_the_end_of_sessions() {
+    let mut world = World::of_three();
+    world.now = world.now.after(2 * SESSION);
+    world.controller.was_paused(2 * SESSION, world.now);
+
+    world.pass(SESSION);
+    assert_eq!(world.leader_and_isr(), (1, vec![1, 2, 3]));
+    world.pass(INTERVAL);
+    assert_eq!(world.partition("t", 0).leader, None);
+}

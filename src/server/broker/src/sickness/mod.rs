@@ -1,0 +1,209 @@
+//! The broker's part in sidelining sick replicas: it gathers the symptoms for each heartbeat, and
+//! follows the controller's verdict. The rule is in `sickness` of `milena-metadata`. Only the
+//! probes wait for a disk or a peer.
+
+mod disk_probe;
+pub(crate) mod peer_probes;
+mod probe_times;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use milena_history::EventKind;
+use milena_metadata::{LeaderClaim, Sickness, Sidelined, Symptoms, Verdict};
+use milena_metrics::{Metric, Report};
+use milena_runtime::{Runtime, Shared};
+use milena_types::{Instant, LeaderEpoch, NodeId, PartitionIndex, TopicIdPartition, Uuid};
+
+use crate::broker_config::BrokerConfig;
+use crate::log_directories::LogDirectories;
+use crate::metadata_view::MetadataView;
+use crate::recorder::Recorder;
+use crate::registration::Registration;
+use crate::snapshot::Hosted;
+use disk_probe::DiskProbe;
+use peer_probes::PeerProbes;
+
+/// On a sick disk, metadata that has not arrived within this time will not come soon.
+const METADATA_DELAY_MAX: Duration = Duration::from_secs(1);
+
+const SIDELINED: Metric = Metric::gauge(
+    "milena_broker_sidelined",
+    "Whether replicas of this broker are kept out of their ISRs, since it or a disk is sick.",
+);
+
+/// Watches this broker's disks and peers.
+pub(crate) struct SicknessWatch {
+    runtime: Runtime,
+    node: NodeId,
+    metadata: MetadataView,
+    recorder: Recorder,
+    /// Empty if `milena.replica.sick.time.ms` turns the reports off.
+    disks: Vec<DiskProbe>,
+    pub(crate) peers: PeerProbes,
+    /// From the last verdict.
+    sidelined: Shared<Vec<Sidelined>>,
+    /// A metadata offset of the controller, and when this broker heard of it.
+    awaited: Shared<Option<(i64, Instant)>>,
+}
+
+impl SicknessWatch {
+    pub(crate) fn new(
+        runtime: &Runtime,
+        config: &Arc<BrokerConfig>,
+        directories: &LogDirectories,
+        metadata: &MetadataView,
+        recorder: &Recorder,
+    ) -> SicknessWatch {
+        let mut disks = Vec::new();
+        if let Some(sick_time) = config.server.replication.sick_time {
+            for directory in directories.all() {
+                disks.push(DiskProbe::new(runtime, directory, sick_time));
+            }
+        }
+
+        SicknessWatch {
+            runtime: runtime.clone(),
+            node: config.server.node_id,
+            metadata: metadata.clone(),
+            recorder: recorder.clone(),
+            disks,
+            peers: PeerProbes::new(runtime, config, metadata),
+            sidelined: runtime.shared(Vec::new()),
+            awaited: runtime.shared(None),
+        }
+    }
+
+    /// Starts the probes of the disks.
+    pub(crate) fn start(&self, registration: &Registration) {
+        for disk in &self.disks {
+            disk.clone()
+                .start(self.metadata.clone(), registration.clone());
+        }
+    }
+
+    /// What the next heartbeat reports. `None` if reports are off, or there is no other broker.
+    pub(crate) fn symptoms(&self) -> Option<Symptoms> {
+        let is_alone = self.metadata.snapshot_now().image.brokers().count() < 2;
+        if self.disks.is_empty() || is_alone {
+            return None;
+        }
+
+        let mut symptoms = Symptoms {
+            unreachable: self.peers.unreachable(),
+            ..Symptoms::default()
+        };
+        for probe in &self.disks {
+            let role = probe.directory.role();
+            let disk = probe.symptoms();
+            if role.metadata && (disk.is_hung || disk.is_full) {
+                symptoms.is_metadata_disk_sick = true;
+                symptoms.misses_metadata = self.is_metadata_late();
+            }
+            if role.partitions && !probe.directory.has_failed() {
+                symptoms.disks.push(disk);
+            }
+        }
+
+        if !self.sidelined_of(self.node).is_empty() {
+            symptoms.claims = self.claims();
+        }
+        Some(symptoms)
+    }
+
+    /// Follows the controller's answer to a heartbeat.
+    pub(crate) async fn follow(&self, verdict: Verdict) {
+        let before = self.sidelined_of(self.node);
+        self.sidelined.with_now(|all| *all = verdict.sidelined);
+        let after = self.sidelined_of(self.node);
+        if after != before {
+            self.record(&after);
+        }
+
+        let applied = self.metadata.offset().get();
+        self.awaited.with_now(|awaited| {
+            if awaited.is_none_or(|(offset, _)| offset <= applied) {
+                *awaited = Some((verdict.metadata_offset, self.runtime.clock.now()));
+            }
+        });
+
+        let snapshot = self.metadata.snapshot_now();
+        for claim in verdict.deposed {
+            let id = TopicIdPartition {
+                topic_id: Uuid(claim.topic),
+                partition: PartitionIndex(claim.partition),
+            };
+            if let Some(Hosted::Online(partition)) = snapshot.hosted.get(&id) {
+                partition.depose(LeaderEpoch(claim.epoch)).await;
+            }
+        }
+    }
+
+    /// What is sidelined of `broker`.
+    pub(crate) fn sidelined_of(&self, broker: NodeId) -> Vec<Sidelined> {
+        let mut sidelined = self.sidelined.with_now(|all| all.clone());
+        sidelined.retain(|sidelined| sidelined.broker == broker.get());
+        sidelined
+    }
+
+    /// Whether this broker's metadata is out of date, while most brokers have the current one.
+    pub(crate) fn misses_metadata(&self) -> bool {
+        let own = self.sidelined_of(self.node);
+        let is_confirmed = own
+            .iter()
+            .any(|sidelined| sidelined.sickness == Sickness::MissesMetadata);
+        is_confirmed && self.is_metadata_late()
+    }
+
+    pub(crate) fn report_metrics(&self, report: &mut Report) {
+        report.add(&SIDELINED, &[], !self.sidelined_of(self.node).is_empty());
+    }
+
+    fn is_metadata_late(&self) -> bool {
+        let Some((offset, since)) = self.awaited.with_now(|awaited| *awaited) else {
+            return false;
+        };
+        let waited = self.runtime.clock.now().since(since);
+        self.metadata.offset().get() < offset && waited >= METADATA_DELAY_MAX
+    }
+
+    /// The partitions that this broker leads, and that another one could take over.
+    fn claims(&self) -> Vec<LeaderClaim> {
+        let mut claims = Vec::new();
+        for hosted in self.metadata.snapshot_now().hosted.values() {
+            let Hosted::Online(partition) = hosted else {
+                continue;
+            };
+
+            let standing = partition.standing();
+            if standing.leads.is_some_and(|(_, isr)| isr.len() > 1) {
+                claims.push(LeaderClaim {
+                    topic: partition.id.topic_id.0,
+                    partition: partition.id.partition.get(),
+                    epoch: standing.leader_epoch.get(),
+                });
+            }
+        }
+        claims
+    }
+
+    /// Tells the log and `milena doctor` what is sidelined of this broker from now on.
+    fn record(&self, own: &[Sidelined]) {
+        let mut reasons = Vec::new();
+        for sidelined in own {
+            let mut directories = self.disks.iter().map(|probe| &probe.directory);
+            let directory = directories.find(|known| Some(known.id().0) == sidelined.directory);
+            let path = directory.map_or("a former directory", |known| known.disk().path());
+            reasons.push(sidelined.sickness.describe(path));
+        }
+
+        let (kind, what) = if reasons.is_empty() {
+            (EventKind::Readmitted, "is no longer sidelined".to_owned())
+        } else {
+            let what = format!("is sidelined because {}", reasons.join(", and "));
+            (EventKind::Sidelined, what)
+        };
+        tracing::warn!("this broker {what}");
+        self.recorder.record_own(kind, None, &what);
+    }
+}

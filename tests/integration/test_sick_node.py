@@ -1,0 +1,122 @@
+"""One sick node never stops a healthy majority, and one sick disk no other disk."""
+
+import json
+import os
+import signal
+import time
+from typing import Any
+
+import pytest
+from confluent_kafka import Producer
+from harness import programs
+from harness.cluster import Cluster
+from harness.lab import Lab, Settings, run
+from harness.waiting import until
+from sick_node.faults import Disk, slow_syncs
+from sick_node.trial import TOPIC, Nodes, Traffic
+
+# No timeout of a server or of the producer ends the wait in these tests.
+NO_LAG_LIMIT = {"replica.lag.time.max.ms": 3_600_000}
+PATIENT_PRODUCER = {"socket.timeout.ms": 300_000, "request.timeout.ms": 900_000, "message.timeout.ms": 0}
+
+
+def partitions(cluster: Cluster, topic: str) -> list[dict[str, Any]]:
+    return list(json.loads(cluster.milena("topic", "describe", topic, "--json"))["partitions"])
+
+
+def only_node_1_votes(cluster: Cluster, node: int) -> Settings:
+    voters = {"controller.quorum.voters": f"1@{cluster.addresses['controller1']}", "controller.listener.names": "CONTROLLER"}
+    if node == 1:
+        return voters
+    return {**voters, "process.roles": "broker", "listeners": f"PLAINTEXT://{cluster.addresses[f'client{node}']}"}
+
+
+@pytest.mark.parametrize(
+    ("sickness", "is_controller", "cause"),
+    [
+        ("frozen", True, "hangs"),
+        ("hung", True, "hangs"),
+        ("slow", False, "is far slower"),
+        ("full", False, "is full"),
+        ("unreachable", False, "connections between it and other brokers fail"),
+    ],
+)
+def test_a_sick_node_steps_aside_and_returns(lab: Lab, sickness: str, is_controller: bool, cause: str) -> None:
+    nodes = Nodes(lab, NO_LAG_LIMIT)
+    cluster = nodes.cluster
+    traffic = Traffic(cluster, PATIENT_PRODUCER)
+    node = nodes.choose(is_controller)
+
+    def output_of(*command: str) -> str:
+        return run([programs.milena(), *command, "-b", cluster.bootstrap], check=False)
+
+    with nodes.sick(node, sickness):
+        cluster.nodes[node].until_printed("this broker is sidelined")
+        traffic.until_prompt()
+        until("doctor names the cause", lambda: cause in output_of("doctor"))
+        until("explain names the cause", lambda: cause in output_of("explain", "topic", TOPIC))
+
+    until("all are in sync", lambda: all(len(partition["isr"]) == 3 for partition in partitions(cluster, TOPIC)))
+    until("doctor is calm", lambda: "stay out of the ISR" not in output_of("doctor"))
+    traffic.check()
+
+
+def test_a_frozen_disk_with_the_audit_log_holds_up_no_other_disk(lab: Lab) -> None:
+    disk = Disk(lab, "sick")
+    healthy = lab.folder / "healthy"
+    settings = {
+        "log.dirs": f"{healthy},{disk.path}/data",
+        "milena.audit.log": disk.path / "audit",
+        "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+        "super.users": "User:ANONYMOUS",
+    }
+    cluster = Cluster(lab, settings=settings)
+
+    # More connections write to the frozen disk than the node has workers.
+    count = 2 * (os.cpu_count() or 1) + 4
+    cluster.milena("topic", "create", "t", "--partitions", str(count))
+    producers = [Producer({"bootstrap.servers": cluster.bootstrap}) for _ in range(count)]
+
+    def write(partition: int) -> None:
+        producers[partition].produce("t", "x", partition=partition)
+
+    for partition in range(count):
+        write(partition)
+    until("all is written", lambda: not any(producer.flush(0.1) for producer in producers))
+    on_healthy = {partition for partition in range(count) if (healthy / f"t-{partition}").is_dir()}
+
+    with disk.frozen():
+        for partition in set(range(count)) - on_healthy:
+            write(partition)
+            assert producers[partition].flush(0.2) == 1
+
+        cluster.milena("topic", "alter", "t", "--set", "retention.ms=123456789")
+        for partition in on_healthy:
+            write(partition)
+        until("the other disk takes records", lambda: not any(producers[partition].flush(0.1) for partition in on_healthy))
+
+    until("the audit log catches up", lambda: "retention.ms" in (disk.path / "audit").read_text())
+    until("nothing is lost", lambda: len(cluster.records("t")) == 2 * count)
+
+
+def test_a_paused_controller_fences_nobody(lab: Lab) -> None:
+    cluster = Cluster(lab, 3, settings_of=only_node_1_votes)
+    cluster.milena("topic", "create", "t", "--partitions", "3")
+    before = partitions(cluster, "t")
+
+    for _ in range(2):
+        cluster.nodes[1].process.send_signal(signal.SIGSTOP)
+        time.sleep(4)
+        cluster.nodes[1].process.send_signal(signal.SIGCONT)
+        time.sleep(2)
+    assert partitions(cluster, "t") == before
+
+
+def test_a_broker_starts_under_a_slow_controller(lab: Lab) -> None:
+    # With an empty record twice a second, every answer of the controller waits for a sync.
+    cluster = Cluster(lab, 2, settings={"metadata.max.idle.interval.ms": 500}, settings_of=only_node_1_votes)
+    cluster.nodes[2].kill(signal.SIGTERM)
+
+    with slow_syncs(cluster.nodes[1], 0.9):
+        cluster.nodes[2].start()
+        cluster.nodes[2].until_printed("milena: listening on")

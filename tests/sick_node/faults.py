@@ -1,0 +1,106 @@
+"""The sicknesses of a node. Each lasts as long as its `with` block. Most need root."""
+
+import contextlib
+import os
+import socket
+import subprocess
+import threading
+from collections.abc import Iterator
+from pathlib import Path
+
+from harness import programs
+from harness.lab import Lab, Process, free_port, run
+from harness.waiting import until
+
+SYNCS = "fsync,fdatasync,syncfs"
+
+
+class Disk:
+    """A small ext4 of its own."""
+
+    def __init__(self, lab: Lab, name: str) -> None:
+        self.path = lab.folder / name
+        self.path.mkdir()
+
+        # In memory, its speed does not depend on what else the machine writes.
+        image = Path("/dev/shm") / f"{lab.folder.name}-{name}"
+        try:
+            run([programs.as_root("mkfs.ext4", "e2fsprogs"), "-q", "-b", "4096", "-m", "0", image, "300M"])
+            run(["mount", "-o", "loop", image, self.path])
+        finally:
+            image.unlink(missing_ok=True)
+        lab.callback(run, ["umount", "--lazy", self.path])
+
+    @contextlib.contextmanager
+    def frozen(self) -> Iterator[None]:
+        assert self.path.is_mount()
+        run(["fsfreeze", "--freeze", self.path])
+        try:
+            yield
+        finally:
+            run(["fsfreeze", "--unfreeze", self.path])
+
+    @contextlib.contextmanager
+    def full(self) -> Iterator[None]:
+        assert self.path.is_mount()
+        filler = self.path / "filler"
+        with filler.open("wb") as file, contextlib.suppress(OSError):
+            os.posix_fallocate(file.fileno(), 0, 1 << 30)
+        yield
+        filler.unlink()
+
+
+@contextlib.contextmanager
+def slow_syncs(node: Process, seconds: float) -> Iterator[None]:
+    pid = node.process.pid
+    delay = f"inject={SYNCS}:delay_enter={round(seconds * 1000)}ms"
+    strace = [programs.as_root("strace", "strace"), "-f", "-qq", "-o", os.devnull, "-e", f"trace={SYNCS}", "-e", delay]
+
+    with subprocess.Popen([*strace, "-p", str(pid)]) as tracer:
+        try:
+            until("strace attaches", lambda: "TracerPid:\t0" not in Path(f"/proc/{pid}/status").read_text())
+            yield
+        finally:
+            tracer.kill()
+
+
+class Link:
+    """Passes connections from the port `outer` to the port `inner`."""
+
+    def __init__(self, lab: Lab) -> None:
+        self.outer = free_port()
+        self.inner = free_port()
+        self._is_open = threading.Event()
+        self._is_open.set()
+
+        self._server = lab.enter_context(socket.create_server(("127.0.0.1", self.outer)))
+        lab.callback(self._server.shutdown, socket.SHUT_RDWR)
+        threading.Thread(target=self._accept, daemon=True).start()
+
+    @contextlib.contextmanager
+    def silent(self) -> Iterator[None]:
+        self._is_open.clear()
+        try:
+            yield
+        finally:
+            self._is_open.set()
+
+    def _accept(self) -> None:
+        with contextlib.suppress(OSError):
+            while True:
+                client, _ = self._server.accept()
+                threading.Thread(target=self._serve, args=[client], daemon=True).start()
+
+    def _serve(self, client: socket.socket) -> None:
+        with contextlib.suppress(OSError), client, socket.create_connection(("127.0.0.1", self.inner)) as server:
+            threading.Thread(target=self._copy, args=[server, client], daemon=True).start()
+            self._copy(client, server)
+
+    def _copy(self, source: socket.socket, sink: socket.socket) -> None:
+        with contextlib.suppress(OSError):
+            sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            while data := source.recv(1 << 16):
+                self._is_open.wait()
+                sink.sendall(data)
+        with contextlib.suppress(OSError):
+            sink.shutdown(socket.SHUT_RDWR)
