@@ -29,6 +29,7 @@ mod logs;
 mod maintenance;
 mod manual;
 mod open_files;
+mod producer_state;
 mod queues;
 mod recovery;
 mod registry;
