@@ -11,7 +11,7 @@ use milena_runtime::{Lane, Runtime, Shared, Signal};
 
 use crate::failure::Failure;
 use crate::keys::OFFSETS_TOPIC;
-use crate::local::{Local, Membership};
+use crate::local::{Local, Membership, Reports};
 use crate::plugins::Plugins;
 use crate::security::Role;
 use crate::settings::{StorageTopic, WorkerConfig};
@@ -36,6 +36,8 @@ pub(crate) struct Inner {
     pub local: Shared<Local>,
     /// Raised when `configs` or `local` may have changed.
     pub changed: Signal,
+    /// Raised instead when only the report of a task has changed.
+    pub reported: Signal,
     /// Held while this worker changes `configs`.
     pub changing: Mutex<()>,
 }
@@ -93,6 +95,12 @@ impl Inner {
     pub fn update(&self, change: impl FnOnce(&mut Local)) {
         self.local.with_now(change);
         self.changed.raise();
+    }
+
+    /// Changes the reports, and wakes the reporter alone. The supervisor would visit all tasks.
+    pub fn report(&self, change: impl FnOnce(&mut Reports)) {
+        self.local.with_now(|local| change(&mut local.reports));
+        self.reported.raise();
     }
 
     pub fn membership(&self) -> Option<Arc<Membership>> {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use milena_connect_api::Result;
+use milena_runtime::select;
 
 use crate::inner::Inner;
 use crate::local::Membership;
@@ -20,10 +21,12 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 pub(crate) async fn run(worker: Arc<Inner>) {
     let mut checked = worker.runtime.clock.now();
     loop {
-        let urgent = worker
-            .changed
-            .until(|| worker.local.with_now(|local| local.reports.is_urgent));
-        let _ = worker.runtime.timeout(LOG_INTERVAL, urgent).await;
+        let is_urgent = || worker.local.with_now(|local| local.reports.is_urgent);
+        select! {
+            () = worker.changed.until(is_urgent) => {}
+            () = worker.reported.until(is_urgent) => {}
+            () = worker.runtime.sleep(LOG_INTERVAL) => {}
+        }
 
         let has_changed = worker.local.with_now(|local| {
             let was_urgent = std::mem::take(&mut local.reports.is_urgent);

@@ -9,7 +9,7 @@ use milena_runtime::Lane;
 use crate::assignment::TaskId;
 use crate::inner::Inner;
 use crate::local::{Local, Running, Stop, TaskCounters};
-use crate::store::configs::{Connector, Restart};
+use crate::store::configs::{Configs, Restart};
 use crate::store::statuses::Phase;
 use crate::task::Task;
 
@@ -21,76 +21,10 @@ pub(crate) async fn run(worker: Arc<Inner>) {
 /// Stops the tasks that must change or end, and starts those that are missing. Returns whether the
 /// worker stops.
 fn step(worker: &Arc<Inner>) -> bool {
-    let membership = worker.membership();
-    let (wanted, restarts) = worker.configs.with(|configs| {
-        let mut wanted: BTreeMap<&TaskId, Connector> = BTreeMap::new();
-        for id in membership.iter().flat_map(|membership| &membership.own) {
-            if let Some(connector) = configs.connectors.get(&id.connector)
-                && id.task < worker.plugins.task_count(connector)
-            {
-                wanted.insert(id, connector.clone());
-            }
-        }
-        (wanted, std::mem::take(&mut configs.restarts))
-    });
-
-    let (starting, is_stopping) = worker.local.with_now(|local| {
-        let Local {
-            running,
-            reports,
-            is_stopping,
-            membership: current,
-            ..
-        } = local;
-
-        reports.retain(|id| wanted.contains_key(id) || running.contains_key(id));
-
-        // A task that must change is only asked to stop here. A later step starts it again, once it
-        // has ended.
-        for (id, task) in running.iter() {
-            let is_wanted = wanted
-                .get(id)
-                .is_some_and(|new| new.version == task.version && new.target == task.target);
-            let has_failed = reports
-                .status(id)
-                .is_some_and(|status| status.state == Phase::Failed);
-            let must_restart = restarts
-                .iter()
-                .any(|restart| concerns(restart, id, has_failed));
-            if *is_stopping || !is_wanted || must_restart {
-                task.stop.request();
-                reports.set(id, Phase::Restarting, None);
-            }
-        }
-
-        // `wanted` is out of date if the membership has changed since it was read.
-        let is_current = current.as_ref().map(Arc::as_ptr) == membership.as_ref().map(Arc::as_ptr);
-        if !is_current || *is_stopping {
-            return (Vec::new(), *is_stopping);
-        }
-
-        let mut starting = Vec::new();
-        for (id, connector) in wanted {
-            if running.contains_key(id) {
-                continue;
-            }
-
-            let stop = Stop::new(&worker.runtime);
-            let counters = Arc::new(TaskCounters::default());
-            let entry = Running {
-                version: connector.version,
-                target: connector.target,
-                stop: stop.clone(),
-                counters: counters.clone(),
-                measurements: Vec::new(),
-            };
-            running.insert(id.clone(), entry);
-            reports.add(id, &worker.id);
-            let task = Task::new(worker.clone(), id.clone(), connector, stop, counters);
-            starting.push(task);
-        }
-
-        (starting, false)
+    let (starting, is_stopping) = worker.configs.with(|configs| {
+        worker
+            .local
+            .with_now(|local| (reconcile(worker, configs, local), local.is_stopping))
     });
 
     for task in starting {
@@ -106,6 +40,79 @@ fn step(worker: &Arc<Inner>) -> bool {
     }
 
     is_stopping
+}
+
+/// Asks tasks to stop, and returns those to start.
+fn reconcile(worker: &Arc<Inner>, configs: &mut Configs, local: &mut Local) -> Vec<Task> {
+    let Local {
+        running,
+        reports,
+        is_stopping,
+        membership,
+        ..
+    } = local;
+    let restarts = std::mem::take(&mut configs.restarts);
+
+    let mut wanted = BTreeMap::new();
+    for id in membership.iter().flat_map(|membership| &membership.own) {
+        if let Some(connector) = configs.connectors.get(&id.connector)
+            && id.task < worker.plugins.task_count(connector)
+        {
+            wanted.insert(id, connector);
+        }
+    }
+    reports.retain(|id| wanted.contains_key(id) || running.contains_key(id));
+
+    // A task that must change is only asked to stop here. A later step starts it again, once it
+    // has ended.
+    for (id, task) in running.iter() {
+        let is_wanted = wanted
+            .get(id)
+            .is_some_and(|new| new.version == task.version && new.target == task.target);
+        let has_failed = reports
+            .status(id)
+            .is_some_and(|status| status.state == Phase::Failed);
+        let must_restart = restarts
+            .iter()
+            .any(|restart| concerns(restart, id, has_failed));
+        if *is_stopping || !is_wanted || must_restart {
+            task.stop.request();
+            reports.set(id, Phase::Restarting, None);
+        }
+    }
+
+    if *is_stopping {
+        return Vec::new();
+    }
+
+    let mut starting = Vec::new();
+    for (id, connector) in wanted {
+        if running.contains_key(id) {
+            continue;
+        }
+
+        let stop = Stop::new(&worker.runtime);
+        let counters = Arc::new(TaskCounters::default());
+        let entry = Running {
+            version: connector.version,
+            target: connector.target,
+            stop: stop.clone(),
+            counters: counters.clone(),
+            measurements: Vec::new(),
+        };
+        running.insert(id.clone(), entry);
+        reports.add(id, &worker.id);
+        let task = Task::new(
+            worker.clone(),
+            id.clone(),
+            connector.clone(),
+            stop,
+            counters,
+        );
+        starting.push(task);
+    }
+
+    starting
 }
 
 /// Whether `restart` asks for this task.

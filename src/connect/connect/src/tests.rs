@@ -1,7 +1,10 @@
 //! Tests of the parts that need no brokers. `cargo sim connect` and `tests/binary/connect/mod.rs`
 //! run whole workers.
 
+use std::cell::Cell;
+use std::pin::pin;
 use std::sync::Arc;
+use std::task::{Context, Waker};
 
 use milena_config::{ConfigSources, parse_properties};
 use milena_connect_api::{Config, Error, Key, KeyType, Open, Plugin, SourceOffset};
@@ -9,6 +12,7 @@ use proptest::prelude::*;
 use serde_json::json;
 
 use crate::plugins::Plugins;
+use crate::rest::tests::loaded_worker;
 use crate::store::configs::{self, Configs, Target};
 use crate::store::offsets::SourceOffsets;
 use crate::store::statuses::{self, Phase, Status, Statuses};
@@ -391,4 +395,22 @@ proptest! {
         let resolved = worker("").unwrap().providers.resolve(&written);
         prop_assert_eq!(resolved.secrets.hide(&resolved.config.0["key"]), value);
     }
+}
+
+#[test]
+fn reports_of_tasks_do_not_wake_the_supervisor() {
+    let host = milena_host::Host::new(Default::default()).unwrap();
+    let worker = loaded_worker(&host.runtime());
+    let steps = Cell::new(0);
+    let mut supervisor = pin!(worker.changed.until(|| {
+        steps.set(steps.get() + 1);
+        false
+    }));
+
+    let mut cx = Context::from_waker(Waker::noop());
+    for _ in 0..10 {
+        assert!(supervisor.as_mut().poll(&mut cx).is_pending());
+        worker.report(|reports| reports.is_urgent = true);
+    }
+    assert_eq!(steps.get(), 1);
 }

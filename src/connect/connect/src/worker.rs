@@ -227,6 +227,7 @@ async fn load(
         statuses,
         local: runtime.shared(Local::default()),
         changed: Signal::new(),
+        reported: Signal::new(),
         changing: Mutex::new(()),
     })
 }

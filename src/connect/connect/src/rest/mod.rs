@@ -6,7 +6,7 @@ mod plugins;
 mod rules;
 mod status;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -39,7 +39,7 @@ fn store<S: State>(runtime: &Runtime, topic: &StorageTopic, entries: Vec<Entry>)
 
 /// The source `in` has a failed task on another worker and one without an owner. The sink `out` is
 /// paused.
-fn loaded_worker(runtime: &Runtime) -> Inner {
+pub(crate) fn loaded_worker(runtime: &Runtime) -> Inner {
     let mut configs = configs::put("in", &config("name=in\nconnector.class=In\ntasks.max=2"));
     configs.extend(configs::put(
         "out",
@@ -102,6 +102,7 @@ fn loaded_worker(runtime: &Runtime) -> Inner {
         config: settings,
         local: runtime.shared(local),
         changed: Signal::new(),
+        reported: Signal::new(),
         changing: Mutex::new(()),
     }
 }

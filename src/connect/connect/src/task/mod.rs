@@ -248,7 +248,12 @@ impl Task {
     fn set_state(&self, state: Phase, trace: Option<&str>) {
         let trace = trace.map(|trace| self.presentable(trace));
         self.worker
-            .update(|local| local.reports.set(&self.id, state, trace));
+            .report(|reports| reports.set(&self.id, state, trace));
+
+        // The supervisor decides the state of a task that it has asked to stop.
+        if self.stop.is_requested() {
+            self.worker.changed.raise();
+        }
     }
 
     fn started(&self, how: &str) {
@@ -288,9 +293,9 @@ impl Task {
             return;
         }
 
-        worker.update(|local| {
-            let is_new = local.reports.topics.insert(pair, self.id.task).is_none();
-            local.reports.is_urgent |= is_new;
+        worker.report(|reports| {
+            let is_new = reports.topics.insert(pair, self.id.task).is_none();
+            reports.is_urgent |= is_new;
         });
     }
 }
