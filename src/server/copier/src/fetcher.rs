@@ -21,6 +21,13 @@ const FETCH_WAIT: Duration = Duration::from_millis(500);
 /// The wait while a partition is left out until its followers catch up.
 const SHORT_WAIT: Duration = Duration::from_millis(10);
 
+/// A partition counts as busy for this long after its last records.
+const BUSY_TIME: Duration = Duration::from_secs(1);
+
+/// How long each idle partition puts off the next fetch of all, while others are busy. So the idle
+/// ones take a small, fixed share of a core, and are at most [`FETCH_WAIT`] late.
+const PAUSE_PER_IDLE: Duration = Duration::from_micros(50);
+
 /// The links of a fetcher, in the order of their turns; `None` once it has ended.
 #[derive(Clone)]
 pub(crate) struct Fetcher(Shared<Option<Vec<Arc<Link>>>>);
@@ -69,8 +76,9 @@ impl Fetcher {
         greeting.check_cluster(&run.mirror.source)?;
 
         while let Some(links) = self.live_links() {
-            let bytes = fetch(run, &connection, &links).await?;
+            let bytes = fetch(run, &connection, &links, FETCH_WAIT).await?;
             throttle(run, bytes).await;
+            fetch_busy(run, &connection, links).await?;
         }
         Ok(())
     }
@@ -88,8 +96,42 @@ impl Fetcher {
     }
 }
 
+/// Fetches only the busy ones among `links` for a while. Otherwise each record would cost both
+/// clusters a visit of every partition.
+async fn fetch_busy(
+    run: &Run,
+    connection: &RpcClient,
+    links: Vec<Arc<Link>>,
+) -> Result<(), Trouble> {
+    let clock = &run.runtime.clock;
+    let began = clock.now();
+    let (mut busy, idle): (Vec<_>, Vec<_>) = links
+        .into_iter()
+        .partition(|link| began.since(link.served_at()) < BUSY_TIME);
+    let pause = PAUSE_PER_IDLE * u32::try_from(idle.len()).unwrap_or(u32::MAX);
+
+    loop {
+        busy.retain(|link| link.is_live());
+        let left = pause
+            .min(FETCH_WAIT)
+            .saturating_sub(clock.now().since(began));
+        if busy.is_empty() || left.as_millis() == 0 {
+            return Ok(());
+        }
+
+        busy.sort_by_cached_key(|link| link.served_at());
+        let bytes = fetch(run, connection, &busy, left).await?;
+        throttle(run, bytes).await;
+    }
+}
+
 /// Fetches once and appends. Returns the number of bytes.
-async fn fetch(run: &Run, connection: &RpcClient, links: &[Arc<Link>]) -> Result<usize, Trouble> {
+async fn fetch(
+    run: &Run,
+    connection: &RpcClient,
+    links: &[Arc<Link>],
+    wait_max: Duration,
+) -> Result<usize, Trouble> {
     let mut asked = Vec::new();
     let mut wanted = Vec::new();
     for link in links {
@@ -104,9 +146,9 @@ async fn fetch(run: &Run, connection: &RpcClient, links: &[Arc<Link>]) -> Result
     }
 
     let wait = if asked.len() < links.len() {
-        SHORT_WAIT
+        SHORT_WAIT.min(wait_max)
     } else {
-        FETCH_WAIT
+        wait_max
     };
     let rate = run.mirror.options.throttle.map_or(u64::MAX, u64::from);
     let max_bytes = rate.min(FETCH_BYTES_MAX) as i32;
