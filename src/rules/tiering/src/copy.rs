@@ -1,4 +1,4 @@
-//! Decides which local segment the leader copies next.
+//! Decides which local segments the leader copies next.
 
 use milena_types::{Offset, Timestamp};
 
@@ -27,28 +27,43 @@ impl Replica<'_> {
         &closed[closed.partition_point(|segment| segment.end <= copied_to)..]
     }
 
-    /// The segment to copy now. It lies wholly below the last stable offset, so neither a clean
-    /// election nor the end of a transaction can change what it means.
-    pub fn next_copy(&self, lag: CopyLag, now: Timestamp) -> Option<LocalSegment> {
-        let next = *self.uncopied().first()?;
-        if next.end > self.last_stable {
-            return None;
-        }
+    /// The segments to copy now, oldest first. They lie wholly below the last stable offset, so
+    /// neither a clean election nor the end of a transaction can change what they mean.
+    pub fn due_copies(&self, lag: CopyLag, now: Timestamp) -> Vec<LocalSegment> {
+        let uncopied = self.uncopied();
+        let with_active = uncopied.iter().chain(self.local.last());
+        let mut newer_bytes: i64 = with_active.map(|segment| i64::from(segment.size)).sum();
 
+        let mut due = Vec::new();
+        for segment in uncopied {
+            newer_bytes -= i64::from(segment.size);
+            if segment.end > self.last_stable || !lag.is_over(segment, newer_bytes, now) {
+                break;
+            }
+            due.push(*segment);
+
+            // It closes a gap, and the store has what follows.
+            if self.catalogue.find(&self.history, segment.end).is_some() {
+                break;
+            }
+        }
+        due
+    }
+}
+
+impl CopyLag {
+    fn is_over(self, segment: &LocalSegment, newer_bytes: i64, now: Timestamp) -> bool {
         // a record from the future must not hold its segment back (KAFKA-20609)
-        let written = if next.newest > now {
-            next.touched
+        let written = if segment.newest > now {
+            segment.touched
         } else {
-            next.newest
+            segment.newest
         };
         let age_ms = now.get().saturating_sub(written.get()).max(0);
 
-        let newer = self.local.iter().filter(|later| later.base >= next.end);
-        let newer_bytes: i64 = newer.map(|later| i64::from(later.size)).sum();
-
-        let has_no_limit = lag.ms < 0 && lag.bytes < 0;
-        let is_old = (0..=age_ms).contains(&lag.ms);
-        let is_far_back = (0..=newer_bytes).contains(&lag.bytes);
-        (has_no_limit || is_old || is_far_back).then_some(next)
+        let has_no_limit = self.ms < 0 && self.bytes < 0;
+        let is_old = (0..=age_ms).contains(&self.ms);
+        let is_far_back = (0..=newer_bytes).contains(&self.bytes);
+        has_no_limit || is_old || is_far_back
     }
 }

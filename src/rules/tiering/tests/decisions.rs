@@ -14,7 +14,10 @@ const NOW: Timestamp = Timestamp(100);
 const AT_ONCE: CopyLag = CopyLag { ms: 0, bytes: -1 };
 
 fn next_copy(replica: &Replica<'_>, lag: CopyLag) -> Option<i64> {
-    replica.next_copy(lag, NOW).map(|next| next.base.get())
+    replica
+        .due_copies(lag, NOW)
+        .first()
+        .map(|next| next.base.get())
 }
 
 fn start(replica: &Replica<'_>, ms: i64, bytes: i64) -> i64 {
@@ -25,6 +28,16 @@ fn removed(replica: &Replica<'_>) -> Vec<(u8, Reason)> {
     let removals = replica.removals(METADATA_OFFSET, Retention::NONE, NOW);
     let describe = |removal: &Removal| (number_of(&removal.segment), removal.reason);
     removals.iter().map(describe).collect()
+}
+
+#[test]
+fn a_backlog_is_due_up_to_what_the_store_has() {
+    let catalogue = catalogue([segment(1, 30..40)]);
+    let leader = replica(&catalogue, &[0, 10, 20, 30, 40, 50, 60]);
+    let due = |lag| Vec::from_iter(leader.due_copies(lag, NOW).iter().map(|due| due.base.get()));
+
+    assert_eq!(due(AT_ONCE), [0, 10, 20]);
+    assert_eq!(due(CopyLag { ms: -1, bytes: 40 }), [0, 10]);
 }
 
 #[test]

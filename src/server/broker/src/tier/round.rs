@@ -1,5 +1,5 @@
 //! One round of work on a tiered partition. Every replica deletes the local segments that the store
-//! has. The leader also applies retention, removes remote segments, and copies a local one.
+//! has. The leader also applies retention, removes remote segments, and copies local ones.
 //!
 //! Rounds of one partition never overlap on a broker, and each begins with a catalogue that has
 //! caught up: a new leader must not decide on what it knew as a follower.
@@ -36,6 +36,10 @@ const LATE_WRITE_WAIT: Duration = Duration::from_secs(10);
 /// A segment is not copied again while so many failed copies of it await their deletion. Every
 /// broker keeps them in memory, and a store may refuse both writes and deletions for weeks.
 const FAILED_COPIES_MAX: usize = 32;
+
+/// A round begins no further copy after this time, since retention waits for the next round. Each
+/// round visits all segments, so with one copy a round a backlog would cost the square of its size.
+const COPYING_TIME: Duration = Duration::from_secs(1);
 
 /// What the rounds of all partitions share.
 pub(super) struct RoundServices {
@@ -166,19 +170,15 @@ impl Round<'_> {
         let removed = self.remove(removals).await;
 
         let may_copy = !self.settings.tiering.is_copy_disabled;
-        if may_copy && let Some(segment) = replica.next_copy(self.copy_lag(), now) {
+        let due = replica.due_copies(self.copy_lag(), now);
+        if may_copy && let Some(first) = due.first() {
             always!(
-                segment.end <= replica.last_stable,
+                due.iter().all(|segment| segment.end <= replica.last_stable),
                 "only records that no election or abort can change are copied"
             );
-            check_failed_copies(catalogue, segment)?;
-            if self
-                .partition
-                .confirm_ages(segment.base..segment.end)
-                .await?
-            {
-                self.copy(epoch, segment).await?;
-            }
+            // A copy that fails ends its round, and is the first of the next one.
+            check_failed_copies(catalogue, *first)?;
+            self.copy_some(epoch, &due).await?;
             return Ok(Next::Now);
         }
 
@@ -259,6 +259,30 @@ impl Round<'_> {
                 .await;
         }
         copy_rate.spend(bytes as usize).await;
+    }
+
+    /// Copies the first of the `due` segments, and further ones while the round's decision is fresh.
+    async fn copy_some(&self, epoch: LeaderEpoch, due: &[LocalSegment]) -> Result<(), String> {
+        let changes = &self.services.changes;
+        let began = changes.runtime.clock.now();
+        for segment in due {
+            if !self
+                .partition
+                .confirm_ages(segment.base..segment.end)
+                .await?
+            {
+                break;
+            }
+            self.copy(epoch, *segment).await?;
+
+            let newest = changes.metadata.snapshot_now();
+            let settings = newest.settings.get(&self.partition.id.topic_id);
+            let has_same_settings = settings.is_some_and(|now| std::ptr::eq(&**now, self.settings));
+            if !has_same_settings || changes.runtime.clock.now().since(began) >= COPYING_TIME {
+                break;
+            }
+        }
+        Ok(())
     }
 
     async fn copy(&self, epoch: LeaderEpoch, local: LocalSegment) -> Result<(), String> {
