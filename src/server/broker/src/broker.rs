@@ -24,6 +24,7 @@ use crate::coordinators::{CoordinatorServices, Coordinators};
 use crate::fetch::purgatory::Purgatory;
 use crate::fetch::sessions::FetchSessions;
 use crate::lifecycle::Lifecycle;
+use crate::listings::Listings;
 use crate::log_directories::LogDirectories;
 use crate::log_jobs::{LOGS_AT_ONCE, LogJobs};
 use crate::maintenance::retention::{self, RetentionSchedule};
@@ -90,6 +91,7 @@ pub struct Broker {
     pub(crate) remote_reads: RemoteReads,
     /// Runs work that takes long, such as decompression, outside the lanes.
     pub(crate) off_lane: OffLane,
+    pub(crate) listings: Listings,
     pub(crate) validators: Validators,
     pub(crate) schemas: Arc<SchemaValidation>,
     pub(crate) telemetry: Telemetry,
@@ -322,6 +324,7 @@ impl Broker {
             sickness,
             node_metrics: runtime.shared(None),
             mirrors: runtime.shared(None),
+            listings: Listings::new(runtime),
             commit_gate: CommitGate::new(runtime),
             metrics,
             lifecycle: Arc::new(lifecycle),

@@ -14,6 +14,7 @@ mod coordinators;
 mod fetch;
 mod handler;
 mod lifecycle;
+mod listings;
 mod log_directories;
 mod log_jobs;
 mod log_queue;

@@ -14,6 +14,7 @@ use milena_wire::ApiKey;
 use crate::broker::Broker;
 use crate::coordinators::state_requests::STATE_APIS;
 use crate::handler::{self, admin, fetch, groups, produce, transactions};
+use crate::listings::Listing;
 
 /// The APIs served to clients.
 pub const SERVED: &[ApiKey] = &[
@@ -139,6 +140,35 @@ impl Service for BrokerService {
     }
 
     fn call<'a>(&'a self, request: Request) -> BoxFuture<'a, Call> {
+        let Some(listing) = self.listing_of(&request) else {
+            return self.answer_within_quota(request);
+        };
+
+        let service = BrokerService(self.0.clone());
+        let answer = async move { service.answer_within_quota(request).await };
+        Box::pin(self.0.listings.run(listing, answer))
+    }
+}
+
+impl BrokerService {
+    /// What `request` lists, if it must be answered outside the lanes.
+    fn listing_of(&self, request: &Request) -> Option<Listing> {
+        match request.key {
+            ApiKey::Metadata => handler::metadata::listing(&self.0, request),
+            ApiKey::DescribeConfigs => admin::describe_configs::listing(request),
+            ApiKey::DescribeTopicPartitions => Some(Listing::PagesOfTopics),
+            ApiKey::DescribeLogDirs => Some(Listing::LogDirectories),
+            ApiKey::DescribeProducers => Some(Listing::Producers),
+            ApiKey::ListConfigResources
+            | ApiKey::DescribeAcls
+            | ApiKey::DescribeClientQuotas
+            | ApiKey::DescribeUserScramCredentials
+            | ApiKey::DescribeDelegationToken => Some(Listing::Settings),
+            _ => None,
+        }
+    }
+
+    fn answer_within_quota(&self, request: Request) -> BoxFuture<'_, Call> {
         match self.0.quotas.account(&request) {
             None => Box::pin(self.answer(request)),
             Some(account) => Box::pin(account.serve(request, |request| self.answer(request))),

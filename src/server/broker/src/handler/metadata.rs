@@ -1,6 +1,6 @@
 //! Metadata: brokers, topics and leaders. Requested topics that do not exist are created if that is
 //! allowed. A request for such topics only waits for a while until they can be used, so that the
-//! client does not need to ask again. Any other request is answered immediately.
+//! client does not need to ask again. No other request waits for a creation.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -19,11 +19,14 @@ use milena_wire::messages::metadata_response::{
 use super::{check_creation, undecodable};
 use crate::broker::Broker;
 use crate::controller::client::requester;
+use crate::listings::Listing;
 
 /// The first version with an error of its own for leaders without the listener of the client.
 const LISTENERS_SINCE: i16 = 6;
 /// The operations if the client did not ask for them.
 pub(super) const NOT_REQUESTED: i32 = i32::MIN;
+/// The most partitions that are described on the lane.
+const PARTITIONS_ON_LANE_MAX: usize = 256;
 
 /// The metadata for one request.
 struct View<'a> {
@@ -36,6 +39,26 @@ struct View<'a> {
     /// Whether missing topics are created, for which the client needs a permission.
     creates: bool,
     version: i16,
+}
+
+/// What `request` lists, unless its answer is small.
+pub(crate) fn listing(broker: &Broker, request: &Request) -> Option<Listing> {
+    let body: MetadataRequest = request.decode().ok()?;
+    if requests_all_topics(&body, request.version) {
+        return Some(Listing::AllTopics);
+    }
+
+    let image = &broker.snapshot_now().image;
+    let mut partitions = 0;
+    for requested in body.topics.iter().flatten() {
+        let by_id = image.topic_by_id(requested.topic_id);
+        let topic = by_id.or_else(|| image.topic(requested.name.as_deref()?));
+        partitions += topic.map_or(0, |topic| topic.partitions.len());
+        if partitions > PARTITIONS_ON_LANE_MAX {
+            return Some(Listing::NamedTopics);
+        }
+    }
+    None
 }
 
 /// Answers.

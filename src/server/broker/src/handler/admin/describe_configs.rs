@@ -18,6 +18,15 @@ use super::questions;
 use crate::broker::Broker;
 use crate::handler::transactions::hold;
 use crate::handler::undecodable;
+use crate::listings::Listing;
+
+/// What `request` lists. Questions and the steps of a hold take no turn: they may wait for other
+/// nodes, and commits wait for the end of a hold.
+pub(crate) fn listing(request: &Request) -> Option<Listing> {
+    let body: DescribeConfigsRequest = request.decode().ok()?;
+    let is_listing = Question::from_request(&body).is_none() && Hold::from_request(&body).is_none();
+    is_listing.then_some(Listing::Settings)
+}
 
 /// Answers.
 pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {

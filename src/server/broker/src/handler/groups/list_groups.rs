@@ -12,6 +12,7 @@ use milena_wire::messages::list_groups_response::ListGroupsResponse;
 use super::refusal;
 use crate::broker::Broker;
 use crate::handler::undecodable;
+use crate::listings::Listing;
 
 /// Answers. One partition that is not loaded yet is an error, because its groups would be missing.
 pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
@@ -21,14 +22,16 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     };
 
     let ticket = request.ticket();
-    let all = broker.coordinators.groups.all().await;
-    let answers: Vec<_> = all
-        .iter()
-        .map(|coordinator| coordinator.call(GroupRequest::ListGroups(body.clone())))
-        .collect();
-
+    let broker = broker.clone();
     let access = access.clone();
     Box::pin(async move {
+        let _turn = broker.listings.turn(Listing::Groups).await;
+        let all = broker.coordinators.groups.all().await;
+        let answers: Vec<_> = all
+            .iter()
+            .map(|coordinator| coordinator.call(GroupRequest::ListGroups(body.clone())))
+            .collect();
+
         let mut response = ListGroupsResponse::default();
         for answer in answers {
             match answer.await {

@@ -12,6 +12,7 @@ use milena_wire::messages::list_transactions_response::ListTransactionsResponse;
 use super::refusal;
 use crate::broker::Broker;
 use crate::handler::undecodable;
+use crate::listings::Listing;
 
 /// Answers. One partition that is not loaded yet is an error, because its transactions would be
 /// missing.
@@ -21,15 +22,17 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         Err(error) => return undecodable(&error),
     };
     let ticket = request.ticket();
-    let all = broker.coordinators.transactions.all().await;
-    let list = || TransactionRequest::ListTransactions(body.clone());
-    let answers: Vec<_> = all
-        .iter()
-        .map(|coordinator| coordinator.call(list()))
-        .collect();
-
+    let broker = broker.clone();
     let access = access.clone();
     Box::pin(async move {
+        let _turn = broker.listings.turn(Listing::Transactions).await;
+        let all = broker.coordinators.transactions.all().await;
+        let list = || TransactionRequest::ListTransactions(body.clone());
+        let answers: Vec<_> = all
+            .iter()
+            .map(|coordinator| coordinator.call(list()))
+            .collect();
+
         let mut response = ListTransactionsResponse::default();
         for answer in answers {
             match answer.await {
