@@ -43,6 +43,10 @@ pub trait Cluster: Debug + Send + Sync {
     fn topics(&self) -> Box<dyn Iterator<Item = TopicInfo<'_>> + '_>;
     /// The racks of the replicas of a partition, sorted and without duplicates.
     fn racks(&self, topic: TopicId, partition: i32) -> Vec<&str>;
+    /// [`hash_topic`] of a topic. Every join asks, so a broker remembers the result.
+    fn topic_hash(&self, topic: TopicInfo<'_>) -> u64;
+    /// A number that changes when a topic is created or deleted.
+    fn topic_fingerprint(&self) -> u128;
     /// The settings in effect for a group.
     fn group_config(&self, group_id: &str) -> Arc<GroupConfig>;
     /// A number that changes with the ACLs; `None` without an authorizer.
@@ -105,6 +109,15 @@ impl Cluster for FixedCluster {
             .collect()
     }
 
+    fn topic_hash(&self, topic: TopicInfo<'_>) -> u64 {
+        hash_topic(self, topic)
+    }
+
+    fn topic_fingerprint(&self) -> u128 {
+        let ids = self.topics().map(|topic| u128::from_le_bytes(topic.id.0));
+        ids.fold(0, u128::wrapping_add)
+    }
+
     fn group_config(&self, _: &str) -> Arc<GroupConfig> {
         Arc::new(self.config.clone())
     }
@@ -130,19 +143,23 @@ pub(crate) fn metadata_hash<'a>(
 ) -> i64 {
     let mut sum = 0u64;
     for topic in names.filter_map(|name| cluster.topic(name)) {
-        let mut hasher = SipHasher13::new();
-        hasher.write(&topic.id.0);
-
-        for partition in 0..topic.partitions {
-            // The separators do not occur in UTF-8.
-            for rack in cluster.racks(topic.id, partition) {
-                hasher.write(rack.as_bytes());
-                hasher.write_u8(0xfe);
-            }
-            hasher.write_u8(0xff);
-        }
-
-        sum = sum.wrapping_add(hasher.finish());
+        sum = sum.wrapping_add(cluster.topic_hash(topic));
     }
     sum.cast_signed()
+}
+
+/// The hash of a topic's id, and of the racks of each of its partitions.
+pub fn hash_topic(cluster: &dyn Cluster, topic: TopicInfo<'_>) -> u64 {
+    let mut hasher = SipHasher13::new();
+    hasher.write(&topic.id.0);
+
+    for partition in 0..topic.partitions {
+        // The separators do not occur in UTF-8.
+        for rack in cluster.racks(topic.id, partition) {
+            hasher.write(rack.as_bytes());
+            hasher.write_u8(0xfe);
+        }
+        hasher.write_u8(0xff);
+    }
+    hasher.finish()
 }

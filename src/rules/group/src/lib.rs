@@ -31,7 +31,7 @@ mod tests;
 mod text;
 mod typed_record;
 
-pub use cluster::{Client, Cluster, FixedCluster, TopicInfo};
+pub use cluster::{Client, Cluster, FixedCluster, TopicInfo, hash_topic};
 pub use decision::{GroupsOutcome, Job, Token};
 pub use groups::Groups;
 pub use record::{Record, Transaction};

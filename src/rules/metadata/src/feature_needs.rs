@@ -86,9 +86,13 @@ impl Need {
     }
 }
 
-/// One sentence for each setting of a broker, or of a topic or group in `image`, that needs a
-/// higher feature level.
-pub fn unmet_feature_needs(image: &Image, broker: &Settings) -> BTreeSet<String> {
+/// One sentence for each setting of a broker, or of a topic or group among `resources`, that needs
+/// a higher feature level than `image` has.
+pub fn unmet_feature_needs(
+    image: &Image,
+    broker: &Settings,
+    resources: &[&ConfigResource],
+) -> BTreeSet<String> {
     let mut sentences = BTreeSet::new();
     if image.is_empty() {
         return sentences;
@@ -117,13 +121,13 @@ pub fn unmet_feature_needs(image: &Image, broker: &Settings) -> BTreeSet<String>
         check(key, "this", "broker", Need::of(key, value));
     }
 
-    for (resource, overrides) in &image.configs {
+    for resource in resources {
         let kind = match resource.kind {
             ConfigResource::TOPIC => "topic",
             ConfigResource::GROUP => "group",
             _ => continue,
         };
-        for (key, value) in overrides {
+        for (key, value) in image.overrides(resource) {
             check(key, kind, &resource.name, Need::of(key, value));
         }
     }
@@ -184,10 +188,10 @@ mod tests {
             image.features.extend(initial_levels());
 
             image.features.insert(feature.to_owned(), level);
-            assert_eq!(unmet_feature_needs(&image, &broker), BTreeSet::new());
+            assert_eq!(unmet_feature_needs(&image, &broker, &[]), BTreeSet::new());
 
             image.features.insert(feature.to_owned(), level - 1);
-            let sentence = unmet_feature_needs(&image, &broker)
+            let sentence = unmet_feature_needs(&image, &broker, &[])
                 .pop_first()
                 .expect(setting);
             assert!(

@@ -1,7 +1,7 @@
 //! Applies committed metadata to this node. Steps for new records:
 //! 1. apply them to the image;
 //! 2. queue the logs that must be created or deleted (`log_changes.rs`);
-//! 3. tell each partition its settings and its leader;
+//! 3. tell each changed partition its settings and its leader;
 //! 4. start and stop the coordinators;
 //! 5. publish the new snapshot. By then the partitions behave as it says.
 //!
@@ -12,23 +12,24 @@
 
 mod log_changes;
 mod log_workers;
+mod unpublished;
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use milena_config::{InvalidConfig, RunningConfig, Settings, TopicConfig};
-use milena_metadata::{ConfigResource, Image, Partition as RegisteredPartition, Topic, dynamic};
+use milena_metadata::{Image, Partition as RegisteredPartition, Topic, dynamic};
 use milena_metalog::{MetaEvent, MetaLog};
 use milena_probe::{always, sometimes};
 use milena_replica::{ActiveBrokers, Event, Leadership};
 use milena_runtime::sync::{Mutex, Notify};
 use milena_runtime::{Lane, Runtime, select};
 use milena_types::{HighWatermark, Offset, Timestamp, TopicId, TopicIdPartition, TopicPartition};
-use milena_wire::metadata_record::MetadataRecord;
 
 use crate::broker_config::BrokerConfig;
 use crate::coordinators::Coordinators;
 use crate::log_directories::LogDirectories;
+use crate::metadata_updates::unpublished::Unpublished;
 use crate::metadata_view::MetadataView;
 use crate::partition::Partition;
 use crate::partition::metadata_changes::{MetadataChange, until_applied};
@@ -74,14 +75,6 @@ pub(crate) enum Phase {
     Closed,
 }
 
-/// The metadata that was read from the log and is not published yet.
-#[derive(Default)]
-struct Unpublished {
-    image: Image,
-    /// The topics that may have changed.
-    changed: BTreeSet<TopicId>,
-}
-
 impl MetadataUpdates {
     /// Follows the metadata log from its beginning.
     ///
@@ -125,15 +118,14 @@ impl MetadataUpdates {
                     reopening.failed(self.runtime.now().monotonic);
                     continue;
                 }
-                // Logs that a disk error kept from opening are tried again: their topics count as
-                // changed.
+                // Logs that a disk error kept from opening are tried again: they count as changed.
                 () = self.runtime.sleep_until(reopening.next()), if history_end.is_some() => {
-                    let topics = self.remove_offline().await;
-                    reopening.reached(self.runtime.now().monotonic, !topics.is_empty());
-                    if topics.is_empty() {
+                    let offline = self.remove_offline().await;
+                    reopening.reached(self.runtime.now().monotonic, !offline.is_empty());
+                    if offline.is_empty() {
                         continue;
                     }
-                    new.changed.extend(topics);
+                    new.partitions.extend(offline);
                 }
             }
 
@@ -159,14 +151,9 @@ impl MetadataUpdates {
                 deferred = Some(logs);
             }
 
-            let changed = std::mem::take(&mut new.changed);
-            self.publish(
-                &new.image,
-                metalog.kraft_version(),
-                changed.clone(),
-                deferred,
-            )
-            .await;
+            let changed = self
+                .publish(&mut new, metalog.kraft_version(), deferred)
+                .await;
             workers
                 .as_ref()
                 .expect("the first update starts them")
@@ -201,112 +188,81 @@ impl MetadataUpdates {
         *self.phase.lock().await = Phase::Closed;
     }
 
-    /// Whether an error of the disk has kept a log of one of `topics` from opening.
-    async fn has_logs_to_retry(&self, topics: &BTreeSet<TopicId>) -> bool {
-        if topics.is_empty() {
-            return false;
-        }
-
+    /// Whether an error of the disk has kept the log of one of `partitions` from opening.
+    async fn has_logs_to_retry(&self, partitions: &BTreeSet<TopicIdPartition>) -> bool {
         let snapshot = self.metadata.snapshot().await;
-        for topic in topics
+        partitions
             .iter()
-            .filter_map(|id| snapshot.image.topic_by_id(*id))
-        {
-            for index in topic.partitions.keys() {
-                let id = TopicIdPartition {
-                    topic_id: topic.id,
-                    partition: *index,
-                };
-                if let Some(Hosted::Offline { can_retry: true }) = snapshot.hosted.get(&id) {
-                    return true;
-                }
-            }
-        }
-        false
+            .filter_map(|id| snapshot.hosted.get(id))
+            .any(can_retry)
     }
 
     /// Removes the partitions that had an error of the disk from the snapshot, so that they are
-    /// opened again. Returns their topics.
-    async fn remove_offline(&self) -> BTreeSet<TopicId> {
+    /// opened again, and returns them.
+    async fn remove_offline(&self) -> Vec<TopicIdPartition> {
         let _updating = self.phase.lock().await;
         let snapshot = self.metadata.snapshot().await;
-        let can_retry = |hosted: &Hosted| matches!(hosted, Hosted::Offline { can_retry: true });
-        let topics: BTreeSet<TopicId> = snapshot
-            .hosted
-            .iter()
-            .filter(|(_, hosted)| can_retry(hosted))
-            .map(|(id, _)| id.topic_id)
-            .collect();
+        let mut next = (*snapshot).clone();
+        let mut offline = Vec::new();
+        for (id, hosted) in &snapshot.hosted {
+            if can_retry(hosted) {
+                next.hosted.remove(id);
+                offline.push(*id);
+            }
+        }
 
-        if !topics.is_empty() {
+        if !offline.is_empty() {
             sometimes!("a partition out of service was tried again");
-            let mut next = (*snapshot).clone();
-            next.hosted.retain(|_, hosted| !can_retry(hosted));
             self.metadata.publish(next).await;
         }
-
-        topics
+        offline
     }
 
-    /// Makes this node behave as `image` says, and then shows it to clients. Only the first update
-    /// has `deferred`.
+    /// Makes this node behave as `new` says, and then shows it to clients. Only the first update
+    /// has `deferred`. Returns the partitions that have changed.
     async fn publish(
         &self,
-        image: &Image,
+        new: &mut Unpublished,
         kraft_version: i16,
-        changed: BTreeSet<TopicId>,
         deferred: Option<DeferredLogs>,
-    ) {
+    ) -> BTreeSet<TopicIdPartition> {
         let phase = self.phase.lock().await;
         if *phase != Phase::Running {
-            return;
+            return BTreeSet::new();
         }
-
-        let current = (*self.metadata.snapshot().await).clone();
-        let mut next = Snapshot {
-            image: image.clone(),
-            kraft_version,
-            ..current
-        };
-        apply_active_brokers(image, &mut next).await;
 
         let server = &self.config.server;
         let before = self.metadata.snapshot().await;
-        next.config = running_config::after(server, &before, image);
-        next.group_settings = running_config::of_groups(&before, image, &next.config);
-        let config = next.config.clone();
-        let settings = &config.settings;
-        self.configure(&config).await;
+        let config = running_config::after(server, &before, &new.image);
+        if !Arc::ptr_eq(&config, &before.config) {
+            // Topics inherit from the settings of the broker.
+            new.note_all_topics();
+        }
+
+        let image = &new.image;
+        let topics = std::mem::take(&mut new.topics);
+        let mut next = Snapshot {
+            image: image.clone(),
+            kraft_version,
+            group_settings: running_config::of_groups(&before, image, &config),
+            config,
+            fetch_rules_end: new.fetch_rules_end,
+            ..(*before).clone()
+        };
+        apply_active_brokers(image, &mut next).await;
+        self.configure(&next.config).await;
+        self.update_settings(&topics, &before, &mut next);
+
+        let mut changed = next.changed_partitions(&before);
+        changed.append(&mut new.partitions);
+        reset_topic_hashes(&changed, &before, &mut next);
 
         // Replicas are removed before any log is queued, since a new log may need the name of a
         // removed one.
-        let mut leaving = Vec::new();
-        // Topics without settings of their own share one value.
-        let mut inherited = None;
-        for id in &changed {
-            if let Some(earlier) = before.image.topic_by_id(*id) {
-                leaving.extend(self.leaving_replicas(earlier, &next));
-            }
-
-            match image.topic_by_id(*id) {
-                Some(topic) => {
-                    let make =
-                        || Arc::new(self.topic_settings(topic, image, &before.image, settings));
-                    let in_effect = if image.topic_overrides(topic.name.as_str()).is_empty() {
-                        inherited.get_or_insert_with(make).clone()
-                    } else {
-                        make()
-                    };
-                    next.settings.insert(*id, in_effect);
-
-                    let node = server.node_id;
-                    let damaged =
-                        replica_repair::give_up_damaged(node, &self.directories, topic, &mut next);
-                    leaving.extend(damaged.await);
-                }
-                None => drop(next.settings.remove(id)),
-            }
-        }
+        let mut leaving = self.leaving_replicas(&changed, &before, &next);
+        let damaged =
+            replica_repair::give_up_damaged(server.node_id, &self.directories, &changed, &mut next);
+        leaving.extend(damaged.await);
 
         let mut busy = Vec::new();
         for (name, id) in leaving {
@@ -318,13 +274,17 @@ impl MetadataUpdates {
             None => self.queue_missing(&changed, &before, &mut next),
         }
 
-        for topic in changed.iter().filter_map(|id| image.topic_by_id(*id)) {
-            busy.extend(self.apply_to_partitions(topic, &next).await);
+        for id in &changed {
+            if let Some(Hosted::Online(partition)) = next.hosted.get(id)
+                && self.apply_to_partition(partition, &next).await
+            {
+                busy.push(partition.clone());
+            }
         }
         until_applied(&self.runtime, &busy).await;
 
         let mut deleted = Vec::new();
-        for id in &changed {
+        for id in &topics {
             if image.topic_by_id(*id).is_none()
                 && let Some(topic) = before.image.topic_by_id(*id)
             {
@@ -340,8 +300,32 @@ impl MetadataUpdates {
         self.metadata.publish(next).await;
 
         let published = self.metadata.snapshot().await;
-        for topic in changed.iter().filter_map(|id| image.topic_by_id(*id)) {
-            self.reports.check(topic, &published);
+        for id in &changed {
+            self.reports.check_partition(*id, &published);
+        }
+        changed
+    }
+
+    /// Gives `topics` the settings that are in effect in `next`.
+    fn update_settings(&self, topics: &BTreeSet<TopicId>, before: &Snapshot, next: &mut Snapshot) {
+        let image = &next.image;
+        let defaults = &next.config.settings;
+
+        // Topics without settings of their own share one value.
+        let mut inherited = None;
+        for id in topics {
+            let Some(topic) = image.topic_by_id(*id) else {
+                next.settings.remove(id);
+                continue;
+            };
+
+            let make = || Arc::new(self.topic_settings(topic, image, &before.image, defaults));
+            let in_effect = if image.topic_overrides(topic.name.as_str()).is_empty() {
+                inherited.get_or_insert_with(make).clone()
+            } else {
+                make()
+            };
+            next.settings.insert(*id, in_effect);
         }
     }
 
@@ -352,26 +336,6 @@ impl MetadataUpdates {
         self.directories
             .cordon(config.settings.value("cordoned.log.dirs").list());
         self.opening.settings.configure(config);
-    }
-
-    /// Tells the partitions of `topic` on this node their settings and their leader. Returns those
-    /// that were busy and apply the change later.
-    async fn apply_to_partitions(&self, topic: &Topic, next: &Snapshot) -> Vec<Arc<Partition>> {
-        let mut busy = Vec::new();
-        for index in topic.partitions.keys() {
-            let id = TopicIdPartition {
-                topic_id: topic.id,
-                partition: *index,
-            };
-
-            if let Some(Hosted::Online(partition)) = next.hosted.get(&id)
-                && self.apply_to_partition(partition, next).await
-            {
-                busy.push(partition.clone());
-            }
-        }
-
-        busy
     }
 
     /// Tells `partition` its settings and its leader. Returns true if it was busy and applies the
@@ -463,29 +427,28 @@ impl MetadataUpdates {
         stored.config
     }
 
-    /// The replicas of the topic `earlier` that must leave this node with `next`: the topic was
+    /// The replicas among `changed` that must leave this node with `next`: the topic was
     /// deleted, or the partition moved to other brokers, which have all committed records
     /// (KIP-455). Their logs are deleted before another topic can have their name (L18).
     fn leaving_replicas(
         &self,
-        earlier: &Topic,
+        changed: &BTreeSet<TopicIdPartition>,
+        before: &Snapshot,
         next: &Snapshot,
     ) -> Vec<(TopicPartition, TopicIdPartition)> {
         let mut leaving = Vec::new();
-        for index in earlier.partitions.keys() {
-            let id = TopicIdPartition {
-                topic_id: earlier.id,
-                partition: *index,
-            };
+        for &id in changed {
             if !next.has_replica(id) {
                 continue;
             }
 
+            let earlier = before.image.topic_by_id(id.topic_id);
+            let earlier = earlier.expect("a replica on this node is in the image");
             let name = TopicPartition {
                 topic: earlier.name.clone(),
-                partition: *index,
+                partition: id.partition,
             };
-            match next.image.partition(earlier.id, *index) {
+            match next.image.partition(earlier.id, id.partition) {
                 Some(registered) if registered.replicas.contains(&self.registration.node_id) => {
                     continue;
                 }
@@ -505,64 +468,32 @@ impl MetadataUpdates {
     }
 }
 
-impl Unpublished {
-    fn apply(&mut self, base_offset: Offset, records: &[MetadataRecord]) {
-        for (position, record) in (0..).zip(records) {
-            self.image.apply(record, base_offset.plus(position));
-            match record {
-                MetadataRecord::Topic(topic) => {
-                    self.changed.insert(topic.topic_id);
-                }
-                MetadataRecord::Partition(partition) => {
-                    self.changed.insert(partition.topic_id);
-                }
-                MetadataRecord::PartitionChange(change) => {
-                    self.changed.insert(change.topic_id);
-                }
-                MetadataRecord::RemoveTopic(topic) => {
-                    self.changed.insert(topic.topic_id);
-                }
-                MetadataRecord::Config(config) if config.resource_type == ConfigResource::TOPIC => {
-                    let topic = self.image.topic(&config.resource_name);
-                    self.changed.extend(topic.map(|topic| topic.id));
-                }
-                MetadataRecord::Config(config) if config.resource_type == ConfigResource::COPY => {
-                    self.changed
-                        .extend(config.resource_name.parse::<TopicId>().ok());
-                }
-                // a setting of brokers, or the phase of a mirror, can apply to all topics
-                MetadataRecord::Config(_) => self.all_changed(),
-                // it changes partition epochs, which leaders must know
-                MetadataRecord::ClearElr(_) => self.all_changed(),
-                _ => {}
-            }
+fn can_retry(hosted: &Hosted) -> bool {
+    matches!(hosted, Hosted::Offline { can_retry: true })
+}
+
+/// Forgets the hashes of the topics with `changed` partitions, or all if a broker has a new rack.
+fn reset_topic_hashes(
+    changed: &BTreeSet<TopicIdPartition>,
+    before: &Snapshot,
+    next: &mut Snapshot,
+) {
+    let mut topics: BTreeSet<TopicId> = changed.iter().map(|id| id.topic_id).collect();
+    let [old_racks, new_racks] = [&before.image, &next.image].map(|image| {
+        image
+            .brokers()
+            .filter_map(|broker| Some((broker.id, broker.rack.as_ref()?)))
+    });
+    if old_racks.ne(new_racks) {
+        topics.extend(next.topic_hashes.keys());
+    }
+
+    for id in topics {
+        if next.image.topic_by_id(id).is_some() {
+            next.topic_hashes.insert(id, OnceLock::new());
+        } else {
+            next.topic_hashes.remove(&id);
         }
-    }
-
-    fn restore(&mut self, records: &[MetadataRecord], end: Offset) {
-        let was_behind = self.image.next_offset() > Offset::ZERO;
-        sometimes!(
-            "a broker that was behind went on from a snapshot",
-            was_behind
-        );
-
-        // Both the topics that are gone and those that are new have changed.
-        self.all_changed();
-        self.image = Image::restore(records, end);
-        self.all_changed();
-    }
-
-    /// The changed topics that do not exist any more.
-    fn deleted(&self) -> BTreeSet<TopicId> {
-        let changed = self.changed.iter().copied();
-        changed
-            .filter(|id| self.image.topic_by_id(*id).is_none())
-            .collect()
-    }
-
-    fn all_changed(&mut self) {
-        self.changed
-            .extend(self.image.topics().map(|topic| topic.id));
     }
 }
 

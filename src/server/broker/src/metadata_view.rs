@@ -1,6 +1,7 @@
 //! The metadata that this broker shows its clients and its own tasks. It must never go back to
 //! older metadata. It is also where tasks ask and wait for logs that are not open yet.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -8,6 +9,7 @@ use std::time::Duration;
 use milena_config::{RunningConfig, Settings, TopicConfig};
 use milena_metadata::{Image, Partition as RegisteredPartition};
 use milena_probe::{always, audit, sometimes};
+use milena_runtime::sync::Semaphore;
 use milena_runtime::{Runtime, Shared, Signal};
 use milena_types::{Offset, TopicIdPartition};
 
@@ -23,6 +25,8 @@ pub(crate) const OPENING_WAIT: Duration = Duration::from_millis(500);
 pub(crate) struct MetadataView {
     snapshot: Shared<Arc<Snapshot>>,
     published: Arc<Signal>,
+    /// The partitions that tasks wait for. The next change of one closes its semaphore.
+    watched: Shared<BTreeMap<TopicIdPartition, Arc<Semaphore>>>,
     has_quotas: Arc<AtomicBool>,
     is_opening: Arc<AtomicBool>,
     log_queue: Shared<LogQueue<TaskInput>>,
@@ -53,11 +57,14 @@ impl MetadataView {
             opening: Default::default(),
             settings: Default::default(),
             group_settings: Default::default(),
+            topic_hashes: Default::default(),
+            fetch_rules_end: Offset::ZERO,
         };
 
         MetadataView {
             snapshot: runtime.shared(Arc::new(empty)),
             published: Arc::new(Signal::new()),
+            watched: runtime.shared(BTreeMap::new()),
             has_quotas: Arc::default(),
             is_opening: Arc::default(),
             log_queue: runtime.shared(LogQueue::new()),
@@ -97,13 +104,29 @@ impl MetadataView {
                     .store(!next.image.client_quotas().is_empty(), Ordering::Relaxed);
                 self.is_opening
                     .store(!next.opening.is_empty(), Ordering::Relaxed);
-                std::mem::replace(snapshot, next)
+                std::mem::replace(snapshot, next.clone())
             })
             .await;
         self.published.raise();
+        self.wake_watchers(&previous, &next);
+    }
 
-        // Freeing a large snapshot takes milliseconds, and every request needs the lock.
-        drop(previous);
+    fn wake_watchers(&self, previous: &Snapshot, next: &Snapshot) {
+        if self.watched.with_now(|watched| watched.is_empty()) {
+            return;
+        }
+
+        let changed = if next.has_same_rules(previous) {
+            next.changed_partitions(previous)
+        } else {
+            self.watched
+                .with_now(|watched| watched.keys().copied().collect())
+        };
+        for id in changed {
+            if let Some(change) = self.watched.with_now(|watched| watched.remove(&id)) {
+                change.close();
+            }
+        }
     }
 
     /// Waits until a snapshot is published that meets `condition`.
@@ -111,6 +134,27 @@ impl MetadataView {
         self.published
             .until(|| self.snapshot.with_now(|snapshot| condition(snapshot)))
             .await;
+    }
+
+    /// As [`MetadataView::until`], for a task that each partition has. Changes of other partitions
+    /// do not wake it.
+    pub(crate) async fn until_for(
+        &self,
+        id: TopicIdPartition,
+        condition: impl Fn(&Snapshot) -> bool,
+    ) {
+        let is_met = || self.snapshot.with_now(|snapshot| condition(snapshot));
+        while !is_met() {
+            let change = self.watched.with_now(|watched| {
+                let entry = watched.entry(id);
+                entry.or_insert_with(|| Arc::new(Semaphore::new(0))).clone()
+            });
+
+            // A snapshot may have been published just before the entry was made.
+            if !is_met() {
+                let _closed = change.acquire().await;
+            }
+        }
     }
 
     /// The offset of the last metadata record in the snapshot; -1 if there is none.
@@ -153,7 +197,7 @@ impl MetadataView {
     pub(crate) async fn until_open(&self, mut partitions: &[TopicIdPartition]) {
         self.until(|snapshot| {
             while let [first, rest @ ..] = partitions
-                && !snapshot.opening.contains(first)
+                && !snapshot.opening.contains_key(first)
             {
                 partitions = rest;
             }
@@ -180,5 +224,49 @@ impl MetadataView {
     /// Waits until all logs are open, or have failed to open.
     pub(crate) async fn until_all_open(&self) {
         self.until(|snapshot| snapshot.opening.is_empty()).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::Cell;
+    use std::pin::pin;
+    use std::task::{Context, Waker};
+
+    use milena_types::{PartitionIndex, TopicId};
+
+    use super::*;
+    use crate::batch_validation::jobs;
+
+    #[test]
+    fn the_task_of_a_partition_sleeps_through_changes_of_others() {
+        let (runtime, _) = jobs::runtime();
+        let (settings, _) = Settings::from(Vec::new()).unwrap();
+        let view = MetadataView::new(&runtime, &settings);
+        let id = |index| TopicIdPartition {
+            topic_id: TopicId::ZERO,
+            partition: PartitionIndex(index),
+        };
+        let host = |index| {
+            let mut next = (*view.snapshot_now()).clone();
+            next.hosted
+                .insert(id(index), Hosted::Offline { can_retry: false });
+            jobs::finish(view.publish(next));
+        };
+
+        let looks = Cell::new(0);
+        let mut waiting = pin!(view.until_for(id(0), |snapshot| {
+            looks.set(looks.get() + 1);
+            snapshot.has_replica(id(0))
+        }));
+        let mut cx = Context::from_waker(Waker::noop());
+        for other in 1..100 {
+            assert!(waiting.as_mut().poll(&mut cx).is_pending());
+            host(other);
+        }
+        assert_eq!(looks.get(), 2);
+
+        host(0);
+        assert!(waiting.poll(&mut cx).is_ready());
     }
 }

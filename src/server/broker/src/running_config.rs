@@ -1,12 +1,12 @@
 //! Derives the broker's configuration from its dynamic settings (KIP-226), and logs those that it
 //! does not follow.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use milena_config::{GroupConfig, RunningConfig, ServerConfig};
 use milena_metadata::{ConfigResource, Image, dynamic, unmet_feature_needs};
 use milena_probe::sometimes;
+use milena_security::SharedMap;
 
 use crate::snapshot::Snapshot;
 
@@ -14,9 +14,18 @@ use crate::snapshot::Snapshot;
 pub(crate) fn after(server: &ServerConfig, before: &Snapshot, image: &Image) -> Arc<RunningConfig> {
     let config = with_dynamic_settings(server, before, image);
 
-    let unmet = unmet_feature_needs(image, &config.settings);
+    // With other feature levels, settings that have not changed may lose their effect too.
+    let nothing = Image::new();
+    let checked = if image.has_same_features(&before.image) {
+        &before.image
+    } else {
+        &nothing
+    };
+    let resources = image.changed_configs(checked);
+
+    let unmet = unmet_feature_needs(image, &config.settings, &resources);
     if !unmet.is_empty() {
-        let reported = unmet_feature_needs(&before.image, &before.config.settings);
+        let reported = unmet_feature_needs(&before.image, &before.config.settings, &resources);
         for sentence in unmet.difference(&reported) {
             tracing::warn!("{sentence}");
         }
@@ -61,20 +70,28 @@ pub(crate) fn of_groups(
     before: &Snapshot,
     image: &Image,
     config: &Arc<RunningConfig>,
-) -> BTreeMap<Arc<str>, Arc<GroupConfig>> {
-    let has_same_defaults = Arc::ptr_eq(config, &before.config);
+) -> SharedMap<Arc<str>, Arc<GroupConfig>> {
+    let mut changed = Vec::new();
+    for resource in image.changed_configs(&before.image) {
+        if resource.kind == ConfigResource::GROUP {
+            changed.push(resource.name.as_str());
+        }
+    }
+    if !Arc::ptr_eq(config, &before.config) {
+        changed.extend(image.configured(ConfigResource::GROUP));
+    }
 
-    let mut groups = BTreeMap::new();
-    for group_id in image.configured(ConfigResource::GROUP) {
-        let resource = ConfigResource::group(group_id);
-        let own = image.overrides(&resource);
-        let is_unchanged = has_same_defaults && own == before.image.overrides(&resource);
-
-        let group = match before.group_settings.get(group_id) {
-            Some(known) if is_unchanged => known.clone(),
-            _ => Arc::new(GroupConfig::new(&config.settings, own)),
-        };
-        groups.insert(group_id.into(), group);
+    let mut groups = before.group_settings.clone();
+    for group_id in changed {
+        let own = image.overrides(&ConfigResource::group(group_id));
+        if own.is_empty() {
+            groups.remove(group_id);
+        } else {
+            groups.insert(
+                group_id.into(),
+                Arc::new(GroupConfig::new(&config.settings, own)),
+            );
+        }
     }
     groups
 }

@@ -2,21 +2,24 @@
 //! on this node, which already behave as it says. A handler uses one snapshot for its whole
 //! request.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::collections::BTreeSet;
+use std::sync::{Arc, OnceLock};
 
 use milena_config::{GroupConfig, RunningConfig, TopicConfig};
 use milena_metadata::{Image, Topic};
 use milena_replica::ActiveBrokers;
+use milena_security::SharedMap;
 use milena_security::acl::{Access, Operation, ResourceType};
-use milena_types::{DirectoryId, ErrorCode, NodeId, PartitionIndex, TopicId, TopicIdPartition};
+use milena_types::{
+    DirectoryId, ErrorCode, NodeId, Offset, PartitionIndex, TopicId, TopicIdPartition,
+};
 
 use crate::partition::Partition;
 
 /// The feature that turns on share groups (level 1) and their dead letters (level 2).
 const SHARE_VERSION: &str = "share.version";
 
-/// The cluster at one offset of the metadata log.
+/// The cluster at one offset of the metadata log. A clone shares all that grows with the topics.
 #[derive(Clone)]
 pub struct Snapshot {
     /// The metadata committed up to that offset.
@@ -28,13 +31,17 @@ pub struct Snapshot {
     /// The active brokers, as the partitions know them.
     pub active: Arc<ActiveBrokers>,
     /// The partitions on this node, except those in `opening`.
-    pub hosted: BTreeMap<TopicIdPartition, Hosted>,
+    pub hosted: SharedMap<TopicIdPartition, Hosted>,
     /// The partitions on this node whose logs are not opened or created yet.
-    pub opening: BTreeSet<TopicIdPartition>,
+    pub opening: SharedMap<TopicIdPartition, ()>,
     /// The settings in effect for each topic.
-    pub settings: BTreeMap<TopicId, Arc<TopicConfig>>,
+    pub settings: SharedMap<TopicId, Arc<TopicConfig>>,
     /// The settings in effect for each group that has some of its own.
-    pub group_settings: BTreeMap<Arc<str>, Arc<GroupConfig>>,
+    pub group_settings: SharedMap<Arc<str>, Arc<GroupConfig>>,
+    /// The hash by which groups notice a change of each topic, once a group has asked for it.
+    pub(crate) topic_hashes: SharedMap<TopicId, OnceLock<u64>>,
+    /// The end of the last metadata record that may change what a fetch gets of an idle partition.
+    pub(crate) fetch_rules_end: Offset,
 }
 
 /// A partition on this node.
@@ -53,6 +60,28 @@ pub enum Hosted {
 pub type Found = (Arc<Partition>, Arc<TopicConfig>);
 
 impl Snapshot {
+    /// The partitions whose registration, settings or log on this node have changed since `earlier`.
+    pub(crate) fn changed_partitions(&self, earlier: &Snapshot) -> BTreeSet<TopicIdPartition> {
+        let mut changed = BTreeSet::from_iter(self.image.changed_partitions(&earlier.image));
+        changed.extend(self.hosted.changed_since(&earlier.hosted));
+        for id in self.settings.changed_since(&earlier.settings) {
+            if let Some(topic) = self.image.topic_by_id(*id) {
+                changed.extend(topic.partition_ids());
+            }
+        }
+        changed
+    }
+
+    /// Whether the features, and the settings of this broker and of groups, are those of `earlier`.
+    pub(crate) fn has_same_rules(&self, earlier: &Snapshot) -> bool {
+        Arc::ptr_eq(&self.config, &earlier.config)
+            && self.image.has_same_features(&earlier.image)
+            && self
+                .group_settings
+                .changed_since(&earlier.group_settings)
+                .is_empty()
+    }
+
     /// The partitions that are in service in the log directory `directory`.
     pub(crate) fn online_in(&self, directory: DirectoryId) -> Vec<&Arc<Partition>> {
         let mut partitions = Vec::new();
@@ -68,7 +97,7 @@ impl Snapshot {
 
     /// Whether the partition `id` is on this node, with an open log or not.
     pub(crate) fn has_replica(&self, id: TopicIdPartition) -> bool {
-        self.hosted.contains_key(&id) || self.opening.contains(&id)
+        self.hosted.contains_key(&id) || self.opening.contains_key(&id)
     }
 
     /// Whether the logs of all partitions with a replica on `node`, which is this one, are open.

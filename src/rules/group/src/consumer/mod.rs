@@ -41,6 +41,7 @@ use member::{Member, State};
 use pattern::Patterns;
 pub(crate) use record::{by_topic, of_topic};
 use state::ConsumerState;
+pub(crate) use state::{Counts, count};
 pub(crate) use validate::{ID_BYTES_MAX, check_assignor, check_form, check_pattern};
 
 /// The first version of OffsetCommit with member epochs.

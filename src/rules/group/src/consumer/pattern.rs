@@ -110,10 +110,7 @@ impl Scan {
 /// Changes when a topic or an ACL is created or deleted.
 fn fingerprint(cluster: &dyn Cluster) -> u128 {
     let acls = cluster.acl_fingerprint().unwrap_or(0);
-    cluster
-        .topics()
-        .map(|topic| u128::from_le_bytes(topic.id.0))
-        .fold(acls, u128::wrapping_add)
+    acls.wrapping_add(cluster.topic_fingerprint())
 }
 
 impl Patterns {

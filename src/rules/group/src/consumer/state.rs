@@ -269,10 +269,14 @@ impl Subscribed {
 }
 
 /// How many members have each key. No count is zero.
-pub(super) type Counts<K> = BTreeMap<K, usize>;
+pub(crate) type Counts<K> = BTreeMap<K, usize>;
 
 /// Adds `keys` with the `step` 1, or removes them with -1.
-fn count<K: Ord>(counts: &mut Counts<K>, keys: impl IntoIterator<Item = K>, step: isize) {
+pub(crate) fn count<K: Ord>(
+    counts: &mut Counts<K>,
+    keys: impl IntoIterator<Item = K>,
+    step: isize,
+) {
     for key in keys {
         match counts.entry(key) {
             Entry::Vacant(entry) => {

@@ -13,11 +13,11 @@ use milena_wire::messages::share_group_heartbeat_response::{
     Assignment, ShareGroupHeartbeatResponse, TopicPartitions,
 };
 
-use super::state::{Current, Member, Metadata, normalized, subscribed_topics};
+use super::state::{Current, Member, Metadata, metadata_bytes, normalized};
 use super::{Share, record};
 use crate::Caller;
 use crate::cluster::metadata_hash;
-use crate::consumer::{ID_BYTES_MAX, Partition, Refusal, WAITING_INTERVAL, by_topic};
+use crate::consumer::{ID_BYTES_MAX, Partition, Refusal, WAITING_INTERVAL, by_topic, count};
 use crate::decision::Decision;
 use crate::text::NamedMember;
 
@@ -30,14 +30,11 @@ const LEAVE: i32 = -1;
 /// The longest member id: a UUID with its hyphens.
 const MEMBER_ID_BYTES_MAX: usize = 36;
 
-/// The most of [`member_bytes`] in one group, so that the records of any decision fit into a batch.
+/// The most bytes of the members of one group, so that the records of any decision fit into a batch.
 const MEMBERS_BYTES_MAX: usize = 4 * 1024 * 1024;
 
 /// The bytes of a member in a record, beside the group's id and the member's own texts.
 const MEMBER_BYTES: usize = 128;
-
-/// The bytes of a topic in an assignment that shares its partitions.
-const TOPIC_BYTES: usize = 32;
 
 /// Checks what can be checked without the group.
 pub(crate) fn check_form(request: &ShareGroupHeartbeatRequest) -> Result<(), Refusal> {
@@ -184,10 +181,10 @@ impl Share {
             return Err((ErrorCode::GroupMaxSizeReached, message));
         }
 
-        let mut bytes = member_bytes(group_id, &metadata);
-        for (_, other) in members.iter().filter(|(id, _)| *id != member_id) {
-            bytes += member_bytes(group_id, &other.metadata);
-        }
+        let member_count = members.len() + usize::from(before.is_none());
+        let of_others = self.hard.metadata_bytes - before.map_or(0, metadata_bytes);
+        let bytes =
+            member_count * (MEMBER_BYTES + group_id.len()) + of_others + metadata_bytes(&metadata);
         if bytes > MEMBERS_BYTES_MAX {
             let message = format!(
                 "The ids and subscriptions of all members of a share group can have \
@@ -262,10 +259,12 @@ impl Share {
     ) {
         // The epoch comes first, since a failover may keep only the first records of a timeout. It
         // stands for the subscriptions of the members that stay.
-        let members = self.hard.members.iter();
-        let staying = members.filter(|(id, _)| !member_ids.contains(id));
-        let topics = subscribed_topics(staying.map(|(_, member)| member));
-        let hash = metadata_hash(decision.cluster, topics.into_iter());
+        let mut staying = self.hard.subscribed.clone();
+        for member_id in member_ids {
+            let topics = &self.hard.members[member_id].metadata.subscribed_topic_names;
+            count(&mut staying, topics.iter().cloned(), -1);
+        }
+        let hash = metadata_hash(decision.cluster, staying.keys());
         self.next_epoch(decision, hash);
 
         for member_id in member_ids {
@@ -313,16 +312,6 @@ fn named<'a>(id: &'a str, metadata: &'a Metadata) -> NamedMember<'a> {
         client_id: &metadata.client_id,
         host: &metadata.client_host,
     }
-}
-
-/// About the bytes of the records of a member, without the partitions that only it has.
-fn member_bytes(group_id: &Str, metadata: &Metadata) -> usize {
-    let mut bytes = MEMBER_BYTES + group_id.len() + metadata.client_id.len();
-    bytes += metadata.rack_id.as_ref().map_or(0, |rack_id| rack_id.len());
-    for name in &metadata.subscribed_topic_names {
-        bytes += TOPIC_BYTES + name.len();
-    }
-    bytes
 }
 
 fn assignment(partitions: &BTreeSet<Partition>) -> Assignment {

@@ -8,8 +8,11 @@ use milena_wire::group_record::GroupRecord;
 use milena_wire::messages::share_group_member_metadata_value::ShareGroupMemberMetadataValue;
 
 use super::state_partitions::StatePartitions;
-use crate::consumer::{Partition, of_topic};
+use crate::consumer::{Counts, Partition, count, of_topic};
 use crate::recorded::HardState;
+
+/// The bytes of a topic in an assignment that shares its partitions.
+const TOPIC_BYTES: usize = 32;
 
 /// What the records of a share group add up to.
 #[derive(Clone, PartialEq, Debug)]
@@ -22,6 +25,10 @@ pub(crate) struct ShareState {
     pub(super) assigned_at: i64,
     pub(super) members: BTreeMap<Str, Member>,
     pub(super) partitions: StatePartitions,
+    /// How many members subscribe to each topic.
+    pub(super) subscribed: Counts<Str>,
+    /// [`metadata_bytes`] of all members.
+    pub(super) metadata_bytes: usize,
 }
 
 /// What the log says about a member.
@@ -55,6 +62,8 @@ impl Default for ShareState {
             assigned_at: 0,
             members: BTreeMap::new(),
             partitions: StatePartitions::default(),
+            subscribed: Counts::new(),
+            metadata_bytes: 0,
         }
     }
 }
@@ -75,10 +84,16 @@ impl HardState for ShareState {
             }
 
             GroupRecord::ShareGroupMemberMetadata(key, Some(value)) => {
-                self.member_mut(&key.member_id).metadata = normalized(value);
+                let metadata = normalized(value);
+                self.count_metadata(&metadata, 1);
+                let member = self.member_mut(&key.member_id);
+                let replaced = std::mem::replace(&mut member.metadata, metadata);
+                self.count_metadata(&replaced, -1);
             }
             GroupRecord::ShareGroupMemberMetadata(key, None) => {
-                self.members.remove(&key.member_id);
+                if let Some(member) = self.members.remove(&key.member_id) {
+                    self.count_metadata(&member.metadata, -1);
+                }
             }
 
             GroupRecord::ShareGroupTargetAssignmentMember(key, Some(value)) => {
@@ -132,15 +147,25 @@ impl ShareState {
     fn member_mut(&mut self, member_id: &Str) -> &mut Member {
         self.members.entry(member_id.detached()).or_default()
     }
+
+    /// Adds what a member says to the totals with the `step` 1, or removes it with -1.
+    fn count_metadata(&mut self, metadata: &Metadata, step: isize) {
+        let topics = metadata.subscribed_topic_names.iter().cloned();
+        count(&mut self.subscribed, topics, step);
+
+        let bytes = step * metadata_bytes(metadata).cast_signed();
+        self.metadata_bytes = self.metadata_bytes.saturating_add_signed(bytes);
+    }
 }
 
-/// The topics that any of `members` subscribes to.
-pub(super) fn subscribed_topics<'a>(
-    members: impl Iterator<Item = &'a Member>,
-) -> BTreeSet<&'a Str> {
-    members
-        .flat_map(|member| &member.metadata.subscribed_topic_names)
-        .collect()
+/// About the bytes that the texts and topics of a member take in its records.
+pub(super) fn metadata_bytes(metadata: &Metadata) -> usize {
+    let mut bytes = metadata.client_id.len();
+    bytes += metadata.rack_id.as_ref().map_or(0, |rack_id| rack_id.len());
+    for name in &metadata.subscribed_topic_names {
+        bytes += TOPIC_BYTES + name.len();
+    }
+    bytes
 }
 
 /// Sorts the topics, and copies all texts out of the request or the log.

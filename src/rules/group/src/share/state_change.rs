@@ -16,7 +16,6 @@ use milena_wire::Str;
 use milena_wire::messages::alter_share_group_offsets_response::AlterShareGroupOffsetsResponse;
 use milena_wire::messages::delete_share_group_offsets_response::DeleteShareGroupOffsetsResponse;
 
-use super::state::subscribed_topics;
 use super::state_partitions::{RECORD_BYTES_MAX, StatePartitions, topic_bytes};
 use super::{Share, record};
 use crate::consumer::Partition;
@@ -92,12 +91,11 @@ impl Share {
         let mut bytes = known.bytes();
 
         let mut actions = Actions::new();
-        for name in subscribed_topics(self.hard.members.values()) {
+        for name in self.hard.subscribed.keys() {
             let Some(topic) = cluster.topic(name) else {
                 continue;
             };
-            let mut missing: Vec<i32> = (0..topic.partitions).collect();
-            missing.retain(|index| !known.is_initialized(topic.id, *index));
+            let missing = known.uninitialized(topic.id, topic.partitions);
             if missing.is_empty() {
                 continue;
             }

@@ -87,6 +87,20 @@ impl StatePartitions {
         topic.is_some_and(|topic| topic.partitions.contains(&partition))
     }
 
+    /// Those of the `count` partitions of a topic that are not initialized.
+    pub(super) fn uninitialized(&self, topic_id: TopicId, count: i32) -> Vec<i32> {
+        // Every join asks, and nearly always none is missing.
+        if let Some(topic) = self.initialized.get(&topic_id)
+            && topic.partitions.last() == Some(&(count - 1))
+            && i32::try_from(topic.partitions.len()) == Ok(count)
+        {
+            return Vec::new();
+        }
+        (0..count)
+            .filter(|index| !self.is_initialized(topic_id, *index))
+            .collect()
+    }
+
     /// About the size of the record.
     pub(super) fn bytes(&self) -> usize {
         let mut bytes = 0;

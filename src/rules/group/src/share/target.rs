@@ -7,7 +7,6 @@ use milena_machine::EventKind;
 use milena_wire::Str;
 
 use super::assignor::{Pools, assign};
-use super::state::subscribed_topics;
 use super::state_change::Sequel;
 use super::{Share, record};
 use crate::cluster::metadata_hash;
@@ -57,8 +56,7 @@ impl Share {
     }
 
     pub(super) fn hash(&self, decision: &Decision<'_>) -> i64 {
-        let topics = subscribed_topics(self.hard.members.values());
-        metadata_hash(decision.cluster, topics.into_iter())
+        metadata_hash(decision.cluster, self.hard.subscribed.keys())
     }
 
     /// Begins the next group epoch, for the topics with `metadata_hash`.

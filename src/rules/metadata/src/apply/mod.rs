@@ -81,7 +81,7 @@ impl Image {
 
     fn apply_config(&mut self, record: &ConfigRecord) {
         let resource = ConfigResource::of(record);
-        let overrides = self.configs.entry(resource.clone()).or_default();
+        let overrides = self.configs.get_or_default(&resource);
 
         match &record.value {
             Some(value) => {

@@ -1,8 +1,6 @@
 //! Applies partition records. Each change raises the partition epoch by one (C10). Each leader
 //! record raises the leader epoch, even if the leader stays the same.
 
-use std::sync::Arc;
-
 use milena_probe::always;
 use milena_types::{LeaderEpoch, NodeId, PartitionEpoch, PartitionIndex};
 use milena_wire::messages::partition_change_record::PartitionChangeRecord;
@@ -100,7 +98,7 @@ impl Image {
             );
         }
 
-        Arc::make_mut(topic).partitions.insert(index, partition);
+        topic.partitions.insert(index, partition);
     }
 
     pub(super) fn apply_partition_change(&mut self, record: &PartitionChangeRecord) {
@@ -108,7 +106,7 @@ impl Image {
             .topics
             .get_mut(&record.topic_id)
             .expect("the topic of a partition exists");
-        let partition = Arc::make_mut(topic)
+        let partition = topic
             .partitions
             .get_mut(&PartitionIndex(record.partition_id))
             .expect("a changed partition exists");
@@ -118,7 +116,7 @@ impl Image {
 }
 
 /// Applies `record` to `partition`.
-pub(crate) fn change(partition: &mut Partition, record: &PartitionChangeRecord) {
+fn change(partition: &mut Partition, record: &PartitionChangeRecord) {
     let set = |members: &mut Vec<NodeId>, new: &Option<Vec<i32>>| {
         if let Some(new) = new {
             *members = nodes(new);

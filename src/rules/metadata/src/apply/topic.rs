@@ -1,17 +1,14 @@
 //! Applies records of topics. The name of a deleted topic can be used again; its id cannot.
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
-
 use milena_probe::always;
+use milena_security::SharedMap;
 use milena_types::TopicName;
 use milena_wire::messages::clear_elr_record::ClearElrRecord;
 use milena_wire::messages::partition_change_record::PartitionChangeRecord;
 use milena_wire::messages::remove_topic_record::RemoveTopicRecord;
 use milena_wire::messages::topic_record::TopicRecord;
 
-use super::partition::change;
-use crate::image::{ConfigResource, Image, Partition, Topic, metric_name};
+use crate::image::{ConfigResource, Image, Topic, metric_name};
 
 impl Image {
     pub(super) fn apply_topic(&mut self, record: &TopicRecord) {
@@ -28,8 +25,7 @@ impl Image {
 
         if let Some(metric) = metric_name(name.as_str()) {
             self.metric_names
-                .entry(metric)
-                .or_default()
+                .get_or_default(&metric)
                 .insert(name.clone());
         }
 
@@ -37,17 +33,28 @@ impl Image {
         let topic = Topic {
             id,
             name,
-            partitions: BTreeMap::new(),
+            partitions: SharedMap::new(),
         };
-        self.topics.insert(id, Arc::new(topic));
+        self.topics.insert(id, topic);
+        self.topic_fingerprint = self
+            .topic_fingerprint
+            .wrapping_add(u128::from_le_bytes(id.0));
     }
 
     pub(super) fn apply_remove_topic(&mut self, record: &RemoveTopicRecord) {
+        let id = record.topic_id;
         let topic = self
             .topics
-            .remove(&record.topic_id)
-            .expect("a removed topic exists");
-        let named = self.names.remove(&topic.name);
+            .get(&id)
+            .expect("a removed topic exists")
+            .clone();
+        self.topics.remove(&id);
+        self.topic_fingerprint = self
+            .topic_fingerprint
+            .wrapping_sub(u128::from_le_bytes(id.0));
+
+        let named = self.names.get(&topic.name).copied();
+        self.names.remove(&topic.name);
         always!(
             named == Some(topic.id),
             "the name {} belonged to {named:?}",
@@ -73,27 +80,22 @@ impl Image {
     /// Clears the eligible leader replicas of one topic, or of all if the name is empty, because
     /// its `min.insync.replicas` changed (KIP-966).
     pub(super) fn apply_clear_elr(&mut self, record: &ClearElrRecord) {
-        let clear = PartitionChangeRecord {
-            eligible_leader_replicas: Some(Vec::new()),
-            last_known_elr: Some(Vec::new()),
-            ..Default::default()
-        };
-        let has_elr = |partition: &Partition| {
-            !partition.elr.is_empty() || !partition.last_known_elr.is_empty()
+        let topics: Vec<Topic> = if record.topic_name.is_empty() {
+            self.topics.values().cloned().collect()
+        } else {
+            Vec::from_iter(self.topic(&record.topic_name).cloned())
         };
 
-        for topic in self.topics.values_mut() {
-            let is_named =
-                record.topic_name.is_empty() || topic.name.as_str() == record.topic_name.as_str();
-
-            // A topic that does not change stays shared with older images.
-            if !is_named || !topic.partitions.values().any(has_elr) {
-                continue;
-            }
-
-            for partition in Arc::make_mut(topic).partitions.values_mut() {
-                if has_elr(partition) {
-                    change(partition, &clear);
+        for topic in topics {
+            for (index, partition) in &topic.partitions {
+                if !partition.elr.is_empty() || !partition.last_known_elr.is_empty() {
+                    self.apply_partition_change(&PartitionChangeRecord {
+                        topic_id: topic.id,
+                        partition_id: index.get(),
+                        eligible_leader_replicas: Some(Vec::new()),
+                        last_known_elr: Some(Vec::new()),
+                        ..Default::default()
+                    });
                 }
             }
         }

@@ -169,7 +169,7 @@ impl Image {
         }
 
         // The default of the cluster sorts first, and the values of single brokers follow it.
-        for (resource, overrides) in self.configs.range(ConfigResource::cluster()..) {
+        for (resource, overrides) in self.configs.range_from(&ConfigResource::cluster()) {
             if resource.kind != ConfigResource::BROKER {
                 break;
             }

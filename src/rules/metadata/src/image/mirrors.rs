@@ -8,7 +8,7 @@ use milena_types::{PartitionIndex, TopicId};
 use super::{ConfigResource, Image, Topic};
 
 /// The keys of a mirror: its definition, and the prefixes of its login and its ACLs.
-pub(crate) const DEFINITION: &str = "definition";
+pub const DEFINITION: &str = "definition";
 pub(crate) const LOGIN: &str = "login:";
 pub(crate) const ACL: &str = "acl:";
 

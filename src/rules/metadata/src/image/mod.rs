@@ -2,6 +2,7 @@
 //! it must contain nothing that a restart could not rebuild.
 
 mod broker;
+mod changes;
 mod check;
 mod configs;
 pub(crate) mod mirrors;
@@ -14,6 +15,7 @@ mod topic;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use milena_security::SharedMap;
 use milena_types::{NodeId, Offset, PartitionIndex, ProducerId, TopicId, TopicName};
 
 use crate::features::{
@@ -32,8 +34,8 @@ pub(crate) use records::{ids, partition_record};
 use security::Security;
 pub use topic::Topic;
 
-/// The cluster at an offset of the metadata log. A clone copies the maps and shares the topics and
-/// ACLs.
+/// The cluster at an offset of the metadata log. A clone shares topics, partitions, settings and
+/// ACLs, and a change copies only what it touches.
 #[derive(Clone, Default, Debug)]
 pub struct Image {
     /// The offset after the last applied record.
@@ -41,11 +43,13 @@ pub struct Image {
     pub(crate) features: BTreeMap<String, i16>,
     pub(crate) brokers: BTreeMap<NodeId, Arc<Broker>>,
     pub(crate) controllers: BTreeMap<NodeId, Arc<Controller>>,
-    pub(crate) topics: BTreeMap<TopicId, Arc<Topic>>,
-    pub(crate) names: BTreeMap<TopicName, TopicId>,
+    pub(crate) topics: SharedMap<TopicId, Topic>,
+    /// The sum of the ids of all topics.
+    pub(crate) topic_fingerprint: u128,
+    pub(crate) names: SharedMap<TopicName, TopicId>,
     /// Names that contain `.` or `_`, by their name in metrics, which replaces `.` by `_`.
-    pub(crate) metric_names: BTreeMap<String, BTreeSet<TopicName>>,
-    pub(crate) configs: BTreeMap<ConfigResource, BTreeMap<String, String>>,
+    pub(crate) metric_names: SharedMap<String, BTreeSet<TopicName>>,
+    pub(crate) configs: SharedMap<ConfigResource, BTreeMap<String, String>>,
     /// The first producer id that was never allocated.
     pub(crate) next_producer_id: i64,
     pub(crate) security: Security,
@@ -158,7 +162,7 @@ impl Image {
 
     /// A topic by its id.
     pub fn topic_by_id(&self, id: TopicId) -> Option<&Topic> {
-        self.topics.get(&id).map(Arc::as_ref)
+        self.topics.get(&id)
     }
 
     /// All topics by name.
@@ -169,6 +173,11 @@ impl Image {
     /// The number of topics.
     pub fn topic_count(&self) -> usize {
         self.topics.len()
+    }
+
+    /// A number that changes when a topic is created or deleted.
+    pub fn topic_fingerprint(&self) -> u128 {
+        self.topic_fingerprint
     }
 
     /// A partition by its topic's id.
@@ -194,7 +203,10 @@ impl Image {
             kind,
             name: String::new(),
         };
-        let resources = self.configs.range(first..).map(|(resource, _)| resource);
+        let resources = self
+            .configs
+            .range_from(&first)
+            .map(|(resource, _)| resource);
         resources
             .take_while(move |resource| resource.kind == kind)
             .map(|resource| resource.name.as_str())

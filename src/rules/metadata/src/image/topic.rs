@@ -1,8 +1,7 @@
 //! A topic and its partitions. The id, not the name, identifies a topic (KIP-516).
 
-use std::collections::BTreeMap;
-
-use milena_types::{PartitionIndex, TopicId, TopicName};
+use milena_security::SharedMap;
+use milena_types::{PartitionIndex, TopicId, TopicIdPartition, TopicName};
 
 use super::Partition;
 
@@ -14,13 +13,21 @@ pub struct Topic {
     /// The name.
     pub name: TopicName,
     /// The partitions. Their indexes start at 0 and have no gaps after the batch that creates them.
-    pub partitions: BTreeMap<PartitionIndex, Partition>,
+    pub partitions: SharedMap<PartitionIndex, Partition>,
 }
 
 impl Topic {
     /// A partition by its index.
     pub fn partition(&self, index: PartitionIndex) -> Option<&Partition> {
         self.partitions.get(&index)
+    }
+
+    /// The ids of all partitions.
+    pub fn partition_ids(&self) -> impl Iterator<Item = TopicIdPartition> {
+        self.partitions.keys().map(|index| TopicIdPartition {
+            topic_id: self.id,
+            partition: *index,
+        })
     }
 
     /// The number of replicas of the first partition, which Kafka uses as the topic's replication

@@ -6,10 +6,12 @@ use std::sync::Arc;
 use milena_config::GroupConfig;
 use milena_group::{
     Client, Cluster, Groups, GroupsOutcome, Job, Record, Reply, Request, Token, TopicInfo,
+    hash_topic,
 };
 use milena_machine::{Decide, Now};
 use milena_metadata::Topic;
 use milena_metrics::Counter;
+use milena_probe::expensive;
 use milena_security::acl::{Authorizer, Operation, ResourceType};
 use milena_types::{Instant, Offset, PartitionIndex, TopicId};
 
@@ -133,6 +135,24 @@ impl Cluster for Published {
         racks.sort_unstable();
         racks.dedup();
         racks
+    }
+
+    fn topic_hash(&self, topic: TopicInfo<'_>) -> u64 {
+        let compute = || hash_topic(self, topic);
+        let hash = match self.snapshot.topic_hashes.get(&topic.id) {
+            Some(known) => *known.get_or_init(compute),
+            // The topic has no partitions yet.
+            None => compute(),
+        };
+        expensive!(
+            hash == compute(),
+            "a hash is forgotten when its topic changes"
+        );
+        hash
+    }
+
+    fn topic_fingerprint(&self) -> u128 {
+        self.snapshot.image.topic_fingerprint()
     }
 
     fn group_config(&self, group_id: &str) -> Arc<GroupConfig> {

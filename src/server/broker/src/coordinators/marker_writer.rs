@@ -115,7 +115,7 @@ impl MarkerWriter {
             topic_id: topic.id,
             partition: partition.partition,
         };
-        if snapshot.opening.contains(&id) {
+        if snapshot.opening.contains_key(&id) {
             self.metadata.wait_for_logs(&[id], OPENING_WAIT).await;
         }
     }

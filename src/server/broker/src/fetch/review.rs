@@ -24,7 +24,7 @@ pub(crate) struct Review {
     pub at: Instant,
     /// `replica.lag.time.max.ms`.
     pub lag_time_max: Duration,
-    /// The end of the metadata that is in effect.
+    /// The end of the metadata that the answer depends on.
     pub metadata_end: Offset,
     pub role: Role,
     /// `None` without an authorizer.

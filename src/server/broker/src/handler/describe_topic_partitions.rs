@@ -127,7 +127,7 @@ fn page(
         } else {
             0
         };
-        let mut rest = topic.partitions.range(PartitionIndex(start)..);
+        let mut rest = topic.partitions.range_from(&PartitionIndex(start));
         let mut shown = Vec::new();
         for (index, partition) in rest.by_ref().take(room) {
             shown.push(describe(image, *index, partition, listener));

@@ -117,7 +117,7 @@ impl<'a> Named<'a> {
                 topic_id: topic.id,
                 partition: PartitionIndex(index),
             };
-            if self.snapshot.opening.contains(&id) {
+            if self.snapshot.opening.contains_key(&id) {
                 self.unopened.push(id);
             } else {
                 self.has_others = true;

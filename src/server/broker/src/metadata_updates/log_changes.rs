@@ -31,9 +31,9 @@ use crate::placement::log_placement::ReplicaMetadata;
 use crate::placement::stray_logs::StrayLogs;
 use crate::snapshot::{Hosted, Snapshot};
 
-/// The pause after opened logs were published, for each partition on this node. Publishing copies
-/// the snapshot; with this pause, the copies take the same small share of a start of any size.
-const PAUSE_A_PARTITION: Duration = Duration::from_micros(4);
+/// The pause after opened logs were published while many others are opening, so that they share
+/// snapshots. Each snapshot wakes all requests that wait for a log.
+const PUBLISHING_PAUSE: Duration = Duration::from_millis(2);
 
 /// The end of the deferred logs is logged if they take longer.
 const LONG_OPENING: Duration = Duration::from_secs(1);
@@ -94,7 +94,7 @@ impl MetadataUpdates {
     /// learn which of those are lost before it unfences this broker.
     pub(super) async fn open_at_start(
         &self,
-        changed: &BTreeSet<TopicId>,
+        changed: &BTreeSet<TopicIdPartition>,
         deferred: &DeferredLogs,
         next: &mut Snapshot,
     ) {
@@ -137,10 +137,10 @@ impl MetadataUpdates {
         }
     }
 
-    /// Queues the logs that the `changed` topics lack on this node.
+    /// Queues the logs that the `changed` partitions lack on this node.
     pub(super) fn queue_missing(
         &self,
-        changed: &BTreeSet<TopicId>,
+        changed: &BTreeSet<TopicIdPartition>,
         before: &Snapshot,
         next: &mut Snapshot,
     ) {
@@ -196,8 +196,11 @@ impl MetadataUpdates {
 
         let hosted = next
             .hosted
-            .remove(&id)
-            .expect("a replica is opening or hosted");
+            .get(&id)
+            .expect("a replica is opening or hosted")
+            .clone();
+        next.hosted.remove(&id);
+
         let mut busy = None;
         if let Hosted::Online(partition) = &hosted {
             // The requests that wait for the partition must not wait for its turn in the queue.
@@ -221,27 +224,22 @@ impl MetadataUpdates {
         busy
     }
 
-    /// The replicas of the `changed` topics on this node that are neither hosted nor opening.
+    /// The replicas of the `changed` partitions on this node that are neither hosted nor opening.
     fn replicas_without_log(
         &self,
-        changed: &BTreeSet<TopicId>,
+        changed: &BTreeSet<TopicIdPartition>,
         next: &Snapshot,
     ) -> Vec<(TopicPartition, TopicIdPartition)> {
         let mut missing = Vec::new();
-        for topic in changed.iter().filter_map(|id| next.image.topic_by_id(*id)) {
-            for (index, registered) in &topic.partitions {
-                let id = TopicIdPartition {
-                    topic_id: topic.id,
-                    partition: *index,
-                };
-                if next.has_replica(id) || !registered.replicas.contains(&self.registration.node_id)
-                {
-                    continue;
-                }
-
+        for &id in changed {
+            if let Some(topic) = next.image.topic_by_id(id.topic_id)
+                && let Some(registered) = topic.partition(id.partition)
+                && registered.replicas.contains(&self.registration.node_id)
+                && !next.has_replica(id)
+            {
                 let name = TopicPartition {
                     topic: topic.name.clone(),
-                    partition: *index,
+                    partition: id.partition,
                 };
                 missing.push((name, id));
             }
@@ -250,7 +248,7 @@ impl MetadataUpdates {
     }
 
     fn queue_opening(&self, task: LogTask<TaskInput>, next: &mut Snapshot) {
-        next.opening.insert(task.id);
+        next.opening.insert(task.id, ());
         self.metadata.log_queue().with_now(|queue| queue.add(task));
     }
 
@@ -313,13 +311,10 @@ impl MetadataUpdates {
                 );
             }
 
-            // The last few logs cause few copies, and a request probably waits for them.
-            let published = self.metadata.snapshot().await;
-            let opening = published.opening.len();
-            let partitions = u32::try_from(published.hosted.len() + opening).unwrap_or(u32::MAX);
-            drop(published);
+            // A request probably waits for the last few logs.
+            let opening = self.metadata.snapshot().await.opening.len();
             if opening > LOGS_AT_ONCE as usize {
-                self.runtime.sleep(PAUSE_A_PARTITION * partitions).await;
+                self.runtime.sleep(PUBLISHING_PAUSE).await;
             }
         }
     }
@@ -399,8 +394,8 @@ async fn add_hosted(next: &mut Snapshot, id: TopicIdPartition, hosted: Hosted) {
         partition.change_active_brokers(next.active.clone()).await;
     }
 
-    let replaced = next.hosted.insert(id, hosted);
-    always!(replaced.is_none(), "{id:?} was opened twice");
+    let is_new = next.hosted.insert(id, hosted);
+    always!(is_new, "{id:?} was opened twice");
 }
 
 fn opening_input(snapshot: &Snapshot, id: TopicIdPartition) -> TaskInput {

@@ -142,7 +142,7 @@ impl LogWorkers {
         let id = task.id;
         let snapshot = self.metadata.snapshot_now();
         let registered = match snapshot.image.partition(id.topic_id, id.partition) {
-            Some(newest) if snapshot.opening.contains(&id) => newest,
+            Some(newest) if snapshot.opening.contains_key(&id) => newest,
             _ => queued_registration,
         };
         let settings = snapshot

@@ -212,7 +212,7 @@ impl ReplicaMover {
                 continue;
             }
 
-            if self.metadata.snapshot().await.opening.contains(&id) {
+            if self.metadata.snapshot().await.opening.contains_key(&id) {
                 let retry_at = self.runtime.clock.now().after(RETRY);
                 self.moves
                     .update(id, next.to, |known| known.retry_at = retry_at)

@@ -2,10 +2,11 @@
 //! new one is filled from the leader. `placement/damaged_replicas.rs` decides when a damaged
 //! replica steps back.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use milena_metadata::{Partition as RegisteredPartition, Topic};
+use milena_metadata::Partition as RegisteredPartition;
 use milena_probe::sometimes;
 use milena_runtime::{Lane, Runtime};
 use milena_types::{NodeId, TopicIdPartition, TopicPartition};
@@ -45,19 +46,18 @@ pub(crate) fn start_checks(
     });
 }
 
-/// Chooses the damaged replicas of `topic` that no committed record depends on, and returns those
-/// whose open logs must be deleted. They are created again, empty, and filled from the leader.
+/// Chooses the damaged replicas among `changed` that no committed record depends on, and returns
+/// those whose open logs must be deleted. They are created again, empty, and filled from the leader.
 pub(crate) async fn give_up_damaged(
     node: NodeId,
     directories: &LogDirectories,
-    topic: &Topic,
+    changed: &BTreeSet<TopicIdPartition>,
     next: &mut Snapshot,
 ) -> Vec<(TopicPartition, TopicIdPartition)> {
     let mut damaged = Vec::new();
-    for (index, registered) in &topic.partitions {
-        let id = TopicIdPartition {
-            topic_id: topic.id,
-            partition: *index,
+    for &id in changed {
+        let Some(registered) = next.image.partition(id.topic_id, id.partition) else {
+            continue;
         };
         let is_here = registered.replicas.contains(&node);
         if !is_here || !can_be_deleted(node, directories, registered) {

@@ -3,7 +3,7 @@
 //! any more and all dead letters are written.
 
 use std::future::pending;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use milena_config::ShareOffsetReset;
@@ -150,8 +150,7 @@ async fn first_offset(delivery: &Delivery, reset: &ShareOffsetReset) -> Result<O
 /// Serves the core until the state must be loaded again. Fails when the delivery must end.
 async fn serve(delivery: &Arc<Delivery>) -> Result<(), ShareError> {
     let shares = &delivery.shares;
-    let mut snapshot = shares.metadata.snapshot().await;
-    follow_metadata(delivery, &snapshot).await?;
+    let mut followed = follow_metadata(delivery).await?;
 
     loop {
         let timer_at = set_timer(delivery)?;
@@ -167,10 +166,10 @@ async fn serve(delivery: &Arc<Delivery>) -> Result<(), ShareError> {
             }
         };
 
+        let is_newer = |newest: &Snapshot| !std::ptr::eq(newest, followed.as_ptr());
         select! {
-            () = shares.metadata.until(|newest| !std::ptr::eq(newest, &*snapshot)) => {
-                snapshot = shares.metadata.snapshot().await;
-                follow_metadata(delivery, &snapshot).await?;
+            () = shares.metadata.until_for(delivery.partition.id, is_newer) => {
+                followed = follow_metadata(delivery).await?;
             }
             () = timer => delivery.on_event(Event::Timer),
             () = delivery.changed.notified() => {}
@@ -190,7 +189,10 @@ fn set_timer(delivery: &Delivery) -> Result<Option<Instant>, ShareError> {
     })
 }
 
-async fn follow_metadata(delivery: &Arc<Delivery>, snapshot: &Snapshot) -> Result<(), ShareError> {
+/// Applies the newest snapshot. An idle delivery must not keep it, since it keeps deleted
+/// partitions in memory.
+async fn follow_metadata(delivery: &Arc<Delivery>) -> Result<Weak<Snapshot>, ShareError> {
+    let snapshot = &delivery.shares.metadata.snapshot().await;
     check_needed(delivery, snapshot).await?;
 
     let settings = settings(snapshot, &delivery.group_id);
@@ -200,7 +202,7 @@ async fn follow_metadata(delivery: &Arc<Delivery>, snapshot: &Snapshot) -> Resul
             active.core.on_event(event, now, actions);
         }
     })?;
-    Ok(())
+    Ok(Arc::downgrade(snapshot))
 }
 
 /// Fails if this broker must not deliver the partition any more.

@@ -5,7 +5,7 @@
 //! asks the share coordinators about each of these groups, and starts a delivery where there is a
 //! state. A delivery without sessions ends as soon as it has no letters to write.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -52,26 +52,41 @@ impl Search {
             runtime, metadata, ..
         } = &*self.shares;
 
-        let mut searched = BTreeSet::new();
-        loop {
-            let snapshot = metadata.snapshot().await;
-            let groups = groups_with_letters(&snapshot);
+        let mut searched = BTreeMap::new();
+        let mut snapshot = metadata.snapshot().await;
+        let mut groups = groups_with_letters(&snapshot);
+        // The partitions on this node that have changed, and have not been looked at since.
+        let mut due = BTreeSet::from_iter(snapshot.hosted.keys().copied());
 
-            if !groups.is_empty() {
-                let hosted = snapshot.hosted.keys();
-                let led: BTreeSet<Leadership> = hosted
-                    .filter_map(|id| self.leadership(&snapshot, *id))
-                    .collect();
-                for leadership in led.difference(&searched) {
-                    let searching = self.clone().search(*leadership, groups.clone());
+        loop {
+            while !groups.is_empty()
+                && has_share_state(&snapshot)
+                && let Some(id) = due.pop_first()
+            {
+                if let Some((_, epoch)) = self.leadership(&snapshot, id)
+                    && searched.insert(id, epoch) != Some(epoch)
+                {
+                    let searching = self.clone().search((id, epoch), groups.clone());
                     runtime.spawn(Lane::Data, "inherited-letters", searching);
                 }
-                searched = led;
             }
 
             metadata
                 .until(|newest| !std::ptr::eq(newest, &*snapshot))
                 .await;
+            let earlier = std::mem::replace(&mut snapshot, metadata.snapshot().await);
+
+            if !snapshot.has_same_rules(&earlier) {
+                groups = groups_with_letters(&snapshot);
+            }
+            for id in snapshot.changed_partitions(&earlier) {
+                if self.leadership(&snapshot, id).is_some() {
+                    due.insert(id);
+                } else {
+                    due.remove(&id);
+                    searched.remove(&id);
+                }
+            }
         }
     }
 
@@ -119,9 +134,13 @@ impl Search {
     }
 }
 
+/// Without the topic no group has a state, and a question would create the topic.
+fn has_share_state(snapshot: &Snapshot) -> bool {
+    snapshot.image.topic(SHARE_GROUP_STATE).is_some()
+}
+
 fn groups_with_letters(snapshot: &Snapshot) -> VecDeque<Str> {
-    // Without this topic no group has a state, and a question would create the topic.
-    if !snapshot.has_dead_letters() || snapshot.image.topic(SHARE_GROUP_STATE).is_none() {
+    if !snapshot.has_dead_letters() {
         return VecDeque::new();
     }
 

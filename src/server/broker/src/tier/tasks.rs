@@ -11,7 +11,7 @@ use milena_probe::sometimes;
 use milena_runtime::sync::Semaphore;
 use milena_runtime::{Lane, Runtime, Shared, select};
 use milena_tiering::{METADATA_TOPIC, Removal, RemovalRetries};
-use milena_types::{LeaderEpoch, NodeId, PartitionIndex, TopicId, TopicIdPartition};
+use milena_types::{LeaderEpoch, NodeId, TopicId, TopicIdPartition};
 
 use super::changes::Changes;
 use super::failures::StoreCall;
@@ -22,7 +22,7 @@ use super::service::Tier;
 use crate::controller::auto_topic_creation::AutoTopicCreation;
 use crate::metadata_view::MetadataView;
 use crate::replication_throttles::Throttle;
-use crate::snapshot::{Found, Hosted, Snapshot};
+use crate::snapshot::{Found, Snapshot};
 use crate::topic_writer::TopicWriter;
 
 /// A partition counts as stalled once so many rounds have failed in a row. It is logged then, and
@@ -109,20 +109,26 @@ impl TierTasks {
 
     /// Starts a task for each partition that needs one.
     async fn watch_partitions(self: Arc<Self>) {
-        loop {
-            let snapshot = self.metadata.snapshot().await;
-            for id in tiered_partitions(&snapshot) {
-                if self.tended.with_now(|tended| tended.insert(id)) {
-                    let task = self.clone().tend(id);
-                    self.runtime.spawn(Lane::Data, "tier-partition", task);
-                }
-            }
+        let mut snapshot = self.metadata.snapshot().await;
+        for id in snapshot.hosted.keys() {
+            self.start_if_needed(&snapshot, *id);
+        }
 
+        loop {
             let is_newer = |newest: &Snapshot| !std::ptr::eq(newest, &*snapshot);
-            select! {
-                () = self.metadata.until(is_newer) => {}
-                () = self.runtime.sleep(self.config.task_interval) => {}
+            self.metadata.until(is_newer).await;
+
+            let earlier = std::mem::replace(&mut snapshot, self.metadata.snapshot().await);
+            for id in snapshot.changed_partitions(&earlier) {
+                self.start_if_needed(&snapshot, id);
             }
+        }
+    }
+
+    fn start_if_needed(self: &Arc<Self>, snapshot: &Snapshot, id: TopicIdPartition) {
+        if tiered(snapshot, id).is_some() && self.tended.with_now(|tended| tended.insert(id)) {
+            let task = self.clone().tend(id);
+            self.runtime.spawn(Lane::Data, "tier-partition", task);
         }
     }
 
@@ -182,8 +188,9 @@ impl TierTasks {
             // a new leader begins at once
             let epoch = leader_epoch(&snapshot, id);
             drop((snapshot, partition));
+            let has_new_leader = |newest: &Snapshot| leader_epoch(newest, id) != epoch;
             select! {
-                () = self.metadata.until(|newest| leader_epoch(newest, id) != epoch) => {}
+                () = self.metadata.until_for(id, has_new_leader) => {}
                 () = self.runtime.sleep(wait) => {}
             }
         }
@@ -193,6 +200,9 @@ impl TierTasks {
         tier.end_failure(StoreCall::FindCopy(id));
         tier.metrics.with_now(|metrics| metrics.stalled.remove(&id));
         self.tended.with_now(|tended| tended.remove(&id));
+
+        // A change that came while this task was ending has found the partition tended.
+        self.start_if_needed(&self.metadata.snapshot_now(), id);
     }
 
     /// A deleted topic has no leader, and may have had none when it was deleted. So its segments
@@ -283,27 +293,6 @@ impl TierTasks {
 fn needs_rounds(settings: &TopicConfig) -> bool {
     let tiering = &settings.tiering;
     tiering.is_enabled || (tiering.deletes_on_disable && !settings.deletes_nothing)
-}
-
-/// The open partitions on this broker that need rounds.
-fn tiered_partitions(snapshot: &Snapshot) -> Vec<TopicIdPartition> {
-    let mut partitions = Vec::new();
-    for (topic_id, settings) in &snapshot.settings {
-        if !needs_rounds(settings) {
-            continue;
-        }
-
-        let id_of = |index| TopicIdPartition {
-            topic_id: *topic_id,
-            partition: PartitionIndex(index),
-        };
-        for (id, hosted) in snapshot.hosted.range(id_of(0)..=id_of(i32::MAX)) {
-            if matches!(hosted, Hosted::Online(_)) {
-                partitions.push(*id);
-            }
-        }
-    }
-    partitions
 }
 
 /// The partition `id` and its settings, if it is open here and needs rounds.

@@ -243,7 +243,7 @@ fn alter_topic(
     };
 
     sometimes!("a topic's configuration was altered", after != *before);
-    Ok(records(image, resource, before, &after, &[topic]))
+    Ok(records(image, resource, before, &after, [topic]))
 }
 
 /// Changes the configuration of a group, which need not exist (KIP-848).
@@ -266,7 +266,7 @@ fn alter_group(
         .check_group_change(before, &after)
         .and_then(|()| check_dead_letter_topic(image, before, &after));
     checked.map_err(|message| ApiError::new(ErrorCode::InvalidConfig, message))?;
-    Ok(records(image, resource, before, &after, &[]))
+    Ok(records(image, resource, before, &after, []))
 }
 
 /// Changes a subscription to client metrics (KIP-714). It exists while one of its keys is set.
@@ -285,7 +285,7 @@ fn alter_client_metrics(
         InvalidSubscription::Request(message) => invalid_request(message),
         InvalidSubscription::Config(message) => ApiError::new(ErrorCode::InvalidConfig, message),
     })?;
-    Ok(records(image, resource, before, &after, &[]))
+    Ok(records(image, resource, before, &after, []))
 }
 
 /// Changes the configuration of one broker, or with an empty name the default of all brokers
@@ -330,8 +330,7 @@ fn alter_broker(
     }
 
     sometimes!("a broker's configuration was altered", after != *before);
-    let topics: Vec<&Topic> = image.topics().collect();
-    Ok(records(image, resource, before, &after, &topics))
+    Ok(records(image, resource, before, &after, image.topics()))
 }
 
 /// Eligible leader replicas need one `min.insync.replicas` that all nodes know (KIP-966).
@@ -418,12 +417,12 @@ fn new_value(
 }
 
 /// One record for each changed key. `topics` are those whose `min.insync.replicas` may change.
-fn records(
+fn records<'a>(
     image: &Image,
     resource: &AlterConfigsResource,
     before: &BTreeMap<String, String>,
     after: &BTreeMap<String, String>,
-    topics: &[&Topic],
+    topics: impl IntoIterator<Item = &'a Topic>,
 ) -> Vec<MetadataRecord> {
     let names: BTreeSet<&String> = before.keys().chain(after.keys()).collect();
     let mut records = Vec::new();
@@ -451,7 +450,7 @@ fn records(
             ..Default::default()
         };
         records.push(MetadataRecord::ClearElr(clear));
-        records.extend(topics.iter().copied().flat_map(restored_elr));
+        records.extend(topics.into_iter().flat_map(restored_elr));
     }
 
     records

@@ -163,7 +163,7 @@ fn own_replica(
         topic_id: topic.id,
         partition,
     };
-    if snapshot.hosted.contains_key(&id) || snapshot.opening.contains(&id) {
+    if snapshot.hosted.contains_key(&id) || snapshot.opening.contains_key(&id) {
         Ok(id)
     } else {
         Err(ErrorCode::ReplicaNotAvailable)

@@ -320,7 +320,7 @@ async fn read_due(broker: &Broker, fetch: &mut Fetch, remote: &mut RemoteFetch) 
     let due = fetch.partitions.begin_read(Review {
         at: broker.runtime.clock.now(),
         lag_time_max: broker.config.server.replication.lag_time_max,
-        metadata_end: snapshot.image.next_offset(),
+        metadata_end: snapshot.fetch_rules_end,
         role: fetch.client.role(),
         caller: access.caller().cloned(),
     });
