@@ -55,6 +55,11 @@ pub struct Cost {
     pub calls: usize,
 }
 
+/// The number of allocations by this thread so far, for work that is not one call.
+pub fn allocations() -> usize {
+    CALLS.with(Cell::get)
+}
+
 /// Runs `work` and measures its memory. Panics unless [`Meter`] is the global allocator, because
 /// otherwise every measurement would be zero.
 pub fn cost<T>(work: impl FnOnce() -> T) -> (T, Cost) {

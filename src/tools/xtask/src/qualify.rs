@@ -59,6 +59,12 @@ const SECTIONS: &[Section] = &[
         ],
     },
     Section {
+        name: "growth",
+        shows: "beside ten times the topics, groups, producers, segments, schemas or connectors, one \
+                more request costs about the same, and a restart grows no faster than the state",
+        command: &["tests/growth/run"],
+    },
+    Section {
         name: "console",
         shows: "headless Chromium clicks through every page of the console, also with markup in \
                 names, huge records and 10,000 topics",

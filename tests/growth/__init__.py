@@ -1,0 +1,1 @@
+"""Shows that the cost of an event does not follow the age of a node. See `run --help`."""
