@@ -21,7 +21,7 @@ PATIENT_PRODUCER = {"socket.timeout.ms": 300_000, "request.timeout.ms": 900_000,
 
 
 def partitions(cluster: Cluster, topic: str) -> list[dict[str, Any]]:
-    return list(json.loads(cluster.milena("topic", "describe", topic, "--json"))["partitions"])
+    return list(json.loads(cluster.milena("topic", "describe", topic, "--json"))[0]["partitions"])
 
 
 def only_node_1_votes(cluster: Cluster, node: int) -> Settings:
