@@ -70,6 +70,45 @@ def test_rows_keep_their_key_if_the_table_changes_before_they_are_read(postgres:
         assert event["after"] == {"note": None, "id": 7}, table
 
 
+def test_a_later_default_does_not_replace_a_null(postgres: Postgres, worker: Worker) -> None:
+    alterations = {
+        "added": "ALTER status SET DEFAULT 'paid'",
+        "required": "ALTER status TYPE text USING 'paid', ALTER status SET DEFAULT 'paid', ALTER status SET NOT NULL",
+        "replaced": "DROP status, ADD status text DEFAULT 'paid'",
+        "swapped": "DROP status; ALTER TABLE swapped RENAME size TO status",
+    }
+    columns = "(id int PRIMARY KEY, status text, size text DEFAULT 'm')"
+    for table in [*alterations, "overtaken"]:
+        postgres.sql(f"CREATE TABLE {table} {columns}")
+    postgres.sql("CREATE EXTENSION dblink; CREATE PUBLICATION dbz_publication FOR ALL TABLES")
+    postgres.sql("SELECT pg_create_logical_replication_slot('shop', 'pgoutput')")
+
+    for table, alteration in alterations.items():
+        postgres.sql(f"INSERT INTO {table} VALUES (1, NULL, NULL); ALTER TABLE {table} {alteration}")
+    # This migration has a lower transaction id than the row of `overtaken`, and the same as that of `created`.
+    postgres.sql(f"""
+        BEGIN;
+        CREATE TABLE created {columns};
+        INSERT INTO created VALUES (1);
+        SELECT dblink_exec('host=127.0.0.1 port={postgres.port} user=postgres', 'INSERT INTO overtaken VALUES (1)');
+        ALTER TABLE created ALTER status SET DEFAULT 'paid';
+        ALTER TABLE overtaken ALTER status SET DEFAULT 'paid';
+        COMMIT;
+        INSERT INTO added VALUES (2, NULL, NULL);
+    """)
+
+    worker.put("source", postgres.source("shop") | {"snapshot.mode": "never"})
+    for table in [*alterations, "overtaken", "created"]:
+        assert worker.values(f"shop.public.{table}", 1)[0]["after"]["status"] is None, table
+
+    # As with Debezium, the converter writes a default that is known to be older than the row.
+    worker.values("shop.public.added", 2)
+    postgres.sql("INSERT INTO added VALUES (3, NULL, NULL)")
+    first, _, last = worker.values("shop.public.added", 3)
+    assert first["after"] == {"id": 1, "status": None, "size": "m"}
+    assert last["after"] == {"id": 3, "status": "paid", "size": "m"}
+
+
 def test_keys_of_debezium_and_its_driver_work_or_are_refused(postgres: Postgres, worker: Worker) -> None:
     postgres.sql("""
         CREATE SCHEMA maps;

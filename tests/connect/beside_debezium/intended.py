@@ -184,6 +184,14 @@ def columns_of_altered_tables(it: Difference) -> object:
 
 
 @postgres
+def recent_defaults(it: Difference) -> object:
+    """Debezium keeps a default that may be newer than a null in its column."""
+    if not it.is_of("DEFAULT") or is_in_snapshot(it.record()):
+        return False
+    return it.ours in (None, ABSENT) and is_default(it)
+
+
+@postgres
 def later_columns(it: Difference) -> object:
     """While it is behind, Debezium sometimes reads a row with the columns and types that its table got later."""
     column = re.search(r"/(c\d+)[^/]*", it.path)

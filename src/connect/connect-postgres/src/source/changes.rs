@@ -268,6 +268,10 @@ impl Output {
             _ => false,
         };
 
+        for tuple in old.iter().chain(&new) {
+            table.choose_defaults(self.place.lsn, tuple)?;
+        }
+
         let before = old.as_mut().map(|old| table.image(old)).transpose()?;
         let after = new.map(|mut new| table.image(&mut new)).transpose()?;
         let change = match (before, after) {

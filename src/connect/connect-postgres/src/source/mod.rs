@@ -12,6 +12,7 @@ mod partitions;
 mod pgoutput;
 mod position;
 mod publication;
+mod recent_defaults;
 mod reselect;
 mod session;
 mod settings;

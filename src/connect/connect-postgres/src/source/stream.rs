@@ -16,7 +16,9 @@ use super::position::Position;
 use super::publication::Publication;
 use super::settings::Settings;
 use super::table::Table;
-use super::{BATCH_BYTES, POLL_TIME, catalog, now_micros, partitions, reselect, slot};
+use super::{
+    BATCH_BYTES, POLL_TIME, catalog, now_micros, partitions, recent_defaults, reselect, slot,
+};
 use crate::connection::{Connection, READ_BYTES};
 use crate::frame::{self, Failure, Frame};
 
@@ -294,7 +296,11 @@ impl Stream {
             let key = self.keys.entry(oid).or_default();
             let definition = catalog::definition(catalog, relation, key, &settings.modes).await?;
             *key = definition.key_names();
-            Some(Table::new(definition, settings)?)
+
+            let xid = self.changes.output.place.xid;
+            let recent =
+                recent_defaults::find(catalog, &settings.slot.name, oid, xid, &definition).await?;
+            Some(Table::new(definition, settings)?.with_recent_defaults(recent))
         } else {
             partitions::check_uncaptured(catalog, settings, oid).await?;
             None

@@ -7,7 +7,7 @@ use milena_connect_changes::events::Image;
 use milena_connect_changes::layout::{ColumnOutline, Layout, Outline, Slot};
 
 use super::envelope::source_field;
-use super::pgoutput::{Cell, Tuple};
+use super::pgoutput::{Cell, Lsn, Tuple};
 use super::settings::Settings;
 use super::types::Kind;
 use crate::unavailable::{HEADER_PREFIX, is_placeholder};
@@ -44,12 +44,22 @@ impl Definition {
     }
 }
 
+/// The defaults that a table may have got only after the changes that are being read.
+#[derive(Default)]
+pub struct RecentDefaults {
+    /// The position of each column, and its default as SQL.
+    pub defaults: Vec<(usize, String)>,
+    /// The changes from this position on were written with these defaults.
+    pub certain_from: Lsn,
+}
+
 pub struct Table {
     pub definition: Definition,
     pub layout: Layout,
     settings: Arc<Settings>,
     /// For each column whose field is required, its value if the server has not sent it.
     required: Vec<Option<Value>>,
+    recent: RecentDefaults,
     has_warned: bool,
     has_warned_of_unchanged: bool,
 }
@@ -101,9 +111,37 @@ impl Table {
             layout,
             settings: settings.clone(),
             required,
+            recent: RecentDefaults::default(),
             has_warned: false,
             has_warned_of_unchanged: false,
         })
+    }
+
+    pub fn with_recent_defaults(self, recent: RecentDefaults) -> Table {
+        Table { recent, ..self }
+    }
+
+    /// Takes a recent default out of the schemas if it would replace a null of the row at `lsn`. It
+    /// returns only when it is certain, so that the schemas do not change with every row.
+    pub fn choose_defaults(&mut self, lsn: Lsn, tuple: &Tuple) -> Result<()> {
+        let columns = &mut self.definition.columns;
+        let mut has_changed = false;
+        if lsn >= self.recent.certain_from {
+            for (index, default) in self.recent.defaults.drain(..) {
+                has_changed |= columns[index].default.replace(default).is_none();
+            }
+        }
+
+        for &(index, _) in &self.recent.defaults {
+            if tuple.is_whole && tuple.cells.get(index) == Some(&Cell::Null) {
+                has_changed |= columns[index].default.take().is_some();
+            }
+        }
+
+        if has_changed {
+            self.renew_schemas()?;
+        }
+        Ok(())
     }
 
     /// Whether the column is in the key or the value.
@@ -258,7 +296,12 @@ impl Table {
             _ => column.is_optional = true,
         }
 
+        self.renew_schemas()
+    }
+
+    fn renew_schemas(&mut self) -> Result<()> {
         *self = Table {
+            recent: std::mem::take(&mut self.recent),
             has_warned: self.has_warned,
             ..Table::new(self.definition.clone(), &self.settings)?
         };
