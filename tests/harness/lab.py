@@ -20,7 +20,8 @@ Command = Sequence[str | Path]
 Settings = Mapping[str, object]
 
 # Above the ports of the Rust tests, which run at the same time, and below those of outgoing connections.
-DEFAULT_PORTS = "21000-32000"
+# The nodes in tests/data/stored have ports below 22700.
+DEFAULT_PORTS = "22700-32000"
 LOG_LINES_SHOWN = 40
 
 _chosen_ports: set[int] = set()

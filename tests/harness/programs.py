@@ -46,6 +46,14 @@ def go() -> str:
     return _in_path("go", "apt-get install golang-go")
 
 
+def kcat() -> str:
+    return _in_path("kcat", "apt-get install kcat")
+
+
+def zstd() -> str:
+    return _in_path("zstd", "apt-get install zstd")
+
+
 def ps() -> str:
     return _in_path("ps", "apt-get install procps")
 
