@@ -475,6 +475,15 @@ async fn elect_uncleanly(context: &RunContext, plan: &Plan) -> Result<(), String
         }];
 
         while let Err(error) = client.elect_leaders(Some(&named), true).await {
+            // A client may have deleted its topic since, or before the listing node heard of it.
+            let decided = context
+                .cluster
+                .metadata()
+                .partition(&tp.topic_name(), tp.index());
+            if decided.is_none() && error.code() == Some(ErrorCode::UnknownTopicOrPartition) {
+                break;
+            }
+
             if runtime.now().monotonic >= deadline {
                 return Err(format!(
                     "an operator cannot elect a leader of {tp}: {error}"

@@ -221,8 +221,14 @@ pub(crate) async fn live(context: RunContext, plan: MemberPlan) {
         return;
     }
 
-    // the group waits for a member that is gone until its session ends
-    context.disrupt(Scope::Groups, plan.session);
+    // The group waits for a member that is gone until its session ends. If its JoinGroup is waiting
+    // for another member, the session begins only with the answer, as in Kafka.
+    if plan.is_classic() && matches!(plan.end, End::Kill | End::Power) {
+        context.disrupt_longer(Scope::Groups, plan.session);
+    } else {
+        context.disrupt(Scope::Groups, plan.session);
+    }
+
     match plan.end {
         End::Kill => machine.kill(),
         End::Power => machine.power_loss(),

@@ -100,6 +100,14 @@ impl Disruptions {
         }
     }
 
+    /// As [`Disruptions::add`], but `span` begins only when the ongoing one in `scope` ends.
+    pub(crate) fn prolong(&mut self, scope: Scope, now: Duration, span: Duration) {
+        let in_scope = self.0.iter().filter(|known| known.scope == scope);
+        let last_end = in_scope.filter_map(|known| known.until).max();
+        let left = last_end.unwrap_or_default().saturating_sub(now);
+        self.add(scope, now, left + span);
+    }
+
     /// The disruptions that overlap `wait`.
     fn during(&self, wait: &Wait) -> impl Iterator<Item = &Disruption> {
         self.0
@@ -175,6 +183,15 @@ mod tests {
         };
         let stall = disruptions.stall(&wait);
         (stall.unexplained.as_secs(), stall.limit.as_secs())
+    }
+
+    #[test]
+    fn the_sessions_of_dead_members_add_up_only_if_they_overlap() {
+        let mut disruptions = Disruptions::default();
+        for died_at in [1, 9, 10] {
+            disruptions.prolong(Scope::Groups, seconds(died_at), seconds(3));
+        }
+        assert_eq!(measured(&disruptions, Awaited::Commit), (15, 2));
     }
 
     #[test]

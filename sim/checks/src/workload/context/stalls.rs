@@ -88,6 +88,12 @@ impl RunContext {
             .add(scope, self.cluster.world.now(), span);
     }
 
+    /// As [`RunContext::disrupt`], but `span` follows what already explains these waits.
+    pub(crate) fn disrupt_longer(&self, scope: Scope, span: Duration) {
+        let now = self.cluster.world.now();
+        self.stalls.lock().disruptions.prolong(scope, now, span);
+    }
+
     /// Performs `fault`, and notes which waits it explains.
     pub(crate) async fn inject(&self, fault: &Fault) {
         let world = &self.cluster.world;
