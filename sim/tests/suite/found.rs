@@ -1,5 +1,5 @@
 //! Runs every plan in `scenarios/found`: plans that once failed. The first line of each says how.
-//! Also measures a stall.
+//! Also measures a stall, and runs short plans for faults that the checks see only by chance.
 
 use std::fs;
 use std::path::Path;
@@ -71,4 +71,42 @@ fn a_clean_stop_stalls_records_briefly_and_a_pause_until_the_failover() {
     };
     assert!(longest_ms("kind=stop down_us=8000000") < 1_000);
     assert!((2_000..8_000).contains(&longest_ms("kind=pause us=8000000")));
+}
+
+/// The logs start without the epochs below their local start. The preferred replicas then take over
+/// from a leader that has written nothing, and that stays in the ISR.
+#[test]
+fn a_leader_without_remote_epochs_empties_no_follower_in_the_isr() {
+    for seed in 1..=4 {
+        let plan = format!(
+            "world seed={seed} nodes=3 safety_ms=10000\n\
+             knobs leader.imbalance.check.interval.seconds=1 \
+             milena.remote.storage.url=s3://tier/cluster remote.log.manager.task.interval.ms=1000 \
+             rlmm.config.remote.log.metadata.topic.num.partitions=1\n\
+             topic partitions=3 remote.storage.enable=true\n\
+             act at_us=0 client=0 kind=near-limit of=offsets-31"
+        );
+        let emptied = "a follower gave up its log, which starts behind its leader's end";
+        assert!(!reaches(&plan, emptied), "seed {seed}");
+    }
+}
+
+/// The log was on the second disk, and the empty one is created on the first.
+#[test]
+fn a_log_of_a_replaced_disk_counts_as_lost_on_any_disk() {
+    let plan = "world seed=1 disks=2 nodes=3 safety_ms=13000\n\
+                topic\n\
+                producer records=10 pause_us=100000\n\
+                act at_us=8000000 client=0 kind=move-directory disk=1 node=0 which=0\n\
+                fault at_us=9000000 kind=stop down_us=3000000 node=1\n\
+                fault at_us=10000000 kind=replaced-disk disk=1 down_us=10000";
+    assert!(reaches(plan, "a log that the metadata lists was missing"));
+}
+
+/// Whether a run of `plan`, which must pass, reaches `mark`.
+fn reaches(plan: &str, mark: &str) -> bool {
+    let text = format!("milena-plan form=2\n{plan}\n");
+    let result = execute(text.parse().expect("a plan"), &How::default()).result;
+    assert_eq!(result.failure, None);
+    result.marks.get(mark).is_some_and(|hits| *hits > 0)
 }

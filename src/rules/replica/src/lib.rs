@@ -72,8 +72,8 @@ pub use fencing::check_leader_epoch;
 pub use follower::{FetchAnswer, NextFetch, Verdict};
 pub use nearest::{Candidate, nearest};
 pub use truncation::{
-    EpochEnd, FollowerLog, Reset, divergence, epoch_before, may_hide_divergence, reset,
-    truncation_point,
+    EpochEnd, FollowerLog, Reset, divergence, epoch_before, epoch_end_for_eligible,
+    may_hide_divergence, reset, truncation_point,
 };
 
 use leader::Leader;

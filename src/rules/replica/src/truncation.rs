@@ -31,6 +31,25 @@ pub fn divergence(
     Ok(diverges.then_some(known))
 }
 
+/// The `known` of [`divergence`] for a follower in the ISR or the ELR.
+///
+/// The leader's epochs below its `local_start` may be missing or out of date, since no batch on its
+/// disk confirms them. Another follower then starts again, to be safe. But this one could be elected
+/// while its log is empty. And it needs no check there: those records are committed, so it has them.
+pub fn epoch_end_for_eligible(
+    last_fetched: LeaderEpoch,
+    known: EpochEnd,
+    local_start: Offset,
+) -> EpochEnd {
+    if known.end > local_start {
+        return known;
+    }
+    EpochEnd {
+        epoch: last_fetched,
+        end: local_start,
+    }
+}
+
 /// The offset to which a follower truncates its log. `leader` is the diverging epoch from the
 /// leader's answer, `own` this log's largest epoch that is not above it, and `log_end` the log end
 /// offset. If `own` is older, the next fetch continues the search from there (KIP-279).
@@ -118,6 +137,20 @@ mod tests {
             epoch: LeaderEpoch(epoch),
             end: Offset(end),
         }
+    }
+
+    #[test]
+    fn an_eligible_follower_keeps_what_is_below_the_leaders_local_start() {
+        let ask = |from, known| {
+            let known = epoch_end_for_eligible(LeaderEpoch(3), known, Offset(50));
+            divergence(LeaderEpoch(3), Offset(from), Some(known)).unwrap()
+        };
+
+        for outdated in [of(3, 0), of(1, 50)] {
+            assert_eq!(ask(50, outdated), None);
+            assert_eq!(ask(55, outdated), Some(of(3, 50)));
+        }
+        assert_eq!(ask(55, of(1, 51)), Some(of(1, 51)));
     }
 
     #[test]

@@ -360,6 +360,7 @@ impl MetadataUpdates {
         let change = MetadataChange {
             settings: self.opening.settings.with(settings, id.partition),
             gate: next.image.gate(id.topic_id, id.partition),
+            elr: registered.elr.clone(),
             event,
         };
         partition.apply_or_defer(change).await

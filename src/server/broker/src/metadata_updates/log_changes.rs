@@ -209,6 +209,7 @@ impl MetadataUpdates {
             let change = MetadataChange {
                 settings: self.opening.settings.with(settings, id.partition),
                 gate: before.image.gate(id.topic_id, id.partition),
+                elr: Vec::new(),
                 event: Event::Follow {
                     leader_epoch: registration(before, id).leader_epoch,
                     leader: None,

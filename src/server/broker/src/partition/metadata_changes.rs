@@ -11,6 +11,7 @@ use milena_mirror::Gate;
 use milena_probe::sometimes;
 use milena_replica::Event;
 use milena_runtime::{Lane, Runtime};
+use milena_types::NodeId;
 
 use crate::partition::Partition;
 use crate::partition::settings::PartitionSettings;
@@ -25,6 +26,8 @@ pub(crate) struct MetadataChange {
     pub settings: PartitionSettings,
     /// Who may append.
     pub gate: Gate,
+    /// The eligible leader replicas.
+    pub elr: Vec<NodeId>,
     /// The leader.
     pub event: Event,
 }

@@ -138,6 +138,8 @@ pub(crate) struct State {
     gate: Gate,
     /// The last leader epoch that ended without the writer.
     deposed_in: Option<LeaderEpoch>,
+    /// The replicas outside the ISR that have all committed records (KIP-966).
+    pub(crate) elr: Vec<NodeId>,
 }
 
 impl State {
@@ -258,6 +260,7 @@ impl Partition {
             has_nothing_to_restore: false,
             gate: Gate::ORDINARY,
             deposed_in: None,
+            elr: Vec::new(),
         };
 
         let topics = &services.counters.traffic;
@@ -296,7 +299,10 @@ impl Partition {
     /// Applies the settings, then the leader. The caller has locked the writer. Does not wait for a
     /// disk.
     async fn apply(self: &Arc<Partition>, log: &mut Log, change: MetadataChange) {
-        self.state.with_now(|state| state.gate = change.gate);
+        self.state.with_now(|state| {
+            state.gate = change.gate;
+            state.elr = change.elr;
+        });
         self.apply_settings(log, change.settings).await;
         self.apply_leader(log, change.event).await;
     }

@@ -189,7 +189,8 @@ impl LogOpening {
         let (log, is_created) = opened?;
         let should_exist = is_created && !wanted.replica.is_new;
         let was_cut_short = !is_created && directory.journal().has_lost(log.dir());
-        let is_gone = was_cut_short || (should_exist && (was_missing || directory.is_new()));
+        let was_replaced = directory.is_new() || self.was_on_replaced_disk(wanted.replica);
+        let is_gone = was_cut_short || (should_exist && (was_missing || was_replaced));
 
         // a replica that can lead and has no trace of a log never had one: its disk failed
         // before the log was created
@@ -289,6 +290,17 @@ impl LogOpening {
         }
 
         Ok(placed.map(|id| by_id(id).clone()))
+    }
+
+    /// Whether a new disk has taken the place of the directory that the metadata names. The empty
+    /// log need not be created on that disk: it goes where the fewest logs are.
+    fn was_on_replaced_disk(&self, replica: ReplicaMetadata) -> bool {
+        let all = self.directories.all();
+        let has_new_disk = all
+            .iter()
+            .any(|directory| directory.role().partitions && directory.is_new());
+        let named = replica.assigned.filter(|id| !id.is_reserved());
+        has_new_disk && named.is_some_and(|id| all.iter().all(|directory| directory.id() != id))
     }
 
     /// The directory for a new log.

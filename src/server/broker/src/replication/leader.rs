@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use milena_log::ReadError;
 use milena_probe::sometimes;
-use milena_replica::{Altered, EpochEnd, Event, FollowerFetch, divergence};
+use milena_replica::{Altered, EpochEnd, Event, FollowerFetch, divergence, epoch_end_for_eligible};
 use milena_runtime::{Lane, Runtime};
 use milena_types::{
     BrokerEpoch, ErrorCode, HighWatermark, LeaderEpoch, LogEndOffset, LogStartOffset, NodeId,
@@ -211,12 +211,19 @@ impl Partition {
         )?;
 
         let view = state.view();
-        let epoch_end = view.end_offset_for_follower(request.last_fetched);
-        let diverging = divergence(
-            request.last_fetched,
-            request.from,
-            epoch_end.map(|(epoch, end)| EpochEnd { epoch, end }),
-        )?;
+        let last_fetched = request.last_fetched;
+        let is_eligible =
+            state.replica.may_be_in_sync(request.replica) || state.elr.contains(&request.replica);
+        let epoch_end = if is_eligible {
+            let known = view.end_offset_for_epoch(last_fetched);
+            known.map(|(epoch, end)| {
+                epoch_end_for_eligible(last_fetched, EpochEnd { epoch, end }, view.local_start())
+            })
+        } else {
+            let known = view.end_offset_for_follower(last_fetched);
+            known.map(|(epoch, end)| EpochEnd { epoch, end })
+        };
+        let diverging = divergence(last_fetched, request.from, epoch_end)?;
 
         if diverging.is_none() {
             if request.from < view.log_start_offset.offset()
