@@ -173,7 +173,8 @@ async fn groups(observer: &Observer, older_than: Duration) -> CheckedGroups {
 
         // A group that runs now and then may lag. But it must not lose records.
         if rules::group::is_idle(&group) && !found.is_empty() {
-            found.retain(|finding| finding.code == rules::group::OUT_OF_RANGE);
+            let losses = [rules::group::OUT_OF_RANGE, rules::group::REWOUND];
+            found.retain(|finding| losses.contains(&finding.code));
             if found.is_empty() {
                 idle.push(group.id.clone());
             }

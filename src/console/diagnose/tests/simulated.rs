@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::join;
 use milena_client::{
     AclBinding, Client, ClientConfig, Consumer, ConsumerConfig, ErrorCode, GroupProtocol, NewTopic,
     NodeId, OffsetReset, Operation, PatternType, Permission, Producer, ProducerConfig,
@@ -19,7 +20,7 @@ use milena_diagnose::{
 use milena_history::Question;
 use milena_runtime::{BoxFuture, Runtime};
 use milena_types::Timestamp;
-use milena_world::{Node, World, double_run, start};
+use milena_world::{Loss, Node, World, double_run, start};
 
 const LIMIT: Duration = Duration::from_secs(1200);
 /// Long enough for a start, or for a member to join.
@@ -102,6 +103,57 @@ fn a_group_says_that_its_topic_is_missing_and_then_that_it_has_changed() {
                 "{summary}"
             );
         }
+    });
+}
+
+#[test]
+fn a_share_group_gets_the_records_that_replace_a_lost_end() {
+    simulate(|world| async move {
+        let (node, operator) = boot(&world, "").await;
+        let created = operator.run(|runtime| async move {
+            let topics = [NewTopic {
+                configs: vec![("flush.messages".to_owned(), "1000".to_owned())],
+                ..NewTopic::new("jobs", 1, 1)
+            }];
+            client(&runtime).create_topics(&topics).await.unwrap();
+        });
+        created.await.unwrap();
+
+        let worker = operator.run(|runtime| async move {
+            let config = ShareConsumerConfig::new("share");
+            let mut consumer = ShareConsumer::new(&client(&runtime), config, ["jobs"]).unwrap();
+            let mut values = Vec::new();
+            while let Ok(job) = runtime.timeout(SESSION, consumer.next()).await {
+                let job = job.unwrap();
+                values.push(job.value.clone().unwrap());
+                job.accept().await.unwrap();
+            }
+            values
+        });
+
+        let send = |value: &'static str, count: usize| {
+            operator.run(move |runtime| async move {
+                let producer = Producer::new(&client(&runtime), ProducerConfig::default());
+                for _ in 0..count {
+                    let record = ProducerRecord::new(TopicName::new("jobs").unwrap(), value);
+                    producer.send(record).await.unwrap().await.unwrap();
+                }
+            })
+        };
+        let incident = async {
+            world.sleep(PAUSE).await;
+            send("old", 20).await.unwrap();
+            world.sleep(Duration::from_secs(1)).await;
+            node.disk("data").set_loss(Some(Loss::All));
+            node.power_loss();
+            node.restart();
+            world.sleep(PAUSE).await;
+            send("new", 25).await.unwrap();
+        };
+
+        let (values, ()) = join(worker, incident).await;
+        assert_eq!(values.unwrap(), [vec!["old"; 20], vec!["new"; 25]].concat());
+        assert!(codes(&checked(&operator).await).contains(&"share-group-rewound"));
     });
 }
 

@@ -55,6 +55,8 @@ struct Stored {
     state_epoch: i32,
     leader_epoch: i32,
     progress: Progress,
+    /// Whether the progress is still what the state epoch began with.
+    is_initial: bool,
 }
 
 /// The first record that is not finished, and the later ones that were delivered or skipped.
@@ -162,8 +164,11 @@ fn check_answers(stored: &Stored, mut ask: impl FnMut(Operation) -> Answer) -> R
         leader_epoch,
         ..
     } = *stored;
-    let read =
-        ask(Operation::Read { leader_epoch }).map_err(|error| format!("a read fails: {error}"))?;
+    let reading = |leader_epoch| Operation::Read {
+        leader_epoch,
+        log_epochs: Vec::new(),
+    };
+    let read = ask(reading(leader_epoch)).map_err(|error| format!("a read fails: {error}"))?;
     progress!(read.start_offset, read.batches).compare(&stored.progress)?;
 
     let write = |state_epoch, leader_epoch| {
@@ -178,12 +183,11 @@ fn check_answers(stored: &Stored, mut ask: impl FnMut(Operation) -> Answer) -> R
     let late_operations = [
         write(state_epoch - 1, leader_epoch),
         write(state_epoch, leader_epoch - 1),
-        Operation::Read {
-            leader_epoch: leader_epoch - 1,
-        },
+        reading(leader_epoch - 1),
         Operation::Initialize {
             state_epoch: state_epoch - 1,
             start_offset: 0,
+            leader_epoch: None,
         },
     ];
     for late in late_operations {
@@ -211,13 +215,14 @@ impl Model for Partitions {
             }
             ShareRecord::ShareSnapshot(key, Some(value)) => {
                 let key = key_of(key.group_id, key.topic_id, key.partition);
-                let snapshot = Stored {
+                let mut snapshot = Stored {
                     state_epoch: value.state_epoch,
                     leader_epoch: value.leader_epoch,
                     progress: progress!(value.start_offset, value.state_batches),
+                    is_initial: true,
                 };
                 if let Some(before) = self.stored.remove(&key) {
-                    snapshot.check_replaces(before)?;
+                    snapshot.replace(before)?;
                 }
                 self.stored.insert(key, snapshot);
             }
@@ -230,9 +235,9 @@ impl Model for Partitions {
                 };
                 never_falls("a leader epoch", stored.leader_epoch, value.leader_epoch)?;
                 stored.leader_epoch = value.leader_epoch;
-                stored
-                    .progress
-                    .add(&progress!(value.start_offset, value.state_batches));
+                let change = progress!(value.start_offset, value.state_batches);
+                stored.is_initial &= change == stored.progress;
+                stored.progress.add(&change);
             }
         }
         Ok(())
@@ -240,11 +245,19 @@ impl Model for Partitions {
 }
 
 impl Stored {
-    /// Only a new state epoch may take progress back.
-    fn check_replaces(&self, mut before: Stored) -> Result<(), String> {
+    /// Only a new state epoch may take progress back, since the logs of these runs lose nothing. But
+    /// an operator may set a start offset that the log does not reach in that leader epoch.
+    fn replace(&mut self, mut before: Stored) -> Result<(), String> {
         never_falls("a state epoch", before.state_epoch, self.state_epoch)?;
         never_falls("a leader epoch", before.leader_epoch, self.leader_epoch)?;
         if self.state_epoch > before.state_epoch {
+            return Ok(());
+        }
+
+        self.is_initial = before.is_initial
+            && self.progress.records.is_empty()
+            && self.progress.start <= before.progress.start;
+        if self.is_initial {
             return Ok(());
         }
 

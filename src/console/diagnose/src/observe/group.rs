@@ -9,7 +9,7 @@ use milena_client::{
     Client, ClientError, GroupDescription, GroupFilter, GroupLag, GroupState, GroupType, Lag,
     OffsetSpec, PartitionLag,
 };
-use milena_history::{Event, Subject};
+use milena_history::{Event, EventKind, Subject};
 use milena_types::{ErrorCode, Isolation, Offset, Timestamp, TopicPartition};
 
 use super::observer::{Observer, topics_of};
@@ -64,7 +64,7 @@ pub(crate) async fn all(observer: &Observer, older_than: Duration) -> Vec<GroupF
         .unwrap_or_default()
     {
         match found {
-            Ok(found) if found.group.members.is_empty() && backlog(&found) == 0 => {}
+            Ok(found) if is_at_rest(&found) => {}
             Ok(found) => groups.push((id, found)),
             Err(error) => failures.push(format!("{} ({error})", quoted(&id))),
         }
@@ -92,6 +92,12 @@ pub(crate) async fn all(observer: &Observer, older_than: Duration) -> Vec<GroupF
         });
     }
     join_all(looks).await
+}
+
+/// Whether a group can have no finding. A share group may have caught up after a loss.
+fn is_at_rest(found: &GroupLag) -> bool {
+    let group = &found.group;
+    group.members.is_empty() && backlog(found) == 0 && group.group_type != GroupType::Share
 }
 
 /// The lag of a group. A partition whose lag is not a number counts as one record.
@@ -222,7 +228,25 @@ fn positions(
 
 async fn history(observer: &Observer, id: &str, group: &GroupDescription) -> Vec<Event> {
     let subject = Subject::Group(id.to_owned());
-    let mut history = observer.broker_history(group.coordinator, subject).await;
+    let mut history = observer
+        .broker_history(group.coordinator, subject.clone())
+        .await;
+
+    // Share coordinators record the losses of logs, and any broker can be one.
+    if group.group_type == GroupType::Share {
+        let cluster = observer.client.cluster().await;
+        let mut questions = Vec::new();
+        for &broker in cluster.brokers.keys() {
+            if broker != group.coordinator {
+                questions.push(observer.broker_history(broker, subject.clone()));
+            }
+        }
+
+        let mut losses = join_all(questions).await.concat();
+        losses.retain(|event| event.kind == EventKind::UncleanElection);
+        history.extend(losses);
+        history.sort_by_key(|event| event.time);
+    }
 
     // These lines of the node's log begin with the group, which goes without saying here.
     let prefix = format!("group {}: ", quoted(id));

@@ -17,6 +17,8 @@ const SAME_DECISION_MS: i64 = 100;
 
 /// The code of the finding that a group has lost its place in a log.
 pub(crate) const OUT_OF_RANGE: &str = "offset-out-of-range";
+/// The code of the finding that a share group has gone back, because a log has lost its end.
+pub(crate) const REWOUND: &str = "share-group-rewound";
 
 /// What is known about a group.
 pub(crate) struct GroupFacts {
@@ -87,6 +89,7 @@ pub(crate) fn findings(facts: &GroupFacts, now: Timestamp, older_than: Duration)
     findings.extend(frequent_rebalances(facts, now));
     findings.extend(lag(facts, older_than));
     findings.extend(out_of_range(facts));
+    findings.extend(rewound(facts, now));
     findings.extend(no_leader(facts));
     findings
 }
@@ -118,6 +121,7 @@ pub(crate) fn lasting_findings(
     }
     findings.extend(lag(facts, older_than));
     findings.extend(out_of_range(facts));
+    findings.extend(rewound(facts, now));
 
     for finding in &mut findings {
         finding.what = format!("group {}: {}", quoted(&facts.id), finding.what);
@@ -340,14 +344,23 @@ fn out_of_range(facts: &GroupFacts) -> Option<Finding> {
     let cause = "the records were deleted before the group read them, the log has lost its end, or \
                  the topic is new";
     let outcome = match facts.group.group_type {
-        GroupType::Share => {
-            "members go on at the start of the log, but skip all new records below an offset that \
-             is beyond its end"
-        }
+        GroupType::Share => "members go on at the start of the log, or where it has lost its end",
         _ => "consumers go on where auto.offset.reset says",
     };
     let advice = format!("{outcome}; to choose the place yourself, use `milena group reset`");
     Some(Finding::warning(OUT_OF_RANGE, what, advice).because(Some(cause.to_owned())))
+}
+
+fn rewound(facts: &GroupFacts, now: Timestamp) -> Option<Finding> {
+    let losses = recent(&facts.history, EventKind::UncleanElection, now);
+    let newest = *losses.last()?;
+    let what = "the group has gone back, because a log has lost its end".to_owned();
+    let advice = format!(
+        "send the lost records again unless they were finished; the log of broker {} names the \
+         partition",
+        newest.node
+    );
+    Some(Finding::warning(REWOUND, what, advice).caused_by(Some(newest)))
 }
 
 fn no_leader(facts: &GroupFacts) -> Option<Finding> {

@@ -9,14 +9,9 @@ use milena_types::{Instant, Offset};
 use super::SharePartition;
 use super::event::{Action, Cause, Settings, StateWrite, WriteId};
 use super::ranges::{State, Status, Storage, count};
-use crate::state::{StateBatch, StoredState, normalize};
-
-// Kafka's numbers for the states of a record.
-const AVAILABLE: i8 = 0;
-const ACQUIRED: i8 = 1;
-const ACKNOWLEDGED: i8 = 2;
-const ARCHIVING: i8 = 3;
-const ARCHIVED: i8 = 4;
+use crate::state::{
+    ACKNOWLEDGED, ACQUIRED, ARCHIVED, ARCHIVING, AVAILABLE, StateBatch, StoredState, normalize,
+};
 
 /// Stored state that no share partition can have written.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]

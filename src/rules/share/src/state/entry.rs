@@ -1,6 +1,7 @@
 //! The state of one share partition: who may change it, and its records.
 
 use std::cmp::Ordering;
+use std::ops::Range;
 
 use milena_probe::sometimes;
 use milena_types::{ErrorCode, Offset, Timestamp};
@@ -11,8 +12,10 @@ use milena_wire::messages::share_update_value::{self, ShareUpdateValue};
 use milena_wire::share_record::ShareRecord;
 
 use super::batches::{convert, merge, normalize};
+use super::lost_end::{decode_progress_epoch, encode_progress_epoch, lost_offsets, truncated};
 use super::terms::{
-    ShareKey, StateBatch, StateError, StateWrite, StoredState, UNKNOWN_COUNT, UNKNOWN_OFFSET,
+    EpochStart, ShareKey, StateBatch, StateError, StateWrite, StoredState, UNKNOWN_COUNT,
+    UNKNOWN_OFFSET,
 };
 
 /// The most batches of one share partition. Its snapshot then takes 2 MB.
@@ -22,12 +25,41 @@ pub(super) const BATCHES_MAX: usize = 100_000;
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct Entry {
     pub state: StoredState,
+    /// The leader epoch in which the state last moved. Snapshots of Kafka and of earlier releases
+    /// do not tell.
+    progress_epoch: Option<i32>,
     snapshot_epoch: i32,
     created_at: Timestamp,
     /// The offset of its newest snapshot in the log.
     pub snapshot_offset: Offset,
     /// The number of updates after that snapshot.
     updates: usize,
+}
+
+/// The result of an operation.
+#[derive(Default)]
+pub(super) struct Effect {
+    pub record: Option<ShareRecord>,
+    /// The state for the answer.
+    pub state: StoredState,
+    /// The offsets that the state has forgotten, because the log has lost their records.
+    pub lost: Option<Range<i64>>,
+}
+
+impl Effect {
+    pub(super) fn writing(record: Option<ShareRecord>) -> Effect {
+        Effect {
+            record,
+            ..Effect::default()
+        }
+    }
+
+    pub(super) fn answering(state: StoredState) -> Effect {
+        Effect {
+            state,
+            ..Effect::default()
+        }
+    }
 }
 
 /// The decisions. Each returns the record to write.
@@ -40,6 +72,7 @@ impl Entry {
         key: &ShareKey,
         state_epoch: i32,
         start_offset: i64,
+        leader_epoch: Option<i32>,
         now: Timestamp,
     ) -> Result<Option<ShareRecord>, StateError> {
         if state_epoch < 0 {
@@ -79,19 +112,24 @@ impl Entry {
             batches: Vec::new(),
         };
         let epoch = previous.map_or(0, Entry::next_snapshot_epoch);
-        Ok(Some(snapshot(key, &state, epoch, now, now)))
+        let progress_epoch = leader_epoch.filter(|_| start_offset != UNKNOWN_OFFSET);
+        Ok(Some(snapshot(key, &state, progress_epoch, epoch, now, now)))
     }
 
-    /// The record that fences the leaders before `leader_epoch`, unless they are fenced already.
+    /// Fences the leaders before `leader_epoch`, and forgets what a log with `log_epochs` has lost.
     pub(super) fn read(
         &self,
         key: &ShareKey,
         leader_epoch: i32,
+        log_epochs: &[EpochStart],
         updates_max: usize,
         now: Timestamp,
-    ) -> Result<Option<ShareRecord>, StateError> {
-        if leader_epoch == self.state.leader_epoch {
-            return Ok(None);
+    ) -> Result<Effect, StateError> {
+        let lost = self
+            .progress_epoch
+            .and_then(|epoch| lost_offsets(&self.state, epoch, log_epochs));
+        if leader_epoch == self.state.leader_epoch && lost.is_none() {
+            return Ok(Effect::answering(self.state.clone()));
         }
 
         let only_the_epoch = StateWrite {
@@ -101,7 +139,25 @@ impl Entry {
             delivery_complete_count: UNKNOWN_COUNT,
             batches: Vec::new(),
         };
-        self.write(key, &only_the_epoch, updates_max, now).map(Some)
+        let Some(lost) = lost else {
+            return Ok(Effect {
+                record: Some(self.write(key, &only_the_epoch, updates_max, now)?),
+                state: self.state.clone(),
+                lost: None,
+            });
+        };
+
+        // An update can only add to the batches.
+        self.check(&only_the_epoch)?;
+        let state = StoredState {
+            leader_epoch,
+            ..truncated(&self.state, lost.start)
+        };
+        Ok(Effect {
+            record: Some(self.next_snapshot(key, &state, self.progress_epoch, now)),
+            state,
+            lost: Some(lost),
+        })
     }
 
     /// An update, or a snapshot after `updates_max` updates.
@@ -122,6 +178,8 @@ impl Entry {
         }
 
         sometimes!("share state: a snapshot replaced updates");
+        let progress_epoch =
+            self.progress_epoch_after(next.leader_epoch, next.start_offset, &next.batches);
         next.batches = merge(&self.state.batches, &next.batches, next.start_offset);
         if next.batches.len() > BATCHES_MAX {
             return Err(invalid(&format!(
@@ -129,14 +187,35 @@ impl Entry {
             )));
         }
 
-        let epoch = self.next_snapshot_epoch();
-        Ok(snapshot(key, &next, epoch, self.created_at, now))
+        Ok(self.next_snapshot(key, &next, progress_epoch, now))
     }
 
     /// A new snapshot of the same state.
     pub(super) fn snapshot(&self, key: &ShareKey, now: Timestamp) -> ShareRecord {
+        self.next_snapshot(key, &self.state, self.progress_epoch, now)
+    }
+
+    fn next_snapshot(
+        &self,
+        key: &ShareKey,
+        state: &StoredState,
+        progress_epoch: Option<i32>,
+        now: Timestamp,
+    ) -> ShareRecord {
         let epoch = self.next_snapshot_epoch();
-        snapshot(key, &self.state, epoch, self.created_at, now)
+        snapshot(key, state, progress_epoch, epoch, self.created_at, now)
+    }
+
+    /// A change that only fences says nothing about its leader's log: that leader may have been
+    /// replaced before the offsets were reset.
+    fn progress_epoch_after(
+        &self,
+        leader_epoch: i32,
+        start_offset: i64,
+        changed: &[StateBatch],
+    ) -> Option<i32> {
+        let has_moved = start_offset > self.state.start_offset || !changed.is_empty();
+        self.progress_epoch.max(has_moved.then_some(leader_epoch))
     }
 
     fn check(&self, write: &StateWrite) -> Result<(), StateError> {
@@ -210,6 +289,7 @@ impl Entry {
                 delivery_complete_count: value.delivery_complete_count,
                 batches: normalize(&batches, value.start_offset),
             },
+            progress_epoch: decode_progress_epoch(&value.unknown_tagged_fields),
             snapshot_epoch: value.snapshot_epoch,
             created_at: Timestamp(value.create_timestamp),
             snapshot_offset: offset,
@@ -218,14 +298,17 @@ impl Entry {
     }
 
     pub(super) fn apply_update(&mut self, value: &ShareUpdateValue) {
+        let batches = convert!(value.state_batches => StateBatch);
+        let leader_epoch = self.state.leader_epoch.max(value.leader_epoch);
+        self.progress_epoch = self.progress_epoch_after(leader_epoch, value.start_offset, &batches);
+
         let state = &mut self.state;
-        state.leader_epoch = state.leader_epoch.max(value.leader_epoch);
+        state.leader_epoch = leader_epoch;
         state.delivery_complete_count = value.delivery_complete_count;
         if value.start_offset != UNKNOWN_OFFSET {
             state.start_offset = value.start_offset;
         }
 
-        let batches = convert!(value.state_batches => StateBatch);
         let changed = normalize(&batches, state.start_offset);
         state.batches = merge(&state.batches, &changed, state.start_offset);
         self.updates += 1;
@@ -258,6 +341,7 @@ fn snapshot_key(key: &ShareKey) -> ShareSnapshotKey {
 fn snapshot(
     key: &ShareKey,
     state: &StoredState,
+    progress_epoch: Option<i32>,
     snapshot_epoch: i32,
     created_at: Timestamp,
     now: Timestamp,
@@ -271,7 +355,7 @@ fn snapshot(
         create_timestamp: created_at.0,
         write_timestamp: now.0,
         state_batches: convert!(state.batches => share_snapshot_value::StateBatch, Default::default()),
-        ..Default::default()
+        unknown_tagged_fields: encode_progress_epoch(progress_epoch),
     };
     ShareRecord::ShareSnapshot(snapshot_key(key), Some(value))
 }

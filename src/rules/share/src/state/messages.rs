@@ -14,6 +14,7 @@ use milena_wire::messages::{
 use milena_wire::{Request, Str};
 
 use super::batches::{convert, normalize};
+use super::lost_end::{decode_log_epochs, encode_log_epochs};
 use super::terms::{Answer, Operation, ShareKey, StateBatch, StateError, StateWrite, StoredState};
 
 /// A request of one of the five APIs, for its sender and for its receiver.
@@ -176,6 +177,7 @@ impl Asked for initialize::PartitionData {
         let Operation::Initialize {
             state_epoch,
             start_offset,
+            ..
         } = *operation
         else {
             unreachable!("{operation:?} belongs to another API");
@@ -192,18 +194,24 @@ impl Asked for initialize::PartitionData {
         Operation::Initialize {
             state_epoch: self.state_epoch,
             start_offset: self.start_offset,
+            leader_epoch: None,
         }
     }
 }
 
 impl Asked for read::PartitionData {
     fn of(operation: &Operation) -> Self {
-        let Operation::Read { leader_epoch } = *operation else {
+        let Operation::Read {
+            leader_epoch,
+            ref log_epochs,
+        } = *operation
+        else {
             unreachable!("{operation:?} belongs to another API");
         };
 
         Self {
             leader_epoch,
+            unknown_tagged_fields: encode_log_epochs(log_epochs),
             ..Default::default()
         }
     }
@@ -211,6 +219,7 @@ impl Asked for read::PartitionData {
     fn operation(&self) -> Operation {
         Operation::Read {
             leader_epoch: self.leader_epoch,
+            log_epochs: decode_log_epochs(&self.unknown_tagged_fields),
         }
     }
 }

@@ -14,10 +14,12 @@
 //! - `states.rs`: the core, with the snapshots and the pruning of its log.
 //! - `entry.rs`: the rules and the records of one share partition.
 //! - `batches.rs`: how overlapping batches merge.
+//! - `lost_end.rs`: how a state goes back when its partition has lost records.
 //! - `messages.rs`: the five APIs between brokers.
 
 mod batches;
 mod entry;
+mod lost_end;
 mod messages;
 mod states;
 mod terms;
@@ -27,6 +29,8 @@ mod tests;
 pub(crate) use batches::normalize;
 pub use messages::StateApi;
 pub use states::{Job, Request, Settings, ShareStates, StatesOutcome};
+pub(crate) use terms::{ACKNOWLEDGED, ACQUIRED, ARCHIVED, ARCHIVING, AVAILABLE};
 pub use terms::{
-    Answer, Operation, ShareKey, StateBatch, StateError, StateWrite, StoredState, UNKNOWN_OFFSET,
+    Answer, EpochStart, Operation, ShareKey, StateBatch, StateError, StateWrite, StoredState,
+    UNKNOWN_OFFSET,
 };

@@ -1,6 +1,7 @@
 //! The share partitions of one partition of `__share_group_state`.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::time::Duration;
 
 use milena_machine::{Decide, Now, Outcome};
@@ -8,7 +9,7 @@ use milena_probe::sometimes;
 use milena_types::{Instant, Offset, PartitionIndex, Timestamp, TopicId};
 use milena_wire::share_record::ShareRecord;
 
-use super::entry::{Entry, invalid, tombstone};
+use super::entry::{Effect, Entry, invalid, tombstone};
 use super::terms::{Answer, Operation, ShareKey, StateError, StoredState};
 
 /// A decision of [`ShareStates`].
@@ -42,6 +43,9 @@ pub enum Job {
     /// Send [`Request::TopicsDeleted`] for those of these topics that do not exist. This finds the
     /// topics that were deleted while the partition had no coordinator.
     CheckTopics(BTreeSet<TopicId>),
+    /// Tell operators that the partition has lost the records at these offsets, and that the group
+    /// has gone back for the new ones.
+    ReportLoss(ShareKey, Range<i64>),
 }
 
 /// The core of a share coordinator.
@@ -104,13 +108,12 @@ impl ShareStates {
         Ok(())
     }
 
-    /// The record that `operation` needs, and the state for its answer.
     fn operate(
         &self,
         key: &ShareKey,
         operation: &Operation,
         now: Timestamp,
-    ) -> Result<(Option<ShareRecord>, StoredState), StateError> {
+    ) -> Result<Effect, StateError> {
         let entry = self.entries.get(key);
         let initialized =
             || entry.ok_or_else(|| invalid("The share partition is not initialized."));
@@ -120,28 +123,35 @@ impl ShareStates {
             Operation::Initialize {
                 state_epoch,
                 start_offset,
+                leader_epoch,
             } => {
                 let is_in_use = self.in_use.contains(key);
-                let record =
-                    Entry::initialize(entry, is_in_use, key, state_epoch, start_offset, now)?;
-                Ok((record, StoredState::default()))
+                let record = Entry::initialize(
+                    entry,
+                    is_in_use,
+                    key,
+                    state_epoch,
+                    start_offset,
+                    leader_epoch,
+                    now,
+                )?;
+                Ok(Effect::writing(record))
             }
-            Operation::Read { leader_epoch } => {
-                let entry = initialized()?;
-                let record = entry.read(key, leader_epoch, updates_max, now)?;
-                Ok((record, entry.state.clone()))
-            }
+            Operation::Read {
+                leader_epoch,
+                ref log_epochs,
+            } => initialized()?.read(key, leader_epoch, log_epochs, updates_max, now),
             Operation::Write(ref write) => {
                 let record = initialized()?.write(key, write, updates_max, now)?;
-                Ok((Some(record), StoredState::default()))
+                Ok(Effect::writing(Some(record)))
             }
-            Operation::Delete => Ok((entry.map(|_| tombstone(key)), StoredState::default())),
+            Operation::Delete => Ok(Effect::writing(entry.map(|_| tombstone(key)))),
             Operation::Summary => {
                 let summary = entry.map(|entry| StoredState {
                     batches: Vec::new(),
                     ..entry.state
                 });
-                Ok((None, summary.unwrap_or_default()))
+                Ok(Effect::answering(summary.unwrap_or_default()))
             }
         }
     }
@@ -222,10 +232,16 @@ impl Decide for ShareStates {
     fn decide(&mut self, token: u64, request: Request, now: Now) -> StatesOutcome {
         match request {
             Request::Operate(key, operation) => match self.operate(&key, &operation, now.wall) {
-                Ok((record, state)) => {
+                Ok(Effect {
+                    record,
+                    state,
+                    lost,
+                }) => {
                     self.note_use(&key, &operation, record.is_some());
+                    let report = lost.map(|offsets| Job::ReportLoss(key, offsets));
                     Outcome {
                         records: record.into_iter().collect(),
+                        jobs: report.into_iter().collect(),
                         ..Outcome::reply(token, Ok(state))
                     }
                 }

@@ -11,6 +11,13 @@ pub const UNKNOWN_OFFSET: i64 = -1;
 /// The `delivery_complete_count` of a state whose writer did not count.
 pub(super) const UNKNOWN_COUNT: i32 = -1;
 
+// Kafka's numbers for the states of a record.
+pub(crate) const AVAILABLE: i8 = 0;
+pub(crate) const ACQUIRED: i8 = 1;
+pub(crate) const ACKNOWLEDGED: i8 = 2;
+pub(crate) const ARCHIVING: i8 = 3;
+pub(crate) const ARCHIVED: i8 = 4;
+
 /// A share partition: one partition as one group reads it. It is displayed as the key whose hash
 /// chooses its coordinator.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -58,6 +65,21 @@ pub struct StateBatch {
     pub delivery_state: i8,
     /// How often the records were delivered.
     pub delivery_count: i16,
+}
+
+impl StateBatch {
+    pub(super) fn is_finished(&self) -> bool {
+        matches!(self.delivery_state, ACKNOWLEDGED | ARCHIVED)
+    }
+}
+
+/// Where a leader epoch begins in the log of a partition.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct EpochStart {
+    /// The leader epoch.
+    pub epoch: i32,
+    /// Its first offset.
+    pub offset: i64,
 }
 
 /// A change of the state. A repeated or late write does no harm, because the start offset and the
@@ -113,11 +135,16 @@ pub enum Operation {
         state_epoch: i32,
         /// The new start offset, or [`UNKNOWN_OFFSET`].
         start_offset: i64,
+        /// The partition's present leader epoch. No request has it: the coordinator's broker adds it.
+        leader_epoch: Option<i32>,
     },
-    /// Returns the state, and fences the leaders of lower epochs.
+    /// Returns the state, and fences the leaders of lower epochs. The state first forgets the records
+    /// that the reader's log has lost.
     Read {
         /// The reader's leader epoch.
         leader_epoch: i32,
+        /// The newest epochs of the reader's log, in ascending order. Kafka sends none.
+        log_epochs: Vec<EpochStart>,
     },
     /// Changes the state.
     Write(StateWrite),

@@ -22,14 +22,13 @@ const SETTINGS: Settings = Settings {
     prune_interval: INTERVAL,
 };
 
-const AVAILABLE: i8 = 0;
-const ACKNOWLEDGED: i8 = 2;
-
 struct World {
     core: ShareStates,
     log: Vec<KeyValue>,
     log_start: usize,
     checked_topics: usize,
+    /// The first offset and the end of each reported loss.
+    losses: Vec<(i64, i64)>,
     now: Now,
 }
 
@@ -46,6 +45,7 @@ impl World {
             log: Vec::new(),
             log_start: 0,
             checked_topics: 0,
+            losses: Vec::new(),
             now,
         }
     }
@@ -69,12 +69,13 @@ impl World {
         let operation = Operation::Initialize {
             state_epoch: epoch,
             start_offset: start,
+            leader_epoch: None,
         };
         self.ask(partition, operation).map(drop)
     }
 
     fn read(&mut self, leader_epoch: i32) -> Result<StoredState, ErrorCode> {
-        self.ask(0, Operation::Read { leader_epoch })
+        self.ask(0, read(leader_epoch, &[]))
     }
 
     fn write(&mut self, write: StateWrite) -> Result<(), ErrorCode> {
@@ -99,6 +100,7 @@ impl World {
             match job {
                 Job::Prune(offset) => self.log_start = offset.get() as usize,
                 Job::CheckTopics(topics) => self.checked_topics += topics.len(),
+                Job::ReportLoss(_, offsets) => self.losses.push((offsets.start, offsets.end)),
             }
         }
     }
@@ -132,6 +134,16 @@ fn batch(first_offset: i64, last_offset: i64, state: i8, count: i16) -> StateBat
         last_offset,
         delivery_state: state,
         delivery_count: count,
+    }
+}
+
+fn read(leader_epoch: i32, log_epochs: &[(i32, i64)]) -> Operation {
+    let starts = log_epochs
+        .iter()
+        .map(|&(epoch, offset)| EpochStart { epoch, offset });
+    Operation::Read {
+        leader_epoch,
+        log_epochs: starts.collect(),
     }
 }
 
@@ -242,6 +254,77 @@ fn a_late_write_takes_nothing_back() {
 }
 
 #[test]
+fn a_state_forgets_the_records_that_the_log_has_lost() {
+    let released = batch(20, 21, AVAILABLE, 1);
+    let accepted_until = |last| batch(22, last, ACKNOWLEDGED, 1);
+
+    for (kept, start, finished, batches) in [
+        (10, 10, 0, vec![]),
+        (22, 20, 0, vec![released]),
+        (29, 20, 7, vec![released, accepted_until(28)]),
+    ] {
+        let mut world = World::initialized();
+        let progress = write(20, &[released, accepted_until(29)]);
+        world.write(progress.clone()).unwrap();
+
+        // Neither leaders that only read nor snapshots hide the loss.
+        for leader_epoch in 1..=5 {
+            world.read(leader_epoch).unwrap();
+        }
+        world.wait_an_interval();
+        world.fail_over();
+
+        let reading = read(7, &[(0, 0), (2, kept), (7, 100)]);
+        let state = world.ask(0, reading.clone()).unwrap();
+        assert_eq!(state.start_offset, start);
+        assert_eq!(state.delivery_complete_count, finished);
+        assert_eq!(state.batches, batches);
+
+        world.fail_over();
+        assert_eq!(world.write(progress), Err(ErrorCode::FencedLeaderEpoch));
+        assert_eq!(world.ask(0, reading.clone()), Ok(state));
+
+        // A late copy of the read takes no new progress back.
+        let later = StateWrite {
+            leader_epoch: 7,
+            ..write(40, &[])
+        };
+        world.write(later).unwrap();
+        assert_eq!(world.ask(0, reading).unwrap().start_offset, 40);
+        assert_eq!(world.losses, [(kept, 30)]);
+    }
+}
+
+#[test]
+fn a_complete_log_and_a_fenced_leader_take_nothing_back() {
+    let mut world = World::initialized();
+    world.write(write(30, &[])).unwrap();
+    world.ask(0, read(2, &[(0, 0), (2, 30)])).unwrap();
+
+    let fenced = world.ask(0, read(1, &[(0, 0), (1, 10)]));
+    assert_eq!(fenced, Err(ErrorCode::FencedLeaderEpoch));
+    assert_eq!(world.read(2).unwrap().start_offset, 30);
+    assert_eq!(world.losses, []);
+}
+
+#[test]
+fn only_a_loss_after_a_reset_takes_it_back() {
+    for (leader_epoch, start) in [(Some(0), 10), (Some(1), 25), (None, 25)] {
+        let mut world = World::initialized();
+        world.write(write(30, &[])).unwrap();
+        let reset = Operation::Initialize {
+            state_epoch: 2,
+            start_offset: 25,
+            leader_epoch,
+        };
+        world.ask(0, reset).unwrap();
+
+        let state = world.ask(0, read(1, &[(0, 0), (1, 10)])).unwrap();
+        assert_eq!(state.start_offset, start);
+    }
+}
+
+#[test]
 fn invalid_operations_write_nothing() {
     let mut world = World::initialized();
     let too_many: Vec<StateBatch> = (0..=BATCHES_MAX as i64)
@@ -325,6 +408,10 @@ fn operations_and_answers_pass_through_their_messages() {
     assert_eq!(request.topics.len(), 1);
     assert_eq!(request.operations().collect::<Vec<_>>(), operations);
 
+    let reads = [(key(0), read(4, &[(1, 0), (4, 1 << 40)]))];
+    let request = ReadShareGroupStateRequest::of(&group_id, &reads);
+    assert_eq!(request.operations().collect::<Vec<_>>(), reads);
+
     let state = StoredState {
         state_epoch: 3,
         start_offset: 2,
@@ -399,7 +486,7 @@ proptest! {
 
         world.fail_over();
         for (partition, (start, written)) in (0..).zip(models) {
-            let state = world.ask(partition, Operation::Read { leader_epoch: 0 }).unwrap();
+            let state = world.ask(partition, read(0, &[])).unwrap();
             prop_assert_eq!(state.start_offset, start);
             prop_assert_eq!(by_offset(&state.batches, 0), by_offset(&written, start));
         }

@@ -8,10 +8,11 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use milena_log::epochs::LeaderEpochs;
 use milena_machine::exponential_backoff;
 use milena_probe::sometimes;
 use milena_runtime::Runtime;
-use milena_share::state::{Answer, Operation, ShareKey, StateError, StateWrite};
+use milena_share::state::{Answer, EpochStart, Operation, ShareKey, StateError, StateWrite};
 use milena_types::internal_topics::SHARE_GROUP_STATE;
 use milena_types::{ErrorCode, Instant, NodeId, TopicName};
 
@@ -29,6 +30,8 @@ const PATIENCE: Duration = Duration::from_secs(10);
 const BACKOFF_FIRST: Duration = Duration::from_millis(10);
 /// The longest wait between two attempts.
 const BACKOFF_MAX: Duration = Duration::from_millis(250);
+/// How many of its newest epochs a leader shows when it reads a state.
+const LOG_EPOCHS_MAX: usize = 1000;
 
 /// The client of share coordinators. Clones share its connections.
 #[derive(Clone)]
@@ -57,10 +60,26 @@ impl Persister {
         }
     }
 
-    /// The state, for the leader of `leader_epoch`. Earlier leaders can no longer write then. Only
-    /// `state_epoch`, `start_offset` and `batches` are filled in for certain.
-    pub(crate) async fn read(&self, key: ShareKey, leader_epoch: i32) -> Answer {
-        self.call(key, Operation::Read { leader_epoch }).await
+    /// The state, for the leader of `leader_epoch` whose log has `epochs`. Earlier leaders can no
+    /// longer write then. Only `state_epoch`, `start_offset` and `batches` are filled in for certain.
+    pub(crate) async fn read(
+        &self,
+        key: ShareKey,
+        leader_epoch: i32,
+        epochs: &LeaderEpochs,
+    ) -> Answer {
+        let all = epochs.entries();
+        let newest = &all[all.len().saturating_sub(LOG_EPOCHS_MAX)..];
+        let starts = newest.iter().map(|entry| EpochStart {
+            epoch: entry.epoch.get(),
+            offset: entry.start.get(),
+        });
+
+        let operation = Operation::Read {
+            leader_epoch,
+            log_epochs: starts.collect(),
+        };
+        self.call(key, operation).await
     }
 
     /// Stores a change.
@@ -78,6 +97,7 @@ impl Persister {
         let operation = Operation::Initialize {
             state_epoch,
             start_offset,
+            leader_epoch: None,
         };
         self.call(key, operation).await.map(drop)
     }

@@ -2,21 +2,24 @@
 //! pruning of that topic.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 use std::sync::Arc;
 
 use milena_coordinator::{Coordinator, Entry, Outcome, Rules, Settings};
+use milena_history::{EventKind, NewEvent, Subject};
 use milena_machine::Now;
 use milena_probe::{reachable, sometimes};
 use milena_runtime::{Lane, Runtime};
 use milena_share::state::{self, Answer, Job, Operation, Request, ShareKey, ShareStates};
 use milena_types::internal_topics::SHARE_GROUP_STATE;
-use milena_types::{ErrorCode, Offset, TopicId};
+use milena_types::{ErrorCode, LeaderEpoch, Offset, TopicId};
 use milena_wire::share_record::ShareRecord;
 use milena_wire::{DecodeProblem, KeyValue};
 
 use crate::coordinators::CoordinatorServices;
 use crate::coordinators::topic_coordinators::{Led, TopicCoordinators};
 use crate::metadata_view::MetadataView;
+use crate::recorder::Recorder;
 use crate::snapshot::Snapshot;
 
 /// The rules of a share coordinator in one leader epoch.
@@ -24,6 +27,7 @@ pub(crate) struct StateRules {
     settings: state::Settings,
     runtime: Runtime,
     metadata: MetadataView,
+    recorder: Recorder,
     led: Led,
 }
 
@@ -39,11 +43,13 @@ impl TopicCoordinators<StateRules> {
 
         let runtime = services.runtime.clone();
         let metadata = services.metadata.clone();
+        let recorder = services.recorder.clone();
         let new_rules = move |led: &Led| {
             Arc::new(StateRules {
                 settings,
                 runtime: runtime.clone(),
                 metadata: metadata.clone(),
+                recorder: recorder.clone(),
                 led: led.clone(),
             })
         };
@@ -68,10 +74,13 @@ impl TopicCoordinators<StateRules> {
         &self,
         snapshot: &Snapshot,
         key: &ShareKey,
-        operation: Operation,
+        mut operation: Operation,
     ) -> impl Future<Output = Answer> + Send + use<> {
         let sent = match check_key(snapshot, key) {
-            Ok(()) => {
+            Ok(present_epoch) => {
+                if let Operation::Initialize { leader_epoch, .. } = &mut operation {
+                    *leader_epoch = Some(present_epoch.get());
+                }
                 let request = Request::Operate(key.clone(), operation);
                 Ok(self.ask(snapshot, &key.to_string(), request).await)
             }
@@ -81,15 +90,15 @@ impl TopicCoordinators<StateRules> {
     }
 }
 
-/// Checks that `key` names a group, and a partition that exists.
-pub(crate) fn check_key(snapshot: &Snapshot, key: &ShareKey) -> Result<(), ErrorCode> {
+/// Checks that `key` names a group, and a partition that exists. Returns its leader epoch.
+pub(crate) fn check_key(snapshot: &Snapshot, key: &ShareKey) -> Result<LeaderEpoch, ErrorCode> {
     if key.group_id.is_empty() || key.partition.get() < 0 {
         return Err(ErrorCode::InvalidRequest);
     }
 
     let topic = snapshot.image.topic_by_id(key.topic_id);
     match topic.and_then(|topic| topic.partition(key.partition)) {
-        Some(_) => Ok(()),
+        Some(partition) => Ok(partition.leader_epoch),
         None => Err(ErrorCode::UnknownTopicOrPartition),
     }
 }
@@ -141,6 +150,7 @@ impl Rules for StateRules {
         match job {
             Job::Prune(offset) => self.prune(offset),
             Job::CheckTopics(topics) => self.check_topics(topics, coordinator),
+            Job::ReportLoss(key, offsets) => self.report_loss(&key, &offsets),
         }
     }
 }
@@ -155,6 +165,28 @@ impl StateRules {
                 let pruned = partition.delete_records(offset).await;
                 sometimes!("share state: the log was pruned", pruned.is_ok());
             });
+    }
+
+    fn report_loss(&self, key: &ShareKey, offsets: &Range<i64>) {
+        let first = offsets.start;
+        let last = offsets.end - 1;
+        let text = format!(
+            "a partition has lost its records at offsets {first} to {last}, so the group gets the \
+             new records at these offsets"
+        );
+
+        // Only the log names the topic: who may describe the group need not be allowed to see it.
+        let snapshot = self.metadata.snapshot_now();
+        if let Some(topic) = snapshot.image.topic_by_id(key.topic_id) {
+            let partition = format!("{}-{}", topic.name, key.partition.get());
+            tracing::warn!(group = %key.group_id, %partition, "{text}");
+        }
+        self.recorder.record(NewEvent {
+            subject: Subject::Group(key.group_id.to_string()),
+            kind: EventKind::UncleanElection,
+            broker: None,
+            text,
+        });
     }
 
     fn check_topics(&self, mut topics: BTreeSet<TopicId>, coordinator: &Coordinator<StateRules>) {

@@ -52,8 +52,13 @@ async fn load(delivery: &Arc<Delivery>) -> Result<(), ShareError> {
             return Err(ErrorCode::NotLeaderOrFollower.into());
         }
 
+        let readable = delivery.partition.readable(delivery.leader_epoch).await;
+        let log_epochs = readable.map_err(as_leader_error)?.view.epochs().clone();
         let leader_epoch = delivery.leader_epoch.get();
-        match shares.persister.read(delivery.key(), leader_epoch).await {
+        let reading = shares
+            .persister
+            .read(delivery.key(), leader_epoch, &log_epochs);
+        match reading.await {
             // A member has come meanwhile. Until then, the group's offsets could be reset.
             Ok(_) if is_for_letters && shares.has_sessions(&delivery.group_id) => continue,
             Ok(stored) if is_for_letters && !has_unwritten_letters(&stored) => {

@@ -16,6 +16,7 @@ pub(super) fn initialize(probe: &Probe) -> Sending {
     let operation = Operation::Initialize {
         state_epoch: i32::MAX,
         start_offset: 0,
+        leader_epoch: None,
     };
     send::<InitializeShareGroupStateRequest>(probe, operation)
 }
@@ -23,6 +24,7 @@ pub(super) fn initialize(probe: &Probe) -> Sending {
 pub(super) fn read(probe: &Probe) -> Sending {
     let operation = Operation::Read {
         leader_epoch: i32::MAX,
+        log_epochs: Vec::new(),
     };
     send::<ReadShareGroupStateRequest>(probe, operation)
 }

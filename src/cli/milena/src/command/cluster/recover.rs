@@ -227,8 +227,8 @@ fn show_plan(plan: &Plan) {
     let losses = [Warning::NoLog, Warning::NoneInSync, Warning::TooFewLeft];
     if losses.iter().any(|loss| plan.warnings.contains_key(loss)) {
         output::line(format_args!(
-            "\nLost offsets are used again. Before producers return, reset each group that \
-             `milena doctor` finds beyond the end of a log, or it skips new records."
+            "\nLost offsets are used again. Before producers return, reset each consumer group \
+             that `milena doctor` finds beyond the end of a log, or it skips new records."
         ));
     }
 }
