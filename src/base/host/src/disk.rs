@@ -207,7 +207,12 @@ impl Disk for HostDisk {
     }
 
     fn remove<'a>(&'a self, path: &'a str) -> BoxFuture<'a, io::Result<()>> {
-        self.run("remove", path, |path| fs::remove_file(path))
+        let closes = self.traits.closes.clone();
+        self.run("remove", path, move |path| {
+            // A file that the caller has dropped must not keep its space.
+            closes.catch_up();
+            fs::remove_file(path)
+        })
     }
 
     fn remove_dir<'a>(&'a self, path: &'a str) -> BoxFuture<'a, io::Result<()>> {

@@ -81,6 +81,8 @@ pub use requester::Requester;
 pub use requests::{Reply, Request};
 pub use scram_credentials::describe_scram_credentials;
 pub use settings::{ConfigRules, SecuritySettings, Settings, TokenRules, TopicConfigEntry};
-pub use sickness::{DiskSymptoms, LeaderClaim, Sickness, Sidelined, Symptoms, Verdict};
+pub use sickness::{
+    DiskSymptoms, LeaderClaim, Sickness, Sidelined, Symptoms, Verdict, is_kept_out,
+};
 pub use state::{CommittedReply, Metadata, RequestInput, Token};
 pub use topic_name::check_topic_name;

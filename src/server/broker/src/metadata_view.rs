@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use milena_config::{RunningConfig, Settings, TopicConfig};
-use milena_metadata::{Image, Partition as RegisteredPartition};
+use milena_metadata::{Image, Partition as RegisteredPartition, Sidelined};
 use milena_probe::{always, audit, sometimes};
 use milena_runtime::sync::Semaphore;
 use milena_runtime::{Runtime, Shared, Signal};
@@ -27,6 +27,10 @@ pub(crate) struct MetadataView {
     published: Arc<Signal>,
     /// The partitions that tasks wait for. The next change of one closes its semaphore.
     watched: Shared<BTreeMap<TopicIdPartition, Arc<Semaphore>>>,
+    /// The sick replicas of the cluster, from the last answer to a heartbeat.
+    sidelined: Shared<Vec<Sidelined>>,
+    /// Whether the controller has confirmed that this broker cannot store newer metadata.
+    is_stuck: Shared<bool>,
     has_quotas: Arc<AtomicBool>,
     is_opening: Arc<AtomicBool>,
     log_queue: Shared<LogQueue<TaskInput>>,
@@ -65,6 +69,8 @@ impl MetadataView {
             snapshot: runtime.shared(Arc::new(empty)),
             published: Arc::new(Signal::new()),
             watched: runtime.shared(BTreeMap::new()),
+            sidelined: runtime.shared(Vec::new()),
+            is_stuck: runtime.shared(false),
             has_quotas: Arc::default(),
             is_opening: Arc::default(),
             log_queue: runtime.shared(LogQueue::new()),
@@ -86,6 +92,25 @@ impl MetadataView {
     #[inline]
     pub(crate) fn has_quotas(&self) -> bool {
         self.has_quotas.load(Ordering::Relaxed)
+    }
+
+    /// What the controller keeps out of ISRs.
+    pub(crate) fn sidelined(&self) -> Vec<Sidelined> {
+        self.sidelined.with_now(|all| all.clone())
+    }
+
+    /// Whether the snapshot is out of date and will stay so, while most brokers have a current one.
+    pub(crate) fn is_stuck(&self) -> bool {
+        self.is_stuck.with_now(|is_stuck| *is_stuck)
+    }
+
+    /// Replaces both. After a change, the conditions of [`MetadataView::until`] are checked again.
+    pub(crate) fn publish_sickness(&self, sidelined: Vec<Sidelined>, is_stuck: bool) {
+        if sidelined != self.sidelined() || is_stuck != self.is_stuck() {
+            self.sidelined.with_now(|known| *known = sidelined);
+            self.is_stuck.with_now(|known| *known = is_stuck);
+            self.published.raise();
+        }
     }
 
     /// Replaces the snapshot.

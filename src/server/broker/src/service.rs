@@ -99,23 +99,11 @@ pub const SERVED: &[ApiKey] = &[
     ApiKey::ReadShareGroupStateSummary,
 ];
 
-/// The APIs that a broker serves while it cannot store new metadata: those about itself, and those
-/// for the partitions that it still leads. Other answers would send clients back to it.
-const WITHOUT_NEW_METADATA: &[ApiKey] = &[
-    ApiKey::Produce,
-    ApiKey::Fetch,
-    ApiKey::ListOffsets,
-    ApiKey::OffsetForLeaderEpoch,
-    ApiKey::WriteTxnMarkers,
-    ApiKey::ShareFetch,
-    ApiKey::ShareAcknowledge,
-    ApiKey::ApiVersions,
-    ApiKey::SaslHandshake,
-    ApiKey::SaslAuthenticate,
-    ApiKey::DescribeConfigs,
-    ApiKey::DescribeLogDirs,
-    ApiKey::GetTelemetrySubscriptions,
-    ApiKey::PushTelemetry,
+/// The APIs that tell clients where to go. With old metadata, a sick broker would name itself.
+const ROUTING: &[ApiKey] = &[
+    ApiKey::Metadata,
+    ApiKey::FindCoordinator,
+    ApiKey::DescribeTopicPartitions,
 ];
 
 /// Answers the requests that `rpc` receives.
@@ -183,7 +171,7 @@ impl BrokerService {
     /// next one of the same connection waits for the answer, and sees its effects.
     async fn answer(&self, request: Request) -> Call {
         let broker = &self.0;
-        if !WITHOUT_NEW_METADATA.contains(&request.key) && broker.sickness.misses_metadata() {
+        if ROUTING.contains(&request.key) && broker.metadata.is_stuck() {
             // Kafka has no error for this. A client that loses its connection asks another broker.
             let reason = "this broker's metadata is out of date, since its disk is sick".to_owned();
             return Call::ready(Reply::Close { reason });

@@ -76,6 +76,9 @@ struct Inner {
     /// The controller in this process, if any.
     local: Option<Arc<dyn LocalController>>,
     connections: Shared<BTreeMap<Purpose, Connected>>,
+    /// The voter that has last answered [`Channel::send_to_all`]. It counts as the leader for as long
+    /// as this node's metadata log shows the same leadership as then.
+    found: Shared<Option<(Leadership, Vec<Endpoint>)>>,
 }
 
 /// The purpose of a connection. As in Kafka, requests with different purposes do not wait for each
@@ -173,6 +176,7 @@ impl Channel {
             metalog,
             local,
             connections: runtime.shared(BTreeMap::new()),
+            found: runtime.shared(None),
         }))
     }
 
@@ -214,6 +218,7 @@ impl Channel {
         patience: Duration,
     ) -> Result<CommittedReply, Unreachable> {
         let heartbeat = &heartbeat;
+        let known = self.0.metalog.leadership();
         let to_leader = self.send(heartbeat.clone(), None, patience);
         let mut attempts: Vec<BoxFuture<'_, _>> = vec![Box::pin(to_leader)];
 
@@ -223,6 +228,9 @@ impl Channel {
                     .0
                     .call_alone(Purpose::Voter(voter), &endpoints, heartbeat);
                 let reply = calling.await.map_err(|_| Unreachable::Late)?;
+
+                let other = (known.leader != Some(voter)).then_some((known, endpoints));
+                self.0.found.with(|found| *found = other).await;
                 Ok(CommittedReply {
                     reply,
                     visible_at: Offset::ZERO,
@@ -341,6 +349,16 @@ impl Channel {
 }
 
 impl Inner {
+    fn found_leader(&self) -> Option<Vec<Endpoint>> {
+        let (known_then, endpoints) = self.found.with_now(|found| found.clone())?;
+        (known_then == self.metalog.leadership()).then_some(endpoints)
+    }
+
+    fn leader_endpoints(&self) -> Vec<Endpoint> {
+        self.found_leader()
+            .unwrap_or_else(|| self.metalog.leader_endpoints())
+    }
+
     /// How long an attempt that begins now waits, after so many `timeouts`.
     fn end_of_attempt(&self, query: &Query, deadline: Instant, timeouts: u32) -> Instant {
         let Query::Decide(request, _) = query else {
@@ -371,7 +389,8 @@ impl Inner {
             what: "no answer".to_owned(),
         };
 
-        if leadership.is_self {
+        let is_outdated = self.found_leader().is_some();
+        if leadership.is_self && !is_outdated {
             let local = self.local.as_ref().ok_or(CallError::NotController)?;
             return select! {
                 answer = self.call_local(local.as_ref(), query) => answer,
@@ -379,7 +398,7 @@ impl Inner {
             };
         }
 
-        if leadership.leader.is_none() {
+        if leadership.leader.is_none() && !is_outdated {
             return Err(CallError::NoLeader);
         }
 
@@ -407,7 +426,7 @@ impl Inner {
 
         let purpose = match request {
             Request::RegisterBroker(_) | Request::Heartbeat(_) | Request::RegisterController(_) => {
-                let endpoints = self.metalog.leader_endpoints();
+                let endpoints = self.leader_endpoints();
                 let reply = self
                     .call_alone(Purpose::Liveness, &endpoints, request)
                     .await?;
@@ -481,9 +500,7 @@ impl Inner {
             .connections
             .with(|all| all.get(&purpose).cloned())
             .await;
-        let connected = self
-            .connect(&self.metalog.leader_endpoints(), known)
-            .await?;
+        let connected = self.connect(&self.leader_endpoints(), known).await?;
 
         let client = connected.client.clone();
         self.connections

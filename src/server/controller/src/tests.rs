@@ -187,7 +187,8 @@ impl World {
     }
 
     fn pass(&self, span: Duration) {
-        self.stepped.jump(span);
+        self.stepped.advance(span);
+        self.settle();
     }
 
     fn call(&self, controller: &Controller, request: Request) -> BoxFuture<'static, Answer> {
@@ -434,12 +435,24 @@ fn a_heartbeat_that_arrived_before_the_deadline_counts() {
     let mut beat: BoxFuture<'static, Answer> =
         Box::pin(async move { call.call(heartbeat(epoch), None).await });
     assert!(poll(beat.as_mut()).is_pending());
-    world.pass(Duration::from_millis(1));
+    world.stepped.jump(Duration::from_millis(1));
     assert!(
         matches!(poll(beat.as_mut()), Poll::Ready(Ok(CommittedReply { reply: Reply::Heartbeat(reply), .. })) if !reply.is_fenced)
     );
     assert!(world.names().is_empty());
     world.pass(SESSION + Duration::from_millis(1));
+    assert_eq!(world.names(), ["BrokerRegistrationChangeRecord"]);
+}
+
+#[test]
+fn the_controllers_own_pause_does_not_count_against_a_broker() {
+    let (world, controller) = World::with_active_controller();
+    world.serve(&controller);
+
+    world.stepped.jump(10 * SESSION);
+    world.pass(SESSION / 2);
+    assert!(world.names().is_empty());
+    world.pass(SESSION);
     assert_eq!(world.names(), ["BrokerRegistrationChangeRecord"]);
 }
 

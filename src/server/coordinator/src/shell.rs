@@ -136,6 +136,7 @@ impl<R: Rules> Shell<R> {
         active.activate(self.runtime.now())?;
 
         loop {
+            let began = self.runtime.clock.now();
             active.audit();
             active.append(log).await?;
             active.release(log, self.runtime.clock.now())?;
@@ -149,11 +150,10 @@ impl<R: Rules> Shell<R> {
                 timer = Some((deadline, self.runtime.sleep_until(deadline)));
             }
 
+            let wakes_by = timer.as_ref().map(|(fires_at, _)| began.max(*fires_at));
             if active.has_room() && !self.inbox.is_empty() {
                 self.runtime.tasks.yield_now().await;
             } else {
-                let began = self.runtime.clock.now();
-                let wakes_by = timer.as_ref().map(|(fires_at, _)| began.max(*fires_at));
                 let due = async {
                     match &mut timer {
                         Some((_, due)) => due.await,
@@ -164,15 +164,6 @@ impl<R: Rules> Shell<R> {
                     () = log.changed() => {}
                     () = self.inbox.changed() => {}
                     () = due => timer = None,
-                }
-
-                // The process was paused, and could not hear its clients. They get time to speak.
-                let now = self.runtime.clock.now();
-                if let Some(wakes_by) = wakes_by
-                    && now > wakes_by.after(OVERSLEPT_MIN)
-                {
-                    sometimes!("a coordinator noticed its own pause");
-                    expires_from = now.after(now.since(began).min(GRACE_MAX));
                 }
             }
 
@@ -186,8 +177,17 @@ impl<R: Rules> Shell<R> {
                 active.decide(call, self.runtime.now())?;
             }
 
+            // The process was paused, and could not hear its clients. They get time to speak.
+            let now = self.runtime.clock.now();
+            if let Some(wakes_by) = wakes_by
+                && now > wakes_by.after(OVERSLEPT_MIN)
+            {
+                sometimes!("a coordinator noticed its own pause");
+                expires_from = now.after(now.since(began).min(GRACE_MAX));
+            }
+
             // after the requests, so that a heartbeat that has arrived counts
-            if self.runtime.clock.now() >= expires_from {
+            if now >= expires_from {
                 active.expire(self.runtime.now())?;
             }
 

@@ -147,13 +147,16 @@ pub fn flush() {
 
 /// Writes the reason why the process ends, whatever the levels are.
 pub fn fatal(problem: &str) {
-    match LOG.get() {
-        Some(log) if log.format == Format::Json => {
-            log.write(&Line::fatal(problem));
-            log.standard_error.flush(FLUSH_TIMEOUT);
-        }
-        _ => output::problem(problem),
+    let Some(log) = LOG.get() else {
+        return output::problem(problem);
+    };
+
+    if log.format == Format::Json {
+        log.write(&Line::fatal(problem));
+    } else {
+        log.write_to_standard_error(&format!("milena: {}\n", output::printable(problem)));
     }
+    log.standard_error.flush(FLUSH_TIMEOUT);
 }
 
 /// The face of [`LOG`] for `tracing` and for nodes.

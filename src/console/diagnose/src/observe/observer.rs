@@ -190,7 +190,15 @@ impl Observer {
             }
             _ => format!("the history and the clock of broker {broker}"),
         };
-        let call = async { send(self.client.connection(broker).await?, &question).await };
+
+        // A sick broker closes the connection if another part of this look asks it for metadata.
+        let once = || async { send(self.client.connection(broker).await?, &question).await };
+        let call = async {
+            match once().await {
+                Err(ClientError::Rpc(_)) => once().await,
+                answer => answer,
+            }
+        };
         let answer = self.attempt(&what, Box::pin(call)).await?;
         self.note_if_foreign(answer)
     }

@@ -85,7 +85,7 @@ fn sick_disks(reports: &Reports, now: Instant) -> Vec<Sidelined> {
     sick
 }
 
-/// The median of the slowest probes on the disks of all brokers but `except`.
+/// The upper median of the slowest probes on the disks of all brokers but `except`.
 fn usual_probe_ms(reports: &Reports, except: i32, now: Instant) -> Option<u64> {
     let mut times = Vec::new();
     for (&broker, report) in reports {
@@ -96,7 +96,7 @@ fn usual_probe_ms(reports: &Reports, except: i32, now: Instant) -> Option<u64> {
     }
 
     times.sort_unstable();
-    times.get(times.len().saturating_sub(1) / 2).copied()
+    times.get(times.len() / 2).copied()
 }
 
 /// A few brokers without which no link between a follower and its leader is broken.

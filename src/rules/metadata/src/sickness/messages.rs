@@ -1,14 +1,11 @@
 //! What heartbeats and their answers say about sickness. It travels as JSON in a tagged field, which
 //! Apache Kafka ignores.
 
-use milena_types::{NodeId, Uuid};
 use milena_wire::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
 use milena_wire::messages::broker_heartbeat_response::BrokerHeartbeatResponse;
 use milena_wire::{TaggedField, UnknownTags};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-
-use crate::image::Partition;
 
 /// Far above the tags that Kafka assigns.
 const TAG: u32 = 0x4d10;
@@ -25,6 +22,8 @@ pub struct Symptoms {
     pub is_metadata_disk_sick: bool,
     /// Whether, on such a disk, its metadata stands still while the controller has more.
     pub misses_metadata: bool,
+    /// The `min.insync.replicas` of its own settings, which the metadata may not show.
+    pub min_insync_replicas: usize,
     /// While it is sidelined: the partitions that it believes it leads.
     pub claims: Vec<LeaderClaim>,
 }
@@ -92,6 +91,8 @@ pub enum Sickness {
     Unreachable,
     /// The broker cannot store new metadata.
     MissesMetadata,
+    /// The sickness is over, but its probation is not.
+    Recovering,
     /// A reason of a later release.
     #[serde(other)]
     Other,
@@ -120,21 +121,6 @@ impl Verdict {
     }
 }
 
-impl Sidelined {
-    /// Whether this includes the replica of `partition` on `broker`.
-    pub fn covers(&self, partition: &Partition, broker: NodeId) -> bool {
-        if self.broker != broker.get() {
-            return false;
-        }
-
-        match (self.directory, partition.directory_of(broker)) {
-            // A log whose creation hangs has not been assigned to its directory yet.
-            (Some(sick), Some(assigned)) => assigned == Uuid(sick) || assigned.is_reserved(),
-            _ => true,
-        }
-    }
-}
-
 impl Sickness {
     /// The reason in words. `disk` names the directory, if the sickness is one of a disk.
     pub fn describe(self, disk: &str) -> String {
@@ -144,6 +130,7 @@ impl Sickness {
             Sickness::Slow => format!("the disk of {disk} is far slower than those of its peers"),
             Sickness::Unreachable => "connections between it and other brokers fail".to_owned(),
             Sickness::MissesMetadata => "the disk of its metadata log takes no writes".to_owned(),
+            Sickness::Recovering => "it has recovered only a short time ago".to_owned(),
             Sickness::Other => "the controller finds it sick".to_owned(),
         }
     }

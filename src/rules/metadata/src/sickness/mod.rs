@@ -12,8 +12,11 @@
 //! mistake here can lose a committed record.
 
 mod diagnosis;
+mod fitness;
 mod messages;
 mod sidelines;
 
+pub use fitness::is_kept_out;
+pub(crate) use fitness::{Fitness, fitness};
 pub use messages::{DiskSymptoms, LeaderClaim, Sickness, Sidelined, Symptoms, Verdict};
 pub(crate) use sidelines::Sidelines;

@@ -9,13 +9,15 @@ use milena_probe::sometimes;
 use milena_types::{Instant, NodeId};
 
 use super::diagnosis::{Report, Reports, diagnose};
-use super::messages::{Sidelined, Symptoms};
-use crate::image::{Image, Partition};
+use super::messages::{Sickness, Sidelined, Symptoms};
+use crate::image::{ConfigResource, Image, MIN_INSYNC_REPLICAS};
 
 /// How long a disk or broker must be well after its first sickness.
 const PROBATION_MIN: Duration = Duration::from_secs(10);
 /// The longest probation. After so long back in service, earlier sicknesses are forgotten.
 const PROBATION_MAX: Duration = Duration::from_secs(300);
+/// After so long without its symptom, a sickness is over. Heartbeats can be two seconds apart.
+const OVER_AFTER: Duration = Duration::from_secs(3);
 /// How often the partitions are searched for sidelined replicas that can leave by now.
 const REVIEW_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -33,6 +35,7 @@ pub(crate) struct Sidelines {
 #[derive(Debug)]
 struct Case {
     sidelined: Sidelined,
+    last_sick: Instant,
     returns_at: Instant,
     relapses: u32,
 }
@@ -62,6 +65,12 @@ impl Sidelines {
             .retain(|_, case| now < case.returns_at.after(PROBATION_MAX));
         for sidelined in diagnose(&self.reports, now) {
             self.note_sick(sidelined, now);
+        }
+
+        for case in self.cases.values_mut() {
+            if now.since(case.last_sick) > OVER_AFTER {
+                case.sidelined.sickness = Sickness::Recovering;
+            }
         }
 
         let open = self.cases.values().filter(|case| now < case.returns_at);
@@ -94,6 +103,7 @@ impl Sidelines {
             key,
             Case {
                 sidelined,
+                last_sick: now,
                 returns_at,
                 relapses,
             },
@@ -112,11 +122,27 @@ impl Sidelines {
         &self.current
     }
 
-    /// Whether the replica of `partition` on `broker` is sidelined.
-    pub(crate) fn covers(&self, partition: &Partition, broker: NodeId) -> bool {
-        self.current
-            .iter()
-            .any(|sidelined| sidelined.covers(partition, broker))
+    /// How many replicas the leaders of `topic` need in their ISRs. In a cluster without eligible
+    /// leader replicas, each broker can have its own default, and the highest one counts.
+    pub(crate) fn replicas_needed(&self, image: &Image, topic: &str) -> usize {
+        let needed = image.min_insync_replicas(topic);
+        if image
+            .topic_overrides(topic)
+            .contains_key(MIN_INSYNC_REPLICAS)
+        {
+            return needed;
+        }
+
+        let has_shared_default = image.cluster_overrides().contains_key(MIN_INSYNC_REPLICAS);
+        let own_defaults = self.reports.iter().filter_map(|(&broker, report)| {
+            let dynamic = image.overrides(&ConfigResource::broker(NodeId(broker)));
+            match dynamic.get(MIN_INSYNC_REPLICAS) {
+                Some(value) => value.trim().parse().ok(),
+                None if has_shared_default => None,
+                None => Some(report.symptoms.min_insync_replicas),
+            }
+        });
+        own_defaults.fold(needed, usize::max)
     }
 
     /// Whether the caller should search the partitions now.

@@ -88,6 +88,7 @@ fn a_sick_replica_leaves_only_if_enough_others_are_better() {
         ([Well, CannotReach(&[1]), CannotReach(&[1])], 2, &[2, 3]),
         ([Well, CannotReach(&[1]), Well], 2, &[2, 3]),
         ([Well, CannotReach(&[1, 3]), Well], 1, &[1, 3]),
+        ([Full, SLOW, Well], 2, &[2, 3]),
         // Nothing would be gained.
         ([SLOW, SLOW, SLOW], 1, &[1, 2, 3]),
         ([SLOW, SLOW, Well], 1, &[1, 2, 3]),
@@ -111,6 +112,9 @@ fn a_sick_replica_leaves_only_if_enough_others_are_better() {
         let mut world = World::of_three();
         world.live(3, health);
         assert_eq!(world.leader_and_isr(), (leader, isr.to_vec()), "{health:?}");
+
+        let verdict = world.report(1, &symptoms(1, health[0]));
+        assert_eq!(verdict.sidelined.is_empty(), isr.len() == 3, "{health:?}");
     }
 }
 
@@ -144,6 +148,41 @@ fn a_slow_replica_joins_an_isr_that_needs_it_and_leaves_when_another_is_back() {
     assert_eq!(world.set_isr("t", &[1, 2, 3]), 0);
     world.live(2, [Well, Well, SLOW]);
     assert_eq!(world.leader_and_isr(), (1, vec![1, 2]));
+}
+
+#[test]
+fn a_replica_on_probation_takes_the_place_of_a_leader_that_has_stopped() {
+    let mut world = World::of_three();
+    world.live(1, [Well, Well, Full]);
+    world.live(4, [Full, Well, Well]);
+    assert_eq!(world.leader_and_isr(), (1, vec![1, 2]));
+
+    assert_eq!(world.set_isr("t", &[1, 2, 3]), 0);
+    world.live(2, [Full, Well, Well]);
+    assert_eq!(world.leader_and_isr(), (2, vec![2, 3]));
+}
+
+#[test]
+fn a_minimum_that_only_the_brokers_know_counts() {
+    for (min_insync_replicas, isr_size) in [(1, 1), (2, 2)] {
+        let initial_levels = crate::lowest_levels();
+        let mut world = World::with(Settings {
+            initial_levels,
+            ..settings()
+        });
+        world.start(1);
+        world.start(2);
+        world.create(vec![assigned("t", &[(0, &[1, 2])])]);
+
+        world.report(
+            2,
+            &Symptoms {
+                min_insync_replicas,
+                ..symptoms(2, Full)
+            },
+        );
+        assert_eq!(world.partition("t", 0).isr.len(), isr_size);
+    }
 }
 
 #[test]

@@ -5,7 +5,7 @@
 //! the budget is used up, a client that has created its share of it gets no new entries.
 
 use std::collections::BTreeMap;
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 
 use milena_types::Instant;
@@ -25,7 +25,7 @@ const CLIENT_ID_BYTES_MAX: usize = 128;
 pub struct ProducerOwner {
     /// Its user.
     pub principal: Principal,
-    /// Its address.
+    /// Its address; 0.0.0.0 for many.
     pub host: IpAddr,
     /// Its client id, with `*` for the part that numbers its producers.
     pub client_id: String,
@@ -111,12 +111,17 @@ impl ProducerBudget {
 
     /// Whether `owner` may create an entry while the broker has `held` of them.
     pub fn admits(&self, owner: &ProducerOwner, held: usize) -> bool {
-        let created = self.owners.get(owner).copied().unwrap_or_default();
+        let created = self
+            .owners
+            .get(&self.account_of(owner))
+            .copied()
+            .unwrap_or_default();
         held < self.entries_max || created.total() < self.share()
     }
 
     /// Counts a new entry of `owner`.
     pub fn charge(&mut self, owner: ProducerOwner) {
+        let owner = self.account_of(&owner);
         if self.owners.len() == OWNERS_MAX && !self.owners.contains_key(&owner) {
             let smallest = self
                 .owners
@@ -136,6 +141,16 @@ impl ProducerBudget {
             .iter()
             .map(|(owner, created)| (owner, created.total()))
             .filter(move |(_, entries)| *entries >= share)
+    }
+
+    /// When there is no room for more clients, those of one application count together. Otherwise
+    /// short-lived processes, each with a new address, would never reach a share.
+    fn account_of(&self, owner: &ProducerOwner) -> ProducerOwner {
+        let mut account = owner.clone();
+        if self.owners.len() == OWNERS_MAX && !self.owners.contains_key(owner) {
+            account.host = Ipv4Addr::UNSPECIFIED.into();
+        }
+        account
     }
 
     fn share(&self) -> usize {
@@ -198,6 +213,16 @@ mod tests {
             }
         }
         assert_eq!(held, 1000);
+    }
+
+    #[test]
+    fn an_application_with_a_new_address_each_time_is_stopped() {
+        let mut budget = ProducerBudget::new(3000, Instant(0));
+        for host in 1..=3000 {
+            budget.charge(owner(host, "app"));
+        }
+        assert!(!budget.admits(&owner(3001, "app"), 3000));
+        assert!(budget.admits(&owner(3001, "shop"), 3000));
     }
 
     #[test]

@@ -69,15 +69,18 @@ impl ControllerClient {
         // The change is made even if a disk hangs, and the client must hear so before it gives up.
         let logs_deadline = self.runtime.clock.now().after(timeout.min(TIMEOUT_MAX) / 2);
 
+        let is_for_client = requester.is_some();
         let sent = match requester {
             Some(requester) => self.port.send_for(request, requester),
             None => self.port.send(request),
         };
         let CommittedReply { reply, visible_at } = sent.await?;
 
-        let shown = self
-            .metadata
-            .until(|snapshot| snapshot.image.next_offset() >= visible_at);
+        // While this broker is stuck, its clients get their metadata from others.
+        let shown = self.metadata.until(|snapshot| {
+            snapshot.image.next_offset() >= visible_at
+                || (is_for_client && self.metadata.is_stuck())
+        });
         let is_in_metadata = self
             .runtime
             .timeout(timeout.min(TIMEOUT_MAX), shown)

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use milena_metadata::Sickness;
 use milena_probe::sometimes;
 use milena_rpc::{RpcClient, RpcConfig, RpcError};
 use milena_runtime::sync::Mutex;
@@ -22,7 +23,7 @@ pub(crate) enum NoAnswer {
     Rpc(#[from] RpcError),
     #[error("it has no address for the listener {0}")]
     NoAddress(String),
-    #[error("it is fenced, or has restarted")]
+    #[error("it is fenced or cut off, or has restarted")]
     Gone,
 }
 
@@ -58,7 +59,7 @@ impl BrokerConnections {
 
     /// Sends `request` to `node`. Stops waiting when that broker is fenced or restarts: a machine
     /// that has lost its power never answers, and its partitions have new leaders long before the
-    /// request times out.
+    /// request times out. The same holds for a broker that is found to be unreachable.
     pub(crate) async fn call<R: Request>(
         &self,
         node: NodeId,
@@ -73,14 +74,25 @@ impl BrokerConnections {
         };
 
         let epoch = active_epoch(&self.metadata.snapshot_now()).ok_or(NoAnswer::Gone)?;
+        let was_cut_off = self.is_cut_off(node);
+        let is_gone = |snapshot: &Snapshot| {
+            active_epoch(snapshot) != Some(epoch) || (!was_cut_off && self.is_cut_off(node))
+        };
+
         let answer = async { Ok::<_, NoAnswer>(self.to(node).await?.call(request).await?) };
         select! {
             answer = answer => answer,
-            () = self.metadata.until(|snapshot| active_epoch(snapshot) != Some(epoch)) => {
+            () = self.metadata.until(is_gone) => {
                 sometimes!("a transaction waited no longer for a broker that was gone");
                 Err(NoAnswer::Gone)
             }
         }
+    }
+
+    fn is_cut_off(&self, node: NodeId) -> bool {
+        self.metadata.sidelined().iter().any(|sidelined| {
+            sidelined.broker == node.get() && sidelined.sickness == Sickness::Unreachable
+        })
     }
 
     /// The connection to the current process of `node`.

@@ -46,6 +46,11 @@ impl PartitionLog {
 impl Log for PartitionLog {
     fn history(&self) -> BoxFuture<'_, Result<Box<dyn History>, LogError>> {
         Box::pin(async {
+            // The metadata that would end this coordinator may never arrive.
+            if self.partition.was_deposed_in(self.leader_epoch) {
+                return Err(LogError::Fenced);
+            }
+
             self.partition.check_space().map_err(log_error)?;
             let readable = self
                 .partition

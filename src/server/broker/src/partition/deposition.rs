@@ -33,6 +33,11 @@ impl Partition {
         self.deposed.raise();
     }
 
+    /// Whether [`Partition::depose`] has ended `epoch`.
+    pub(crate) fn was_deposed_in(&self, epoch: LeaderEpoch) -> bool {
+        self.state.with_now(|state| state.deposed_in == Some(epoch))
+    }
+
     /// Locks the writer for a request to the leader, unless that leader is deposed first.
     pub(super) async fn writer_of_leader(&self) -> Result<OwnedMutexGuard<Option<Log>>, ErrorCode> {
         select! {

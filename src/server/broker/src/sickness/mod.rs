@@ -41,8 +41,8 @@ pub(crate) struct SicknessWatch {
     /// Empty if `milena.replica.sick.time.ms` turns the reports off.
     disks: Vec<DiskProbe>,
     pub(crate) peers: PeerProbes,
-    /// From the last verdict.
-    sidelined: Shared<Vec<Sidelined>>,
+    /// `min.insync.replicas` in the settings that this broker started with.
+    min_insync_replicas: usize,
     /// A metadata offset of the controller, and when this broker heard of it.
     awaited: Shared<Option<(i64, Instant)>>,
 }
@@ -69,7 +69,12 @@ impl SicknessWatch {
             recorder: recorder.clone(),
             disks,
             peers: PeerProbes::new(runtime, config, metadata),
-            sidelined: runtime.shared(Vec::new()),
+            min_insync_replicas: config
+                .server
+                .topic_defaults
+                .min_insync_replicas
+                .try_into()
+                .unwrap_or(1),
             awaited: runtime.shared(None),
         }
     }
@@ -91,6 +96,7 @@ impl SicknessWatch {
 
         let mut symptoms = Symptoms {
             unreachable: self.peers.unreachable(),
+            min_insync_replicas: self.min_insync_replicas,
             ..Symptoms::default()
         };
         for probe in &self.disks {
@@ -105,7 +111,7 @@ impl SicknessWatch {
             }
         }
 
-        if !self.sidelined_of(self.node).is_empty() {
+        if !self.own_sidelined().is_empty() {
             symptoms.claims = self.claims();
         }
         Some(symptoms)
@@ -113,9 +119,14 @@ impl SicknessWatch {
 
     /// Follows the controller's answer to a heartbeat.
     pub(crate) async fn follow(&self, verdict: Verdict) {
-        let before = self.sidelined_of(self.node);
-        self.sidelined.with_now(|all| *all = verdict.sidelined);
-        let after = self.sidelined_of(self.node);
+        let is_confirmed = verdict.sidelined.iter().any(|sidelined| {
+            sidelined.broker == self.node.get() && sidelined.sickness == Sickness::MissesMetadata
+        });
+        let is_stuck = is_confirmed && self.is_metadata_late();
+
+        let before = self.own_sidelined();
+        self.metadata.publish_sickness(verdict.sidelined, is_stuck);
+        let after = self.own_sidelined();
         if after != before {
             self.record(&after);
         }
@@ -139,24 +150,14 @@ impl SicknessWatch {
         }
     }
 
-    /// What is sidelined of `broker`.
-    pub(crate) fn sidelined_of(&self, broker: NodeId) -> Vec<Sidelined> {
-        let mut sidelined = self.sidelined.with_now(|all| all.clone());
-        sidelined.retain(|sidelined| sidelined.broker == broker.get());
-        sidelined
-    }
-
-    /// Whether this broker's metadata is out of date, while most brokers have the current one.
-    pub(crate) fn misses_metadata(&self) -> bool {
-        let own = self.sidelined_of(self.node);
-        let is_confirmed = own
-            .iter()
-            .any(|sidelined| sidelined.sickness == Sickness::MissesMetadata);
-        is_confirmed && self.is_metadata_late()
-    }
-
     pub(crate) fn report_metrics(&self, report: &mut Report) {
-        report.add(&SIDELINED, &[], !self.sidelined_of(self.node).is_empty());
+        report.add(&SIDELINED, &[], !self.own_sidelined().is_empty());
+    }
+
+    fn own_sidelined(&self) -> Vec<Sidelined> {
+        let mut sidelined = self.metadata.sidelined();
+        sidelined.retain(|sidelined| sidelined.broker == self.node.get());
+        sidelined
     }
 
     fn is_metadata_late(&self) -> bool {
@@ -196,6 +197,7 @@ impl SicknessWatch {
             let path = directory.map_or("a former directory", |known| known.disk().path());
             reasons.push(sidelined.sickness.describe(path));
         }
+        reasons.dedup();
 
         let (kind, what) = if reasons.is_empty() {
             (EventKind::Readmitted, "is no longer sidelined".to_owned())

@@ -20,7 +20,7 @@ use crate::decide::{Decision, check_broker_epoch};
 use crate::features::ELIGIBLE_LEADER_REPLICAS;
 use crate::image::{Image, LeaderRecovery, Partition, Topic, online_directory};
 use crate::settings::Settings;
-use crate::sickness::Sidelines;
+use crate::sickness::{Sidelines, is_kept_out};
 
 /// The broker epoch of a replica in old request versions, which do not have it.
 const EPOCH_UNKNOWN: BrokerEpoch = BrokerEpoch(-1);
@@ -112,9 +112,11 @@ fn alter(
 
     // A sidelined replica joins only an ISR that takes no writes without it.
     let adds_sidelined = requested.isr.iter().any(|&(replica, _)| {
-        !partition.isr.contains(&replica) && sidelines.covers(partition, replica)
+        !partition.isr.contains(&replica) && is_kept_out(sidelines.current(), partition, replica)
     });
-    if adds_sidelined && partition.isr.len() >= image.min_insync_replicas(topic.name.as_str()) {
+    if adds_sidelined
+        && partition.isr.len() >= sidelines.replicas_needed(image, topic.name.as_str())
+    {
         return Err(ErrorCode::IneligibleReplica);
     }
 

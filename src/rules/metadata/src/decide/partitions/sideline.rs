@@ -11,7 +11,7 @@ use crate::decide::Decision;
 use crate::features::ELIGIBLE_LEADER_REPLICAS;
 use crate::image::{Image, Partition, Topic, online_directory};
 use crate::sessions::Sessions;
-use crate::sickness::{Sidelines, Symptoms, Verdict};
+use crate::sickness::{Fitness, Sidelines, Symptoms, Verdict, fitness};
 
 /// Adds to the `decision` of a heartbeat what follows from its `symptoms`.
 pub(crate) fn judge_symptoms(
@@ -72,7 +72,7 @@ pub(crate) fn judge_symptoms(
     })
 }
 
-/// The change that removes the sidelined members of an ISR, if enough healthy ones remain.
+/// The change that removes the sickest members of an ISR, if enough better ones remain.
 fn without_sidelined(
     image: &Image,
     sidelines: &Sidelines,
@@ -82,18 +82,20 @@ fn without_sidelined(
     partition: &Partition,
 ) -> Option<MetadataRecord> {
     let leader = partition.leader?;
-    let is_sidelined = |replica: &NodeId| sidelines.covers(partition, *replica);
-    if !partition.isr.iter().any(is_sidelined) {
+    let fitness_of = |replica: &NodeId| fitness(sidelines.current(), partition, *replica);
+    let worst = partition.isr.iter().map(fitness_of).min()?;
+    if worst == Fitness::Healthy {
         return None;
     }
 
+    // Only the worst leave now, since the ISR may need a weak replica to get rid of a stopped one.
     let mut isr = partition.isr.clone();
-    isr.retain(|replica| !is_sidelined(replica));
+    isr.retain(|replica| fitness_of(replica) > worst);
 
+    let name = topic.name.as_str();
     let can_serve = |replica| is_alive(replica) && online_directory(image, partition, replica);
-    let healthy = isr.iter().filter(|replica| can_serve(**replica)).count();
-    let min_insync_replicas = image.min_insync_replicas(topic.name.as_str());
-    if healthy < min_insync_replicas.max(1) {
+    let serving = isr.iter().filter(|replica| can_serve(**replica)).count();
+    if serving < sidelines.replicas_needed(image, name) {
         sometimes!("a sick replica stayed in an ISR that needs it");
         return None;
     }
@@ -108,7 +110,7 @@ fn without_sidelined(
         isr,
         unclean_shutdown: None,
         acceptable: &can_serve,
-        min_insync_replicas,
+        min_insync_replicas: image.min_insync_replicas(name),
         remember_eligible: image.feature(ELIGIBLE_LEADER_REPLICAS) > 0,
         election: Election::Online,
         leader_recovery: partition.leader_recovery,

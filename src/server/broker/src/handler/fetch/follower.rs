@@ -1,15 +1,15 @@
 //! Reads partitions for followers: all records up to the end of the log, copied into memory.
 
-use milena_metadata::{Image, Sidelined};
+use milena_metadata::{Image, Sidelined, is_kept_out};
 use milena_types::{BrokerEpoch, ErrorCode, LogStartOffset, NodeId, Offset};
 use milena_wire::messages::fetch_request::FetchRequest;
 use milena_wire::messages::fetch_response::PartitionData;
 
 use super::results::{FetchResults, PartitionRead, ReadLimit, blank, diverging_epoch};
 use crate::fetch::session_partitions::PartitionFetch;
+use crate::metadata_view::MetadataView;
 use crate::partition::Partition;
 use crate::replication::leader::FollowerRequest;
-use crate::sickness::SicknessWatch;
 
 /// Lower than the epoch of any registration.
 const NOT_REGISTERED: BrokerEpoch = BrokerEpoch(0);
@@ -18,13 +18,13 @@ const NOT_REGISTERED: BrokerEpoch = BrokerEpoch(0);
 pub(super) struct Follower {
     pub id: NodeId,
     pub broker_epoch: BrokerEpoch,
-    /// Which of its replicas the controller keeps out of ISRs.
+    /// What the controller keeps out of ISRs.
     pub sidelined: Vec<Sidelined>,
 }
 
 impl Follower {
     /// The follower that sent `fetch`; `None` for a consumer.
-    pub(super) fn of(fetch: &FetchRequest, sickness: &SicknessWatch) -> Option<Follower> {
+    pub(super) fn of(fetch: &FetchRequest, metadata: &MetadataView) -> Option<Follower> {
         // Version 15 has the broker epoch (KIP-903), so a follower without one is not registered.
         let state = &fetch.replica_state;
         let (id, broker_epoch) = if state.replica_id >= 0 {
@@ -39,7 +39,7 @@ impl Follower {
         Some(Follower {
             id,
             broker_epoch,
-            sidelined: sickness.sidelined_of(id),
+            sidelined: metadata.sidelined(),
         })
     }
 
@@ -56,10 +56,10 @@ impl Follower {
             .unwrap_or(0)
             .min(limit.bytes);
 
-        let is_sidelined = self.sidelined.iter().any(|sidelined| {
-            let registered = image.partition(partition.id.topic_id, partition.id.partition);
-            registered.is_some_and(|registered| sidelined.covers(registered, self.id))
-        });
+        let is_sidelined = !self.sidelined.is_empty()
+            && image
+                .partition(partition.id.topic_id, partition.id.partition)
+                .is_some_and(|registered| is_kept_out(&self.sidelined, registered, self.id));
 
         let request = FollowerRequest {
             replica: self.id,

@@ -109,7 +109,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         }
     };
 
-    let client = match Follower::of(&body, &broker.sickness) {
+    let client = match Follower::of(&body, &broker.metadata) {
         Some(follower) => Client::Follower(follower),
         None => Client::Consumer(Consumer {
             isolation,

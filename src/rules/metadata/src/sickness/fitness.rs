@@ -1,0 +1,47 @@
+//! What the sicknesses of a cluster mean for one replica. The controller and the leaders must agree
+//! on that, or a leader would ask again and again for an ISR that it cannot get.
+
+use milena_types::{NodeId, Uuid};
+
+use super::messages::{Sickness, Sidelined};
+use crate::image::Partition;
+
+/// How well a replica does its work, the worst first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) enum Fitness {
+    /// An ISR with this replica commits nothing.
+    Stopped,
+    /// It is slow, or on probation.
+    Weak,
+    Healthy,
+}
+
+/// The fitness of the replica of `partition` on `broker`.
+pub(crate) fn fitness(all: &[Sidelined], partition: &Partition, broker: NodeId) -> Fitness {
+    let mut worst = Fitness::Healthy;
+    for sidelined in all
+        .iter()
+        .filter(|sidelined| sidelined.broker == broker.get())
+    {
+        let is_affected = match (sidelined.directory, partition.directory_of(broker)) {
+            // A log whose creation hangs has not been assigned to its directory yet.
+            (Some(sick), Some(assigned)) => assigned == Uuid(sick) || assigned.is_reserved(),
+            _ => true,
+        };
+
+        worst = worst.min(match sidelined.sickness {
+            _ if !is_affected => Fitness::Healthy,
+            Sickness::Slow | Sickness::Recovering => Fitness::Weak,
+            _ => Fitness::Stopped,
+        });
+    }
+    worst
+}
+
+/// Whether the replica on `broker` stays out of an ISR that has enough members. A weak one may join
+/// to take the place of a stopped one.
+pub fn is_kept_out(all: &[Sidelined], partition: &Partition, broker: NodeId) -> bool {
+    let own = fitness(all, partition, broker);
+    let is_worse = |member: &NodeId| fitness(all, partition, *member) < own;
+    own != Fitness::Healthy && !partition.isr.iter().any(is_worse)
+}
