@@ -21,7 +21,8 @@ jobs:
     container:
       # The oldest supported Rust. A newer clippy would fail on code that nobody changed.
       image: rust:1.95-bookworm
-      options: --init
+      # The tests of sick nodes mount file systems.
+      options: --init --privileged --shm-size=2g
     steps:
       - uses: actions/checkout@v5
         with:

@@ -1,4 +1,4 @@
-# Sections of `cargo xtask qualify`, with seeds that no earlier night has run.
+# All proofs of `cargo xtask qualify`, with seeds that no earlier night has run.
 name: Nightly
 
 on:
@@ -14,49 +14,42 @@ permissions:
 
 jobs:
   qualify:
-    name: ${{ matrix.sections }}
+    name: part ${{ matrix.part }}
     runs-on: ubuntu-24.04
     timeout-minutes: 350
     container:
       image: rust:1.95-bookworm
-      options: --init
+      # Some proofs mount file systems.
+      options: --init --privileged --shm-size=4g
     strategy:
       fail-fast: false
       matrix:
         # No benchmarks: times on a shared machine cannot be compared.
-        sections:
-          - seeds cluster-seeds
-          - tiering-seeds security-seeds registry-seeds
-          - connect-seeds streams-seeds sql-seeds
-          - mirror-seeds backup-seeds recovery-seeds
-          - sweeps found-plans double-run
-          - kcat queue golden mutations differential
-          - lean-client lean-binary lean-simulator outside-crate
-          - apple portable
-          - kafka-directories kafka-quorum kafka-replication kafka-takeover kafka-drain kafka-migration kafka-tools
-          - kafka-suite
-          - verdicts avro java-batches streams-golden
+        part: [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15]
     steps:
       - uses: actions/checkout@v5
         with:
           fetch-depth: 0
           persist-credentials: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
       - name: Install the tools
         run: |
-          apt-get update
-          apt-get install --yes --no-install-recommends default-jdk-headless kcat maven python3-venv
-          rustup component add clippy
+          .ci/install build
+          .ci/install tests
           rustup target add aarch64-apple-darwin
       - name: Qualify
         shell: bash
         env:
           FIRST_SEED: ${{ inputs.first_seed }}
-          SECTIONS: ${{ matrix.sections }}
+          PART: ${{ matrix.part }}/${{ strategy.job-total }}
+          MILENA_REQUIRE_PROGRAMS: 1
         run: |
           # No section has more than 10,000 seeds. The seeds below a million are left to the check.
           first_seed=${FIRST_SEED:-$((1000000 + GITHUB_RUN_NUMBER * 10000))}
-          read -ra sections <<<"$SECTIONS"
 
-          echo "To repeat: \`cargo xtask qualify --from $first_seed $SECTIONS\`" >>"$GITHUB_STEP_SUMMARY"
-          cargo xtask qualify --from "$first_seed" "${sections[@]}"
+          echo "To repeat: \`cargo xtask qualify --from $first_seed --part $PART\`" >>"$GITHUB_STEP_SUMMARY"
+          cargo xtask qualify --from "$first_seed" --part "$PART"

@@ -466,7 +466,7 @@ def main() -> None:
     parser.add_argument("scenes", nargs="*", metavar="SCENE", help=", ".join(scenes))
     options = parser.parse_args()
     if not options.binary:
-        subprocess.run(["cargo", "build", "--release", "--bin", "milena"], cwd=ROOT, check=True)
+        subprocess.run(["cargo", "build", "--release", "-p", "milena"], cwd=ROOT, check=True)
 
     # /tmp may be in memory, which is a finding.
     (ROOT / "target/tmp").mkdir(parents=True, exist_ok=True)

@@ -1,7 +1,5 @@
 """Measures how long records wait while one node of three is sick, and checks that none is lost.
 
-    python -m sick_node.pauses [--kafka] [SICKNESS...]      as root, with $MILENA
-
 The servers and two producers, librdkafka's and Java's, have their default timeouts.
 """
 

@@ -17,7 +17,7 @@ fn plans_that_once_failed_pass_with_the_journal() {
     run_saved_plans(4, Plan::with_journal);
 }
 
-/// All plans together take minutes, so `cargo xtask test` asks for another eighth at each commit.
+/// All plans together take minutes, so a test runs an eighth; in the check, another at each commit.
 /// With a different `shift`, the two tests together run a quarter.
 fn run_saved_plans(shift: usize, change: fn(Plan) -> Plan) {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/found");
@@ -25,8 +25,9 @@ fn run_saved_plans(shift: usize, change: fn(Plan) -> Plan) {
     let mut files: Vec<_> = entries.map(|entry| entry.unwrap().path()).collect();
     files.sort();
 
-    if let Ok(eighth) = std::env::var("FOUND_PLANS_EIGHTH") {
-        let eighth: usize = eighth.parse().expect("a number from 0 to 7");
+    let eighth = std::env::var("FOUND_PLANS_EIGHTH").unwrap_or_else(|_| "0".to_owned());
+    if eighth != "all" {
+        let eighth: usize = eighth.parse().expect("a number from 0 to 7, or `all`");
         let first = (eighth + shift) % 8;
         files = files.into_iter().skip(first).step_by(8).collect();
     }

@@ -4,30 +4,10 @@ use std::ffi::OsStr;
 use std::path::Path;
 use std::process::Command;
 
-/// [`plain`] or [`with_clippy`]. The two do not share the builds of our own crates.
-pub type Cargo = fn(&Path) -> Command;
-
-/// Cargo in `root`, for a build of the whole workspace.
+/// Cargo in `root`.
 pub fn plain(root: &Path) -> Command {
     let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
-    let mut cargo = command(root, cargo);
-
-    // For all test programs, the compiler's caches take 5 GB, and slow the first build down.
-    if std::env::var_os("CARGO_INCREMENTAL").is_none() {
-        cargo.env("CARGO_INCREMENTAL", "0");
-    }
-    cargo
-}
-
-/// Cargo with clippy's driver as the compiler of the workspace. The driver is rustc with more
-/// lints, so one pass builds and lints. A separate `cargo clippy` would check all code and all
-/// dependencies a second time.
-pub fn with_clippy(root: &Path) -> Command {
-    let mut cargo = plain(root);
-    cargo
-        .env("RUSTC_WORKSPACE_WRAPPER", "clippy-driver")
-        .env("CLIPPY_ARGS", "-Dwarnings");
-    cargo
+    command(root, cargo)
 }
 
 /// A program that may start cargo, without the variables in which `cargo run` describes this

@@ -17,6 +17,8 @@ pub enum Extent {
     BuildOnly,
     /// All but the tests and the sweeps.
     NoTests,
+    /// All but the test programs that a plain `cargo test` runs.
+    Rest,
     Everything,
 }
 
@@ -24,20 +26,17 @@ pub enum Extent {
 /// side.
 pub fn run(root: &Path, extent: Extent) -> Result<(), String> {
     let started = Instant::now();
-    step("format", || format_step(root))?;
+    step("format", || run_cargo(root, "fmt --all --check"))?;
     step("tidy", || tidy_step(root))?;
     step("codegen", || codegen::run(root, true))?;
 
-    let programs = step("build and clippy", || test::build(root, cargo::with_clippy))?;
-    let long_programs = step("build and clippy of long tests and benchmarks", || {
-        let arguments = [
-            "build",
-            "--profile=test",
-            "--workspace",
-            "--test=*",
-            "--bench=*",
-        ];
-        Programs::build(cargo::with_clippy(root).args(arguments))
+    let clippy = "clippy --workspace --all-targets -- -Dwarnings";
+    step("clippy", || run_cargo(root, clippy))?;
+
+    let programs = step("build", || test::build(root))?;
+    let long_programs = step("build of the sweeps", || {
+        let arguments = ["test", "--no-run", "--workspace", "--test=sweeps"];
+        Programs::build(cargo::plain(root).args(arguments))
     })?;
     if extent == Extent::BuildOnly {
         return Ok(());
@@ -45,10 +44,15 @@ pub fn run(root: &Path, extent: Extent) -> Result<(), String> {
 
     let commits = test::commit_count(root)?;
     let mut jobs = Vec::new();
-    if extent == Extent::Everything {
+    if extent != Extent::NoTests {
         jobs.push(sweeps::part(root, &long_programs, commits)?);
-        jobs.extend(test::jobs(root, cargo::with_clippy, &programs)?);
+        jobs.extend(test::jobs(root, &programs)?);
     }
+    if extent == Extent::Rest {
+        let plain = Programs::build(cargo::plain(root).args(["test", "--no-run"]))?;
+        jobs.retain(|job| plain.tests.iter().all(|test| test.name != job.name));
+    }
+
     // This job holds cargo's lock, so it comes long after the doc tests, which need the lock too.
     jobs.push(fuzz_job(root));
     jobs.extend(simulator_jobs(root, programs.binary("sim")?, commits));
@@ -84,13 +88,10 @@ fn step<T>(name: &str, work: impl FnOnce() -> Result<T, String>) -> Result<T, St
     Ok(value)
 }
 
-fn format_step(root: &Path) -> Result<(), String> {
-    match cargo::plain(root)
-        .args(["fmt", "--all", "--check"])
-        .status()
-    {
+fn run_cargo(root: &Path, arguments: &str) -> Result<(), String> {
+    match cargo::plain(root).args(arguments.split(' ')).status() {
         Ok(status) if status.success() => Ok(()),
-        Ok(status) => Err(format!("cargo fmt ended with {status}")),
+        Ok(status) => Err(format!("cargo {arguments} ended with {status}")),
         Err(error) => Err(format!("cargo: {error}")),
     }
 }

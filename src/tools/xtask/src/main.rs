@@ -26,6 +26,7 @@ usage: cargo xtask <tool>
 
   test                 runs the tests side by side, and names those that it skips
   check                the checks that every change must pass: format, tidy, codegen, clippy, tests, seeds
+    --rest             leaves out what a plain `cargo test` runs
     --no-tests         leaves out the tests
     --build-only       stops after the build
   tidy                 checks the layers of crates, loops between modules, unread fields of requests, and paths in docs
@@ -50,6 +51,7 @@ fn main() -> ExitCode {
     match words.as_slice() {
         ["test"] => done(test::run(root)),
         ["check"] => done(check::run(root, Extent::Everything)),
+        ["check", "--rest"] => done(check::run(root, Extent::Rest)),
         ["check", "--no-tests"] => done(check::run(root, Extent::NoTests)),
         ["check", "--build-only"] => done(check::run(root, Extent::BuildOnly)),
         ["tidy"] => done(check::tidy_step(root)),

@@ -10,10 +10,11 @@ use std::path::Path;
 use std::process::Command;
 
 pub use job::{Job, Queue};
+pub use outcome::Outcome;
 pub use programs::{Programs, TestProgram};
-pub use runner::run_jobs;
+pub use runner::{requires_programs, run_jobs};
 
-use crate::cargo::{self, Cargo};
+use crate::cargo;
 
 /// The programs that start first, longest first, so that none of them runs alone at the end.
 const LONGEST: [&str; 8] = [
@@ -29,18 +30,23 @@ const LONGEST: [&str; 8] = [
 
 /// Builds and runs all tests. The error names the programs that failed.
 pub fn run(root: &Path) -> Result<(), String> {
-    let programs = build(root, cargo::plain)?;
-    run_jobs(jobs(root, cargo::plain, &programs)?)
+    let programs = build(root)?;
+    run_jobs(jobs(root, &programs)?)
 }
 
-/// Builds what `cargo test --workspace` would run.
-pub fn build(root: &Path, cargo: Cargo) -> Result<Programs, String> {
-    Programs::build(cargo(root).args(["test", "--workspace", "--no-run"]))
+/// Builds what `cargo test --workspace` would run, and the tests of the binary as a process.
+pub fn build(root: &Path) -> Result<Programs, String> {
+    let all = ["test", "--workspace", "--no-run"];
+    let mut programs = Programs::build(cargo::plain(root).args(all))?;
+    let of_binary = Programs::build(cargo::plain(root).args(all).arg("--test=binary"))?;
+
+    programs.tests.extend(of_binary.tests);
+    Ok(programs)
 }
 
 /// The doc tests, the tests in Python, and each test program.
-pub fn jobs(root: &Path, cargo: Cargo, programs: &Programs) -> Result<Vec<Job>, String> {
-    let mut jobs = vec![doc_tests(root, cargo), python_tests(root, programs)?];
+pub fn jobs(root: &Path, programs: &Programs) -> Result<Vec<Job>, String> {
+    let mut jobs = vec![doc_tests(root), python_tests(root, programs)?];
 
     let mut tests: Vec<&TestProgram> = programs.tests.iter().collect();
     tests.sort_by_key(|test| {
@@ -73,10 +79,10 @@ pub fn commit_count(root: &Path) -> Result<u64, String> {
     Ok(count.trim().parse().unwrap_or(0))
 }
 
-fn doc_tests(root: &Path, cargo: Cargo) -> Job {
+fn doc_tests(root: &Path) -> Job {
     // Only the name of a doc test matches this filter: "src/lib.rs - (line 6)". `--doc` would
-    // ignore `doctest = false`, and a list of packages would be built again with other features.
-    let mut command = cargo(root);
+    // ignore `doctest = false`.
+    let mut command = cargo::plain(root);
     command.args(["test", "--workspace", "--no-fail-fast", "--", "(line"]);
     Job::new("doc tests", Queue::Computing, command).filtered()
 }

@@ -114,8 +114,7 @@ fn run_job(job: &mut Job, logs: &Path) -> io::Result<(Outcome, String)> {
     let status = job.run(&log)?;
     let mut output = String::from_utf8_lossy(&fs::read(log)?).into_owned();
 
-    let requires_programs =
-        std::env::var_os("MILENA_REQUIRE_PROGRAMS").is_some_and(|value| value == "1");
+    let requires_programs = requires_programs();
     let mut outcome = Outcome::of(&output, status.code(), requires_programs);
     if job.is_filtered && outcome.test_count == 0 {
         outcome.has_passed = false;
@@ -193,6 +192,11 @@ fn show_skips(reports: &[Report]) {
             println!("    {test}");
         }
     }
+}
+
+/// Whether a test fails if its program is missing.
+pub fn requires_programs() -> bool {
+    std::env::var_os("MILENA_REQUIRE_PROGRAMS").is_some_and(|value| value == "1")
 }
 
 #[cfg(test)]

@@ -1,0 +1,268 @@
+//! `cargo xtask qualify [SECTION…]`: tests and benchmarks that take too long to run for every
+//! change. A section that has passed on this commit is not run again. One that has skipped a test
+//! has not passed. The output is in `target/qualify`.
+
+mod sections;
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::{Command, ExitCode, Stdio};
+use std::time::Instant;
+
+use crate::criterion;
+use crate::test::{Outcome, requires_programs};
+use sections::{Kind, Section};
+
+const USAGE: &str = "\
+usage: cargo xtask qualify [--from SEED] [--part K/N] [SECTION…]; results in target/qualify
+--from sets the first seed of the sections whose names end in `seeds`
+--part runs every Nth proof of correctness, beginning with number K, from 0";
+
+/// The number of runs of a benchmark, since the machine may be shared.
+const TIMED_RUNS: usize = 3;
+
+#[derive(Default, PartialEq, Debug)]
+struct Options {
+    first_seed: Option<u64>,
+    part: Option<(usize, usize)>,
+    names: Vec<String>,
+}
+
+#[derive(Clone, Copy, PartialEq, Debug)]
+enum Verdict {
+    Passed,
+    Skipped,
+    Failed,
+}
+
+/// Runs the sections that `arguments` name, or all. With `--help`, lists them.
+pub fn run(root: &Path, arguments: &[String]) -> ExitCode {
+    run_sections(root, arguments).unwrap_or_else(|problem| {
+        eprintln!("{problem}");
+        ExitCode::from(2)
+    })
+}
+
+fn run_sections(root: &Path, arguments: &[String]) -> Result<ExitCode, String> {
+    let sections = sections::read(root)?;
+    if arguments.iter().any(|word| word == "--help") {
+        println!("{USAGE}\n");
+        for section in sections {
+            println!("  {:18} {}", section.name, section.shows);
+        }
+        return Ok(ExitCode::SUCCESS);
+    }
+
+    let options = Options::parse(arguments).ok_or(USAGE)?;
+    let chosen = options.choose(sections)?;
+    let results = folder_of_results(root);
+    println!("{}", machine(root));
+
+    let mut exit_code = ExitCode::SUCCESS;
+    for section in chosen {
+        // A pass with some seeds says nothing about others, so each range has its own result.
+        let first_seed = options.first_seed.filter(|_| section.is_campaign());
+        let result_name = match first_seed {
+            Some(seed) => format!("{}-from-{seed}", section.name),
+            None => section.name.clone(),
+        };
+        if results
+            .as_ref()
+            .is_some_and(|folder| folder.join(&result_name).exists())
+        {
+            println!("== {}: has already passed on this commit", section.name);
+            continue;
+        }
+
+        match (qualify(root, &section, first_seed), &results) {
+            ((Verdict::Failed, _), _) => exit_code = ExitCode::FAILURE,
+            ((Verdict::Passed, printed), Some(folder)) => fs::create_dir_all(folder)
+                .and_then(|()| fs::write(folder.join(result_name), printed))
+                .map_err(|error| format!("{}: {error}", folder.display()))?,
+            _ => {}
+        }
+    }
+    Ok(exit_code)
+}
+
+impl Options {
+    fn parse(arguments: &[String]) -> Option<Options> {
+        let mut options = Options::default();
+        let mut words = arguments.iter();
+        while let Some(word) = words.next() {
+            match word.as_str() {
+                "--from" => options.first_seed = Some(words.next()?.parse().ok()?),
+                "--part" => {
+                    let (part, parts) = words.next()?.split_once('/')?;
+                    let parts = parts.parse().ok()?;
+                    let part = part.parse().ok().filter(|part| *part < parts)?;
+                    options.part = Some((part, parts));
+                }
+                _ => options.names.push(word.clone()),
+            }
+        }
+        Some(options)
+    }
+
+    fn choose(&self, mut sections: Vec<Section>) -> Result<Vec<Section>, String> {
+        for name in &self.names {
+            if !sections.iter().any(|section| section.name == *name) {
+                return Err(format!("unknown section `{name}`; --help lists them"));
+            }
+        }
+        sections.retain(|section| self.names.is_empty() || self.names.contains(&section.name));
+
+        let Some((part, parts)) = self.part else {
+            return Ok(sections);
+        };
+        sections.retain(|section| section.kind == Kind::Proof);
+        Ok(sections.into_iter().skip(part).step_by(parts).collect())
+    }
+}
+
+/// `None` unless the files are exactly those of a commit. Otherwise a pass would outlast an edit.
+fn folder_of_results(root: &Path) -> Option<PathBuf> {
+    // An unpacked archive may lie in an ignored folder of another repository.
+    output(root, &["git", "ls-files", "--error-unmatch", "Cargo.toml"])?;
+
+    let commit = output(root, &["git", "rev-parse", "--short=12", "HEAD"])?;
+    let changes = output(root, &["git", "status", "--porcelain"])?;
+    changes
+        .is_empty()
+        .then(|| root.join("target/qualify").join(commit))
+}
+
+/// Runs a section, and returns its verdict and its output.
+fn qualify(root: &Path, section: &Section, first_seed: Option<u64>) -> (Verdict, String) {
+    println!("== {}: {}", section.name, section.shows);
+    let began = Instant::now();
+    let (verdict, printed) = if section.is_criterion() {
+        time(root, section)
+    } else {
+        once(root, section, first_seed)
+    };
+
+    let word = match verdict {
+        Verdict::Passed => "passed",
+        Verdict::Skipped => "SKIPPED, wholly or in part,",
+        Verdict::Failed => "FAILED",
+    };
+    println!(
+        "== {}: {word} in {} s",
+        section.name,
+        began.elapsed().as_secs()
+    );
+    (verdict, printed)
+}
+
+/// Runs the command of a section once, and prints its output.
+fn once(root: &Path, section: &Section, first_seed: Option<u64>) -> (Verdict, String) {
+    let result = crate::cargo::command(root, &section.command[0])
+        .args(&section.command[1..])
+        .args(first_seed.map(|seed| format!("--from={seed}")))
+        .stderr(Stdio::inherit())
+        .output();
+
+    let (exit_code, printed) = match result {
+        Ok(result) => {
+            let printed = String::from_utf8_lossy(&result.stdout).into_owned();
+            (result.status.code(), printed)
+        }
+        Err(error) => (None, format!("{}: {error}\n", section.command[0])),
+    };
+    print!("{printed}");
+    (verdict_of(&printed, exit_code), printed)
+}
+
+fn verdict_of(printed: &str, exit_code: Option<i32>) -> Verdict {
+    let outcome = Outcome::of(printed, exit_code, requires_programs());
+
+    // Cargo succeeds if a filter names tests that were renamed.
+    let found_no_test = outcome.test_count == 0 && printed.contains("running 0 tests");
+    if !outcome.has_passed || found_no_test {
+        Verdict::Failed
+    } else if outcome.skips.is_empty() {
+        Verdict::Passed
+    } else {
+        Verdict::Skipped
+    }
+}
+
+/// Runs a benchmark several times, and prints its times as a table.
+fn time(root: &Path, section: &Section) -> (Verdict, String) {
+    let mut runs = Vec::new();
+    for _ in 0..TIMED_RUNS {
+        let (verdict, printed) = once(root, section, None);
+        if verdict != Verdict::Passed {
+            return (verdict, printed);
+        }
+        runs.push(printed);
+    }
+
+    let table = criterion::table(&runs);
+    println!("{table}");
+    (Verdict::Passed, table)
+}
+
+fn machine(root: &Path) -> String {
+    let cpu = fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
+    let model = cpu
+        .lines()
+        .find_map(|line| line.strip_prefix("model name"))
+        .map_or("unknown processor", |rest| {
+            rest.trim_start_matches([' ', '\t', ':'])
+        })
+        .to_owned();
+
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    format!(
+        "{cores} cores of {model}, {}, {}",
+        output(root, &["uname", "-sr"]).unwrap_or_default(),
+        output(root, &["rustc", "--version"]).unwrap_or_default()
+    )
+}
+
+/// What `command` prints; `None` if it fails.
+fn output(root: &Path, command: &[&str]) -> Option<String> {
+    let mut program = Command::new(command[0]);
+    let result = program
+        .args(&command[1..])
+        .current_dir(root)
+        .output()
+        .ok()?;
+    let printed = String::from_utf8_lossy(&result.stdout);
+    result.status.success().then(|| printed.trim().to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_section_that_ran_all_its_tests_has_passed() {
+        assert_eq!(verdict_of("running 2 tests", Some(0)), Verdict::Passed);
+        assert_eq!(verdict_of("skipped: no venv", Some(0)), Verdict::Skipped);
+        assert_eq!(verdict_of("running 0 tests", Some(0)), Verdict::Failed);
+        assert_eq!(verdict_of("skipped: no venv", Some(1)), Verdict::Failed);
+    }
+
+    #[test]
+    fn outside_git_no_pass_is_kept() {
+        assert_eq!(folder_of_results(Path::new("/")), None);
+    }
+
+    #[test]
+    fn options_need_their_numbers() {
+        let parse = |line: &str| Options::parse(&Vec::from_iter(line.split(' ').map(String::from)));
+        let expected = Options {
+            first_seed: Some(7),
+            part: Some((2, 3)),
+            names: vec!["seeds".to_owned()],
+        };
+
+        assert_eq!(parse("--from 7 --part 2/3 seeds"), Some(expected));
+        for wrong in ["--from", "--from seeds", "--part 3/3", "--part 1"] {
+            assert_eq!(parse(wrong), None, "{wrong}");
+        }
+    }
+}
