@@ -192,7 +192,7 @@ class Topics(Dimension):
     partitions = 1
 
     def requests(self) -> list[list[str]]:
-        names = [f"team.events.{n:06}" for n in range(self.size // self.partitions)]
+        names = [f"team.events.{n:06}" for n in range(0, self.size, self.partitions)]
         count = 500 // self.partitions
         return [names[first : first + count] for first in range(0, len(names), count)]
 
@@ -352,7 +352,7 @@ class Mirrors(Dimension):
     def prepare(self) -> None:
         self.source = Cluster(self.lab.enter_context(Lab()), cluster_id="c291cmNlLW9mLW1pcnJvcg")
         self.source_link = connect(self.source)
-        self.topics = [f"orders-{n:06}" for n in range(self.size // 10)]
+        self.topics = [f"orders-{n:06}" for n in range(0, self.size, 10)]
         self.source_link.call(create_topics(self.topics, 10))
 
     def copy_records(self, topics: list[str]) -> None:

@@ -15,7 +15,7 @@ mod log_workers;
 mod unpublished;
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use milena_config::{InvalidConfig, RunningConfig, Settings, TopicConfig};
 use milena_metadata::{Image, Partition as RegisteredPartition, Topic, dynamic};
@@ -255,7 +255,7 @@ impl MetadataUpdates {
 
         let mut changed = next.changed_partitions(&before);
         changed.append(&mut new.partitions);
-        reset_topic_hashes(&changed, &before, &mut next);
+        reset_topic_hashes(&self.runtime, &changed, &before, &mut next);
 
         // Replicas are removed before any log is queued, since a new log may need the name of a
         // removed one.
@@ -475,6 +475,7 @@ fn can_retry(hosted: &Hosted) -> bool {
 
 /// Forgets the hashes of the topics with `changed` partitions, or all if a broker has a new rack.
 fn reset_topic_hashes(
+    runtime: &Runtime,
     changed: &BTreeSet<TopicIdPartition>,
     before: &Snapshot,
     next: &mut Snapshot,
@@ -491,7 +492,7 @@ fn reset_topic_hashes(
 
     for id in topics {
         if next.image.topic_by_id(id).is_some() {
-            next.topic_hashes.insert(id, OnceLock::new());
+            next.topic_hashes.insert(id, runtime.shared(None));
         } else {
             next.topic_hashes.remove(&id);
         }

@@ -3,11 +3,12 @@
 //! request.
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use milena_config::{GroupConfig, RunningConfig, TopicConfig};
 use milena_metadata::{Image, Topic};
 use milena_replica::ActiveBrokers;
+use milena_runtime::Shared;
 use milena_security::SharedMap;
 use milena_security::acl::{Access, Operation, ResourceType};
 use milena_types::{
@@ -39,7 +40,7 @@ pub struct Snapshot {
     /// The settings in effect for each group that has some of its own.
     pub group_settings: SharedMap<Arc<str>, Arc<GroupConfig>>,
     /// The hash by which groups notice a change of each topic, once a group has asked for it.
-    pub(crate) topic_hashes: SharedMap<TopicId, OnceLock<u64>>,
+    pub(crate) topic_hashes: SharedMap<TopicId, Shared<Option<u64>>>,
     /// The end of the last metadata record that may change what a fetch gets of an idle partition.
     pub(crate) fetch_rules_end: Offset,
 }

@@ -140,7 +140,7 @@ impl Cluster for Published {
     fn topic_hash(&self, topic: TopicInfo<'_>) -> u64 {
         let compute = || hash_topic(self, topic);
         let hash = match self.snapshot.topic_hashes.get(&topic.id) {
-            Some(known) => *known.get_or_init(compute),
+            Some(known) => known.with_now(|hash| *hash.get_or_insert_with(compute)),
             // The topic has no partitions yet.
             None => compute(),
         };
