@@ -372,7 +372,7 @@ fn each_record_is_read_once_and_in_order_despite_all_failures() {
     followers.iter().for_each(|follower| follower.until_seen(1));
     let rounds = siege.rounds();
     if siege.mixed.cluster.namespaces.is_none() {
-        eprintln!("no links are cut: this machine does not allow network namespaces");
+        println!("skipped: no links are cut, since this machine does not allow network namespaces");
     }
 
     for round in 0..rounds {

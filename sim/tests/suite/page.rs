@@ -37,6 +37,11 @@ fn page_of(seed: u64) -> (View, String) {
     (view, page)
 }
 
+fn skip_without_browser() {
+    println!("missing program: chromium (Debian: apt-get install chromium)");
+    assert_ne!(std::env::var("MILENA_REQUIRE_PROGRAMS").as_deref(), Ok("1"));
+}
+
 #[test]
 fn a_page_loads_nothing_else() {
     let (_, page) = page_of(3);
@@ -60,8 +65,7 @@ fn a_page_loads_nothing_else() {
 #[test]
 fn a_browser_searches_and_shows_causes() {
     let Some(browser) = browser() else {
-        println!("missing program: chromium (Debian: apt-get install chromium)");
-        return;
+        return skip_without_browser();
     };
 
     let (view, page) = page_of(42);
@@ -114,8 +118,7 @@ fn a_browser_searches_and_shows_causes() {
 #[test]
 fn a_page_opens_at_the_failure() {
     let Some(browser) = browser() else {
-        println!("missing program: chromium (Debian: apt-get install chromium)");
-        return;
+        return skip_without_browser();
     };
 
     let (outcome, view) = recorded(FAILING_PLAN.parse().unwrap());

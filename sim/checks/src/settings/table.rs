@@ -45,6 +45,7 @@ pub(crate) const BROKER: &[Section<Plan>] = &[
             Row("controller.quorum.election.backoff.max.ms=50|500"),
             Row("controller.quorum.fetch.max.bytes=500|4000"),
             Row("controller.quorum.retry.backoff.ms=5|50"),
+            Row("milena.replica.sick.time.ms=2000"),
             Row("num.replica.fetchers=2|3"),
             Row("replica.fetch.backoff.ms=50|300"),
             Row("replica.fetch.wait.max.ms=100|250"),

@@ -7,10 +7,15 @@
 //! for a disk, does not stop the others.
 
 use std::collections::BTreeMap;
+use std::pin::pin;
 use std::sync::Arc;
+use std::time::Duration;
 
 use milena_runtime::sync::{OwnedSemaphorePermit, Semaphore};
 use milena_runtime::{OffLane, Runtime, Shared};
+
+/// How long a listing that coordinators compute keeps its turn.
+const TURN_MAX: Duration = Duration::from_millis(250);
 
 /// What a listing lists.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -57,9 +62,20 @@ impl Listings {
         self.off_lane.drive(answer).await
     }
 
-    /// Waits for a turn. Listings that coordinators compute need only this: it keeps them from
-    /// filling the queues in which commits wait.
-    pub(crate) async fn turn(&self, listing: Listing) -> OwnedSemaphorePermit {
+    /// Waits for the `answer` of coordinators when its turn has come, so that listings do not fill the
+    /// queues in which commits wait. A late answer waits for replication, and gives up its turn.
+    pub(crate) async fn ask<T>(&self, listing: Listing, answer: impl Future<Output = T>) -> T {
+        let mut answer = pin!(answer);
+        let turn = self.turn(listing).await;
+        if let Ok(answered) = self.runtime.timeout(TURN_MAX, &mut answer).await {
+            return answered;
+        }
+
+        drop(turn);
+        answer.await
+    }
+
+    async fn turn(&self, listing: Listing) -> OwnedSemaphorePermit {
         let turns = self.turns.with_now(|turns| {
             let new = || Arc::new(Semaphore::new(self.at_once));
             turns.entry(listing).or_insert_with(new).clone()

@@ -132,7 +132,7 @@ impl<R: Rules> Shell<R> {
     async fn work(&self, active: &mut Active<R>) -> Result<std::convert::Infallible, LogError> {
         let log = &*self.log;
         let mut timer: Option<(Instant, BoxFuture<'static, ()>)> = None;
-        let mut expires_from = Instant::default();
+        let mut grace_ends: Option<Instant> = None;
         active.activate(self.runtime.now())?;
 
         loop {
@@ -141,7 +141,9 @@ impl<R: Rules> Shell<R> {
             active.append(log).await?;
             active.release(log, self.runtime.clock.now())?;
 
-            if let Some(deadline) = active.next_deadline().map(|due| due.max(expires_from))
+            if let Some(deadline) = active
+                .next_deadline()
+                .map(|due| due.max(grace_ends.unwrap_or(due)))
                 && timer
                     .as_ref()
                     .is_none_or(|(fires_at, _)| deadline < *fires_at)
@@ -179,15 +181,17 @@ impl<R: Rules> Shell<R> {
 
             // The process was paused, and could not hear its clients. They get time to speak.
             let now = self.runtime.clock.now();
-            if let Some(wakes_by) = wakes_by
+            if grace_ends.is_none()
+                && let Some(wakes_by) = wakes_by
                 && now > wakes_by.after(OVERSLEPT_MIN)
             {
                 sometimes!("a coordinator noticed its own pause");
-                expires_from = now.after(now.since(began).min(GRACE_MAX));
+                grace_ends = Some(now.after(now.since(began).min(GRACE_MAX)));
             }
 
             // after the requests, so that a heartbeat that has arrived counts
-            if now >= expires_from {
+            if grace_ends.is_none_or(|end| end <= now) {
+                grace_ends = None;
                 active.expire(self.runtime.now())?;
             }
 

@@ -1,5 +1,5 @@
-//! Compares the symptoms of all brokers, and says what is sick now. Except for a full disk, what
-//! most brokers suffer from is nobody's sickness: moving replicas would not help.
+//! Compares the symptoms of all brokers, and says what is sick now. Unless a disk takes no writes,
+//! what most brokers suffer from is nobody's sickness: moving replicas would not help.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -63,7 +63,7 @@ fn sick_disks(reports: &Reports, now: Instant) -> Vec<Sidelined> {
     for (&broker, report) in reports {
         for disk in &report.symptoms.disks {
             let is_far_slower = disk.fastest_ms >= SLOW_MS_MIN
-                && usual_probe_ms(reports, broker, now)
+                && usual_probe_ms(reports, broker, disk.is_hung, now)
                     .is_some_and(|usual| disk.fastest_ms / SLOW_FACTOR >= usual);
 
             let sickness = if disk.is_full {
@@ -85,8 +85,8 @@ fn sick_disks(reports: &Reports, now: Instant) -> Vec<Sidelined> {
     sick
 }
 
-/// The upper median of the slowest probes on the disks of all brokers but `except`.
-fn usual_probe_ms(reports: &Reports, except: i32, now: Instant) -> Option<u64> {
+/// The median of the slowest probes on the disks of all brokers but `except`.
+fn usual_probe_ms(reports: &Reports, except: i32, is_hung: bool, now: Instant) -> Option<u64> {
     let mut times = Vec::new();
     for (&broker, report) in reports {
         if broker != except && now.since(report.received) <= FRESH {
@@ -95,8 +95,11 @@ fn usual_probe_ms(reports: &Reports, except: i32, now: Instant) -> Option<u64> {
         }
     }
 
+    // Of two middle values, a hung disk is compared with the better one: it stops its partitions,
+    // so a second sick disk must not excuse it.
+    let middle = times.len().saturating_sub(usize::from(is_hung)) / 2;
     times.sort_unstable();
-    times.get(times.len() / 2).copied()
+    times.get(middle).copied()
 }
 
 /// A few brokers without which no link between a follower and its leader is broken.

@@ -10,6 +10,7 @@ const INTERVAL: Duration = Duration::from_millis(500);
 enum Health {
     Well,
     Full,
+    Hung,
     /// The milliseconds of its fastest and slowest probe.
     Probes(u64, u64),
     CannotReach(&'static [i32]),
@@ -28,6 +29,11 @@ fn symptoms(broker: i32, health: Health) -> Symptoms {
     match health {
         Well => {}
         Full => disk.is_full = true,
+        Hung => {
+            disk.is_hung = true;
+            disk.fastest_ms = 3_000;
+            disk.slowest_ms = 3_000;
+        }
         Probes(fastest, slowest) => {
             disk.fastest_ms = fastest;
             disk.slowest_ms = slowest;
@@ -89,7 +95,9 @@ fn a_sick_replica_leaves_only_if_enough_others_are_better() {
         ([Well, CannotReach(&[1]), Well], 2, &[2, 3]),
         ([Well, CannotReach(&[1, 3]), Well], 1, &[1, 3]),
         ([Full, SLOW, Well], 2, &[2, 3]),
+        ([Hung, SLOW, Well], 2, &[2, 3]),
         // Nothing would be gained.
+        ([Hung, Hung, Hung], 1, &[1, 2, 3]),
         ([SLOW, SLOW, SLOW], 1, &[1, 2, 3]),
         ([SLOW, SLOW, Well], 1, &[1, 2, 3]),
         (

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use futures_util::future::join_all;
 use milena_group::{Reply as GroupReply, Request as GroupRequest};
 use milena_rpc::{Reply, ReplyFuture, Request};
 use milena_security::acl::{Access, Operation, ResourceType};
@@ -25,16 +26,19 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     let broker = broker.clone();
     let access = access.clone();
     Box::pin(async move {
-        let _turn = broker.listings.turn(Listing::Groups).await;
         let all = broker.coordinators.groups.all().await;
-        let answers: Vec<_> = all
-            .iter()
-            .map(|coordinator| coordinator.call(GroupRequest::ListGroups(body.clone())))
-            .collect();
+        let asking = async {
+            let calls: Vec<_> = all
+                .iter()
+                .map(|coordinator| coordinator.call(GroupRequest::ListGroups(body.clone())))
+                .collect();
+            join_all(calls).await
+        };
+        let answers = broker.listings.ask(Listing::Groups, asking).await;
 
         let mut response = ListGroupsResponse::default();
         for answer in answers {
-            match answer.await {
+            match answer {
                 Ok(GroupReply::ListGroups(groups)) => response.groups.extend(groups),
                 // another broker lists them
                 Err(ErrorCode::NotCoordinator) => {}

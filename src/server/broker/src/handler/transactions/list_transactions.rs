@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use futures_util::future::join_all;
 use milena_rpc::{Reply, ReplyFuture, Request};
 use milena_security::acl::{Access, Operation, ResourceType};
 use milena_transaction::{Reply as TransactionReply, Request as TransactionRequest};
@@ -25,17 +26,20 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     let broker = broker.clone();
     let access = access.clone();
     Box::pin(async move {
-        let _turn = broker.listings.turn(Listing::Transactions).await;
         let all = broker.coordinators.transactions.all().await;
         let list = || TransactionRequest::ListTransactions(body.clone());
-        let answers: Vec<_> = all
-            .iter()
-            .map(|coordinator| coordinator.call(list()))
-            .collect();
+        let asking = async {
+            let calls: Vec<_> = all
+                .iter()
+                .map(|coordinator| coordinator.call(list()))
+                .collect();
+            join_all(calls).await
+        };
+        let answers = broker.listings.ask(Listing::Transactions, asking).await;
 
         let mut response = ListTransactionsResponse::default();
         for answer in answers {
-            match answer.await {
+            match answer {
                 Ok(TransactionReply::ListTransactions(listed)) if listed.error_code == 0 => {
                     response
                         .transaction_states
