@@ -90,6 +90,7 @@ pub mod names;
 mod open;
 pub mod producers;
 mod read;
+mod resume_point;
 pub mod retention;
 pub mod scrub;
 mod segment;

@@ -28,6 +28,8 @@ const PLAIN_LOCKS: &[&str] = &[
     // counts that change no result: they choose a shard, and limit a cache
     "src/server/broker/src/fetch/purgatory.rs",
     "src/server/broker/src/partition/follower_cache.rs",
+    // a sum over all replicas, for a limit that need not be exact
+    "src/server/broker/src/partition/producer_memory.rs",
     // counts that are only reported
     "src/base/metrics/src/latency.rs",
     "src/storage/tier/src/reader.rs",

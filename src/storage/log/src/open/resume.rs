@@ -10,7 +10,7 @@ use crate::files::checkpoint::read_bytes_up_to;
 use crate::names::{join, resume_point_file};
 use crate::open::Opener;
 use crate::producers::Producers;
-use crate::segment::resume_point::ResumePoint;
+use crate::resume_point::ResumePoint;
 use crate::segment::{Segment, SegmentIndex};
 use crate::write::resume_points::last_batch;
 use crate::write::snapshots::{self, SNAPSHOT_MAX};

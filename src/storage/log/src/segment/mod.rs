@@ -4,7 +4,6 @@
 pub(crate) mod fault;
 pub mod index;
 pub(crate) mod remove;
-pub(crate) mod resume_point;
 pub(crate) mod rolled;
 pub(crate) mod scan;
 pub mod txn_index;

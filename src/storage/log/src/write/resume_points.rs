@@ -19,9 +19,9 @@ use milena_types::Offset;
 use super::snapshots;
 use crate::names::{join, resume_point_file};
 use crate::read::walk::Walk;
+use crate::resume_point::{Fingerprint, ResumePoint};
 use crate::segment::Segment;
 use crate::segment::index::{OFFSET_ENTRY_LEN, TIME_ENTRY_LEN, position_for};
-use crate::segment::resume_point::{Fingerprint, ResumePoint};
 use crate::segment::txn_index::{ABORTED_TXN_LEN, TxnIndex};
 use crate::{Log, ReadError};
 

@@ -8,10 +8,10 @@ use bytes::{Buf, BufMut, Bytes};
 use milena_batch::{BatchHeader, crc32c};
 use milena_types::{LeaderEpoch, Offset, Timestamp};
 
-use super::index::{Entry, IndexBuilder, encode_offsets, encode_times};
-use super::txn_index::AbortedTxn;
 use crate::epochs::LeaderEpochs;
 use crate::producers::Producers;
+use crate::segment::index::{Entry, IndexBuilder, encode_offsets, encode_times};
+use crate::segment::txn_index::AbortedTxn;
 
 /// The only version.
 const VERSION: i16 = 0;
