@@ -66,7 +66,7 @@ def kills(broker: Broker, worker: Worker) -> None:
 
 
 def java_worker(stack: Any, broker: Broker, worker: Worker) -> None:
-    """The setup of docs/use/connect-java.md, with a class that is switched off in Milena's worker."""
+    """The setup of docs/use/connect.md, with a class that is switched off in Milena's worker."""
     lines, file = Path(stack.folder) / "lines.txt", Path(stack.folder) / "connector.json"
     lines.write_text("a\nb\n", encoding="utf-8")
     config = {"connector.class": FILE_SOURCE, "file": str(lines), "topic": "lines", **PLAIN_JSON}
@@ -77,7 +77,7 @@ def java_worker(stack: Any, broker: Broker, worker: Worker) -> None:
         return done.returncode == 0, done.stdout + done.stderr
 
     is_created, answer = command(worker, "create", str(file))
-    expect(f"Milena's answer {answer}", (is_created, DATAGEN in answer, "connect-java.md" in answer), (False, True, True))
+    expect(f"Milena's answer {answer}", (is_created, DATAGEN in answer, "docs/use/connect.md" in answer), (False, True, True))
 
     topics = {f"{what}_storage_topic": f"java-connect-{what}" for what in ("config", "offset", "status")}
     java = JavaWorker(stack, broker, group_id="java-connect", plugin_discovery="service_load", **topics)

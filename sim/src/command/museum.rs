@@ -34,7 +34,7 @@ recently changed crates first
   cargo sim museum --check --at-most 0  all patches apply
   cargo sim museum kafka-13194 --replay --html run.html    show its failure, as `cargo sim \
 replay` does
-  cargo sim museum --table              write docs/simulate/museum.md")]
+  cargo sim museum --table              write docs/internals/museum.md")]
 pub(super) struct Museum {
     /// The bugs by name; all if none is given.
     #[arg(value_name = "ID")]
@@ -57,7 +57,7 @@ pub(super) struct Museum {
     /// Replay the shrunk failure of one bug; what follows are options of `cargo sim replay`.
     #[arg(long, num_args = 0.., allow_hyphen_values = true, value_name = "HOW", requires = "ids")]
     replay: Option<Vec<String>>,
-    /// Measure nothing and write docs/simulate/museum.md.
+    /// Measure nothing and write docs/internals/museum.md.
     #[arg(long, conflicts_with = "check")]
     table: bool,
     /// How many seeds run at a time [default: the number of cores]

@@ -1,4 +1,4 @@
-//! The list of guarantees, which oracles and `docs/simulate/guarantees.md` refer to by id. A
+//! The list of guarantees, which oracles and `docs/internals/guarantees.md` refer to by id. A
 //! guarantee is checked by oracles, or by the tests of the crate that decides it. An id is never
 //! used for another guarantee.
 

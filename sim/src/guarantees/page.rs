@@ -1,4 +1,4 @@
-//! The page `docs/simulate/guarantees.md`: guarantees with the checks of each, what each
+//! The page `docs/internals/guarantees.md`: guarantees with the checks of each, what each
 //! check promises and when it holds, fault families and client operations. All of it comes from the
 //! code, and an entry without a counterpart is an error.
 
@@ -13,7 +13,7 @@ use crate::plan::Damage;
 use crate::workload::OPERATIONS;
 
 /// The page, under the repository.
-pub const PAGE: &str = "docs/simulate/guarantees.md";
+pub const PAGE: &str = "docs/internals/guarantees.md";
 
 const HEAD: &str = "\
 # Guarantees

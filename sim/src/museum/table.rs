@@ -1,4 +1,4 @@
-//! The page `docs/simulate/museum.md`: a table of the planted bugs.
+//! The page `docs/internals/museum.md`: a table of the planted bugs.
 
 use std::fmt::Write;
 use std::path::Path;
@@ -6,7 +6,7 @@ use std::path::Path;
 use super::{PlantedBug, RANGES, Record};
 
 /// The page, under the repository.
-pub const PAGE: &str = "docs/simulate/museum.md";
+pub const PAGE: &str = "docs/internals/museum.md";
 
 const HEAD: &str = "\
 # Planted bugs

@@ -13,7 +13,7 @@ use milena_sim_cluster::plan_file::keys::{KIND, keys_of};
 use milena_sim_cluster::plan_file::{FORM, TITLE, WORDS};
 
 /// The page, under the repository.
-pub const PAGE: &str = "docs/reference/plans.md";
+pub const PAGE: &str = "docs/internals/plans.md";
 
 /// The folders with the types of a plan, under the repository.
 const SOURCES: [&str; 2] = ["sim/cluster/src/plan", "sim/cluster/src/plan_file"];
@@ -45,7 +45,7 @@ arguments in any order, without spaces in values. A line that begins with `#` is
 
 Nodes, disks, clients and topics are counted from 0: `node=1` is `n2`, and `topic=0` is the first
 `topic` line, `t0`. Times are virtual: `us` and keys that end in `_us` are microseconds, those that
-end in `_ms` milliseconds. `knobs` takes any [broker setting](settings.md), and `topic` any setting
+end in `_ms` milliseconds. `knobs` takes any [broker setting](../reference/settings.md), and `topic` any setting
 of a topic.
 ";
 

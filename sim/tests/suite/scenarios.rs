@@ -1,5 +1,4 @@
-//! Every scenario has the output that its file expects, always the same, and `docs/simulate/tour.md` is made
-//! of the current scenarios.
+//! Every scenario has the output that its file expects, always the same.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -119,17 +118,13 @@ fn an_invalid_scenario_is_rejected_before_it_runs() {
 }
 
 #[test]
-fn the_tour_in_the_docs_is_up_to_date() {
+fn scenarios_are_printed_as_chapters() {
     let output = Command::new(env!("CARGO_BIN_EXE_sim"))
         .args(["scenario", "--docs", "scenarios/tour"])
         .current_dir(root())
         .output()
         .unwrap();
     let made = String::from_utf8(output.stdout).unwrap();
-    let kept =
-        fs::read_to_string(root().join("docs/simulate/tour.md")).expect("docs/simulate/tour.md");
-    assert!(
-        made == kept,
-        "cargo sim scenario --docs scenarios/tour > docs/simulate/tour.md"
-    );
+    assert!(made.contains("\n# 8. Replication\n"), "{made}");
+    assert!(made.contains("```text\nstart n1\n----\n"), "{made}");
 }

@@ -10,7 +10,7 @@ pub struct Rule {
     pub id: &'static str,
     /// What must be true.
     pub promise: &'static str,
-    /// The guarantees that it checks, by their ids in `docs/simulate/guarantees.md`.
+    /// The guarantees that it checks, by their ids in `docs/internals/guarantees.md`.
     pub guarantees: &'static [&'static str],
     /// The kinds of [`crate::observation::Observation`] that it gets.
     pub observes: &'static [&'static str],

@@ -76,7 +76,7 @@ impl Plugins {
             format!(
                 "Failed to find any class that implements Connector and which name matches \
                  {class}, available connectors are: {}. Milena loads no Java plugins; \
-                 docs/use/connect-java.md shows how a Java worker runs them against Milena.",
+                 docs/use/connect.md shows how a Java worker runs them against Milena.",
                 all.join(", ")
             )
         })

@@ -9,7 +9,7 @@
 //! brokers' sessions (*soft* state, lost at a failover), and the decision for each request
 //! ([`Metadata::decide`](milena_machine::Decide::decide)): the records to log and Kafka's response.
 //!
-//! Guarantees, with their numbers in `docs/simulate/guarantees.md`:
+//! Guarantees, with their numbers in `docs/internals/guarantees.md`:
 //! - C9: a fenced broker leads no partition, and a partition with an eligible replica has a leader;
 //! - C10: each change of a partition raises its partition epoch by one;
 //! - C11: the same records give the same image, and replaying [`Image::to_records`] gives an equal

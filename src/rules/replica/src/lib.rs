@@ -3,7 +3,7 @@
 //! follower fetches and truncates. It does no I/O: the shell reports events ([`Event`]) and
 //! executes actions ([`Action`]).
 //!
-//! Invariants (with their numbers in `docs/simulate/guarantees.md`):
+//! Invariants (with their numbers in `docs/internals/guarantees.md`):
 //! - L6: the high watermark never passes the log end offset. It falls only when the log is
 //!   truncated to match another leader.
 //! - L13: acks=all is rejected below `min.insync.replicas`, before or after the append, never

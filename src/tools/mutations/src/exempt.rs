@@ -1,5 +1,5 @@
 //! The code that gets no mutants, because it tests or observes behaviour and has none itself.
-//! `docs/simulate/mutants.md` states these rules.
+//! `docs/internals/mutants.md` states these rules.
 
 use std::path::Path;
 

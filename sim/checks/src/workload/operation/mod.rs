@@ -40,7 +40,7 @@ pub struct Operation {
     pub name: &'static str,
     /// What it does, for tables.
     pub what: &'static str,
-    /// The guarantees that it tests, by their ids in `docs/simulate/guarantees.md`.
+    /// The guarantees that it tests, by their ids in `docs/internals/guarantees.md`.
     pub guarantees: &'static [&'static str],
     /// The arguments that are numbers.
     pub numbers: &'static [&'static str],

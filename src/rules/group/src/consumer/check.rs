@@ -1,5 +1,5 @@
 //! The invariants of a consumer group, for tests and the simulator. G1 to G4 are in
-//! docs/simulate/guarantees.md.
+//! docs/internals/guarantees.md.
 
 use std::collections::BTreeSet;
 

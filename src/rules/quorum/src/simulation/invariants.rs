@@ -1,4 +1,4 @@
-//! The invariants of any run: C1 to C4 of `docs/simulate/guarantees.md`, and the ones that they
+//! The invariants of any run: C1 to C4 of `docs/internals/guarantees.md`, and the ones that they
 //! depend on. This file does not use the core. The simulation reports to it, and its own tests do
 //! so by hand: each test breaks one invariant and expects exactly that one to fail.
 

@@ -1,4 +1,4 @@
-//! The invariants of any run, with their numbers in `docs/simulate/guarantees.md`.
+//! The invariants of any run, with their numbers in `docs/internals/guarantees.md`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
