@@ -41,6 +41,7 @@ pub fn build(root: &Path) -> Result<Programs, String> {
     let of_binary = Programs::build(cargo::plain(root).args(all).arg("--test=binary"))?;
 
     programs.tests.extend(of_binary.tests);
+    programs.binaries.extend(of_binary.binaries);
     Ok(programs)
 }
 

@@ -12,7 +12,7 @@ use crate::cargo;
 #[derive(Default)]
 pub struct Programs {
     pub tests: Vec<TestProgram>,
-    binaries: BTreeMap<String, PathBuf>,
+    pub(super) binaries: BTreeMap<String, PathBuf>,
 }
 
 /// The compiled tests of one target.
