@@ -2,6 +2,7 @@
 
 import json
 import os
+import shutil
 import signal
 import time
 from typing import Any
@@ -53,6 +54,9 @@ def test_a_sick_node_steps_aside_and_returns(lab: Lab, sickness: str, is_control
     with nodes.sick(node, sickness):
         cluster.nodes[node].until_printed("this broker is sidelined")
         traffic.until_prompt()
+
+        # A tool that asks only once gets an answer, also from the sick node.
+        assert TOPIC in Producer({"bootstrap.servers": cluster.addresses[f"client{node}"]}).list_topics().topics
         until("doctor names the cause", lambda: cause in output_of("doctor"))
         until("explain names the cause", lambda: cause in output_of("explain", "topic", TOPIC))
 
@@ -97,6 +101,18 @@ def test_a_frozen_disk_with_the_audit_log_holds_up_no_other_disk(lab: Lab) -> No
 
     until("the audit log catches up", lambda: "retention.ms" in (disk.path / "audit").read_text())
     until("nothing is lost", lambda: len(cluster.records("t")) == 2 * count)
+
+
+def test_a_shorter_retention_frees_a_full_disk(lab: Lab) -> None:
+    disk = Disk(lab, "disk")
+    soon = {"log.retention.check.interval.ms": 200, "log.initial.task.delay.ms": 0, "log.segment.delete.delay.ms": 0}
+    cluster = Cluster(lab, settings={"log.dirs": disk.path / "data", **soon})
+    cluster.milena("produce", "t", stdin=f"{os.urandom(50_000).hex()}\n" * 100)
+
+    with disk.full():
+        cluster.milena("topic", "alter", "t", "--set", "retention.ms=1")
+        until("the segment is freed", lambda: shutil.disk_usage(disk.path).free > 3 << 20)
+        cluster.milena("produce", "t", stdin="there is room again")
 
 
 def test_a_paused_controller_fences_nobody(lab: Lab) -> None:

@@ -100,7 +100,7 @@ pub struct Broker {
     pub(crate) coordinators: Arc<Coordinators>,
     pub(crate) moves: Arc<ReplicaMoves>,
     pub(crate) recorder: Recorder,
-    sickness: Arc<SicknessWatch>,
+    pub(crate) sickness: Arc<SicknessWatch>,
     /// `None` until the node has set it.
     pub(crate) node_metrics: Shared<Option<NodeMetrics>>,
     /// `None` until the node has set it.

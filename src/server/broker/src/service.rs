@@ -125,6 +125,7 @@ impl Service for BrokerService {
 
     fn disconnected(&self, connection: &Arc<ConnectionInfo>) {
         self.0.shares.disconnected(connection);
+        self.0.sickness.disconnected(connection.peer);
     }
 
     fn call<'a>(&'a self, request: Request) -> BoxFuture<'a, Call> {
@@ -171,7 +172,7 @@ impl BrokerService {
     /// next one of the same connection waits for the answer, and sees its effects.
     async fn answer(&self, request: Request) -> Call {
         let broker = &self.0;
-        if ROUTING.contains(&request.key) && broker.metadata.is_stuck() {
+        if ROUTING.contains(&request.key) && broker.sickness.sends_away(request.connection.peer) {
             // Kafka has no error for this. A client that loses its connection asks another broker.
             let reason = "this broker's metadata is out of date, since its disk is sick".to_owned();
             return Call::ready(Reply::Close { reason });

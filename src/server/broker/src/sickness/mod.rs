@@ -6,6 +6,8 @@ mod disk_probe;
 pub(crate) mod peer_probes;
 mod probe_times;
 
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -26,6 +28,9 @@ use peer_probes::PeerProbes;
 
 /// On a sick disk, metadata that has not arrived within this time will not come soon.
 const METADATA_DELAY_MAX: Duration = Duration::from_secs(1);
+/// How many answers a connection gets from metadata that is stuck. A tool that asks once would fail
+/// without one. A client that keeps asking has found that they are wrong.
+const OUTDATED_ANSWERS_MAX: u32 = 3;
 
 const SIDELINED: Metric = Metric::gauge(
     "milena_broker_sidelined",
@@ -45,6 +50,8 @@ pub(crate) struct SicknessWatch {
     min_insync_replicas: usize,
     /// A metadata offset of the controller, and when this broker heard of it.
     awaited: Shared<Option<(i64, Instant)>>,
+    /// How often each connection has asked for metadata that was stuck.
+    outdated_answers: Shared<BTreeMap<SocketAddr, u32>>,
 }
 
 impl SicknessWatch {
@@ -76,6 +83,7 @@ impl SicknessWatch {
                 .try_into()
                 .unwrap_or(1),
             awaited: runtime.shared(None),
+            outdated_answers: runtime.shared(BTreeMap::new()),
         }
     }
 
@@ -148,6 +156,24 @@ impl SicknessWatch {
                 partition.depose(LeaderEpoch(claim.epoch)).await;
             }
         }
+    }
+
+    /// Whether the client at `peer`, which asks for leaders or coordinators, must ask another broker.
+    pub(crate) fn sends_away(&self, peer: SocketAddr) -> bool {
+        if !self.metadata.is_stuck() {
+            return false;
+        }
+
+        self.outdated_answers.with_now(|answers| {
+            let count = answers.entry(peer).or_default();
+            *count += 1;
+            *count > OUTDATED_ANSWERS_MAX
+        })
+    }
+
+    pub(crate) fn disconnected(&self, peer: SocketAddr) {
+        self.outdated_answers
+            .with_now(|answers| answers.remove(&peer));
     }
 
     pub(crate) fn report_metrics(&self, report: &mut Report) {

@@ -150,6 +150,10 @@ impl Log {
             return Err(self.fence_retention(error));
         }
 
+        // No append may follow, as on a full disk. The old segment's files stay open, and keep their
+        // space, until a ticket has taken them. So this roll must be due for one like any other.
+        self.unsynced
+            .insert(self.active.base, self.active.file.clone());
         Ok(true)
     }
 
