@@ -178,6 +178,14 @@ fn a_minimum_that_only_the_brokers_know_counts() {
             initial_levels,
             ..settings()
         });
+
+        // A cluster that Kafka has created may have no default in its metadata.
+        let mut removal = crate::image::cluster_config("min.insync.replicas", String::new());
+        if let MetadataRecord::Config(record) = &mut removal {
+            record.value = None;
+        }
+        world.commit(vec![removal]);
+
         world.start(1);
         world.start(2);
         world.create(vec![assigned("t", &[(0, &[1, 2])])]);
