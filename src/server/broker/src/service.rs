@@ -172,7 +172,7 @@ impl BrokerService {
     /// next one of the same connection waits for the answer, and sees its effects.
     async fn answer(&self, request: Request) -> Call {
         let broker = &self.0;
-        if ROUTING.contains(&request.key) && broker.sickness.sends_away(request.connection.peer) {
+        if ROUTING.contains(&request.key) && broker.sickness.sends_away(&request.connection) {
             // Kafka has no error for this. A client that loses its connection asks another broker.
             let reason = "this broker's metadata is out of date, since its disk is sick".to_owned();
             return Call::ready(Reply::Close { reason });

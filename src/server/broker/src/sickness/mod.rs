@@ -14,6 +14,7 @@ use std::time::Duration;
 use milena_history::EventKind;
 use milena_metadata::{LeaderClaim, Sickness, Sidelined, Symptoms, Verdict};
 use milena_metrics::{Metric, Report};
+use milena_rpc::ConnectionInfo;
 use milena_runtime::{Runtime, Shared};
 use milena_types::{Instant, LeaderEpoch, NodeId, PartitionIndex, TopicIdPartition, Uuid};
 
@@ -158,14 +159,23 @@ impl SicknessWatch {
         }
     }
 
-    /// Whether the client at `peer`, which asks for leaders or coordinators, must ask another broker.
-    pub(crate) fn sends_away(&self, peer: SocketAddr) -> bool {
+    /// Whether the client that asks for leaders or coordinators must ask another broker.
+    pub(crate) fn sends_away(&self, connection: &ConnectionInfo) -> bool {
         if !self.metadata.is_stuck() {
             return false;
         }
 
+        // Our own client always tries another one, and its tools must not take an old ISR for true.
+        if connection
+            .software
+            .get()
+            .is_some_and(|software| software.name == "milena")
+        {
+            return true;
+        }
+
         self.outdated_answers.with_now(|answers| {
-            let count = answers.entry(peer).or_default();
+            let count = answers.entry(connection.peer).or_default();
             *count += 1;
             *count > OUTDATED_ANSWERS_MAX
         })

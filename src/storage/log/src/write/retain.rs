@@ -136,7 +136,18 @@ impl Log {
     /// Starts a new segment, durably. If the old segments were deleted without it, the log would
     /// lose its offsets. Returns false if there was no space.
     pub(crate) async fn roll_to_delete(&mut self, now: Timestamp) -> Result<bool, LogError> {
-        match self.roll(now).await {
+        let mut rolled = self.roll(now).await;
+        if self
+            .writer
+            .points()
+            .reserve()
+            .release_if_full(&rolled)
+            .await
+        {
+            rolled = self.roll(now).await;
+        }
+
+        match rolled {
             Ok(()) => {}
             Err(error) if crate::is_no_space(&error) => return Ok(false),
             Err(error) => return Err(self.fence_retention(error)),
