@@ -76,6 +76,13 @@ impl Lifecycle {
             match result.map(|committed| committed.reply) {
                 Ok(Reply::RegisterBroker(reply)) => {
                     match ErrorCode::from_wire(reply.error_code) {
+                        // An epoch is an offset, so this controller has lost metadata. The node's
+                        // own metadata log finds that too, and stops the node with the cure.
+                        Some(ErrorCode::None)
+                            if reply.broker_epoch <= self.registration.epoch().get() =>
+                        {
+                            tracing::warn!("the controller gave this broker no new epoch");
+                        }
                         Some(ErrorCode::None) => {
                             always!(reply.broker_epoch >= 0, "a registered broker has an epoch");
                             self.registration.set_epoch(BrokerEpoch(reply.broker_epoch));
