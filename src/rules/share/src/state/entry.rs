@@ -12,7 +12,7 @@ use milena_wire::messages::share_update_value::{self, ShareUpdateValue};
 use milena_wire::share_record::ShareRecord;
 
 use super::batches::{convert, merge, normalize};
-use super::lost_end::{decode_progress_epoch, encode_progress_epoch, lost_offsets, truncated};
+use super::lost_end::{Lineage, truncated};
 use super::terms::{
     EpochStart, ShareKey, StateBatch, StateError, StateWrite, StoredState, UNKNOWN_COUNT,
     UNKNOWN_OFFSET,
@@ -25,9 +25,7 @@ pub(super) const BATCHES_MAX: usize = 100_000;
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct Entry {
     pub state: StoredState,
-    /// The leader epoch in which the state last moved. Snapshots of Kafka and of earlier releases
-    /// do not tell.
-    progress_epoch: Option<i32>,
+    lineage: Lineage,
     snapshot_epoch: i32,
     created_at: Timestamp,
     /// The offset of its newest snapshot in the log.
@@ -93,7 +91,8 @@ impl Entry {
             let is_new_reset = start_offset != UNKNOWN_OFFSET
                 && start_offset != previous.state.start_offset
                 && !is_in_use
-                && previous.updates == 0;
+                && previous.updates == 0
+                && previous.lineage.known_epochs.is_empty();
             if state_epoch == previous.state.state_epoch && !is_new_reset {
                 sometimes!("share state: an initialization was repeated");
                 return Ok(None);
@@ -112,8 +111,11 @@ impl Entry {
             batches: Vec::new(),
         };
         let epoch = previous.map_or(0, Entry::next_snapshot_epoch);
-        let progress_epoch = leader_epoch.filter(|_| start_offset != UNKNOWN_OFFSET);
-        Ok(Some(snapshot(key, &state, progress_epoch, epoch, now, now)))
+        let lineage = Lineage {
+            progress_epoch: leader_epoch.filter(|_| start_offset != UNKNOWN_OFFSET),
+            known_epochs: Vec::new(),
+        };
+        Ok(Some(snapshot(key, &state, &lineage, epoch, now, now)))
     }
 
     /// Fences the leaders before `leader_epoch`, and forgets what a log with `log_epochs` has lost.
@@ -125,10 +127,12 @@ impl Entry {
         updates_max: usize,
         now: Timestamp,
     ) -> Result<Effect, StateError> {
-        let lost = self
-            .progress_epoch
-            .and_then(|epoch| lost_offsets(&self.state, epoch, log_epochs));
-        if leader_epoch == self.state.leader_epoch && lost.is_none() {
+        let lost = self.lineage.lost_offsets(&self.state, log_epochs);
+        let lineage = self.lineage.after_read(leader_epoch, log_epochs);
+        let has_no_epochs = lineage.known_epochs.is_empty();
+
+        let has_no_news = lost.is_none() && (has_no_epochs || lineage == self.lineage);
+        if leader_epoch == self.state.leader_epoch && has_no_news {
             return Ok(Effect::answering(self.state.clone()));
         }
 
@@ -139,24 +143,28 @@ impl Entry {
             delivery_complete_count: UNKNOWN_COUNT,
             batches: Vec::new(),
         };
-        let Some(lost) = lost else {
+        if lost.is_none() && has_no_epochs {
             return Ok(Effect {
                 record: Some(self.write(key, &only_the_epoch, updates_max, now)?),
                 state: self.state.clone(),
                 lost: None,
             });
-        };
+        }
 
-        // An update can only add to the batches.
+        // An update can only add to the batches, and has no lineage.
         self.check(&only_the_epoch)?;
+        let kept = match &lost {
+            Some(lost) => truncated(&self.state, lost.start),
+            None => self.state.clone(),
+        };
         let state = StoredState {
             leader_epoch,
-            ..truncated(&self.state, lost.start)
+            ..kept
         };
         Ok(Effect {
-            record: Some(self.next_snapshot(key, &state, self.progress_epoch, now)),
+            record: Some(self.next_snapshot(key, &state, &lineage, now)),
             state,
-            lost: Some(lost),
+            lost,
         })
     }
 
@@ -178,8 +186,7 @@ impl Entry {
         }
 
         sometimes!("share state: a snapshot replaced updates");
-        let progress_epoch =
-            self.progress_epoch_after(next.leader_epoch, next.start_offset, &next.batches);
+        let lineage = self.lineage_after(next.leader_epoch, next.start_offset, &next.batches);
         next.batches = merge(&self.state.batches, &next.batches, next.start_offset);
         if next.batches.len() > BATCHES_MAX {
             return Err(invalid(&format!(
@@ -187,35 +194,44 @@ impl Entry {
             )));
         }
 
-        Ok(self.next_snapshot(key, &next, progress_epoch, now))
+        Ok(self.next_snapshot(key, &next, &lineage, now))
     }
 
     /// A new snapshot of the same state.
     pub(super) fn snapshot(&self, key: &ShareKey, now: Timestamp) -> ShareRecord {
-        self.next_snapshot(key, &self.state, self.progress_epoch, now)
+        self.next_snapshot(key, &self.state, &self.lineage, now)
     }
 
     fn next_snapshot(
         &self,
         key: &ShareKey,
         state: &StoredState,
-        progress_epoch: Option<i32>,
+        lineage: &Lineage,
         now: Timestamp,
     ) -> ShareRecord {
         let epoch = self.next_snapshot_epoch();
-        snapshot(key, state, progress_epoch, epoch, self.created_at, now)
+        snapshot(key, state, lineage, epoch, self.created_at, now)
     }
 
     /// A change that only fences says nothing about its leader's log: that leader may have been
     /// replaced before the offsets were reset.
-    fn progress_epoch_after(
+    fn lineage_after(
         &self,
         leader_epoch: i32,
         start_offset: i64,
         changed: &[StateBatch],
-    ) -> Option<i32> {
+    ) -> Lineage {
         let has_moved = start_offset > self.state.start_offset || !changed.is_empty();
-        self.progress_epoch.max(has_moved.then_some(leader_epoch))
+        let mut lineage = self.lineage.clone();
+        lineage.progress_epoch = lineage
+            .progress_epoch
+            .max(has_moved.then_some(leader_epoch));
+
+        // This leader has not shown its log: it may be a broker of Kafka.
+        if leader_epoch > self.state.leader_epoch {
+            lineage.known_epochs.clear();
+        }
+        lineage
     }
 
     fn check(&self, write: &StateWrite) -> Result<(), StateError> {
@@ -289,7 +305,7 @@ impl Entry {
                 delivery_complete_count: value.delivery_complete_count,
                 batches: normalize(&batches, value.start_offset),
             },
-            progress_epoch: decode_progress_epoch(&value.unknown_tagged_fields),
+            lineage: Lineage::decode(&value.unknown_tagged_fields),
             snapshot_epoch: value.snapshot_epoch,
             created_at: Timestamp(value.create_timestamp),
             snapshot_offset: offset,
@@ -300,7 +316,7 @@ impl Entry {
     pub(super) fn apply_update(&mut self, value: &ShareUpdateValue) {
         let batches = convert!(value.state_batches => StateBatch);
         let leader_epoch = self.state.leader_epoch.max(value.leader_epoch);
-        self.progress_epoch = self.progress_epoch_after(leader_epoch, value.start_offset, &batches);
+        self.lineage = self.lineage_after(leader_epoch, value.start_offset, &batches);
 
         let state = &mut self.state;
         state.leader_epoch = leader_epoch;
@@ -341,7 +357,7 @@ fn snapshot_key(key: &ShareKey) -> ShareSnapshotKey {
 fn snapshot(
     key: &ShareKey,
     state: &StoredState,
-    progress_epoch: Option<i32>,
+    lineage: &Lineage,
     snapshot_epoch: i32,
     created_at: Timestamp,
     now: Timestamp,
@@ -355,7 +371,7 @@ fn snapshot(
         create_timestamp: created_at.0,
         write_timestamp: now.0,
         state_batches: convert!(state.batches => share_snapshot_value::StateBatch, Default::default()),
-        unknown_tagged_fields: encode_progress_epoch(progress_epoch),
+        unknown_tagged_fields: lineage.encode(),
     };
     ShareRecord::ShareSnapshot(snapshot_key(key), Some(value))
 }

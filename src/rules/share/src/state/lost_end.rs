@@ -7,6 +7,10 @@
 //! that it covers were written in that epoch or before. So if a later epoch begins below the end of
 //! the state, the records from there on are other ones.
 //!
+//! A second unclean election can bring back records of an *earlier* epoch, at offsets where the
+//! group has finished other ones. So a state also remembers the epochs of its last leader's log, and
+//! keeps only the offsets on which that log and the next one agree.
+//!
 //! A leader sends the epochs of its log when it reads the state. One record then both fences the
 //! former leaders and takes the state back, so no late write can bring the lost progress back.
 //!
@@ -22,23 +26,104 @@ use super::terms::{EpochStart, StateBatch, StoredState};
 const LOG_EPOCHS_TAG: u32 = 10_000;
 /// In a snapshot. An update needs none: its leader epoch is the progress epoch if it moves the state.
 const PROGRESS_EPOCH_TAG: u32 = 10_000;
+/// In a snapshot, encoded like [`LOG_EPOCHS_TAG`].
+const KNOWN_EPOCHS_TAG: u32 = 10_001;
 
-/// The offsets that `state` covers, and whose records a log with `log_epochs` no longer has.
-pub(super) fn lost_offsets(
-    state: &StoredState,
-    progress_epoch: i32,
-    log_epochs: &[EpochStart],
-) -> Option<Range<i64>> {
-    let later = log_epochs
-        .iter()
-        .find(|start| start.epoch > progress_epoch)?;
-    let end = match state.batches.last() {
-        Some(last) => last.last_offset.saturating_add(1),
-        None => state.start_offset,
+/// How many epochs of a log a state keeps. If the next log has none of them, the group goes back to
+/// that log's start.
+const KNOWN_EPOCHS_MAX: usize = 32;
+
+/// Tells which records the offsets of a state mean. Snapshots of Kafka do not have it.
+#[derive(Clone, Default, PartialEq, Eq, Debug)]
+pub(super) struct Lineage {
+    /// The leader epoch in which the state last moved.
+    pub progress_epoch: Option<i32>,
+    /// The newest epochs in the log of the state's leader. Empty if that leader has not sent them.
+    pub known_epochs: Vec<EpochStart>,
+}
+
+impl Lineage {
+    /// The offsets that `state` covers, and whose records a log with `log_epochs` no longer has.
+    pub(super) fn lost_offsets(
+        &self,
+        state: &StoredState,
+        log_epochs: &[EpochStart],
+    ) -> Option<Range<i64>> {
+        let end = match state.batches.last() {
+            Some(last) => last.last_offset.saturating_add(1),
+            None => state.start_offset,
+        };
+
+        let later_start = self
+            .progress_epoch
+            .and_then(|epoch| log_epochs.iter().find(|start| start.epoch > epoch))
+            .map_or(end, |start| start.offset);
+        let agreed_end = self.agreed_end(log_epochs, end).unwrap_or(end);
+
+        let first_lost = later_start.min(agreed_end);
+        (0..end).contains(&first_lost).then_some(first_lost..end)
+    }
+
+    /// Up to where the two logs have the same records below `end`, if that can be told. Logs with
+    /// the same epoch at one offset are equal up to that offset, so the highest such offset counts.
+    fn agreed_end(&self, log_epochs: &[EpochStart], end: i64) -> Option<i64> {
+        let log_start = log_epochs.first()?.offset;
+        if self.known_epochs.first()?.offset >= end {
+            return None;
+        }
+
+        for EpochStart { epoch, .. } in self.known_epochs.iter().rev() {
+            let known = offsets_of(&self.known_epochs, *epoch);
+            let present = offsets_of(log_epochs, *epoch);
+            let common = known.start.max(present.start)..known.end.min(present.end).min(end);
+            if !common.is_empty() {
+                return Some(common.end);
+            }
+        }
+        Some(log_start)
+    }
+
+    /// The lineage after the leader of `leader_epoch` has shown the epochs of its log.
+    pub(super) fn after_read(&self, leader_epoch: i32, log_epochs: &[EpochStart]) -> Lineage {
+        // The offsets may have been reset after this leader was replaced.
+        let is_stale = Some(leader_epoch) < self.progress_epoch;
+        let kept = if is_stale { 0 } else { KNOWN_EPOCHS_MAX };
+        Lineage {
+            progress_epoch: self.progress_epoch,
+            known_epochs: log_epochs[log_epochs.len().saturating_sub(kept)..].to_vec(),
+        }
+    }
+
+    pub(super) fn encode(&self) -> UnknownTags {
+        let mut fields = Vec::new();
+        if let Some(epoch) = self.progress_epoch {
+            fields.push(TaggedField {
+                tag: PROGRESS_EPOCH_TAG,
+                data: epoch.to_be_bytes().to_vec().into(),
+            });
+        }
+        if !self.known_epochs.is_empty() {
+            fields.push(encode_epochs(KNOWN_EPOCHS_TAG, &self.known_epochs));
+        }
+        UnknownTags::from(fields)
+    }
+
+    pub(super) fn decode(tags: &[TaggedField]) -> Lineage {
+        let epoch_bytes = data_of(tags, PROGRESS_EPOCH_TAG).try_into().ok();
+        Lineage {
+            progress_epoch: epoch_bytes.map(i32::from_be_bytes),
+            known_epochs: decode_epochs(data_of(tags, KNOWN_EPOCHS_TAG)),
+        }
+    }
+}
+
+/// Empty if the log lacks `epoch`. The newest epoch has no end.
+fn offsets_of(log_epochs: &[EpochStart], epoch: i32) -> Range<i64> {
+    let Ok(index) = log_epochs.binary_search_by_key(&epoch, |start| start.epoch) else {
+        return Range::default();
     };
-    (0..end)
-        .contains(&later.offset)
-        .then_some(later.offset..end)
+    let next = log_epochs.get(index + 1);
+    log_epochs[index].offset..next.map_or(i64::MAX, |next| next.offset)
 }
 
 /// What `state` says about the records below `end`.
@@ -69,16 +154,26 @@ pub(super) fn truncated(state: &StoredState, end: i64) -> StoredState {
 }
 
 pub(super) fn encode_log_epochs(log_epochs: &[EpochStart]) -> UnknownTags {
+    UnknownTags::from(vec![encode_epochs(LOG_EPOCHS_TAG, log_epochs)])
+}
+
+pub(super) fn decode_log_epochs(tags: &[TaggedField]) -> Vec<EpochStart> {
+    decode_epochs(data_of(tags, LOG_EPOCHS_TAG))
+}
+
+fn encode_epochs(tag: u32, log_epochs: &[EpochStart]) -> TaggedField {
     let mut data = Vec::new();
     for start in log_epochs {
         data.extend(start.epoch.to_be_bytes());
         data.extend(start.offset.to_be_bytes());
     }
-    tags_with(LOG_EPOCHS_TAG, data)
+    TaggedField {
+        tag,
+        data: data.into(),
+    }
 }
 
-pub(super) fn decode_log_epochs(tags: &[TaggedField]) -> Vec<EpochStart> {
-    let mut data = data_of(tags, LOG_EPOCHS_TAG);
+fn decode_epochs(mut data: &[u8]) -> Vec<EpochStart> {
     let mut log_epochs = Vec::new();
     while let Some((epoch, rest)) = data.split_first_chunk()
         && let Some((offset, rest)) = rest.split_first_chunk()
@@ -90,23 +185,6 @@ pub(super) fn decode_log_epochs(tags: &[TaggedField]) -> Vec<EpochStart> {
         data = rest;
     }
     log_epochs
-}
-
-pub(super) fn encode_progress_epoch(epoch: Option<i32>) -> UnknownTags {
-    match epoch {
-        Some(epoch) => tags_with(PROGRESS_EPOCH_TAG, epoch.to_be_bytes().to_vec()),
-        None => UnknownTags::new(),
-    }
-}
-
-pub(super) fn decode_progress_epoch(tags: &[TaggedField]) -> Option<i32> {
-    let bytes = data_of(tags, PROGRESS_EPOCH_TAG).try_into().ok()?;
-    Some(i32::from_be_bytes(bytes))
-}
-
-fn tags_with(tag: u32, data: Vec<u8>) -> UnknownTags {
-    let data = data.into();
-    UnknownTags::from(vec![TaggedField { tag, data }])
 }
 
 /// Empty if the field is missing.

@@ -143,7 +143,7 @@ pub enum Operation {
     Read {
         /// The reader's leader epoch.
         leader_epoch: i32,
-        /// The newest epochs of the reader's log, in ascending order. Kafka sends none.
+        /// The epochs of the reader's log, in ascending order. Kafka sends none.
         log_epochs: Vec<EpochStart>,
     },
     /// Changes the state.

@@ -296,6 +296,33 @@ fn a_state_forgets_the_records_that_the_log_has_lost() {
 }
 
 #[test]
+fn a_state_keeps_the_offsets_on_which_two_logs_agree() {
+    for (next_log, start) in [
+        // A second unclean election brings back what the first one dropped.
+        (vec![(0, 0), (3, 25)], 10),
+        (vec![(0, 0), (3, 50)], 10),
+        (vec![(0, 15), (3, 50)], 15),
+        // The last leader wrote nothing; compaction has moved an epoch; retention has passed.
+        (vec![(0, 0), (1, 10), (3, 30)], 30),
+        (vec![(0, 0), (1, 20), (3, 30)], 30),
+        (vec![(3, 40)], 30),
+    ] {
+        let mut world = World::initialized();
+        world.ask(0, read(2, &[(0, 0), (1, 10), (2, 30)])).unwrap();
+        let progress = StateWrite {
+            leader_epoch: 2,
+            ..write(30, &[])
+        };
+        world.write(progress).unwrap();
+        world.wait_an_interval();
+        world.fail_over();
+
+        let state = world.ask(0, read(3, &next_log)).unwrap();
+        assert_eq!(state.start_offset, start, "{next_log:?}");
+    }
+}
+
+#[test]
 fn a_complete_log_and_a_fenced_leader_take_nothing_back() {
     let mut world = World::initialized();
     world.write(write(30, &[])).unwrap();

@@ -30,8 +30,6 @@ const PATIENCE: Duration = Duration::from_secs(10);
 const BACKOFF_FIRST: Duration = Duration::from_millis(10);
 /// The longest wait between two attempts.
 const BACKOFF_MAX: Duration = Duration::from_millis(250);
-/// How many of its newest epochs a leader shows when it reads a state.
-const LOG_EPOCHS_MAX: usize = 1000;
 
 /// The client of share coordinators. Clones share its connections.
 #[derive(Clone)]
@@ -68,9 +66,7 @@ impl Persister {
         leader_epoch: i32,
         epochs: &LeaderEpochs,
     ) -> Answer {
-        let all = epochs.entries();
-        let newest = &all[all.len().saturating_sub(LOG_EPOCHS_MAX)..];
-        let starts = newest.iter().map(|entry| EpochStart {
+        let starts = epochs.entries().iter().map(|entry| EpochStart {
             epoch: entry.epoch.get(),
             offset: entry.start.get(),
         });
