@@ -1,389 +1,29 @@
-//! Tests the client with brokers in the same process. They keep their logs in memory, move leaders,
-//! break connections and lose responses.
+//! Tests producers, readers and metadata, while leaders move, connections break and responses are lost.
 
 use std::collections::BTreeMap;
-use std::ops::RangeInclusive;
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use bytes::Bytes;
-use milena_batch::{Batch, ProduceRules, validate_produce};
+use milena_batch::Compression;
 use milena_client::{
-    Acks, Client, ClientConfig, Compression, FetchOptions, Isolation, NewTopic, OffsetSpec,
-    Producer, ProducerConfig, ProducerRecord,
+    Acks, Client, ClientConfig, FetchOptions, Isolation, NewTopic, OffsetSpec, Producer,
+    ProducerConfig, ProducerRecord,
 };
-use milena_rpc::{Call, Limits, Reply, Request, Service, serve};
-use milena_runtime::BoxFuture;
-use milena_types::{
-    ErrorCode, LeaderEpoch, Offset, PartitionIndex, Timestamp, TopicId, TopicName, TopicPartition,
-};
-use milena_wire::messages::api_versions_response::{ApiVersion, ApiVersionsResponse};
-use milena_wire::messages::create_topics_request::CreateTopicsRequest;
-use milena_wire::messages::create_topics_response::{CreatableTopicResult, CreateTopicsResponse};
-use milena_wire::messages::fetch_request::FetchRequest;
-use milena_wire::messages::fetch_response::{FetchResponse, FetchableTopicResponse, PartitionData};
-use milena_wire::messages::init_producer_id_response::InitProducerIdResponse;
-use milena_wire::messages::list_offsets_request::ListOffsetsRequest;
-use milena_wire::messages::list_offsets_response::{
-    ListOffsetsPartitionResponse, ListOffsetsResponse, ListOffsetsTopicResponse,
-};
-use milena_wire::messages::metadata_request::MetadataRequest;
-use milena_wire::messages::metadata_response::{
-    MetadataResponse, MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
-};
-use milena_wire::messages::produce_request::ProduceRequest;
-use milena_wire::messages::produce_response::{
-    PartitionProduceResponse, ProduceResponse, TopicProduceResponse,
-};
-use milena_wire::{ApiKey, Records, Str};
-use milena_world::{EPOCH_MS, SteppedWorld};
+use milena_types::{ErrorCode, Offset, PartitionIndex, TopicName, TopicPartition};
+use milena_wire::ApiKey;
+use milena_world::SteppedWorld;
 
-const APIS: [ApiKey; 7] = [
-    ApiKey::ApiVersions,
-    ApiKey::Metadata,
-    ApiKey::CreateTopics,
-    ApiKey::Produce,
-    ApiKey::Fetch,
-    ApiKey::ListOffsets,
-    ApiKey::InitProducerId,
-];
-
-/// The state shared by all nodes.
-#[derive(Default)]
-struct Cluster {
-    topics: BTreeMap<String, (TopicId, i32)>,
-    logs: BTreeMap<(TopicId, i32), Vec<Batch>>,
-    leader: i32,
-    epoch: i32,
-    /// How many Produce requests lose their response because the connection breaks.
-    lose_replies: usize,
-    /// Error codes for the next Produce requests.
-    errors: Vec<ErrorCode>,
-    produces: usize,
-    identities: i64,
-    /// The node of each Metadata request.
-    asked: Vec<i32>,
-    /// The node that answers Metadata with `REBOOTSTRAP_REQUIRED`.
-    retired: Option<i32>,
-}
-
-struct Node {
-    id: i32,
-    cluster: Arc<Mutex<Cluster>>,
-}
-
-impl Cluster {
-    fn end(&self, at: (TopicId, i32)) -> Offset {
-        self.logs
-            .get(&at)
-            .and_then(|log| log.last())
-            .map_or(Offset(0), |batch| batch.header.next_offset())
-    }
-
-    fn produce(&mut self, node: i32, request: &ProduceRequest) -> ProduceResponse {
-        let mut responses = Vec::new();
-        for topic in &request.topic_data {
-            let mut partition_responses = Vec::new();
-            for partition in &topic.partition_data {
-                let at = (topic.topic_id, partition.index);
-                let bytes = partition.records.clone().unwrap().into_bytes().unwrap();
-                let (code, base_offset) = match self.errors.pop() {
-                    Some(code) => (code, -1),
-                    None if node != self.leader => (ErrorCode::NotLeaderOrFollower, -1),
-                    None => self.append(at, bytes),
-                };
-                partition_responses.push(PartitionProduceResponse {
-                    index: partition.index,
-                    error_code: code.code(),
-                    base_offset,
-                    ..Default::default()
-                });
-            }
-
-            let topic_id = topic.topic_id;
-            responses.push(TopicProduceResponse {
-                topic_id,
-                partition_responses,
-                ..Default::default()
-            });
-        }
-
-        ProduceResponse {
-            responses,
-            ..Default::default()
-        }
-    }
-
-    fn append(&mut self, at: (TopicId, i32), bytes: Bytes) -> (ErrorCode, i64) {
-        let batch = validate_produce(bytes, &ProduceRules::defaults(Timestamp(EPOCH_MS)));
-        let batch = batch
-            .expect("the client makes valid batches")
-            .pop()
-            .expect("one batch");
-        let log = self.logs.entry(at).or_default();
-        let same = log.iter().find(|old| {
-            old.header.producer_id.is_idempotent()
-                && old.header.producer_id == batch.header.producer_id
-                && old.header.base_sequence == batch.header.base_sequence
-        });
-        if let Some(old) = same {
-            return (ErrorCode::None, old.header.base_offset.get());
-        }
-
-        let end = log
-            .last()
-            .map_or(Offset(0), |batch| batch.header.next_offset());
-        let placed: Vec<u8> = batch
-            .placed_at(end, LeaderEpoch(self.epoch))
-            .iter()
-            .flat_map(|piece| piece.to_vec())
-            .collect();
-        log.push(Batch::parse(Bytes::from(placed)).unwrap());
-        (ErrorCode::None, end.get())
-    }
-
-    fn metadata(&self, request: &MetadataRequest) -> MetadataResponse {
-        let broker = |node_id| MetadataResponseBroker {
-            node_id,
-            host: Str::from("node"),
-            port: 9000 + node_id,
-            ..Default::default()
-        };
-
-        let named = |name: &String| {
-            let found = self.topics.get(name);
-            let (topic_id, count) = found.copied().unwrap_or_default();
-            let partition = |partition_index| MetadataResponsePartition {
-                partition_index,
-                leader_id: self.leader,
-                leader_epoch: self.epoch,
-                ..Default::default()
-            };
-
-            MetadataResponseTopic {
-                name: Some(Str::copy_from(name)),
-                topic_id,
-                error_code: if found.is_some() { 0 } else { 3 },
-                partitions: (0..count).map(partition).collect(),
-                ..Default::default()
-            }
-        };
-
-        let topics = match &request.topics {
-            None => self.topics.keys().map(named).collect(),
-            Some(asked) => asked
-                .iter()
-                .map(|topic| named(&topic.name.as_ref().unwrap().to_string()))
-                .collect(),
-        };
-
-        MetadataResponse {
-            brokers: vec![broker(1), broker(2)],
-            topics,
-            ..Default::default()
-        }
-    }
-
-    fn fetch(&self, node: i32, request: &FetchRequest) -> FetchResponse {
-        let topic = &request.topics[0];
-        let partition = &request.topics[0].partitions[0];
-        let at = (topic.topic_id, partition.partition);
-        let from = Offset(partition.fetch_offset);
-        let log = self.logs.get(&at).map(Vec::as_slice).unwrap_or_default();
-        let after = log.iter().filter(|batch| batch.header.next_offset() > from);
-        let bytes: Vec<u8> = after
-            .take(3)
-            .flat_map(|batch| batch.bytes.to_vec())
-            .collect();
-
-        let data = PartitionData {
-            partition_index: partition.partition,
-            error_code: if node == self.leader {
-                0
-            } else {
-                ErrorCode::NotLeaderOrFollower.code()
-            },
-            high_watermark: self.end(at).get(),
-            records: Some(Records::from(Bytes::from(bytes))),
-            ..Default::default()
-        };
-
-        let topic_id = topic.topic_id;
-        let topic = FetchableTopicResponse {
-            topic_id,
-            partitions: vec![data],
-            ..Default::default()
-        };
-        FetchResponse {
-            responses: vec![topic],
-            ..Default::default()
-        }
-    }
-
-    fn create(&mut self, request: &CreateTopicsRequest) -> CreateTopicsResponse {
-        let mut topics = Vec::new();
-        for topic in &request.topics {
-            let id = TopicId::from_entropy(self.topics.len() as u64, 7);
-            let exists = self.topics.contains_key(&*topic.name);
-            if !exists {
-                self.topics
-                    .insert(topic.name.to_string(), (id, topic.num_partitions));
-            }
-
-            topics.push(CreatableTopicResult {
-                name: topic.name.clone(),
-                topic_id: id,
-                error_code: if exists {
-                    ErrorCode::TopicAlreadyExists.code()
-                } else {
-                    0
-                },
-                ..Default::default()
-            });
-        }
-
-        CreateTopicsResponse {
-            topics,
-            ..Default::default()
-        }
-    }
-
-    fn list(&self, request: &ListOffsetsRequest) -> ListOffsetsResponse {
-        let topic = &request.topics[0];
-        let partition = &request.topics[0].partitions[0];
-        let (id, _) = self.topics[&topic.name.to_string()];
-        let offset = if partition.timestamp == -1 {
-            self.end((id, partition.partition_index)).get()
-        } else {
-            0
-        };
-        let partition = ListOffsetsPartitionResponse {
-            partition_index: partition.partition_index,
-            offset,
-            ..Default::default()
-        };
-        let partitions = vec![partition];
-        let topic = ListOffsetsTopicResponse {
-            name: topic.name.clone(),
-            partitions,
-            ..Default::default()
-        };
-        ListOffsetsResponse {
-            topics: vec![topic],
-            ..Default::default()
-        }
-    }
-}
-
-impl Service for Node {
-    fn supports(&self, key: ApiKey) -> Option<RangeInclusive<i16>> {
-        APIS.contains(&key).then(|| key.versions())
-    }
-
-    fn call<'a>(&'a self, request: Request) -> BoxFuture<'a, Call> {
-        let mut cluster = self.cluster.lock().unwrap();
-        let reply = match request.key {
-            ApiKey::ApiVersions => {
-                let api = |key: &ApiKey| {
-                    let (min_version, max_version) = key.versions().into_inner();
-                    ApiVersion {
-                        api_key: key.code(),
-                        min_version,
-                        max_version,
-                        ..Default::default()
-                    }
-                };
-
-                let api_keys = APIS.iter().map(api).collect();
-                Reply::of(
-                    &request,
-                    &ApiVersionsResponse {
-                        api_keys,
-                        ..Default::default()
-                    },
-                )
-            }
-            ApiKey::Metadata => {
-                cluster.asked.push(self.id);
-                let mut response = cluster.metadata(&request.decode().unwrap());
-                if cluster.retired == Some(self.id) {
-                    response.error_code = ErrorCode::RebootstrapRequired.code();
-                }
-                Reply::of(&request, &response)
-            }
-            ApiKey::CreateTopics => {
-                Reply::of(&request, &cluster.create(&request.decode().unwrap()))
-            }
-            ApiKey::ListOffsets => Reply::of(&request, &cluster.list(&request.decode().unwrap())),
-            ApiKey::Fetch => Reply::of(
-                &request,
-                &cluster.fetch(self.id, &request.decode().unwrap()),
-            ),
-            ApiKey::InitProducerId => {
-                cluster.identities += 1;
-                let producer_id = cluster.identities;
-                Reply::of(
-                    &request,
-                    &InitProducerIdResponse {
-                        producer_id,
-                        ..Default::default()
-                    },
-                )
-            }
-            ApiKey::Produce => {
-                let produce: ProduceRequest = request.decode().unwrap();
-                cluster.produces += 1;
-                let response = cluster.produce(self.id, &produce);
-
-                if cluster.lose_replies > 0 {
-                    cluster.lose_replies -= 1;
-                    Reply::Close {
-                        reason: "injected fault".into(),
-                    }
-                } else if produce.acks == 0 {
-                    Reply::Nothing
-                } else {
-                    Reply::of(&request, &response)
-                }
-            }
-            other => panic!("{other} is not served"),
-        };
-        Box::pin(std::future::ready(Call::ready(reply)))
-    }
-}
+use crate::support::{Brokers, Fault};
 
 struct Test {
     world: SteppedWorld,
-    cluster: Arc<Mutex<Cluster>>,
+    cluster: Brokers,
     client: Client,
     topic: TopicName,
 }
 
 fn test() -> Test {
-    let world = SteppedWorld::new();
-    let cluster = Arc::new(Mutex::new(Cluster {
-        leader: 1,
-        ..Cluster::default()
-    }));
-
-    for id in [1, 2] {
-        let runtime = world.runtime();
-        let port = 9000 + id as u16;
-        let listener = world.run(runtime.network.listen("node", port)).unwrap();
-        let node = Arc::new(Node {
-            id,
-            cluster: cluster.clone(),
-        });
-
-        serve(
-            &world.runtime(),
-            "PLAINTEXT",
-            listener,
-            node,
-            Limits::default(),
-        );
-    }
-
+    let cluster = Brokers::start();
+    let world = cluster.world.clone();
     let bootstrap = vec!["node:9001".parse().unwrap(), "node:9002".parse().unwrap()];
     let client = Client::new(&world.runtime(), bootstrap, ClientConfig::default());
     let topic = TopicName::new("orders").unwrap();
@@ -490,14 +130,14 @@ fn metadata_is_not_requested_from_one_broker_twice_in_a_row() {
         topic,
         partition: PartitionIndex(0),
     }];
-    cluster.lock().unwrap().asked.clear();
+    cluster.state().asked.clear();
     world.run(async move {
         for _ in 0..20 {
             client.refresh_metadata(&at).await.unwrap();
         }
     });
 
-    let asked = &cluster.lock().unwrap().asked;
+    let asked = &cluster.state().asked[&ApiKey::Metadata];
     assert_eq!(asked.len(), 20);
     assert!(asked.windows(2).all(|pair| pair[0] != pair[1]), "{asked:?}");
 }
@@ -528,7 +168,7 @@ fn sent_records_are_read_back_in_order() {
         assert_eq!(offsets, (0..500).map(Some).collect::<Vec<_>>());
         assert_eq!(test.read(), expected(500));
         assert!(
-            test.cluster.lock().unwrap().produces < 20,
+            test.cluster.state().asked[&ApiKey::Produce].len() < 20,
             "records share batches"
         );
     }
@@ -537,11 +177,9 @@ fn sent_records_are_read_back_in_order() {
 #[test]
 fn lost_responses_and_errors_cause_no_loss_duplicate_or_reordering() {
     let test = test();
-    {
-        let mut cluster = test.cluster.lock().unwrap();
-        cluster.lose_replies = 7;
-        cluster.errors = vec![ErrorCode::NotEnoughReplicas, ErrorCode::NotLeaderOrFollower];
-    }
+    let errors = [ErrorCode::NotLeaderOrFollower, ErrorCode::NotEnoughReplicas].map(Fault::Answer);
+    let faults = errors.into_iter().chain([Fault::LoseReply; 7]);
+    test.cluster.state().faults = faults.map(|fault| (ApiKey::Produce, fault)).collect();
 
     let offsets = test.send(small(), 100);
     assert_eq!(offsets, (0..100).map(Some).collect::<Vec<_>>());
@@ -554,9 +192,10 @@ fn a_new_leader_is_found() {
     assert_eq!(test.send(small(), 10).len(), 10);
 
     {
-        let mut cluster = test.cluster.lock().unwrap();
-        cluster.leader = 2;
-        cluster.epoch = 1;
+        let mut cluster = test.cluster.state();
+        let log = cluster.log("orders", 0);
+        log.leader = 2;
+        log.epoch = 1;
     }
 
     assert_eq!(test.send(small(), 10).last(), Some(&Some(19)));
@@ -647,12 +286,12 @@ fn a_named_partition_may_appear_late_but_one_that_stays_missing_is_refused() {
 
     test.world.advance(Duration::from_secs(2));
     test.cluster
-        .lock()
-        .unwrap()
+        .state()
         .topics
         .get_mut("orders")
         .unwrap()
-        .1 = 4;
+        .1
+        .extend_from_within(..1);
 
     assert_eq!(test.world.run(late).unwrap().offset, Some(Offset(0)));
     assert_eq!(
@@ -673,8 +312,8 @@ fn a_client_returns_to_its_bootstrap_server_when_a_broker_demands_it() {
         vec!["node:9001".parse().unwrap()],
         ClientConfig::default(),
     );
-    cluster.lock().unwrap().retired = Some(2);
-    cluster.lock().unwrap().asked.clear();
+    cluster.state().retired = Some(2);
+    cluster.state().asked.clear();
 
     // no broker is asked twice in a row, so the second call goes to node 2
     let lister = client.clone();
@@ -682,19 +321,19 @@ fn a_client_returns_to_its_bootstrap_server_when_a_broker_demands_it() {
         lister.list_topics().await.unwrap();
         lister.list_topics().await.unwrap();
     });
-    assert_eq!(cluster.lock().unwrap().asked, [1, 2, 1]);
+    assert_eq!(cluster.state().asked[&ApiKey::Metadata], [1, 2, 1]);
 
     // a single attempt shows what the demand leaves behind
     let at = [TopicPartition {
         topic: TopicName::new("orders").unwrap(),
         partition: PartitionIndex(0),
     }];
-    cluster.lock().unwrap().retired = None;
+    cluster.state().retired = None;
     world.run(client.refresh_metadata(&at)).unwrap();
 
     // that call chose its broker at random, and the next one goes to the other
-    let asked_last = cluster.lock().unwrap().asked.pop();
-    cluster.lock().unwrap().retired = Some(if asked_last == Some(1) { 2 } else { 1 });
+    let asked_last = cluster.state().asked[&ApiKey::Metadata].last().copied();
+    cluster.state().retired = Some(if asked_last == Some(1) { 2 } else { 1 });
     let _ = world.run(client.refresh_metadata(&at));
     let known = world.run(client.cluster());
     assert_eq!(known.brokers, BTreeMap::new());

@@ -11,9 +11,10 @@ use milena_client::{
 };
 use milena_types::LeaderEpoch;
 
-use crate::support::consumer_brokers::Brokers;
+use crate::support::{Brokers, Group};
 
 const TOPIC: &str = "orders";
+const GROUP: &str = "g";
 
 fn at(partition: i32) -> TopicPartition {
     TopicPartition {
@@ -32,6 +33,7 @@ fn number(record: &ConsumerRecord) -> u32 {
 /// Brokers with a topic. Partition `i` has the records 100 i + 1 to 100 i + 10.
 fn brokers(partitions: i32) -> Brokers {
     let brokers = Brokers::start();
+    brokers.state().add(GROUP, Group::on(1));
     brokers.state().create(TOPIC, partitions);
     for partition in 0..partitions {
         brokers.append(TOPIC, partition, first(partition)..=first(partition) + 9);
@@ -46,7 +48,7 @@ fn first(partition: i32) -> u32 {
 fn config() -> ConsumerConfig {
     ConsumerConfig {
         offset_reset: OffsetReset::Earliest,
-        ..ConsumerConfig::new("g")
+        ..ConsumerConfig::new(GROUP)
     }
 }
 
@@ -190,20 +192,20 @@ fn another_coordinator_is_found_without_a_rebalance() {
     let brokers = brokers(1);
     let seen = follow(&brokers, consumer(&brokers.client(), config()));
     brokers.world.advance(Duration::from_secs(5));
-    brokers.state().coordinator = 2;
+    brokers.state().group(GROUP).coordinator = 2;
     brokers.world.advance(Duration::from_secs(60));
     brokers.append(TOPIC, 0, 11..=12);
     brokers.world.advance(Duration::from_secs(10));
 
     let seen = seen.lock().unwrap();
     assert_eq!((seen.0.len(), seen.1.len()), (12, 1), "{:?}", seen.1);
-    let state = brokers.state();
+    let mut state = brokers.state();
     assert_eq!(
-        state.group.offsets[&(TOPIC.to_owned(), 0)].0,
+        state.group(GROUP).offsets[&(TOPIC.to_owned(), 0)].0,
         12,
         "the new coordinator has the commits"
     );
-    assert_eq!(state.group.generation, 1);
+    assert_eq!(state.group(GROUP).membership.generation, 1);
 }
 
 #[test]
@@ -216,7 +218,11 @@ fn an_expired_member_joins_again_and_continues_at_the_last_commit() {
         read(&mut consumer, 2).await;
         consumer.commit().await.unwrap();
         read(&mut consumer, 2).await;
-        state.state().group.expire(milena_types::Instant(u64::MAX));
+        state
+            .state()
+            .group(GROUP)
+            .membership
+            .expire(milena_types::Instant(u64::MAX));
 
         let error = consumer.commit().await.unwrap_err();
         assert!(
@@ -279,9 +285,9 @@ fn a_join_finds_a_new_coordinator_as_soon_as_a_heartbeat_would() {
         runtime.sleep(Duration::from_secs(1)).await;
         assert_eq!(state.state().loses_join_of, None);
 
-        state.state().coordinator = 2;
+        state.state().group(GROUP).coordinator = 2;
         runtime.sleep(config().heartbeat_interval * 2).await;
-        assert_eq!(state.state().group.member_ids().len(), 1);
+        assert_eq!(state.state().group(GROUP).membership.member_ids().len(), 1);
     });
 }
 
@@ -291,7 +297,7 @@ fn a_position_is_committed_again_after_a_late_commit_has_replaced_it() {
     let client = brokers.client();
     let state = brokers.clone();
     brokers.world.run(async move {
-        let committed = || state.state().group.offsets[&(TOPIC.to_owned(), 0)].0;
+        let committed = || state.state().group(GROUP).offsets[&(TOPIC.to_owned(), 0)].0;
         let mut consumer = consumer(&client, manual());
         read(&mut consumer, 2).await;
         state.state().delays_commit = true;
@@ -320,7 +326,7 @@ fn a_commit_fails_if_the_rebalance_that_it_waits_for_removes_the_member() {
         let mut one = consumer(&client, config.clone());
         read(&mut one, 2).await;
 
-        let id = state.state().group.member_ids().pop();
+        let id = state.state().group(GROUP).membership.member_ids().pop();
         state.state().loses_join_of = id;
         follow(&state, consumer(&client, config));
         runtime.sleep(Duration::from_secs(55)).await;
@@ -335,7 +341,7 @@ fn a_commit_fails_if_the_rebalance_that_it_waits_for_removes_the_member() {
             matches!(result, Err(ConsumerError::MembershipLost { .. })),
             "{result:?}"
         );
-        assert!(state.state().group.offsets.is_empty());
+        assert!(state.state().group(GROUP).offsets.is_empty());
     });
 }
 
@@ -352,10 +358,10 @@ fn a_slow_application_keeps_its_membership_and_a_stuck_one_leaves() {
             runtime.sleep(Duration::from_secs(200)).await;
         }
 
-        assert_eq!(state.state().group.generation, 1);
+        assert_eq!(state.state().group(GROUP).membership.generation, 1);
         runtime.sleep(Duration::from_secs(101)).await;
         assert_eq!(
-            state.state().group.member_ids(),
+            state.state().group(GROUP).membership.member_ids(),
             [""; 0],
             "the others get its partitions"
         );
@@ -538,7 +544,10 @@ fn new_partitions_and_recreated_topics_are_read_from_the_beginning() {
     brokers.append(TOPIC, 0, 21..=22);
     brokers.world.advance(Duration::from_secs(20));
     assert_eq!(seen.lock().unwrap().0, [11, 12, 21, 22]);
-    assert_eq!(brokers.state().group.offsets[&(TOPIC.to_owned(), 0)].0, 2);
+    assert_eq!(
+        brokers.state().group(GROUP).offsets[&(TOPIC.to_owned(), 0)].0,
+        2
+    );
 }
 
 #[test]

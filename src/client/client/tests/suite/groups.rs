@@ -3,13 +3,49 @@
 use std::collections::BTreeSet;
 
 use milena_client::{
-    CommittedOffset, GroupFilter, GroupState, GroupType, Isolation, Lag, MemberRef, OffsetSpec,
-    PartitionLag,
+    Client, CommittedOffset, GroupFilter, GroupState, GroupType, Isolation, Lag, MemberRef,
+    OffsetSpec, PartitionLag,
 };
-use milena_types::{ErrorCode, Offset};
+use milena_types::{ErrorCode, Offset, PartitionIndex, TopicName, TopicPartition};
 use milena_wire::ApiKey;
 
-use crate::support::group_brokers::{Brokers, Fault, Group, Test, at};
+use crate::support::{Brokers, Fault, Group, State};
+
+struct Test {
+    brokers: Brokers,
+    client: Client,
+}
+
+impl Test {
+    /// Starts brokers with the groups that `prepare` adds. Each partition has the offsets 10 to 99.
+    fn new(prepare: impl FnOnce(&mut State)) -> Test {
+        let brokers = Brokers::start();
+        brokers.state().create("orders", 4);
+        for partition in 0..4 {
+            brokers.state().log("orders", partition).start = 10;
+            brokers.append("orders", partition, 10..=99);
+        }
+        prepare(&mut brokers.state());
+
+        let client = brokers.client();
+        Test { brokers, client }
+    }
+
+    /// Runs `work` with the client to its end.
+    fn run<T: Send + 'static, F>(&self, work: impl FnOnce(Client) -> F) -> T
+    where
+        F: Future<Output = T> + Send + 'static,
+    {
+        self.brokers.world.run(work(self.client.clone()))
+    }
+}
+
+fn at(topic: &str, index: i32) -> TopicPartition {
+    TopicPartition {
+        topic: TopicName::new(topic).unwrap(),
+        partition: PartitionIndex(index),
+    }
+}
 
 fn codes<T>(answers: milena_client::PerGroup<T>) -> Vec<(String, Option<ErrorCode>)> {
     let code = |answer: Result<T, milena_client::ClientError>| match answer {
@@ -105,7 +141,7 @@ fn many_groups_are_asked_about_in_few_requests() {
         assert_eq!(lag, [Some(85), Some(85), Some(85)]);
     }
 
-    let asked = test.brokers().asked.clone();
+    let asked = test.brokers.state().asked.clone();
     for (api, most) in [
         (ApiKey::ListGroups, 2),
         (ApiKey::FindCoordinator, 1),
@@ -113,7 +149,8 @@ fn many_groups_are_asked_about_in_few_requests() {
         (ApiKey::OffsetFetch, 30),
         (ApiKey::ListOffsets, 4),
     ] {
-        assert!(asked[&api] <= most, "{api}: {} requests", asked[&api]);
+        let count = asked[&api].len();
+        assert!(count <= most, "{api}: {count} requests");
     }
 }
 
@@ -174,14 +211,19 @@ fn groups_with_a_new_coordinator_are_found_again() {
         brokers.add("b", Group::on(1));
     });
     test.run(async |client| codes(client.describe_groups(&["a", "b"]).await.unwrap()));
-    test.brokers().groups.get_mut("b").unwrap().coordinator = 2;
-    test.brokers().asked.clear();
+    test.brokers
+        .state()
+        .groups
+        .get_mut("b")
+        .unwrap()
+        .coordinator = 2;
+    test.brokers.state().asked.clear();
 
     let described = test.run(async |client| client.describe_groups(&["a", "b"]).await.unwrap());
     assert_eq!(described["b"].as_ref().unwrap().coordinator.get(), 2);
     assert_eq!(described["a"].as_ref().unwrap().coordinator.get(), 1);
     assert_eq!(
-        test.brokers().asked[&ApiKey::DescribeGroups],
+        test.brokers.state().asked[&ApiKey::DescribeGroups].len(),
         2,
         "only the moved group is asked about again"
     );
@@ -249,7 +291,7 @@ fn groups_are_deleted_even_if_the_answer_is_lost() {
 
     let missing = test.run(async |client| codes(client.delete_groups(&["a"]).await.unwrap()));
     assert_eq!(missing[0].1, Some(ErrorCode::GroupIdNotFound));
-    assert!(test.brokers().groups.keys().eq(["b"]));
+    assert!(test.brokers.state().groups.keys().eq(["b"]));
 }
 
 #[test]
@@ -327,7 +369,7 @@ fn offsets_are_changed_and_deleted() {
     );
     assert_eq!(busy.len(), 2);
     assert!(
-        test.brokers().groups["idle"]
+        test.brokers.state().groups["idle"]
             .offsets
             .keys()
             .eq([&("orders".to_owned(), 1)])
@@ -361,7 +403,7 @@ fn members_are_removed() {
     };
     assert_eq!(remove(&["m"]), 0, "the repeated request finds no member");
     assert_eq!(remove(&["m", "n"]), 1, "an unknown member is an error");
-    assert!(test.brokers().groups["g"].members.is_empty());
+    assert!(test.brokers.state().groups["g"].members.is_empty());
 }
 
 #[test]
@@ -413,7 +455,7 @@ fn each_partition_has_its_own_lag() {
 
 #[test]
 fn offsets_of_partitions_follow_their_leader() {
-    let test = Test::new(|brokers: &mut Brokers| {
+    let test = Test::new(|brokers| {
         let fault = Fault::Answer(ErrorCode::NotLeaderOrFollower);
         brokers.faults.push_back((ApiKey::ListOffsets, fault));
     });

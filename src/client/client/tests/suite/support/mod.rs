@@ -1,5 +1,9 @@
-//! The brokers that the tests of consumers and of groups talk to.
+//! The brokers that all tests talk to.
 
-pub mod consumer_brokers;
-pub mod group;
-pub mod group_brokers;
+mod brokers;
+mod groups;
+mod logs;
+mod membership;
+
+pub use brokers::{Brokers, Fault, State};
+pub use groups::Group;

@@ -38,12 +38,11 @@ pub enum State {
 }
 
 #[derive(Default)]
-pub struct Group {
+pub struct Membership {
     members: BTreeMap<String, Member>,
     next_member: u32,
     pub generation: i32,
     pub state: State,
-    pub offsets: BTreeMap<(String, i32), (i64, i32)>,
 }
 
 fn now_or<T>(value: T) -> Later<T> {
@@ -52,7 +51,7 @@ fn now_or<T>(value: T) -> Later<T> {
     receiver
 }
 
-impl Group {
+impl Membership {
     pub fn member_ids(&self) -> Vec<String> {
         self.members.keys().cloned().collect()
     }
