@@ -16,11 +16,11 @@ FRANZ_GO = "github.com/twmb/franz-go/pkg/kgo@v1.22.2"
 
 
 def test_python(cluster: Cluster) -> None:
-    check_program(cluster, [sys.executable, "-u", save_program(cluster, "python", "orders.py")])
+    check_program(cluster, "python", [sys.executable, "-u", save_program(cluster, "python", "orders.py")])
 
 
 def test_java(java: Java, cluster: Cluster) -> None:
-    check_program(cluster, [*java.command, save_program(cluster, "java", "Orders.java")])
+    check_program(cluster, "java", [*java.command, save_program(cluster, "java", "Orders.java")])
 
 
 def test_go(cluster: Cluster) -> None:
@@ -30,7 +30,7 @@ def test_go(cluster: Cluster) -> None:
     for step in (["mod", "init", "orders"], ["get", FRANZ_GO], ["build"]):
         subprocess.run([programs.go(), *step], cwd=folder, env=os.environ | {"CGO_ENABLED": "0"}, check=True, timeout=600)
 
-    check_program(cluster, [folder / "orders"])
+    check_program(cluster, "go", [folder / "orders"])
 
 
 def code_block(language: str) -> str:
@@ -46,7 +46,7 @@ def save_program(cluster: Cluster, language: str, name: str) -> Path:
     return file
 
 
-def check_program(cluster: Cluster, command: Command) -> None:
+def check_program(cluster: Cluster, group: str, command: Command) -> None:
     cluster.milena("topic", "create", "orders")
 
     program = Process(cluster.lab, "orders", command)
@@ -54,4 +54,4 @@ def check_program(cluster: Cluster, command: Command) -> None:
         program.until_printed(line)
 
     # The columns are topic, partition, committed offset, end and lag.
-    program.until("commits", lambda: re.search(r"orders +0 +1 +1 +0 ", cluster.milena("group", "lag", "billing")))
+    program.until("commits", lambda: re.search(r"orders +0 +1 +1 +0 ", cluster.milena("group", "lag", group)))
