@@ -24,6 +24,12 @@ pub struct Check {
     pub promise: &'static str,
 }
 
+/// The oracle for the commands of all drills.
+pub(crate) const CLAIMS: Check = Check {
+    id: "exit-code",
+    promise: "If a command succeeds, the world confirms what it has claimed",
+};
+
 /// Who watches a drill.
 pub struct Watch {
     /// Check this rule only.
@@ -78,6 +84,12 @@ impl Stage {
         if !holds && only.is_none_or(|id| id == check.id) {
             self.world.fail(check.id, message);
         }
+    }
+
+    /// Fails the run unless the world confirms a claim of `command`, which has succeeded.
+    pub fn confirm(&self, command: &str, holds: bool, message: impl Display) {
+        let message = format!("`{command}` has succeeded, but {message}");
+        self.require(CLAIMS, holds, message);
     }
 
     /// Fails the run with the first difference between `found` and `expected`.

@@ -22,7 +22,7 @@ use milena_world::Stream;
 use self::checks::{EQUAL, GROUPS, TAIL, WRITES, write_as_producers_of};
 use self::lab::{Lab, NAME, PATIENCE, everything, logs, say};
 use crate::site::partition;
-use crate::stage::Stage;
+use crate::stage::{CLAIMS, Stage};
 use crate::{Drill, Kind};
 
 pub(crate) const DRILL: Drill = Drill {
@@ -30,7 +30,7 @@ pub(crate) const DRILL: Drill = Drill {
         "mirror",
         "a drill: a second cluster mirrors the first, takes over after `us`, and hands back",
     ),
-    checks: &[EQUAL, GROUPS, WRITES, TAIL],
+    checks: &[EQUAL, GROUPS, WRITES, TAIL, CLAIMS],
     rounds: 3,
     draw,
     story: |stage, args| Box::pin(story(stage, Mirror::of(&args))),
@@ -76,7 +76,7 @@ async fn story(stage: Stage, args: Mirror) {
     checks::after_cut_over(lab, &outcome.report, args.planned).await;
     if args.planned {
         checks::tables_are_equal(lab).await;
-        stage.require_equal(EQUAL, "late writes", &outcome.late, &[]);
+        stage.confirm("promote", outcome.late.is_empty(), outcome.late.join("; "));
         stage.require_equal(EQUAL, "verify", &lab.findings(lab.pair()).await, &[]);
     }
 
