@@ -71,6 +71,7 @@ impl Groups {
             GroupRecord::GroupMetadata(key, None) => {
                 if let Some(group) = self.groups.get_mut(&key.group) {
                     group.classic = Classic::default();
+                    group.has_had_offsets = false;
                     self.forget_if_unused(&key.group);
                 }
             }
@@ -100,7 +101,10 @@ impl Groups {
             .as_mut()
             .filter(|typed| typed.group_type() == group_type);
         match same_type {
-            Some(_) if ends_group => group.typed = None,
+            Some(_) if ends_group => {
+                group.typed = None;
+                group.has_had_offsets = false;
+            }
             Some(typed) => typed.load(record),
             None if is_tombstone => {}
             None => {
@@ -128,6 +132,7 @@ impl Groups {
 
         let committed = Committed::new(value, position);
         let group = self.group_mut(group_id);
+        group.has_had_offsets = true;
         let Some(producer) = producer else {
             return group.offsets.commit(topic, partition, committed);
         };

@@ -102,6 +102,8 @@ pub enum Request {
     /// Commits offsets as a part of a transaction, which the shell has verified with its
     /// coordinator (KIP-447).
     TransactionalCommit {
+        /// The version of TxnOffsetCommit.
+        version: i16,
         /// The transaction.
         transaction: Transaction,
         /// The request, in the form of an ordinary commit.

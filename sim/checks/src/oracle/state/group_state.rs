@@ -308,6 +308,7 @@ fn check_refused(core: &mut Groups, group: &Str, member: &Str, epoch: i32) -> Re
         ..Default::default()
     };
     let in_transaction = Request::TransactionalCommit {
+        version: 6,
         transaction: Transaction {
             producer_id: ProducerId(i64::MAX),
             producer_epoch: ProducerEpoch(0),

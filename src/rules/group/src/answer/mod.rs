@@ -87,11 +87,16 @@ impl Groups {
                 Reply::OffsetCommit(self.commit(version, &request, now, outcome))
             }
             Request::TransactionalCommit {
+                version,
                 transaction,
                 request,
-            } => {
-                Reply::OffsetCommit(self.commit_in_transaction(transaction, &request, now, outcome))
-            }
+            } => Reply::OffsetCommit(self.commit_in_transaction(
+                version,
+                transaction,
+                &request,
+                now,
+                outcome,
+            )),
             Request::EndTransaction {
                 transaction,
                 is_committed,
@@ -315,14 +320,15 @@ impl Groups {
 
     fn commit_in_transaction(
         &mut self,
+        version: i16,
         transaction: Transaction,
         request: &OffsetCommitRequest,
         now: Now,
         outcome: &mut GroupsOutcome,
     ) -> OffsetCommitResponse {
         if !self.groups.contains_key(&request.group_id) {
-            let allowed =
-                check_new_transactional_group(request).and(self.check_room(&request.group_id));
+            let allowed = check_new_transactional_group(request, version)
+                .and(self.check_room(&request.group_id));
             if let Err(code) = allowed {
                 return refused_commit(request, code);
             }
@@ -342,7 +348,7 @@ impl Groups {
                 &request.group_id,
                 now,
                 outcome,
-                |group, decision| match group.check_transactional_commit(request) {
+                |group, decision| match group.check_transactional_commit(request, version) {
                     Ok(()) => commit_in_transaction(decision, transaction, request),
                     Err(code) => refused_commit(request, code),
                 },

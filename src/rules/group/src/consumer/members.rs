@@ -8,6 +8,7 @@ use milena_types::ErrorCode;
 use milena_wire::Str;
 
 use super::member::{Current, Member, Metadata, bytes, fit_into_decision, normalized};
+use super::state::FIRST_EPOCH;
 use super::{Consumer, Refusal, record};
 use crate::cluster::metadata_hash;
 use crate::decision::Decision;
@@ -85,13 +86,23 @@ impl Consumer {
             return Err((ErrorCode::GroupMaxSizeReached, message));
         }
 
-        let is_changed = known.is_none_or(|known| {
+        let is_changed = if let Some(known) = known {
             let before = &known.metadata;
             before.subscribed_topic_names != metadata.subscribed_topic_names
                 || before.subscribed_topic_regex != metadata.subscribed_topic_regex
                 || before.server_assignor != metadata.server_assignor
                 || before.rack_id != metadata.rack_id
-        });
+        } else {
+            // A member without wishes changes no assignment. A new group still needs the record of
+            // its epoch.
+            !metadata.subscribed_topic_names.is_empty()
+                || metadata
+                    .subscribed_topic_regex
+                    .as_ref()
+                    .is_some_and(|pattern| !pattern.is_empty())
+                || metadata.server_assignor.is_some()
+                || self.hard.epoch == FIRST_EPOCH
+        };
 
         let member = NamedMember {
             id: member_id,

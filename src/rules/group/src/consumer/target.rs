@@ -51,19 +51,18 @@ impl Consumer {
 
     pub(crate) fn next_epoch(&mut self, decision: &mut Decision<'_>) {
         let hash = self.hash(decision);
-        if self.waits_for_first_match() {
+        if self.waits_for_first_topic() {
             let record = record::group_epoch(decision.group_id, FIRST_EPOCH, hash);
             return self.hard.write(decision, record);
         }
         self.write_next_epoch(decision, hash);
     }
 
-    /// Whether the group is new, and has only patterns that match nothing yet. Its empty assignment
+    /// Whether the group is new, and no member names or matches a topic yet. Its empty assignment
     /// is still right, so it stays in its first epoch, as in Kafka.
-    fn waits_for_first_match(&self) -> bool {
+    fn waits_for_first_topic(&self) -> bool {
         self.hard.epoch == FIRST_EPOCH
             && self.hard.index.owned.is_empty()
-            && !self.hard.index.subscribed.patterns.is_empty()
             && self.hard.subscribed_topics().is_empty()
     }
 

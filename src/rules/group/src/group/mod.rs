@@ -30,6 +30,9 @@ pub(crate) struct Group {
     /// to be applied.
     pub is_ahead_of_record: bool,
     pub offsets: Offsets,
+    /// Whether the group has had an offset since it was last deleted. It then exists until its own
+    /// tombstone, so a clean-up can delete a topic first and the topic's group afterwards.
+    pub has_had_offsets: bool,
     /// When the index of deadlines lists the group.
     pub listed_at: Instant,
 }
@@ -43,13 +46,17 @@ impl Group {
             typed: None,
             is_ahead_of_record: false,
             offsets: Offsets::default(),
+            has_had_offsets: false,
             listed_at: NEVER,
         }
     }
 
     /// Whether the group can be forgotten.
     pub(crate) fn is_unused(&self) -> bool {
-        self.typed.is_none() && self.offsets.is_empty() && self.classic.is_unused()
+        self.typed.is_none()
+            && self.offsets.is_empty()
+            && !self.has_had_offsets
+            && self.classic.is_unused()
     }
 
     /// Whether the group is a share group, which has no offsets.

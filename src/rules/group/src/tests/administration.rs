@@ -166,8 +166,8 @@ fn offsets_of_topics_that_a_group_consumes_are_not_deleted() {
     assert_eq!(delete_offset(&mut world, "tool", "orders"), (0, Some(0)));
     assert_eq!(
         listed(&mut world, &[], &[]).len(),
-        1,
-        "the group had nothing but the offset"
+        2,
+        "the group outlives its last offset"
     );
     member_of(&mut world, "workers", "connect");
     assert_eq!(

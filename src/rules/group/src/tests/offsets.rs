@@ -221,10 +221,27 @@ fn offsets_of_a_deleted_topic_do_not_count_for_its_successor() {
     assert_eq!(fetched(&mut world, NEW).0, 6);
     world.ask(Request::TopicsDeleted(vec![(orders, NEW)]));
     assert_eq!(fetched(&mut world, NEW).0, -1);
-    assert!(
-        world.groups.groups.is_empty(),
-        "a group without anything was not forgotten"
-    );
+}
+
+#[test]
+fn a_group_outlives_its_last_offset_until_it_is_deleted_or_expires() {
+    let without_offsets = || {
+        let mut world = World::new(SETTINGS);
+        commit_error(&mut world, commit(OLD, 5, ""));
+        let orders = TopicName::new("orders").unwrap();
+        world.ask(Request::TopicsDeleted(vec![(orders, OLD)]));
+        world.fail_over();
+        world
+    };
+
+    let mut world = without_offsets();
+    let reply = world.ask(Request::DeleteGroup(Str::from("g")));
+    assert!(matches!(reply, Reply::DeleteGroup(result) if result.error_code == 0));
+    assert!(world.groups.groups.is_empty());
+
+    let mut world = without_offsets();
+    world.pass(SETTINGS.offsets_retention_check_interval);
+    assert!(world.groups.groups.is_empty());
 }
 
 #[test]

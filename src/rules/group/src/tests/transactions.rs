@@ -86,7 +86,8 @@ fn offsets_of_an_aborted_transaction_vanish() {
     assert_eq!(fetched(&mut world, false), []);
     world.append(end(9, false));
     world.append(end(9, true));
-    assert!(world.groups.groups.is_empty() && world.groups.transactions.is_empty());
+    assert_eq!(fetched(&mut world, true), []);
+    assert!(world.groups.transactions.is_empty());
 }
 
 /// Compaction may remove records, so the order of the commits counts, not that of the end markers.

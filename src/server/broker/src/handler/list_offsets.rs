@@ -50,7 +50,6 @@ const SEARCHES_AT_ONCE: usize = 8;
 #[derive(Clone, Copy)]
 struct Asker {
     isolation: Isolation,
-    version: i16,
     /// Whether a follower answers too, with its own offsets.
     accepts_followers: bool,
 }
@@ -92,7 +91,6 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
 
     let asker = super::isolation(body.isolation_level).map(|isolation| Asker {
         isolation,
-        version: request.version,
         accepts_followers: body.replica_id == DEBUGGING_REPLICA,
     });
     let snapshot = broker.snapshot().await;
@@ -122,6 +120,9 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
             let found = match allowed.and_then(|topic| snapshot.partition_of(topic, index)) {
                 Err(code @ ErrorCode::TopicAuthorizationFailed) => Err(code),
                 _ if is_twice => Err(ErrorCode::InvalidRequest),
+                _ if !is_supported(partition.timestamp, request.version) => {
+                    Err(ErrorCode::UnsupportedVersion)
+                }
                 Ok((hosted, _)) if is_follower && partition.timestamp == LATEST => {
                     let current = LeaderEpoch(partition.current_leader_epoch);
                     log_end(&hosted, current).await.map(Lookup::Found)
@@ -275,10 +276,6 @@ async fn find(
     query: &ListOffsetsPartition,
     asker: Asker,
 ) -> Result<Lookup, ErrorCode> {
-    if !is_supported(query.timestamp, asker.version) {
-        return Err(ErrorCode::UnsupportedVersion);
-    }
-
     let current = LeaderEpoch(query.current_leader_epoch);
     let readable = match partition.readable(current).await {
         Err(ErrorCode::NotLeaderOrFollower) if asker.accepts_followers => {

@@ -62,6 +62,12 @@ impl Partition {
             .map(Some)
     }
 
+    /// Takes the transaction coordinator's answer to a verification.
+    pub(crate) fn note_answer(&self, verification: &Verification, code: ErrorCode) {
+        self.verifications
+            .with_now(|all| all.note_answer(verification, code));
+    }
+
     /// Checks that the transactions of a client's batches are open, or verified.
     pub(crate) fn check_transactions(
         &self,

@@ -4,6 +4,9 @@
 //!
 //! The marker of a transaction ends the verification, so that a batch that was verified before the
 //! marker cannot be appended after it.
+//!
+//! Each epoch of a producer has a verification of its own. Until the coordinator answers, an epoch
+//! is only a client's claim, and must not fence anybody.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -37,17 +40,17 @@ pub(crate) struct Verification {
 }
 
 impl Verification {
-    /// The producer that is verified.
-    pub(crate) fn producer_id(&self) -> ProducerId {
-        self.producer_id
+    fn producer(&self) -> (ProducerId, ProducerEpoch) {
+        (self.producer_id, self.epoch)
     }
 }
 
 struct Pending {
-    epoch: ProducerEpoch,
     leader_epoch: LeaderEpoch,
     /// Tells this verification from an earlier one of the same producer.
     number: u64,
+    /// How many requests have joined it, without those whose producer the coordinator denied.
+    requests: u64,
     /// The lowest sequence that the producer sent. Later batches must not be appended before it.
     lowest_sequence: Sequence,
     /// Whether the coordinator has confirmed that the partition belongs to the transaction. Only
@@ -59,7 +62,7 @@ struct Pending {
 /// The verifications of a partition. They change only while its log is locked for writing.
 #[derive(Default)]
 pub(crate) struct Verifications {
-    pending: BTreeMap<ProducerId, Pending>,
+    pending: BTreeMap<(ProducerId, ProducerEpoch), Pending>,
     next: u64,
 }
 
@@ -81,7 +84,8 @@ impl Verifications {
             self.pending.retain(|_, pending| pending.until > now);
         }
 
-        if self.pending.len() >= PENDING_MAX && !self.pending.contains_key(&batch.producer_id) {
+        let producer = (batch.producer_id, batch.epoch);
+        if self.pending.len() >= PENDING_MAX && !self.pending.contains_key(&producer) {
             return Err(ErrorCode::NotEnoughReplicas);
         }
 
@@ -94,26 +98,26 @@ impl Verifications {
 
         let known = self
             .pending
-            .get_mut(&producer_id)
+            .get_mut(&producer)
             .filter(|known| known.leader_epoch == leader_epoch);
         let number = match known {
-            Some(known) if known.epoch > epoch => return Err(ErrorCode::InvalidProducerEpoch),
-            Some(known) if known.epoch == epoch => {
+            Some(known) => {
+                known.requests += 1;
                 known.lowest_sequence = known.lowest_sequence.min(first_sequence);
                 known.until = until;
                 known.number
             }
-            _ => {
+            None => {
                 self.next += 1;
                 let pending = Pending {
-                    epoch,
                     leader_epoch,
                     number: self.next,
+                    requests: 1,
                     lowest_sequence: first_sequence,
                     is_confirmed: false,
                     until,
                 };
-                self.pending.insert(producer_id, pending);
+                self.pending.insert(producer, pending);
                 self.next
             }
         };
@@ -134,7 +138,7 @@ impl Verifications {
         leader_epoch: LeaderEpoch,
     ) -> Result<(), ErrorCode> {
         let verification = verification.ok_or(ErrorCode::InvalidTxnState)?;
-        if (verification.producer_id, verification.epoch) != (batch.producer_id, batch.epoch) {
+        if verification.producer() != (batch.producer_id, batch.epoch) {
             return Err(ErrorCode::InvalidTxnState);
         }
         if verification.leader_epoch != leader_epoch {
@@ -152,7 +156,7 @@ impl Verifications {
     ) -> Result<(), ErrorCode> {
         let pending = self
             .pending
-            .get(&batch.producer_id)
+            .get(&verification.producer())
             .filter(|pending| pending.number == verification.number);
 
         match pending {
@@ -166,16 +170,38 @@ impl Verifications {
 
     /// Whether the coordinator has confirmed the transaction before.
     pub(crate) fn is_confirmed(&self, verification: &Verification) -> bool {
-        let pending = self.pending.get(&verification.producer_id);
+        let pending = self.pending.get(&verification.producer());
         pending.is_some_and(|pending| pending.number == verification.number && pending.is_confirmed)
     }
 
     /// Notes that the coordinator has confirmed the transaction. It stays confirmed until a marker
     /// is written.
     pub(crate) fn confirm(&mut self, verification: &Verification) {
-        let pending = self.pending.get_mut(&verification.producer_id);
+        let pending = self.pending.get_mut(&verification.producer());
         if let Some(pending) = pending.filter(|pending| pending.number == verification.number) {
             pending.is_confirmed = true;
+        }
+    }
+
+    /// Notes that the coordinator has answered a request with `code`. If it knows no such producer,
+    /// the request leaves nothing behind. After other errors the producer sends its batch again,
+    /// and later batches must still wait for it.
+    pub(crate) fn note_answer(&mut self, verification: &Verification, code: ErrorCode) {
+        use ErrorCode::{InvalidProducerEpoch, InvalidProducerIdMapping, ProducerFenced};
+
+        if !matches!(
+            code,
+            InvalidProducerEpoch | InvalidProducerIdMapping | ProducerFenced
+        ) {
+            return;
+        }
+
+        let pending = self.pending.get_mut(&verification.producer());
+        if let Some(pending) = pending.filter(|pending| pending.number == verification.number) {
+            pending.requests -= 1;
+            if pending.requests == 0 {
+                self.pending.remove(&verification.producer());
+            }
         }
     }
 
@@ -183,17 +209,23 @@ impl Verifications {
     /// verification in the marker's epoch belongs to the next transaction, which a producer begins
     /// without waiting for markers.
     pub(crate) fn end_by_marker(&mut self, new: &NewMarker) {
-        let is_later = |pending: &Pending| {
-            pending.epoch > new.epoch || (pending.epoch == new.epoch && new.raises_epoch)
-        };
-        if !self.pending.get(&new.producer_id).is_some_and(is_later) {
-            self.end(new.producer_id);
+        self.end_before(new.producer_id, new.epoch);
+        if !new.raises_epoch {
+            self.pending.remove(&(new.producer_id, new.epoch));
         }
     }
 
-    /// Ends the verification of a producer, whose transaction is now open in the partition.
-    pub(crate) fn end(&mut self, producer_id: ProducerId) {
-        self.pending.remove(&producer_id);
+    /// Ends a verification whose transaction is now open in the partition.
+    pub(crate) fn end(&mut self, verification: &Verification) {
+        self.end_before(verification.producer_id, verification.epoch);
+        self.pending.remove(&verification.producer());
+    }
+
+    fn end_before(&mut self, id: ProducerId, epoch: ProducerEpoch) {
+        let earlier = (id, ProducerEpoch(i16::MIN))..(id, epoch);
+        while let Some((&producer, _)) = self.pending.range(earlier.clone()).next() {
+            self.pending.remove(&producer);
+        }
     }
 }
 
@@ -223,7 +255,7 @@ mod tests {
 
         let early = all.begin(&first, EPOCH, NOW).unwrap();
         assert_eq!(all.check(Some(&early), &first, EPOCH), Ok(()));
-        all.end(ProducerId(1));
+        all.end(&early);
         assert_eq!(
             all.check(Some(&early), &first, EPOCH),
             Err(ErrorCode::InvalidTxnState)
@@ -292,19 +324,34 @@ mod tests {
     }
 
     #[test]
-    fn older_epochs_are_fenced_and_newer_ones_begin_anew() {
+    fn a_newer_epoch_fences_only_once_it_is_in_the_log() {
         let mut all = Verifications::default();
-        let old = all.begin(&batch(1, 1, 0), EPOCH, NOW).unwrap();
+        let real = batch(1, 1, 0);
+        let old = all.begin(&real, EPOCH, NOW).unwrap();
         let new = all.begin(&batch(1, 2, 0), EPOCH, NOW).unwrap();
+        assert_eq!(all.begin(&real, EPOCH, NOW), Ok(old));
+        assert_eq!(all.check(Some(&old), &real, EPOCH), Ok(()));
+
+        all.end(&new);
         assert_eq!(
-            all.begin(&batch(1, 1, 0), EPOCH, NOW),
-            Err(ErrorCode::InvalidProducerEpoch)
-        );
-        assert_eq!(
-            all.check(Some(&old), &batch(1, 1, 0), EPOCH),
+            all.check(Some(&old), &real, EPOCH),
             Err(ErrorCode::InvalidTxnState)
         );
-        assert_eq!(all.check(Some(&new), &batch(1, 2, 0), EPOCH), Ok(()));
+    }
+
+    #[test]
+    fn a_denied_producer_leaves_nothing_behind_and_ends_no_other_request() {
+        let mut all = Verifications::default();
+        let first = batch(1, 1, 0);
+        let denied = all.begin(&first, EPOCH, NOW).unwrap();
+        all.note_answer(&denied, ErrorCode::ProducerFenced);
+        assert_eq!(all.count(NOW), 0);
+
+        let real = all.begin(&first, EPOCH, NOW).unwrap();
+        let denied = all.begin(&first, EPOCH, NOW).unwrap();
+        all.note_answer(&denied, ErrorCode::InvalidProducerIdMapping);
+        all.note_answer(&real, ErrorCode::ConcurrentTransactions);
+        assert_eq!(all.check(Some(&real), &first, EPOCH), Ok(()));
     }
 
     #[test]

@@ -10,10 +10,18 @@ use crate::group::Group;
 use crate::membership::CommitKind;
 use crate::{Record, Transaction};
 
+/// The first version in which producers know `GROUP_ID_NOT_FOUND` and `STALE_MEMBER_EPOCH`
+/// (KIP-1319). Earlier ones get `ILLEGAL_GENERATION` for both.
+const EXACT_ERRORS_SINCE: i16 = 6;
+
 /// The error for a commit to a group that does not exist. Producers outside of groups create it.
-pub(crate) fn check_new_group(request: &OffsetCommitRequest) -> Result<(), ErrorCode> {
+pub(crate) fn check_new_group(
+    request: &OffsetCommitRequest,
+    version: i16,
+) -> Result<(), ErrorCode> {
     match request.generation_id_or_member_epoch {
         ..0 => Ok(()),
+        _ if version >= EXACT_ERRORS_SINCE => Err(ErrorCode::GroupIdNotFound),
         _ => Err(ErrorCode::IllegalGeneration),
     }
 }
@@ -25,6 +33,7 @@ impl Group {
     pub(crate) fn check_transactional_commit(
         &self,
         request: &OffsetCommitRequest,
+        version: i16,
     ) -> Result<(), ErrorCode> {
         let generation = request.generation_id_or_member_epoch;
         if self.is_share() {
@@ -42,9 +51,10 @@ impl Group {
         }
 
         if let Some(typed) = &self.typed {
-            // Producers know only the error of classic groups.
             return match typed.check_commit(request, CommitKind::Transactional) {
-                Err(ErrorCode::StaleMemberEpoch) => Err(ErrorCode::IllegalGeneration),
+                Err(ErrorCode::StaleMemberEpoch) if version < EXACT_ERRORS_SINCE => {
+                    Err(ErrorCode::IllegalGeneration)
+                }
                 other => other,
             };
         }

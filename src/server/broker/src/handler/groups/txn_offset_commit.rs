@@ -69,21 +69,28 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         .retain_mut(|topic| resolve(&snapshot, access, topic, has_ids, &mut builder));
 
     let named: Vec<TopicPartitions> = commit.topics.iter().map(TopicPartitions::of).collect();
-    let broker = broker.clone();
+    if named.is_empty() {
+        return Reply::of(ticket, &response_of(builder.response)).ready();
+    }
+
+    // The connection's next request waits for this, so that an EndTxn cannot overtake the offsets.
+    let sent = verify_and_send(broker, &snapshot, &body, commit, version).await;
     Box::pin(async move {
-        if !named.is_empty() {
-            match verify_and_commit(&broker, &snapshot, &body, commit, version).await {
-                Ok(GroupReply::OffsetCommit(response)) => {
-                    for topic in response.topics {
-                        builder.add(topic);
-                    }
+        let answer = match sent {
+            Ok(sent) => sent.await,
+            Err(code) => Err(code),
+        };
+        match answer {
+            Ok(GroupReply::OffsetCommit(response)) => {
+                for topic in response.topics {
+                    builder.add(topic);
                 }
-                other => {
-                    let code = other.err().unwrap_or(ErrorCode::UnknownServerError);
-                    let error_code = for_client(code, version).code();
-                    for topic in named {
-                        builder.add(topic.answer_with_error(error_code));
-                    }
+            }
+            other => {
+                let code = other.err().unwrap_or(ErrorCode::UnknownServerError);
+                let error_code = for_client(code, version).code();
+                for topic in named {
+                    builder.add(topic.answer_with_error(error_code));
                 }
             }
         }
@@ -93,13 +100,13 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
 }
 
 /// Verifies the transaction, and passes `commit` to the group coordinator.
-async fn verify_and_commit(
+async fn verify_and_send(
     broker: &Broker,
     snapshot: &Snapshot,
     body: &TxnOffsetCommitRequest,
     commit: OffsetCommitRequest,
     version: i16,
-) -> GroupAnswer {
+) -> Result<impl Future<Output = GroupAnswer> + Send + use<>, ErrorCode> {
     if body.group_id.as_bytes().is_empty() {
         return Err(ErrorCode::InvalidGroupId);
     }
@@ -129,7 +136,9 @@ async fn verify_and_commit(
     let (verification, is_confirmed) = partition.begin_offsets_verification(&batch).await?;
     let is_trusted = version < ADDS_PARTITION_SINCE && !snapshot.config.verifies_transactions;
     if !is_confirmed && !is_trusted {
-        confirm_transaction(broker, snapshot, body, index, version).await?;
+        confirm_transaction(broker, snapshot, body, index, version)
+            .await
+            .inspect_err(|code| partition.note_answer(&verification, *code))?;
     }
 
     let transaction = Transaction {
@@ -137,18 +146,18 @@ async fn verify_and_commit(
         producer_epoch: epoch,
     };
     let request = GroupRequest::TransactionalCommit {
+        version,
         transaction,
         request: commit,
     };
 
     // the marker of the transaction is sent to the coordinator under the same lock
     match partition.with_verified(&verification, &batch, || coordinator.call(request)) {
-        Ok(sent) => sent.await,
         // the marker that came first has raised the epoch
         Err(ErrorCode::InvalidTxnState) if version >= ADDS_PARTITION_SINCE => {
             Err(ErrorCode::InvalidProducerEpoch)
         }
-        Err(code) => Err(code),
+        other => other,
     }
 }
 

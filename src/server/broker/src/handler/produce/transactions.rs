@@ -3,11 +3,12 @@
 //! Newer clients let the broker add the partition, older ones have added it before.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use milena_batch::BatchHeader;
 use milena_probe::sometimes;
 use milena_security::acl::{Access, Operation, ResourceType};
-use milena_types::{ErrorCode, ProducerEpoch, ProducerId};
+use milena_types::{ErrorCode, ProducerEpoch, ProducerId, Sequence};
 use milena_wire::messages::add_partitions_to_txn_request::{
     AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction,
 };
@@ -16,6 +17,7 @@ use milena_wire::messages::produce_request::{PartitionProduceData, ProduceReques
 use milena_wire::{Records, Str, TOPIC_IDS_SINCE};
 
 use crate::broker::Broker;
+use crate::partition::Partition;
 use crate::partition::refused::Refused;
 use crate::partition::verifications::{TransactionalBatch, Verification};
 use crate::snapshot::Snapshot;
@@ -40,6 +42,7 @@ struct PendingVerification {
     place: Place,
     topic: Str,
     index: i32,
+    partition: Arc<Partition>,
     verification: Verification,
 }
 
@@ -101,7 +104,7 @@ pub(super) async fn verify(
         }
 
         for (position, data) in topic.partition_data.iter().enumerate() {
-            let Some(batch) = transactional_batch(data) else {
+            let Some(mut batch) = transactional_batch(data) else {
                 continue;
             };
             let Ok((partition, _)) = snapshot.partition_of(known, data.index) else {
@@ -119,6 +122,12 @@ pub(super) async fn verify(
                 continue;
             }
 
+            // Each transaction of these clients has a new epoch, and so begins with sequence 0. The
+            // verification waits for that batch even if this broker never saw it (KAFKA-18202).
+            if version >= ADDS_PARTITIONS_SINCE {
+                batch.first_sequence = Sequence(0);
+            }
+
             match partition.begin_verification(&batch).await {
                 // The transaction is open in this partition already.
                 Ok(None) => {}
@@ -126,6 +135,7 @@ pub(super) async fn verify(
                     place,
                     topic: Str::from(&known.name),
                     index: data.index,
+                    partition: partition.clone(),
                     verification,
                 }),
                 Err(code) => {
@@ -163,6 +173,7 @@ pub(super) async fn verify(
         place,
         topic,
         index,
+        partition,
         verification,
     } in begun
     {
@@ -173,6 +184,7 @@ pub(super) async fn verify(
                 .unwrap_or(ErrorCode::UnknownServerError),
             Err(code) => *code,
         };
+        partition.note_answer(&verification, code);
         verified.insert(place, verdict(code, version).map(|()| verification));
     }
 
