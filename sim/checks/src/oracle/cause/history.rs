@@ -134,15 +134,26 @@ impl Wire {
 
     /// The first batch of a transaction, with version 1.
     pub(super) fn write(self, code: ErrorCode) -> Wire {
-        self.send_batch(Some(ID.into()), 0, code)
+        self.write_at(11, 0, code)
+    }
+
+    /// A batch of a transaction, in a version of Produce.
+    pub(super) fn write_at(self, version: i16, sequence: i32, code: ErrorCode) -> Wire {
+        self.send_batch(version, Some(ID.into()), sequence, code)
     }
 
     /// A record of an idempotent producer. Its offset is its sequence.
     pub(super) fn produce(self, sequence: i32, code: ErrorCode) -> Wire {
-        self.send_batch(None, sequence, code)
+        self.send_batch(11, None, sequence, code)
     }
 
-    fn send_batch(self, transactional_id: Option<Str>, sequence: i32, code: ErrorCode) -> Wire {
+    fn send_batch(
+        self,
+        version: i16,
+        transactional_id: Option<Str>,
+        sequence: i32,
+        code: ErrorCode,
+    ) -> Wire {
         let mut batch = BatchBuilder::new(Compression::None).producer(
             ProducerId(PRODUCER),
             ProducerEpoch(0),
@@ -175,7 +186,7 @@ impl Wire {
             }],
             ..Default::default()
         };
-        self.exchange(11, &request, &response, code)
+        self.exchange(version, &request, &response, code)
     }
 
     pub(super) fn out_of_range(self, fetch_offset: i64) -> Wire {

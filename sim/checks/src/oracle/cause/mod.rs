@@ -86,7 +86,7 @@ fn subject(call: &Call, code: ErrorCode) -> Option<Subject> {
             InvalidRecordState | InvalidRequest | UnknownServerError,
         ) => Subject::Share,
 
-        (Produce, OutOfOrderSequenceNumber | UnknownProducerId) => Subject::Sequence,
+        (Produce, OutOfOrderSequenceNumber) => Subject::Sequence,
         (Produce, InvalidProducerEpoch) if !has_transactional_id(call) => Subject::Sequence,
 
         (

@@ -9,7 +9,7 @@ use milena_types::{ErrorCode, ProducerEpoch, ProducerId};
 use milena_wire::messages::produce_request::ProduceRequest;
 
 use super::logs::{LogName, Removals, SentBatch, batches};
-use super::{Subject, errors_about, without_cause};
+use super::{Subject, errors_about, has_transactional_id, without_cause};
 use crate::observation::{Observation, Reply};
 use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
 use crate::plan::Plan;
@@ -23,6 +23,9 @@ pub(crate) const RULE: Rule = Rule {
     observes: &["Asked", "Answered"],
     holds: WITHIN_PROMISES,
 };
+
+/// The first version of Produce in which each transaction has an epoch of its own.
+const EPOCH_PER_TRANSACTION_SINCE: i16 = 12;
 
 /// Creates it for a run of a plan.
 pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
@@ -117,14 +120,21 @@ impl SequenceCause {
                 let has_gone_on = self.epochs.get(&id).is_some_and(|highest| *highest > epoch);
                 (has_gone_on, "is of its latest epoch")
             }
-            ErrorCode::UnknownProducerId => (may_lack_state, "is for a log that has all records"),
             _ => {
                 // The cleaner keeps only the last batch of each producer, as in Kafka. A state that
                 // is rebuilt from such a log does not know the retry of an earlier one.
                 let may_lack_earlier = may_lack_state || self.removals.may_be_compacted(topic);
                 let sent = self.sent_with(batch);
                 let asked = reply.call.number;
-                let has_cause = may_be_out_of_order(sent, (first, last), asked, may_lack_earlier);
+                let must_start_at_zero = has_transactional_id(&reply.call)
+                    && reply.call.version >= EPOCH_PER_TRANSACTION_SINCE;
+                let has_cause = may_be_out_of_order(
+                    sent,
+                    (first, last),
+                    asked,
+                    may_lack_earlier,
+                    must_start_at_zero,
+                );
                 (has_cause, "is the next one, or a retry of a recent one")
             }
         };
@@ -144,6 +154,7 @@ fn may_be_out_of_order(
     (first, last): (i32, i32),
     asked: u64,
     may_lack_state: bool,
+    must_start_at_zero: bool,
 ) -> bool {
     let is_known = |acknowledged: &Option<u64>| acknowledged.is_some_and(|number| number < asked);
     let follows_known = sent
@@ -163,9 +174,10 @@ fn may_be_out_of_order(
     }
 
     // A log that does not know a producer takes any batch as its first (KIP-360), so a later one
-    // may have overtaken this one.
+    // may have overtaken this one. That does not hold for the transactions of KIP-890.
     let is_producer_known = first > 0 || sent.get(&(first, last)).is_some_and(is_known);
-    later > 0 && (may_lack_state || !is_producer_known)
+    let may_be_overtaken = !is_producer_known && !must_start_at_zero;
+    later > 0 && (may_lack_state || may_be_overtaken)
 }
 
 /// How far `to` is after `from`. The highest sequence is followed by 0.
@@ -226,9 +238,24 @@ mod tests {
     #[test]
     fn a_producer_stays_known_with_its_epoch() {
         assert_eq!(written(1).produce(1, InvalidProducerEpoch).fires(), FIRES);
-        assert_eq!(written(1).produce(1, UnknownProducerId).fires(), FIRES);
 
         let deleted = written(1).delete_records(1);
-        assert!(deleted.produce(1, UnknownProducerId).fires().is_empty());
+        assert_eq!(
+            deleted.produce(1, UnknownProducerId).fires(),
+            [crate::oracle::cause::unknown::RULE.id]
+        );
+    }
+
+    #[test]
+    fn the_first_batch_of_a_transaction_with_its_own_epoch_is_not_overtaken() {
+        let overtaken = |version| {
+            Wire::default()
+                .init(0)
+                .write_at(version, 1, OK)
+                .write_at(version, 0, OutOfOrderSequenceNumber)
+                .fires()
+        };
+        assert!(overtaken(11).is_empty());
+        assert_eq!(overtaken(12), FIRES);
     }
 }

@@ -192,7 +192,7 @@ impl History<'_> {
             }
             (_, Some(false)) => {
                 let has_cause = self.may_lack_transaction(refused);
-                (!has_cause).then_some("its transaction had begun, and nobody committed it")
+                (!has_cause).then_some("nobody has committed its transaction")
             }
             (_, None) => {
                 let has_cause = self.may_be_outside(refused) || self.may_be_fenced(refused);
@@ -303,7 +303,17 @@ impl History<'_> {
         let begun = own()
             .rfind(|step| step.adds() && step.has_succeeded && step.is_over_before(refused.asked));
         let Some(begun) = begun else {
-            return true;
+            // With version 2, a producer may abort although nothing has begun.
+            let needs_none = refused.commits() == Some(false)
+                && matches!(
+                    refused.action,
+                    Action::End {
+                        raises_epoch: true,
+                        ..
+                    }
+                )
+                && !self.conditions.may_have_version_1;
+            return !needs_none || own().any(|step| step.commits() == Some(true));
         };
 
         let opposite = refused.commits().map(|commits| !commits);
@@ -378,6 +388,18 @@ mod tests {
             let aborted_too = committed().end(version, 0, false, InvalidTxnState);
             assert!(aborted_too.fires().is_empty());
         }
+    }
+
+    #[test]
+    fn an_abort_needs_a_transaction_only_in_version_1() {
+        let refused = |version| {
+            Wire::default()
+                .init(0)
+                .end(version, 0, false, InvalidTxnState)
+                .fires()
+        };
+        assert!(refused(V1).is_empty());
+        assert_eq!(refused(V2), FIRES);
     }
 
     #[test]
