@@ -22,7 +22,12 @@ use command::{Cli, Command};
 const SCHEMA_STACK_BYTES: usize = 16 << 20;
 
 fn main() -> ExitCode {
-    let arguments = input::arguments::reorder(&Cli::command(), std::env::args_os().collect());
+    let arguments = Vec::from_iter(std::env::args_os());
+    if let Some(exit_code) = command::kafka::main(&arguments) {
+        return exit_code;
+    }
+
+    let arguments = input::arguments::reorder(&Cli::command(), arguments);
     let cli = Cli::parse_from(arguments);
     if matches!(
         cli.command,

@@ -16,6 +16,7 @@ mod child_metrics;
 pub mod connect;
 #[cfg(feature = "console")]
 pub mod console;
+pub mod first_topics;
 pub mod monitor;
 mod node_login;
 #[cfg(feature = "connect")]
@@ -30,3 +31,4 @@ pub mod supervisor;
 mod temporary;
 pub mod test_broker;
 pub mod usual_ports;
+pub mod zookeeper;

@@ -17,37 +17,42 @@ pub const PAUSE: Duration = Duration::from_millis(100);
 /// After this time, a command says what it is waiting for.
 pub const SILENCE_MAX: Duration = Duration::from_secs(3);
 
-/// Fails if no broker answers within `patience`, or if one refuses the login.
+/// Like [`reach`], with advice that names the options of `milena`.
 pub async fn establish(client: &Client, patience: Duration) -> Result<(), Problem> {
-    let runtime = client.runtime();
-    let deadline = runtime.clock.now().after(patience);
-
-    loop {
-        let Err(error) = greet(client).await else {
-            return Ok(());
-        };
-
+    reach(client, patience).await.map_err(|error| {
         let advice = match &error {
             ClientError::Rpc(RpcError::Authentication { .. }) => {
-                return Err(format!(
-                    "{error}; check the settings of --profile or --command-config"
-                ));
-            }
-            ClientError::NoBroker { .. } | ClientError::Rpc(RpcError::TimedOut { .. }) => {
-                "check the address of -b or of the profile, or start a broker with milena serve"
+                "check the settings of --profile or --command-config"
             }
             ClientError::Rpc(RpcError::Disconnected { .. }) => {
                 "if the listener needs a login or TLS, give --profile or --command-config"
             }
-            // Somebody has answered, such as a controller, which does not serve this request.
-            _ => return Ok(()),
+            _ => "check the address of -b or of the profile, or start a broker with milena serve",
         };
+        format!("{error}; {advice}")
+    })
+}
+
+/// Fails if no broker answers within `patience`, or if one refuses the login.
+pub async fn reach(client: &Client, patience: Duration) -> Result<(), ClientError> {
+    let runtime = client.runtime();
+    let deadline = runtime.clock.now().after(patience);
+
+    while let Err(error) = greet(client).await {
+        match &error {
+            ClientError::Rpc(RpcError::Authentication { .. }) => return Err(error),
+            ClientError::NoBroker { .. }
+            | ClientError::Rpc(RpcError::TimedOut { .. } | RpcError::Disconnected { .. }) => {}
+            // Somebody has answered, such as a controller, which does not serve this request.
+            _ => break,
+        }
 
         if runtime.clock.now() >= deadline {
-            return Err(format!("{error}; {advice}"));
+            return Err(error);
         }
         runtime.sleep(PAUSE).await;
     }
+    Ok(())
 }
 
 /// A listener with SASL accepts a connection without a login, and closes it at the first request.

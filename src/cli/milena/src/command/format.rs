@@ -54,7 +54,7 @@ pub struct FormatNode {
     /// Start the cluster with the features of this Kafka release (4.0 to 4.4, the default), so that
     /// its brokers can join
     #[arg(long, short = 'r', value_name = "RELEASE")]
-    release_version: Option<String>,
+    pub release_version: Option<String>,
     /// Start the cluster with this feature level; may be given several times
     #[arg(long = "feature", short = 'f', value_name = "NAME=LEVEL")]
     features: Vec<String>,
@@ -80,22 +80,32 @@ pub enum IfEmpty {
     Found,
 }
 
-/// Formats the directories.
-pub async fn run(runtime: &Runtime, options: FormatNode) -> Result<(), Problem> {
+impl FormatNode {
+    /// The voters that the options choose.
+    pub fn initial_voters(&self) -> Format {
+        if self.standalone {
+            Format::Standalone
+        } else if self.no_initial_controllers {
+            Format::NoInitialControllers
+        } else if self.initial_controllers.is_empty() {
+            Format::Configured
+        } else {
+            Format::InitialControllers(self.initial_controllers.clone())
+        }
+    }
+}
+
+/// Formats the directories, and prints only what could not be done.
+pub async fn apply(
+    runtime: &Runtime,
+    options: FormatNode,
+) -> Result<(ServerConfig, FormatOutcome), Problem> {
+    let format = options.initial_voters();
     let Configured {
         node: config,
         first_start,
     } = options.configuration.read(None)?;
 
-    let format = if options.standalone {
-        Format::Standalone
-    } else if options.no_initial_controllers {
-        Format::NoInitialControllers
-    } else if options.initial_controllers.is_empty() {
-        Format::Configured
-    } else {
-        Format::InitialControllers(options.initial_controllers)
-    };
     let users = if options.add_scram.is_empty() {
         users_of(&first_start)?
     } else {
@@ -110,17 +120,29 @@ pub async fn run(runtime: &Runtime, options: FormatNode) -> Result<(), Problem> 
     };
 
     let done = milena_node::format(runtime, &config, formatting).await;
-    let FormatOutcome {
-        formatted,
-        left_out,
-    } = done.map_err(|error| error.to_string())?;
+    let outcome = done.map_err(|error| error.to_string())?;
 
-    for path in &left_out {
+    for path in &outcome.left_out {
         output::line(format_args!("skipped {path}: it cannot be used"));
     }
 
-    if formatted.is_empty() {
-        let which = if left_out.is_empty() {
+    let has_metadata_log =
+        config.roles.controller && outcome.formatted.iter().any(|directory| directory.metadata);
+    if !options.add_scram.is_empty() && !has_metadata_log {
+        output::line(
+            "--add-scram has no effect here: it counts only when a controller of a new cluster is \
+             formatted",
+        );
+    }
+    Ok((config, outcome))
+}
+
+/// Formats the directories.
+pub async fn run(runtime: &Runtime, options: FormatNode) -> Result<(), Problem> {
+    let (_, outcome) = apply(runtime, options).await?;
+
+    if outcome.formatted.is_empty() {
+        let which = if outcome.left_out.is_empty() {
             "directories"
         } else {
             "others"
@@ -128,20 +150,11 @@ pub async fn run(runtime: &Runtime, options: FormatNode) -> Result<(), Problem> 
         output::line(format_args!("all {which} are already formatted"));
     }
 
-    let has_metadata_log =
-        config.roles.controller && formatted.iter().any(|directory| directory.metadata);
-    if !options.add_scram.is_empty() && !has_metadata_log {
-        output::line(
-            "--add-scram has no effect here: it counts only when a controller of a new cluster is \
-             formatted",
-        );
-    }
-
     for Formatted {
         path,
         directory,
         metadata,
-    } in formatted
+    } in outcome.formatted
     {
         let what = if metadata { ", the metadata log's" } else { "" };
         output::line(format_args!(

@@ -1,25 +1,16 @@
 //! `milena cluster loggers`: shows and changes the log levels of a running broker.
 
 use clap::Args;
+use milena_client::ClientError;
 use milena_metadata::ConfigResource;
 use milena_rpc::RpcClient;
 use milena_runtime::Runtime;
 use milena_terminal::{Problem, output};
-use milena_types::{ErrorCode, NodeId};
-use milena_wire::Str;
-use milena_wire::messages::describe_configs_request::{
-    DescribeConfigsRequest, DescribeConfigsResource,
-};
-use milena_wire::messages::incremental_alter_configs_request::{
-    AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
-};
+use milena_types::NodeId;
 use serde_json::Value;
 
+use super::resource_settings::{self, Changes};
 use super::{Bootstrap, settings};
-
-// Kafka's numbers of the operations in IncrementalAlterConfigs.
-const SET: i8 = 0;
-const DELETE: i8 = 1;
 
 /// The options of the command.
 #[derive(Args)]
@@ -64,70 +55,39 @@ pub async fn run(runtime: &Runtime, options: Loggers) -> Result<(), Problem> {
 }
 
 impl Loggers {
-    fn changes(&self) -> Result<Vec<AlterableConfig>, Problem> {
-        let change = |logger: &str, config_operation, value| AlterableConfig {
-            name: Str::copy_from(logger),
-            config_operation,
-            value,
-            ..Default::default()
-        };
-
-        let mut changes = Vec::new();
+    fn changes(&self) -> Result<Changes, Problem> {
+        let mut changes = Changes::new();
         for (logger, level) in settings::pairs(&self.set)? {
-            changes.push(change(&logger, SET, Some(Str::from(level.to_uppercase()))));
+            changes.push((logger, Some(level.to_uppercase())));
         }
-        for logger in &self.unset {
-            changes.push(change(logger, DELETE, None));
-        }
+        changes.extend(self.unset.iter().map(|logger| (logger.clone(), None)));
         Ok(changes)
     }
 }
 
-async fn alter(
-    broker: &RpcClient,
-    node: NodeId,
-    configs: Vec<AlterableConfig>,
-) -> Result<(), Problem> {
-    let request = IncrementalAlterConfigsRequest {
-        resources: vec![AlterConfigsResource {
-            resource_type: ConfigResource::BROKER_LOGGER,
-            resource_name: Str::from(node.to_string()),
-            configs,
-            ..Default::default()
-        }],
-        ..Default::default()
-    };
-
-    let reply = broker.call(&request).await;
-    for result in reply.map_err(|error| error.to_string())?.responses {
-        check(result.error_code, result.error_message.as_deref())?;
-    }
+async fn alter(broker: &RpcClient, node: NodeId, changes: Changes) -> Result<(), Problem> {
+    resource_settings::alter(
+        broker,
+        ConfigResource::BROKER_LOGGER,
+        &node.to_string(),
+        &changes,
+    )
+    .await
+    .map_err(explain)?;
 
     output::line(format_args!("altered the loggers of broker {node}"));
     Ok(())
 }
 
 async fn show(broker: &RpcClient, node: NodeId, as_json: bool) -> Result<(), Problem> {
-    let request = DescribeConfigsRequest {
-        resources: vec![DescribeConfigsResource {
-            resource_type: ConfigResource::BROKER_LOGGER,
-            resource_name: Str::from(node.to_string()),
-            configuration_keys: None,
-            ..Default::default()
-        }],
-        ..Default::default()
-    };
+    let name = node.to_string();
+    let loggers = resource_settings::describe(broker, ConfigResource::BROKER_LOGGER, &name).await;
 
-    let reply = broker.call(&request).await;
     let mut rows = Vec::new();
-    for result in reply.map_err(|error| error.to_string())?.results {
-        check(result.error_code, result.error_message.as_deref())?;
-        for logger in result.configs {
-            let level = logger.value.unwrap_or_default();
-            rows.push(vec![logger.name.to_string(), level.to_string()]);
-        }
+    for logger in loggers.map_err(explain)? {
+        let level = logger.value.unwrap_or_default();
+        rows.push(vec![logger.name.to_string(), level.to_string()]);
     }
-    rows.sort();
 
     if as_json {
         let levels = rows.iter().map(|row| (row[0].clone(), row[1].clone()));
@@ -138,12 +98,12 @@ async fn show(broker: &RpcClient, node: NodeId, as_json: bool) -> Result<(), Pro
     Ok(())
 }
 
-fn check(error_code: i16, message: Option<&str>) -> Result<(), Problem> {
-    if error_code == ErrorCode::None.code() {
-        return Ok(());
+fn explain(error: ClientError) -> Problem {
+    match error {
+        ClientError::Api {
+            message: Some(message),
+            ..
+        } => message,
+        other => other.to_string(),
     }
-    Err(message.map_or_else(
-        || format!("the broker answers with error {error_code}"),
-        str::to_owned,
-    ))
 }

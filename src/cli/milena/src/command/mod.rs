@@ -13,6 +13,7 @@ pub mod diagnose;
 mod dry_run;
 pub mod format;
 pub mod group;
+pub mod kafka;
 mod loggers;
 pub mod migrate;
 pub mod mirror;
@@ -25,6 +26,7 @@ pub mod quota;
 #[cfg(all(test, feature = "connect", feature = "sql", feature = "streams"))]
 mod reference;
 mod request;
+mod resource_settings;
 #[cfg(feature = "registry")]
 pub mod schema;
 pub mod serve;

@@ -19,14 +19,18 @@ pub async fn ask_any<R: Request>(client: &Client, request: &R) -> Result<R::Resp
         .map_err(|error| error.to_string())
 }
 
-/// The cluster's level of `metadata.version`; 0 if it has none.
-pub async fn metadata_version(client: &Client) -> Result<i16, Problem> {
-    let request = ApiVersionsRequest {
+/// The question for a node's versions and features.
+pub fn api_versions() -> ApiVersionsRequest {
+    ApiVersionsRequest {
         client_software_name: Str::from_static("milena"),
         client_software_version: Str::from_static(env!("CARGO_PKG_VERSION")),
         ..Default::default()
-    };
-    let versions = ask_any(client, &request).await?;
+    }
+}
+
+/// The cluster's level of `metadata.version`; 0 if it has none.
+pub async fn metadata_version(client: &Client) -> Result<i16, Problem> {
+    let versions = ask_any(client, &api_versions()).await?;
     check(versions.error_code, None)?;
 
     let mut features = versions.finalized_features.iter();

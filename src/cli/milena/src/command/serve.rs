@@ -8,7 +8,9 @@ use milena_config::{Origin, Setting};
 use milena_host::Host;
 use milena_node::{DirectoryError, Node, StartError};
 use milena_runtime::select;
+use milena_services::first_topics::FirstTopics;
 use milena_services::supervisor::Companions;
+use milena_services::zookeeper::Lookout;
 use milena_services::{monitor, usual_ports};
 use milena_terminal::input::configuration::{Configuration, Configured};
 use milena_terminal::input::memory;
@@ -52,6 +54,8 @@ pub struct Serve {
 
 /// Runs until SIGINT or SIGTERM, or until the node fails.
 pub async fn run(host: &Host, serve: Serve) -> Result<(), Problem> {
+    logging::follow_log4j(logging::Log4j::Node);
+
     let listeners = serve.listen.map(|address| Setting {
         key: "listeners".to_owned(),
         value: format!("PLAINTEXT://{address}"),
@@ -81,6 +85,15 @@ pub async fn run(host: &Host, serve: Serve) -> Result<(), Problem> {
         .shutdown_signal()
         .map_err(|error| format!("cannot wait for signals: {error}"))?;
     let runtime = host.runtime();
+    let mut topics = FirstTopics::read(&config)?;
+    let mut lookout = Lookout::new(&runtime, &config);
+    if let Some(lookout) = &mut lookout {
+        select! {
+            checked = lookout.before_start() => checked?,
+            _ = signals.next() => return Ok(()),
+        }
+    }
+
     let mut companions = Companions::of(&runtime, &config).await?;
     let monitor = monitor::start(&runtime, host.usage_reader(), &config, &companions).await?;
     select! {
@@ -102,6 +115,10 @@ pub async fn run(host: &Host, serve: Serve) -> Result<(), Problem> {
 
     super::format::warn_of_late_requests(&node, &first_start);
     companions.admit(&runtime, &node).await?;
+    select! {
+        created = topics.create(&runtime, &node) => created?,
+        _ = signals.next() => return node.stop().await,
+    }
     greet(&node, &data, shows_examples);
     if shows_examples
         && !serve.all
@@ -115,11 +132,19 @@ pub async fn run(host: &Host, serve: Serve) -> Result<(), Problem> {
     }
     output::flush();
 
-    select! {
+    let other_broker = async {
+        match &mut lookout {
+            Some(lookout) => lookout.until_other_broker().await,
+            None => std::future::pending().await,
+        }
+    };
+    let refusal = select! {
         reason = node.failed() => return Err(format!("the node failed: {reason}")),
-        () = companions.supervise(&runtime, &node) => {}
-        _ = signals.next() => {}
-    }
+        reason = other_broker => Some(reason),
+        Err(reason) = topics.create_rest(&runtime, &node) => Some(reason),
+        () = companions.supervise(&runtime, &node) => None,
+        _ = signals.next() => None,
+    };
 
     output::line("stopping; a second signal stops at once");
     let stop = async {
@@ -133,7 +158,7 @@ pub async fn run(host: &Host, serve: Serve) -> Result<(), Problem> {
         _ = signals.next() => return Err("stopped at once; the next start recovers".to_owned()),
     }
     output::line("stopped");
-    Ok(())
+    refusal.map_or(Ok(()), Err)
 }
 
 /// The reason why the node did not start. `id_from`: the environment variable that sets the node
@@ -174,6 +199,11 @@ fn greet(node: &Node, data: &str, shows_examples: bool) {
 
     output::line(format_args!("milena: listening on {address}"));
     if shows_examples {
+        let address = if address.ip().is_unspecified() {
+            format!("localhost:{}", address.port())
+        } else {
+            address.to_string()
+        };
         output::line("");
         output::line("try:");
         output::line(format_args!(

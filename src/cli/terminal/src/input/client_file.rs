@@ -184,6 +184,15 @@ impl ClientFile {
         Ok(file)
     }
 
+    /// Puts `properties` above those of the file.
+    pub fn add(
+        &mut self,
+        properties: impl IntoIterator<Item = (String, String)>,
+    ) -> Result<(), Problem> {
+        self.values.extend(properties);
+        self.add_jaas_file()
+    }
+
     /// `reason`, with the name of the file.
     pub fn problem(&self, reason: impl std::fmt::Display) -> Problem {
         format!("{}: {reason}", self.name)

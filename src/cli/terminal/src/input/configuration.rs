@@ -12,6 +12,9 @@ use crate::{Problem, output};
 
 const LOGGER: &str = "milena::input::configuration";
 
+/// The variable with the topics of a new broker, which is not a setting.
+pub const CREATE_TOPICS: &str = "KAFKA_CREATE_TOPICS";
+
 /// The sources of a node's configuration.
 #[derive(Args)]
 pub struct Configuration {
@@ -55,7 +58,9 @@ impl Configuration {
         let file = sources::read_settings(self.config.as_deref())?;
         let flags = self.flags(flags)?;
         let without_variables = [file.clone(), flags.clone()].concat();
-        let from_all = NodeSettings::new(file, sources::variables(), flags, &LocalSources);
+        let mut variables = sources::variables();
+        variables.retain(|(name, _)| !name.starts_with(CREATE_TOPICS));
+        let from_all = NodeSettings::new(file, variables, flags, &LocalSources);
         let NodeSettings {
             mut settings,
             warnings: of_variables,

@@ -11,6 +11,7 @@
 
 mod levels;
 mod line;
+mod log4j;
 mod outlet;
 mod repeats;
 
@@ -31,9 +32,11 @@ use tracing_subscriber::layer::{Context, SubscriberExt};
 use tracing_subscriber::util::SubscriberInitExt;
 use tracing_subscriber::{EnvFilter, Layer, Registry, reload};
 
+use crate::input::sources;
 use crate::{Problem, output};
 use levels::Levels;
 use line::{Format, Line};
+pub use log4j::Log4j;
 use outlet::Outlet;
 use repeats::Repeats;
 
@@ -90,6 +93,19 @@ pub fn start() -> Result<(), Problem> {
         tracing::warn!(target: LOGGER, "RUST_LOG is ignored: {error}");
     }
     Ok(())
+}
+
+/// Takes the levels from the variables of Kafka's images, unless `RUST_LOG` has chosen them.
+pub fn follow_log4j(whose: Log4j) {
+    if std::env::var("RUST_LOG").is_ok_and(|levels| !levels.is_empty()) {
+        return;
+    }
+
+    let mut warnings = Vec::new();
+    log().change_levels(|levels| warnings = log4j::apply(whose, &sources::variables(), levels));
+    for warning in warnings {
+        tracing::warn!(target: LOGGER, "{warning}");
+    }
 }
 
 /// From now on appends the audit log to the file at `path`, if there is one. A new file is readable

@@ -6,7 +6,7 @@ mod balance;
 mod brokers;
 mod cordon;
 mod drain;
-mod quorum;
+pub(super) mod quorum;
 mod recover;
 mod roll;
 

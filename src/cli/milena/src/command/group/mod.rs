@@ -3,7 +3,7 @@
 
 mod delete;
 mod lag;
-mod offsets_file;
+pub(super) mod offsets_file;
 mod reset;
 pub(super) mod scope;
 mod streams;

@@ -3,7 +3,7 @@
 
 #[cfg(feature = "registry")]
 mod encode;
-mod input;
+pub(super) mod input;
 mod options;
 mod record;
 mod target;
@@ -22,9 +22,9 @@ use self::target::Target;
 use super::contact;
 
 /// The maximum number of unacknowledged records. Above it, reading waits for the oldest one.
-const UNACKNOWLEDGED_MAX: usize = 10_000;
+pub const UNACKNOWLEDGED_MAX: usize = 10_000;
 /// How much longer than its record a line may be. JSON spends up to six characters on a byte.
-const LINE_FACTOR: usize = 8;
+pub const LINE_FACTOR: usize = 8;
 /// What a slow command says that it waits for.
 const ACKNOWLEDGEMENT: &str = "an acknowledgement; --timeout sets the limit";
 

@@ -1,0 +1,104 @@
+//! The flags of `kafka-consumer-groups`.
+
+use std::time::Duration;
+
+use clap::{ArgGroup, Args};
+use milena_client::{GroupState, GroupType};
+use milena_terminal::input::time::{parse_duration, parse_time};
+use milena_types::Timestamp;
+
+use crate::command::group::scope::Scope;
+use crate::command::kafka::session::Brokers;
+
+const CHANGES: [&str; 3] = ["delete", "delete_offsets", "reset_offsets"];
+
+/// Lists, describes and deletes consumer groups, and resets their offsets.
+#[derive(Args)]
+#[command(group(ArgGroup::new("action").required(true)))]
+#[command(group(ArgGroup::new("view").conflicts_with_all(CHANGES)))]
+pub struct Groups {
+    #[command(flatten)]
+    pub brokers: Brokers,
+    /// List the groups
+    #[arg(long, group = "action")]
+    pub list: bool,
+    /// Show offsets, members or the state
+    #[arg(long, group = "action", requires = "which")]
+    pub describe: bool,
+    /// Delete groups
+    #[arg(long, group = "action", requires = "which")]
+    pub delete: bool,
+    /// Delete the offsets of one group for some topics
+    #[arg(long, group = "action", requires_all = ["group", "topic"], conflicts_with = "all_groups")]
+    pub delete_offsets: bool,
+    /// Show new offsets, and commit them with --execute
+    #[arg(long, group = "action", requires_all = ["which", "target"])]
+    pub reset_offsets: bool,
+    /// Check a pattern for a subscription
+    #[arg(long, group = "action", value_name = "PATTERN")]
+    pub validate_regex: Option<String>,
+    /// A group; may be given several times
+    #[arg(long, group = "which", conflicts_with = "list")]
+    pub group: Vec<String>,
+    /// All consumer groups
+    #[arg(long, group = "which")]
+    pub all_groups: bool,
+    /// A topic, or some of its partitions, such as orders:0,1
+    #[arg(long, conflicts_with_all = ["list", "describe", "delete"])]
+    pub topic: Vec<Scope>,
+    /// All partitions for which the group has an offset
+    #[arg(long)]
+    pub all_topics: bool,
+    /// Show offsets and lag, which is the default
+    #[arg(long, group = "view", conflicts_with = "list")]
+    offsets: bool,
+    /// Show the members
+    #[arg(long, group = "view", conflicts_with = "list")]
+    pub members: bool,
+    /// Show the state; with --list, of groups in these states
+    #[arg(long, group = "view", num_args = 0..=1, value_delimiter = ',')]
+    pub state: Option<Vec<GroupState>>,
+    /// With --list, show the type, of groups of these types
+    #[arg(long = "type", num_args = 0..=1, value_delimiter = ',')]
+    #[arg(conflicts_with = "describe", conflicts_with_all = CHANGES)]
+    pub types: Option<Vec<GroupType>>,
+    /// Also show epochs and assignments
+    #[arg(long, conflicts_with = "list", conflicts_with_all = CHANGES)]
+    pub verbose: bool,
+    /// Reset to the start of each log
+    #[arg(long, group = "target")]
+    pub to_earliest: bool,
+    /// Reset to the end of each log
+    #[arg(long, group = "target")]
+    pub to_latest: bool,
+    /// Reset to the committed offsets
+    #[arg(long, group = "target")]
+    to_current: bool,
+    /// Reset to this offset
+    #[arg(long, group = "target", value_name = "OFFSET")]
+    pub to_offset: Option<i64>,
+    /// Add this number to the committed offsets
+    #[arg(long, group = "target", value_name = "COUNT")]
+    pub shift_by: Option<i64>,
+    /// Reset to a time, such as 2026-11-05T14:30:00.000
+    #[arg(long, group = "target", value_name = "TIME", value_parser = parse_time)]
+    pub to_datetime: Option<Timestamp>,
+    /// Reset to this long ago, such as PT2H
+    #[arg(long, group = "target", value_name = "DURATION", value_parser = parse_duration)]
+    pub by_duration: Option<Duration>,
+    /// Reset to the offsets in a file from --export
+    #[arg(long, group = "target", value_name = "FILE")]
+    pub from_file: Option<String>,
+    /// Commit the new offsets
+    #[arg(long)]
+    pub execute: bool,
+    /// Only show the new offsets
+    #[arg(long, conflicts_with_all = ["execute", "delete", "delete_offsets"])]
+    pub dry_run: bool,
+    /// Print the new offsets as CSV
+    #[arg(long)]
+    pub export: bool,
+    /// How long each call may take
+    #[arg(long, value_name = "MS", default_value_t = 30_000)]
+    pub timeout: u32,
+}

@@ -1,0 +1,60 @@
+//! What Kafka's tools inherit from Java: the form of lists and constants, and patterns. Pure.
+
+use std::fmt::Display;
+
+use milena_text::pattern::Pattern;
+
+use super::failure::Outcome;
+
+pub fn join(items: impl IntoIterator<Item = impl Display>, separator: &str) -> String {
+    Vec::from_iter(items.into_iter().map(|item| item.to_string())).join(separator)
+}
+
+pub fn or_null(text: Option<&str>) -> &str {
+    text.unwrap_or("null")
+}
+
+/// `DescribeConfigs` as `DESCRIBE_CONFIGS`.
+pub fn constant(name: &str) -> String {
+    let mut constant = String::new();
+    for letter in name.chars() {
+        if letter.is_ascii_uppercase() && !constant.is_empty() {
+            constant.push('_');
+        }
+        constant.push(letter.to_ascii_uppercase());
+    }
+    constant
+}
+
+/// Sorts `items` as a `HashMap` would list them, for a script that compares a whole line.
+pub fn sort_as_hash_map<T>(items: &mut [T], key: impl Fn(&T) -> &str) {
+    let buckets = (items.len() * 4).div_ceil(3).next_power_of_two().max(16);
+    items.sort_by_key(|item| {
+        let mut hash = 0u32;
+        for unit in key(item).encode_utf16() {
+            hash = hash.wrapping_mul(31).wrapping_add(unit.into());
+        }
+        (hash ^ (hash >> 16)) as usize % buckets
+    });
+}
+
+/// The value of `--topic` where it selects topics: patterns with commas between them.
+pub struct TopicPattern(Pattern);
+
+impl TopicPattern {
+    /// Without `text`, all topics match.
+    pub fn new(text: Option<&str>) -> Outcome<TopicPattern> {
+        let source = text
+            .unwrap_or(".*")
+            .trim()
+            .replace(',', "|")
+            .replace(' ', "");
+        let source = source.trim_matches(['"', '\'']);
+        let pattern = Pattern::new(source).map_err(|_| format!("{source} is an invalid regex."))?;
+        Ok(TopicPattern(pattern))
+    }
+
+    pub fn matches(&self, topic: &str) -> Outcome<bool> {
+        Ok(self.0.matches(topic).map_err(|error| error.to_string())?)
+    }
+}

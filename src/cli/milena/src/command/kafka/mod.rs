@@ -1,0 +1,101 @@
+//! Kafka's command line tools. Called by one of their names, the binary takes that tool's flags, and
+//! gives its standard output and its exit code, so that health checks and scripts keep working.
+//!
+//! `docs/reference/kafka-tools.md` lists the differences, and `tests/tools` finds them.
+
+mod acls;
+mod api_versions;
+mod arguments;
+mod cluster;
+mod configs;
+mod console;
+mod cub;
+mod failure;
+mod groups;
+mod java;
+mod offsets;
+mod quorum;
+mod session;
+mod storage;
+mod table;
+mod topics;
+
+use std::ffi::OsString;
+use std::process::ExitCode;
+
+use clap::{CommandFactory, FromArgMatches, Parser};
+use milena_host::{Host, HostOptions};
+use milena_terminal::{logging, output};
+
+use failure::Outcome;
+
+/// The image and the packages have a link for each; see `dist/tools.rs` in `xtask`.
+#[derive(Parser)]
+#[command(multicall = true, infer_long_args = true)]
+enum Tool {
+    KafkaAcls(acls::Acls),
+    KafkaBrokerApiVersions(api_versions::ApiVersions),
+    #[command(subcommand)]
+    KafkaCluster(cluster::Cluster),
+    KafkaConfigs(configs::Configs),
+    KafkaConsoleConsumer(console::consumer::Consume),
+    KafkaConsoleProducer(console::producer::Produce),
+    KafkaConsumerGroups(groups::Groups),
+    KafkaGetOffsets(offsets::GetOffsets),
+    KafkaMetadataQuorum(quorum::MetadataQuorum),
+    #[command(subcommand)]
+    KafkaStorage(storage::Storage),
+    KafkaTopics(topics::Topics),
+    #[command(subcommand)]
+    Cub(cub::Cub),
+}
+
+/// Runs the tool that the first of `arguments` names. `None` if it names none.
+pub fn main(arguments: &[OsString]) -> Option<ExitCode> {
+    let name = arguments::program_name(arguments.first()?)?;
+    if !<Tool as clap::Subcommand>::has_subcommand(name) {
+        return None;
+    }
+
+    let tool = match arguments::parse(Tool::command(), name, &arguments[1..]) {
+        Ok(matches) => Tool::from_arg_matches(&matches).expect("the matches are of this command"),
+        Err(code) => return Some(code),
+    };
+
+    let outcome = run(tool);
+    output::flush();
+    logging::flush();
+
+    Some(match outcome {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(failure) => {
+            output::progress(format_args!("{name}: {failure}"));
+            ExitCode::from(failure.exit_code)
+        }
+    })
+}
+
+fn run(tool: Tool) -> Outcome {
+    logging::start()?;
+    logging::follow_log4j(logging::Log4j::Tool);
+
+    let host =
+        Host::new(HostOptions::default()).map_err(|error| format!("cannot start: {error}"))?;
+    let runtime = &host.runtime();
+    host.block_on(async {
+        match tool {
+            Tool::KafkaAcls(options) => acls::run(runtime, options).await,
+            Tool::KafkaBrokerApiVersions(options) => api_versions::run(runtime, options).await,
+            Tool::KafkaCluster(action) => cluster::run(runtime, action).await,
+            Tool::KafkaConfigs(options) => configs::run(runtime, options).await,
+            Tool::KafkaConsoleConsumer(options) => console::consumer::run(&host, options).await,
+            Tool::KafkaConsoleProducer(options) => console::producer::run(&host, options).await,
+            Tool::KafkaConsumerGroups(options) => groups::run(runtime, options).await,
+            Tool::KafkaGetOffsets(options) => offsets::run(runtime, options).await,
+            Tool::KafkaMetadataQuorum(options) => quorum::run(runtime, options).await,
+            Tool::KafkaStorage(action) => storage::run(runtime, action).await,
+            Tool::KafkaTopics(options) => topics::run(runtime, options).await,
+            Tool::Cub(action) => cub::run(runtime, action).await,
+        }
+    })
+}

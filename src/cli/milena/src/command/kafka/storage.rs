@@ -1,0 +1,169 @@
+//! `kafka-storage`.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use clap::Subcommand;
+use milena_metadata::METADATA_VERSION;
+use milena_node::Format;
+use milena_runtime::Runtime;
+use milena_terminal::input::configuration::Configuration;
+use milena_terminal::input::sources;
+use milena_terminal::output;
+
+use super::failure::Outcome;
+use super::java::join;
+use crate::command::format::{self, FormatNode};
+
+/// Kafka's names for the `metadata.version` of each release that a cluster can start with. The
+/// default is first.
+const VERSIONS: [&str; 5] = ["4.4-IV2", "4.3-IV0", "4.2-IV1", "4.1-IV1", "4.0-IV3"];
+
+/// Formats and inspects the directories of a node.
+#[derive(Subcommand)]
+pub enum Storage {
+    /// Format the directories, as `milena format` does
+    Format(FormatNode),
+    /// Show whether the directories are formatted
+    Info(Configuration),
+    /// Print a random id
+    RandomUuid,
+    /// Show the feature levels of a release
+    VersionMapping {
+        /// The release [default: the newest]
+        #[arg(long, short = 'r', value_name = "RELEASE")]
+        release_version: Option<String>,
+    },
+}
+
+pub async fn run(runtime: &Runtime, action: Storage) -> Outcome {
+    match action {
+        Storage::Format(options) => format(runtime, options).await,
+        Storage::Info(configuration) => info(configuration),
+        Storage::RandomUuid => {
+            format::random_uuid(runtime);
+            Ok(())
+        }
+        Storage::VersionMapping { release_version } => show_levels(release_version.as_deref()),
+    }
+}
+
+/// The release and the version for `4.1`, `4.1.2` or `4.1-IV1`.
+fn find_release(given: Option<&str>) -> Outcome<(&'static str, &'static str)> {
+    let given = given.unwrap_or(VERSIONS[0]);
+    for version in VERSIONS {
+        let (release, _) = version.split_once('-').expect("a version has two parts");
+        if given == version || given.split('.').take(2).eq(release.split('.')) {
+            return Ok((release, version));
+        }
+    }
+    Err(format!(
+        "--release-version {given} is none of {}",
+        VERSIONS.join(", ")
+    )
+    .into())
+}
+
+async fn format(runtime: &Runtime, mut options: FormatNode) -> Outcome {
+    let (release, version) = find_release(options.release_version.as_deref())?;
+    if let Some(given) = &mut options.release_version {
+        release.clone_into(given);
+    }
+
+    let voters = options.initial_voters();
+    let (config, outcome) = format::apply(runtime, options).await?;
+    let is_voter = match voters {
+        Format::Standalone => true,
+        Format::InitialControllers(all) => all.iter().any(|voter| voter.id == config.node_id),
+        _ => false,
+    };
+
+    if outcome.formatted.is_empty() {
+        output::line("All of the log directories are already formatted.");
+    }
+    for directory in outcome.formatted {
+        let kind = if !directory.metadata {
+            "data"
+        } else if is_voter {
+            "dynamic metadata voter"
+        } else if config.quorum.voters.is_empty() {
+            "dynamic metadata"
+        } else {
+            "metadata"
+        };
+        let path = directory.path;
+        output::line(format_args!(
+            "Formatting {kind} directory {path} with {METADATA_VERSION} {version}."
+        ));
+    }
+    Ok(())
+}
+
+fn show_levels(given: Option<&str>) -> Outcome {
+    let (release, version) = find_release(given)?;
+    for (feature, level) in milena_metadata::levels_of_release(release)? {
+        if feature == METADATA_VERSION {
+            output::line(format_args!(
+                "{feature}={level} ({})",
+                given.unwrap_or(version)
+            ));
+            output::line("kraft.version=1");
+        } else {
+            output::line(format_args!("{feature}={level}"));
+        }
+    }
+    Ok(())
+}
+
+fn info(configuration: Configuration) -> Outcome {
+    let config = configuration.read(None)?.node;
+    let mut directories = BTreeSet::from_iter(config.log_dirs);
+    directories.insert(config.metadata_log_dir);
+
+    let mut found = Vec::new();
+    let mut problems = Vec::new();
+    let mut first = None;
+    for directory in directories {
+        if !sources::is_directory(&directory) {
+            problems.push(format!("{directory} does not exist"));
+            continue;
+        }
+        found.push(directory.clone());
+        if !sources::is_formatted(&directory) {
+            problems.push(format!("{directory} is not formatted."));
+            continue;
+        }
+
+        let settings = sources::read_settings(Some(&format!("{directory}/meta.properties")))?;
+        let own = BTreeMap::from_iter(settings.into_iter().map(|line| (line.key, line.value)));
+        let first = first.get_or_insert_with(|| own.clone());
+        if first.get("cluster.id") != own.get("cluster.id") {
+            problems.push("Mismatched cluster IDs between storage directories.".to_owned());
+        } else if first.get("node.id") != own.get("node.id") {
+            problems.push("Mismatched node IDs between storage directories.".to_owned());
+        }
+    }
+
+    show_found("log directory", "log directories", &found);
+    if let Some(properties) = first {
+        let pairs = properties
+            .iter()
+            .map(|(key, value)| format!("{key}={value}"));
+        output::line(format_args!("Found metadata: {{{}}}\n", join(pairs, ", ")));
+    }
+    show_found("problem", "problems", &problems);
+
+    if problems.is_empty() {
+        Ok(())
+    } else {
+        Err("the directories are not ready".into())
+    }
+}
+
+fn show_found(one: &str, several: &str, items: &[String]) {
+    let what = match items.len() {
+        0 => return,
+        1 => one,
+        _ => several,
+    };
+    output::line(format_args!("Found {what}:\n  {}\n", items.join("\n  ")));
+}

@@ -1,0 +1,132 @@
+//! `KAFKA_CREATE_TOPICS`: the topics that a broker creates at each start, unless they exist.
+
+use std::time::Duration;
+
+use milena_client::{Client, ClientConfig, ClientError, HostPort, NewTopic, Security};
+use milena_config::{ConfigSources, HttpAuthentication, ServerConfig};
+use milena_node::Node;
+use milena_node::services::ServiceListeners;
+use milena_rpc::ClientSecurity;
+use milena_runtime::Runtime;
+use milena_security::sasl::{Mechanism, SaslClient};
+use milena_terminal::input::configuration::CREATE_TOPICS;
+use milena_terminal::input::sources::LocalSources;
+use milena_terminal::{Problem, output};
+use milena_types::{ErrorCode, TopicName};
+
+const LOGGER: &str = "milena::services::first_topics";
+
+/// The audit log shows the topics as created by this service.
+const SERVICE: &str = "setup";
+const RETRY_DELAY_MAX: Duration = Duration::from_secs(30);
+
+/// The topics that are still to be created.
+pub struct FirstTopics {
+    missing: Vec<NewTopic>,
+    config: ServerConfig,
+}
+
+impl FirstTopics {
+    /// Reads the variables. Controllers may share them with brokers, and create nothing.
+    pub fn read(config: &ServerConfig) -> Result<FirstTopics, Problem> {
+        let list = LocalSources
+            .variable(CREATE_TOPICS)
+            .filter(|_| config.roles.broker);
+        let separators = LocalSources.variable(&format!("{CREATE_TOPICS}_SEPARATOR"));
+        // Compose files write a line end as bash does.
+        let separators = separators.as_deref().unwrap_or(",").replace("$'\\n'", "\n");
+
+        let mut missing = Vec::new();
+        for entry in list
+            .unwrap_or_default()
+            .split(|letter| separators.contains(letter))
+        {
+            let entry = entry.trim().trim_matches(['"', '\'']);
+            if !entry.is_empty() {
+                missing.push(parse(entry).ok_or_else(|| {
+                    format!("{CREATE_TOPICS}: `{entry}` is not NAME:PARTITIONS:REPLICAS[:POLICY]")
+                })?);
+            }
+        }
+
+        // No user logs in at the listeners that are opened for this.
+        let mut config = config.clone();
+        config.http.authentication = HttpAuthentication::None;
+        Ok(FirstTopics { missing, config })
+    }
+
+    /// Creates the topics that the running brokers suffice for. Fails if one can never be created.
+    pub async fn create(&mut self, runtime: &Runtime, node: &Node) -> Result<(), Problem> {
+        if self.missing.is_empty() {
+            return Ok(());
+        }
+
+        // The node's own listeners may demand a login, or advertise an address outside the container.
+        let listeners = ServiceListeners::open(runtime, node, &self.config).await?;
+        let secret = listeners.secrets[SERVICE].expose();
+        let login = SaslClient::with_password(Mechanism::Plain, SERVICE, secret);
+        let security = Security::from(ClientSecurity::new(None, Some(login)));
+        let address = HostPort {
+            host: listeners.address().ip().to_string(),
+            port: listeners.address().port(),
+        };
+
+        let client =
+            Client::with_security(runtime, vec![address], ClientConfig::default(), security);
+        let created = self.create_with(&client).await;
+        drop(client);
+        listeners.stop().await;
+        created.map_err(|error| format!("{CREATE_TOPICS}: {error}"))
+    }
+
+    /// Repeats [`FirstTopics::create`] until the other brokers have come.
+    pub async fn create_rest(&mut self, runtime: &Runtime, node: &Node) -> Result<(), Problem> {
+        let mut delay = Duration::from_millis(250);
+        while !self.missing.is_empty() {
+            runtime.sleep(delay).await;
+            delay = RETRY_DELAY_MAX.min(2 * delay);
+            self.create(runtime, node).await?;
+        }
+        Ok(())
+    }
+
+    async fn create_with(&mut self, client: &Client) -> Result<(), ClientError> {
+        for topic in std::mem::take(&mut self.missing) {
+            let results = client.create_topics(std::slice::from_ref(&topic)).await;
+            let created =
+                results.and_then(|all| all.into_iter().try_for_each(|one| one.result.map(drop)));
+            let Err(error) = created else {
+                output::line(format_args!("milena: created topic {}", topic.name));
+                continue;
+            };
+
+            match error.code() {
+                Some(ErrorCode::TopicAlreadyExists) => {}
+                Some(ErrorCode::InvalidReplicationFactor) | None => {
+                    tracing::warn!(target: LOGGER, "{CREATE_TOPICS} tries again: {error}");
+                    self.missing.push(topic);
+                }
+                Some(_) => return Err(error),
+            }
+        }
+        Ok(())
+    }
+}
+
+/// A missing number is the brokers' default.
+fn parse(entry: &str) -> Option<NewTopic> {
+    let mut parts = entry.splitn(4, ':').map(str::trim);
+    let name = TopicName::new(parts.next()?).ok()?;
+    let mut number = || match parts.next() {
+        None | Some("") => Some(-1),
+        Some(text) => text.parse::<i32>().ok().filter(|count| *count > 0),
+    };
+
+    let mut topic = NewTopic::new(name.as_str(), number()?, number()?.try_into().ok()?);
+    if let Some(policy) = parts.next().filter(|policy| !policy.is_empty()) {
+        topic
+            .configs
+            .push(("cleanup.policy".to_owned(), policy.to_owned()));
+    }
+    Some(topic)
+}
