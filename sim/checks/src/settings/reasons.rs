@@ -40,7 +40,7 @@ const REASONS: &[(&str, &str)] = &[
     (
         "The command line reads it, before a node starts or for the processes of companions.",
         "config.providers java.security.auth.login.config milena.connect.* milena.console.* \
-         milena.sql.config milena.backup.config",
+         milena.sql.config milena.backup.config milena.mirror.logins.dir",
     ),
     (
         "TLS does not run in the simulator, because its randomness follows no seed.",

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use milena_mirror::{Login, MirrorReport, Options, PartitionReport};
 use milena_mirror_client::control;
-use milena_mirroring::{Pair, Patience};
+use milena_mirroring::{Pair, Terms};
 use milena_types::TopicPartition;
 
 use crate::site::{Site, partition};
@@ -12,10 +12,11 @@ use crate::stage::Stage;
 
 pub const NAME: &str = "m";
 
-pub const PATIENCE: Patience = Patience {
+pub const TERMS: Terms<'static> = Terms {
+    topics: None,
     quiet: Duration::from_secs(1),
     timeout: Duration::from_secs(10),
-    allows_active_groups: false,
+    accepted: &[],
 };
 
 pub struct Lab {
@@ -118,6 +119,9 @@ impl Lab {
 
     pub async fn findings(&self, pair: Pair<'_>) -> Vec<String> {
         let verify = async || milena_mirroring::verify(pair, &say).await;
-        self.west.eventually("verifying", verify).await.findings()
+        self.west
+            .eventually("verifying", verify)
+            .await
+            .differences()
     }
 }

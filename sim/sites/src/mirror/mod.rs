@@ -20,7 +20,7 @@ use milena_types::Isolation::ReadUncommitted;
 use milena_world::Stream;
 
 use self::checks::{EQUAL, GROUPS, TAIL, WRITES, write_as_producers_of};
-use self::lab::{Lab, NAME, PATIENCE, everything, logs, say};
+use self::lab::{Lab, NAME, TERMS, everything, logs, say};
 use crate::site::partition;
 use crate::stage::{CLAIMS, Stage};
 use crate::{Drill, Kind};
@@ -132,7 +132,7 @@ async fn use_and_cut_over(lab: &Lab, args: Mirror) -> (Outcome, Vec<Vec<Record>>
         return (outcome, seen);
     }
 
-    let command = async || promote(lab.pair(), PATIENCE, &say).await;
+    let command = async || promote(lab.pair(), TERMS, &say).await;
     let outcome = lab.interrupted(command).await;
     lab.stage.did("mirror: promoted");
     (outcome, seen)
@@ -146,7 +146,7 @@ async fn go_back(lab: &Lab, is_planned: bool) {
 
     let servers = &lab.west.servers;
     let turn = async || reverse(lab.reversed(), servers.clone(), Login::default(), &say).await;
-    let take_over = async || promote(lab.reversed(), PATIENCE, &say).await;
+    let take_over = async || promote(lab.reversed(), TERMS, &say).await;
     lab.under_faults(async {
         lab.interrupted(turn).await;
         lab.interrupted(take_over).await;

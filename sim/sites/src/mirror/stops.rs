@@ -14,7 +14,7 @@ use milena_mirroring::{create, delete, failover, promote, resume, reverse};
 use milena_sim_cluster::plan::Plan;
 use milena_types::{ErrorCode, NodeId, Offset, TopicPartition};
 
-use super::lab::{Lab, NAME, PATIENCE, everything, say};
+use super::lab::{Lab, NAME, TERMS, everything, say};
 use crate::site::{GROUP, Site, partition};
 use crate::testing;
 
@@ -183,7 +183,7 @@ fn a_protected_topic_loses_nothing_to_a_client_or_a_mirror() {
         };
         assert_refused(turn().await, "t would be deleted");
         protect(&lab.east, false).await;
-        assert_eq!(turn().await.unwrap().len(), 1);
+        assert_eq!(turn().await.unwrap().tails.len(), 1);
     });
 }
 
@@ -201,7 +201,7 @@ fn a_source_that_is_deleted_created_again_or_replaced_stops_its_copy() {
         lab.east.create("t", 1, &[]).await;
         lab.east.produce(&at, None, &["x", "y", "z"]).await.unwrap();
         stops_with(&lab, Trouble::Recreated).await;
-        assert_refused(promote(lab.pair(), PATIENCE, &say).await, "created again");
+        assert_refused(promote(lab.pair(), TERMS, &say).await, "created again");
 
         lab.east.nodes[0].power_loss();
         lab.east.nodes[0].disk("/data").replace();
@@ -272,10 +272,7 @@ fn a_gap_waits_for_the_user_and_commits_no_aborted_record() {
                 .unwrap(),
         );
         lab.until("t", |led| led.committed == 3).await;
-        assert_refused(
-            promote(lab.pair(), PATIENCE, &say).await,
-            "open transaction",
-        );
+        assert_refused(promote(lab.pair(), TERMS, &say).await, "open transaction");
 
         pause(&lab).await;
         aborted.abort().await.unwrap();
@@ -352,10 +349,7 @@ fn after_a_cut_over_late_writes_are_reported_and_late_offsets_refused() {
 
         let late = ["t-0: offsets 2 to 2 are only in the source"];
         assert_eq!(lab.findings(lab.pair()).await, late);
-        assert_eq!(
-            promote(lab.pair(), PATIENCE, &say).await.unwrap().late,
-            late
-        );
+        assert_eq!(promote(lab.pair(), TERMS, &say).await.unwrap().late, late);
 
         assert_refused(resume(target, NAME, false).await, "cut-over");
         delete(target, NAME, false).await.unwrap();
@@ -378,9 +372,6 @@ fn a_group_that_would_skip_records_prevents_a_promotion() {
             .alter_offsets(GROUP, &offsets)
             .await
             .unwrap();
-        assert_refused(
-            promote(lab.pair(), PATIENCE, &say).await,
-            "was not promoted",
-        );
+        assert_refused(promote(lab.pair(), TERMS, &say).await, "was not promoted");
     });
 }

@@ -31,8 +31,8 @@ pub use entropy::Entropy;
 pub use milena_types::{AllowList, ForbiddenPath, PathRules, SecurityProtocol};
 pub use network::{Connection, ConnectionSecurity, Listener, Network, ReadHalf, WriteHalf};
 pub use objects::{
-    ObjectBody, ObjectInfo, ObjectStore, ObjectStores, StoreError, StoreErrorKind, StoreLocation,
-    StoreResult, Upload,
+    AwsIdentity, AwsKeys, ObjectBody, ObjectInfo, ObjectStore, ObjectStores, StoreError,
+    StoreErrorKind, StoreLocation, StoreResult, Upload,
 };
 pub use off_lane::{OffLane, Slot};
 pub use shared::{Interleave, Shared};

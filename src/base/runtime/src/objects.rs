@@ -14,6 +14,31 @@ use crate::BoxFuture;
 pub trait ObjectStores: Send + Sync + 'static {
     /// Checks `location` and returns its store. This sends no request.
     fn open(&self, location: &StoreLocation) -> StoreResult<Arc<dyn ObjectStore>>;
+
+    /// The identity that a store at AWS would take from the environment. This sends no request.
+    fn aws_identity(&self) -> StoreResult<Arc<dyn AwsIdentity>> {
+        let message = "this build has no credentials of AWS: it lacks the feature `cloud`";
+        Err(StoreError::new(StoreErrorKind::Invalid, message))
+    }
+}
+
+/// The user or role of this process at AWS.
+pub trait AwsIdentity: Send + Sync + 'static {
+    /// The region that the environment names.
+    fn region(&self) -> Option<String>;
+    /// Its keys. Temporary ones are renewed minutes before they expire.
+    fn keys(&self) -> BoxFuture<'_, StoreResult<AwsKeys>>;
+}
+
+/// The keys that sign a request to AWS.
+#[derive(Clone)]
+pub struct AwsKeys {
+    /// The id of the access key.
+    pub id: String,
+    /// Its secret.
+    pub secret: String,
+    /// The token of temporary keys.
+    pub session_token: Option<String>,
 }
 
 /// The objects below the prefix of a [`StoreLocation`]. Keys are relative to that prefix, and `/`

@@ -105,6 +105,94 @@ impl StateTopic {
     }
 }
 
+/// Tells a service when a mirror or a restore has taken its topics over. While they are read-only
+/// copies, the service of another cluster does the work that they describe.
+pub struct CopyWatch {
+    client: Client,
+    topics: Vec<TopicName>,
+    /// For each topic that was a copy: when its copying began.
+    known: BTreeMap<TopicName, String>,
+}
+
+/// What a [`CopyWatch`] has seen.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Standing {
+    /// Nothing new.
+    Unchanged,
+    /// This topic is a read-only copy.
+    ReadOnly(TopicName),
+    /// A topic takes writes again, but was a copy since the last look, and may have other records.
+    Copied,
+}
+
+impl CopyWatch {
+    /// How often a running service looks.
+    const INTERVAL: Duration = Duration::from_secs(2);
+
+    /// Any other Kafka has no value for this key.
+    const KEY: &str = "milena.mirror.origin";
+
+    /// The `topics` need not exist.
+    pub fn new(client: &Client, topics: Vec<TopicName>) -> CopyWatch {
+        CopyWatch {
+            client: client.clone(),
+            topics,
+            known: BTreeMap::new(),
+        }
+    }
+
+    /// Asks a broker.
+    pub async fn look(&mut self) -> Result<Standing, ClientError> {
+        let mut standing = Standing::Unchanged;
+        for (topic, settings) in self
+            .client
+            .topic_settings(&self.topics, &[Self::KEY])
+            .await?
+        {
+            let found = settings
+                .into_iter()
+                .find(|setting| setting.name == Self::KEY);
+            let Some(value) = found.and_then(|setting| setting.value) else {
+                continue;
+            };
+
+            if value == "read-only" {
+                return Ok(Standing::ReadOnly(topic));
+            }
+            if self.known.insert(topic, value.clone()) != Some(value) {
+                standing = Standing::Copied;
+            }
+        }
+        Ok(standing)
+    }
+
+    /// Why the service must not load its state yet.
+    pub async fn obstacle(&mut self) -> Result<Option<String>, ClientError> {
+        match self.look().await {
+            Ok(Standing::ReadOnly(topic)) => Ok(Some(format!(
+                "topic {topic} is a read-only copy until its cut-over"
+            ))),
+            // The service itself says which permission it lacks.
+            Err(error) if !error.is_denied() => Err(error),
+            _ => Ok(None),
+        }
+    }
+
+    /// Waits until the service must stop its work, and load its state again.
+    pub async fn until_taken_over(&mut self) {
+        loop {
+            self.client.runtime().sleep(Self::INTERVAL).await;
+            if self
+                .look()
+                .await
+                .is_ok_and(|standing| standing != Standing::Unchanged)
+            {
+                return;
+            }
+        }
+    }
+}
+
 /// The settings of a client that keeps state in compacted topics.
 pub fn client_config(client_id: &str) -> ClientConfig {
     ClientConfig {

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use milena_client::{AclBinding, AclFilter, Client, Operation, Permission, ResourceType};
-use milena_mirror::MirrorReport;
 use milena_mirror::protocol::Command;
+use milena_mirror::{MirrorReport, Phase};
 use milena_runtime::BoxFuture;
 
 use crate::control;
@@ -31,15 +31,19 @@ pub fn follow<'a>(
         let mut coming = topics.clone();
         coming.retain(|name, _| !taken.contains_key(name));
 
-        let mut there = BTreeSet::from_iter(source.describe_acls(&AclFilter::ANY).await?);
-        there.retain(|acl| is_copied(acl, report, &coming));
+        let there = copied(
+            &source.describe_acls(&AclFilter::ANY).await?,
+            report,
+            &coming,
+        );
         let here = BTreeSet::from_iter(target.describe_acls(&AclFilter::ANY).await?);
 
         // Denials come first and go last, so that no step allows more than either side does.
         let mut new = Vec::from_iter(&there - &here);
+        new.retain(|acl| !has_moved(acl, report));
         new.sort_by_key(|acl| acl.permission != Permission::Deny);
         let mut revoked = Vec::from_iter(&here - &there);
-        revoked.retain(|acl| report.acls.contains(&key(acl)));
+        revoked.retain(|acl| is_owned(acl, report) && !has_moved(acl, report));
         revoked.sort_by_key(|acl| acl.permission == Permission::Deny);
 
         for acls in new.chunks(ACLS_PER_REQUEST) {
@@ -57,21 +61,65 @@ pub fn follow<'a>(
     })
 }
 
-fn is_copied(acl: &AclBinding, report: &MirrorReport, topics: &Topics) -> bool {
-    // This is how an operator stops the writers of the source before a promotion.
-    let is_fence = acl.permission == Permission::Deny
+/// Those ACLs of the source that belong to the copies, and to the `topics` that will become copies.
+pub fn copied(all: &[AclBinding], report: &MirrorReport, topics: &Topics) -> BTreeSet<AclBinding> {
+    let mut copied = BTreeSet::new();
+    for acl in all {
+        // A copy stays when its source is deleted, and must keep its denials.
+        let copies = report.topics.keys().map(String::as_str);
+        let mut names = topics.keys().map(|name| name.as_str()).chain(copies);
+        let applies = match acl.resource_type {
+            ResourceType::Topic => names.any(|name| acl.applies_to(name)),
+            ResourceType::Group | ResourceType::TransactionalId => true,
+            _ => false,
+        };
+        if applies {
+            copied.insert(acl.clone());
+        }
+    }
+
+    // A grant for many names comes with its exceptions, also if no such topic exists yet.
+    for denial in all.iter().filter(|acl| acl.permission == Permission::Deny) {
+        if copied.iter().any(|grant| limits(denial, grant)) {
+            copied.insert(denial.clone());
+        }
+    }
+
+    copied.retain(|acl| !is_fence(acl));
+    copied
+}
+
+/// Whether `denial` covers a name that `grant` covers.
+pub fn limits(denial: &AclBinding, grant: &AclBinding) -> bool {
+    grant.permission == Permission::Allow
+        && grant.resource_type == denial.resource_type
+        && (grant.applies_to(&denial.name) || denial.applies_to(&grant.name))
+}
+
+/// Whether this is how an operator stops the writers of a source before a promotion.
+pub fn is_fence(acl: &AclBinding) -> bool {
+    acl.permission == Permission::Deny
         && acl.operation == Operation::Write
         && acl.principal == "User:*"
-        && acl.host == "*";
+        && acl.host == "*"
+}
 
-    // A copy stays when its source is deleted, and must keep its denials.
-    let copies = report.topics.keys().map(String::as_str);
-    let mut names = topics.keys().map(|name| name.as_str()).chain(copies);
-    match acl.resource_type {
-        ResourceType::Topic => !is_fence && names.any(|name| acl.applies_to(name)),
-        ResourceType::Group | ResourceType::TransactionalId => true,
-        _ => false,
-    }
+/// Whether all copies that `acl` applies to are cut over. To tidy up the source after a wave must
+/// not take their rights away.
+pub fn has_moved(acl: &AclBinding, report: &MirrorReport) -> bool {
+    let mut copies = report
+        .topics
+        .keys()
+        .filter(|topic| acl.applies_to(topic))
+        .peekable();
+    acl.resource_type == ResourceType::Topic
+        && copies.peek().is_some()
+        && copies.all(|topic| report.phase_of(topic) == Phase::CutOver)
+}
+
+/// Whether the mirror has created `acl`.
+pub fn is_owned(acl: &AclBinding, report: &MirrorReport) -> bool {
+    report.acls.contains(&key(acl))
 }
 
 /// The text under which the metadata log stores that the mirror owns `acl`.

@@ -50,31 +50,84 @@ pub async fn update(target: &Client, name: &str, updates: &[Update]) -> Result<(
 pub fn enter<'a>(target: &'a Client, name: &'a str, phase: Phase) -> BoxFuture<'a, Result<()>> {
     Box::pin(async move {
         send(target, name, Command::Enter(phase)).await?;
-
-        let has_phase = |report: Result<BrokerReport>| {
-            let known = report
-                .ok()
-                .and_then(|mut report| report.mirrors.remove(name));
-            known.is_some_and(|known| known.mirror.phase == phase)
-        };
-        let runtime = target.runtime();
-        let deadline = runtime.clock.now().after(COMMAND_TIMEOUT);
-        while runtime.clock.now() < deadline {
-            let reports = ask_all(target).await?;
-            if !reports.is_empty() && reports.into_iter().all(has_phase) {
-                return Ok(());
-            }
-            runtime.sleep(RETRY_DELAY).await;
-        }
-        Err(Error::Refused(format!(
-            "not all brokers confirm the phase `{}`; repeat the command",
-            phase.name()
-        )))
+        until_confirmed(target, name, phase, &|known| known.mirror.phase == phase).await
     })
+}
+
+/// Like [`enter`], for only the copies in `wave`.
+pub async fn enter_wave(
+    target: &Client,
+    name: &str,
+    wave: &MirrorReport,
+    phase: Phase,
+) -> Result<()> {
+    if wave.topics.is_empty() {
+        return Ok(());
+    }
+    let ids = wave.topics.values().map(|copy| copy.id.clone()).collect();
+    send(target, name, Command::EnterWave(ids, phase)).await?;
+
+    let has_phase = |known: &MirrorReport| {
+        wave.topics
+            .keys()
+            .all(|topic| known.phase_of(topic) == phase)
+    };
+    until_confirmed(target, name, phase, &has_phase).await
+}
+
+async fn until_confirmed(
+    target: &Client,
+    name: &str,
+    phase: Phase,
+    has_phase: &(dyn Fn(&MirrorReport) -> bool + Sync),
+) -> Result<()> {
+    let confirms = |report: Result<BrokerReport>| {
+        report.is_ok_and(|report| report.mirrors.get(name).is_some_and(has_phase))
+    };
+    let runtime = target.runtime();
+    let deadline = runtime.clock.now().after(COMMAND_TIMEOUT);
+    while runtime.clock.now() < deadline {
+        let reports = ask_all(target).await?;
+        if !reports.is_empty() && reports.into_iter().all(confirms) {
+            return Ok(());
+        }
+        runtime.sleep(RETRY_DELAY).await;
+    }
+    Err(Error::Refused(format!(
+        "not all brokers confirm the phase `{}`; repeat the command",
+        phase.name()
+    )))
 }
 
 /// All mirrors by name. The partitions of a broker that does not answer have no report.
 pub fn list(target: &Client) -> BoxFuture<'_, Result<BTreeMap<String, MirrorReport>>> {
+    Box::pin(async move {
+        let all = merged(target).await?;
+        match all.unreadable.first() {
+            Some(name) => Err(unreadable(name)),
+            None => Ok(all.mirrors),
+        }
+    })
+}
+
+/// The mirror `name`.
+pub async fn describe(target: &Client, name: &str) -> Result<MirrorReport> {
+    let mut all = merged(target).await?;
+    if all.unreadable.iter().any(|other| other == name) {
+        return Err(unreadable(name));
+    }
+    all.mirrors
+        .remove(name)
+        .ok_or_else(|| Error::Refused(format!("there is no mirror {name}")))
+}
+
+fn unreadable(name: &str) -> Error {
+    Error::Refused(format!(
+        "the brokers cannot read the stored definition of mirror {name}"
+    ))
+}
+
+fn merged(target: &Client) -> BoxFuture<'_, Result<BrokerReport>> {
     Box::pin(async move {
         let mut reports = Vec::new();
         let mut failure = incomplete("listing the brokers");
@@ -88,14 +141,8 @@ pub fn list(target: &Client) -> BoxFuture<'_, Result<BTreeMap<String, MirrorRepo
         if reports.is_empty() {
             return Err(failure);
         }
-        Ok(BrokerReport::merge(reports).mirrors)
+        Ok(BrokerReport::merge(reports))
     })
-}
-
-/// The mirror `name`.
-pub async fn describe(target: &Client, name: &str) -> Result<MirrorReport> {
-    let found = list(target).await?.remove(name);
-    found.ok_or_else(|| Error::Refused(format!("there is no mirror {name}")))
 }
 
 /// Like [`list`], for any Kafka and any user: first asks `broker` whether there ever was a mirror.

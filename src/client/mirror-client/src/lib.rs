@@ -9,6 +9,7 @@ pub mod backups;
 pub mod control;
 mod error;
 pub mod groups;
+pub mod session;
 pub mod source;
 pub mod topics;
 

@@ -7,13 +7,13 @@ use std::time::Duration;
 use milena_batch::{Batch, StoredBatch};
 use milena_client::{
     Bytes, Client, ClientConfig, ErrorCode, HostPort, LeaderEpoch, Offset, RpcClient, Runtime,
-    SecuritySettings, TopicId, TopicName, TopicPartition,
+    Security, SecuritySettings, TopicId, TopicName, TopicPartition,
 };
 use milena_mirror::{Login, Source, Trouble};
 use milena_runtime::BoxFuture;
 use milena_wire::Str;
 use milena_wire::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
-use milena_wire::messages::fetch_response::PartitionData;
+use milena_wire::messages::fetch_response::{FetchResponse, PartitionData};
 use milena_wire::messages::list_offsets_request::{
     ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
 };
@@ -53,24 +53,29 @@ pub fn connect<'a>(
     login: &'a Login,
 ) -> BoxFuture<'a, Result<Client>> {
     Box::pin(async move {
-        let mut bootstrap = Vec::new();
-        for server in servers {
-            let address = server.parse::<HostPort>();
-            bootstrap.push(address.map_err(|error| Error::Refused(error.to_string()))?);
-        }
-
         let settings = SecuritySettings::from_iter(&login.0);
         let security = settings
             .load(runtime)
             .await
             .map_err(|error| Error::Refused(error.to_string()))?;
-        Ok(Client::with_security(
-            runtime,
-            bootstrap,
-            client_config(CLIENT_ID),
-            security,
-        ))
+        connect_with(runtime, servers, security)
     })
+}
+
+/// Like [`connect`], with a login that is loaded already.
+pub fn connect_with(runtime: &Runtime, servers: &[String], security: Security) -> Result<Client> {
+    let mut bootstrap = Vec::new();
+    for server in servers {
+        let address = server.parse::<HostPort>();
+        bootstrap.push(address.map_err(|error| Error::Refused(error.to_string()))?);
+    }
+
+    Ok(Client::with_security(
+        runtime,
+        bootstrap,
+        client_config(CLIENT_ID),
+        security,
+    ))
 }
 
 /// Where a partition is read.
@@ -222,28 +227,54 @@ pub async fn fetch(
     max_wait: Duration,
     max_bytes: i32,
 ) -> Result<Vec<Result<Answer>>> {
+    let version = fetch_version(connection, wanted)?;
+    let request = fetch_request(wanted, max_wait, max_bytes);
+    let response = connection.call_at(version, &request).await?;
+    check("fetching", response.error_code, None)?;
+
+    if is_withheld(&response) {
+        return Ok(Vec::new());
+    }
+    let answers = answers_in(response, version, wanted).into_iter();
+    Ok(answers
+        .map(|answer| answer.unwrap_or_else(|| Err(incomplete("fetching"))))
+        .collect())
+}
+
+pub(crate) fn fetch_version(connection: &RpcClient, wanted: &[Wanted<'_>]) -> Result<i16> {
     let has_ids = wanted.iter().all(|wanted| !wanted.route.topic_id.is_zero());
     let newest = if has_ids {
         i16::MAX
     } else {
         LAST_FETCH_BY_NAME
     };
-    let version = connection.versions().pick_up_to::<FetchRequest>(newest)?;
+    Ok(connection.versions().pick_up_to::<FetchRequest>(newest)?)
+}
 
-    let request = FetchRequest {
+pub(crate) fn fetch_request(
+    wanted: &[Wanted<'_>],
+    max_wait: Duration,
+    max_bytes: i32,
+) -> FetchRequest {
+    FetchRequest {
         max_wait_ms: i32::try_from(max_wait.as_millis()).unwrap_or(i32::MAX),
         min_bytes: 1,
         max_bytes,
         topics: fetch_topics(wanted),
         ..Default::default()
-    };
-    let response = connection.call_at(version, &request).await?;
-    check("fetching", response.error_code, None)?;
-
-    if response.responses.is_empty() && response.throttle_time_ms > 0 {
-        return Ok(Vec::new());
     }
+}
 
+pub(crate) fn is_withheld(response: &FetchResponse) -> bool {
+    response.responses.is_empty() && response.throttle_time_ms > 0
+}
+
+/// The answers in the order of `wanted`.
+pub(crate) fn answers_in(
+    response: FetchResponse,
+    version: i16,
+    wanted: &[Wanted<'_>],
+) -> Vec<Option<Result<Answer>>> {
     // A response has either the names of topics or their ids.
     let mut found = BTreeMap::new();
     for topic in response.responses {
@@ -271,10 +302,9 @@ pub async fn fetch(
             (TopicId::ZERO, partition.topic.to_string(), index)
         };
 
-        let data = found.remove(&key).ok_or_else(|| incomplete("fetching"));
-        answers.push(data.and_then(Answer::of));
+        answers.push(found.remove(&key).map(Answer::of));
     }
-    Ok(answers)
+    answers
 }
 
 fn fetch_topics(wanted: &[Wanted<'_>]) -> Vec<FetchTopic> {

@@ -7,7 +7,9 @@ use milena_client::{
     Client, ConfigChange, ConfigSetting, Configured, ErrorCode, NewTopic, TopicInfo, TopicName,
 };
 use milena_mirror::protocol::{ORIGIN_KEY, encode};
-use milena_mirror::{MirrorReport, Options, Origin, Selection, TopicReport, Trouble};
+use milena_mirror::settings::{self, Settings, TIMESTAMP_DIFFERENCE, is_same};
+pub use milena_mirror::settings::{FOLLOWED, SEGMENT_BYTES_MIN};
+use milena_mirror::{MirrorReport, Origin, Phase, Selection, TopicReport, Trouble};
 use milena_runtime::BoxFuture;
 use milena_wire::Str;
 use milena_wire::messages::create_partitions_request::{
@@ -16,34 +18,11 @@ use milena_wire::messages::create_partitions_request::{
 
 use crate::error::{Error, Result, check, incomplete};
 
-/// The settings that follow. They are copied as they are in effect, since the target's default may
-/// delete what the source's default keeps. Replication, syncs and tiering belong to each cluster.
-pub const FOLLOWED: &[&str] = &[
-    "cleanup.policy",
-    "compression.type",
-    "delete.retention.ms",
-    "max.compaction.lag.ms",
-    "max.message.bytes",
-    "message.timestamp.after.max.ms",
-    "message.timestamp.before.max.ms",
-    "message.timestamp.type",
-    "min.cleanable.dirty.ratio",
-    "min.compaction.lag.ms",
-    "retention.bytes",
-    "retention.ms",
-    "segment.bytes",
-    "segment.ms",
-];
-
-/// Kafka allowed smaller segments before 4.0.
-pub const SEGMENT_BYTES_MIN: i64 = 1 << 20;
 const TOPICS_PER_REQUEST: usize = 20;
 const CREATE_TIMEOUT_MS: i32 = 5_000;
 
 /// Topics by name.
 pub type Topics = BTreeMap<TopicName, TopicInfo>;
-
-type Settings = BTreeMap<String, String>;
 
 /// The topics of the source that the mirror selects, or has copies of.
 pub async fn of_source(source: &Client, report: &MirrorReport) -> Result<Topics> {
@@ -74,12 +53,14 @@ pub fn follow<'a>(
 ) -> BoxFuture<'a, Result<Vec<String>>> {
     Box::pin(async move {
         let options = &report.mirror.options;
-        let names = Vec::from_iter(topics.keys().cloned());
+        let mut names = Vec::from_iter(topics.keys().cloned());
+        names.retain(|name| report.phase_of(name.as_str()) != Phase::CutOver);
         let mut keys = FOLLOWED.to_vec();
+        keys.push(TIMESTAMP_DIFFERENCE);
         keys.extend(options.settings.keys().map(String::as_str));
 
         let mut problems = Vec::new();
-        let mut there = readable_settings(source, &names, &mut problems).await?;
+        let mut there = readable_settings(source, &names, &keys, &mut problems).await?;
         let mut here = target.topic_settings(&names, &keys).await?;
 
         let mut missing = Vec::new();
@@ -87,7 +68,7 @@ pub fn follow<'a>(
             let Some(of_source) = there.remove(name) else {
                 continue;
             };
-            let wanted = wanted_settings(values(of_source), options);
+            let wanted = settings::wanted(&values(of_source), options);
             if !wanted.contains_key("cleanup.policy") || !wanted.contains_key("retention.ms") {
                 problems.push(format!(
                     "the source does not tell how long {name} keeps records"
@@ -118,7 +99,13 @@ pub fn follow<'a>(
 
         for missing in missing.chunks(TOPICS_PER_REQUEST) {
             for created in target.create_topics(missing).await? {
-                problems.extend(created.result.err().map(|error| error.to_string()));
+                match created.result {
+                    Err(error) if error.code() == Some(ErrorCode::InvalidConfig) => {
+                        problems.push(format!("{error}; --set overrides a setting of the source"))
+                    }
+                    Err(error) => problems.push(error.to_string()),
+                    Ok(_) => {}
+                }
             }
         }
         Ok(problems)
@@ -126,9 +113,10 @@ pub fn follow<'a>(
 }
 
 /// The settings of those `topics` that the login may read. Each other one is added to `problems`.
-async fn readable_settings(
+pub async fn readable_settings(
     source: &Client,
     topics: &[TopicName],
+    keys: &[&str],
     problems: &mut Vec<String>,
 ) -> Result<BTreeMap<TopicName, Vec<ConfigSetting>>> {
     let mut readable = BTreeMap::new();
@@ -136,7 +124,7 @@ async fn readable_settings(
     // One denial fails the whole call, so the list is halved until that topic is alone.
     let mut waiting = vec![topics];
     while let Some(part) = waiting.pop() {
-        let error = match source.topic_settings(part, FOLLOWED).await {
+        let error = match source.topic_settings(part, keys).await {
             Ok(settings) => {
                 readable.extend(settings);
                 continue;
@@ -170,6 +158,7 @@ pub fn origin(target: &Client, mirror: &str, source_id: String) -> Origin {
         source_id,
         since_ms: target.runtime().clock.wall().get(),
         is_adopted: false,
+        wave: None,
     }
 }
 
@@ -179,30 +168,12 @@ pub fn as_copy(mut topic: NewTopic, origin: &Origin) -> NewTopic {
     topic
 }
 
-fn values(settings: Vec<ConfigSetting>) -> Settings {
+/// Those of `settings` that have a value.
+pub fn values(settings: Vec<ConfigSetting>) -> Settings {
     settings
         .into_iter()
         .filter_map(|setting| Some((setting.name, setting.value?)))
         .collect()
-}
-
-fn wanted_settings(mut settings: Settings, options: &Options) -> Settings {
-    settings.retain(|key, _| FOLLOWED.contains(&key.as_str()));
-    if let Some(value) = settings.get_mut("segment.bytes")
-        && let Ok(bytes) = value.parse::<i64>()
-    {
-        *value = bytes.max(SEGMENT_BYTES_MIN).to_string();
-    }
-    settings.extend(options.settings.clone());
-
-    // A compacted topic cannot be tiered, and one mirror usually has both kinds.
-    if settings
-        .get("cleanup.policy")
-        .is_some_and(|policy| policy.contains("compact"))
-    {
-        settings.remove("remote.storage.enable");
-    }
-    settings
 }
 
 async fn configure(
@@ -213,7 +184,7 @@ async fn configure(
 ) -> Result<()> {
     let mut changes = Vec::new();
     for (key, value) in wanted {
-        if current.get(&key) != Some(&value) {
+        if current.get(&key).is_none_or(|own| !is_same(own, &value)) {
             changes.push(ConfigChange::Set(key, value));
         }
     }

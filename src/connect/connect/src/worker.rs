@@ -6,13 +6,14 @@ use std::time::Duration;
 
 use milena_access::ClusterLogin;
 use milena_client::PartitionIndex;
-use milena_client::state_topic::LoadRetry;
+use milena_client::state_topic::{CopyWatch, LoadRetry};
 use milena_config::Endpoint;
 use milena_connect_api::{Error, Plugin, Result, Validator};
 use milena_http::Server;
-use milena_runtime::sync::Mutex;
-use milena_runtime::{BoxFuture, Lane, Runtime, Signal, Task};
+use milena_runtime::sync::{Mutex, oneshot};
+use milena_runtime::{BoxFuture, Lane, Runtime, Signal, Task, select};
 
+use crate::failure::Failure;
 use crate::inner::{Inner, client};
 use crate::local::Local;
 use crate::plugins::Plugins;
@@ -28,16 +29,17 @@ const OFFSETS_INTERVAL: Duration = Duration::from_secs(30);
 /// A running worker. Dropping it stops its tasks in the background; [`Worker::stop`] waits for
 /// them.
 pub struct Worker {
-    inner: Arc<Inner>,
     servers: Vec<Server>,
     scheme: &'static str,
-    membership: Option<Task>,
-    others: Vec<Task>,
+    /// Dropping it tells the keeper to stop.
+    running: oneshot::Sender<()>,
+    keeper: Task,
 }
 
 impl Worker {
     /// Binds the listeners, creates and reads the three topics, and starts to join the group. It
-    /// waits for the brokers as long as it takes, and answers requests with 503 until then. Fails
+    /// waits for the brokers as long as it takes, and while a topic is the read-only copy of a
+    /// mirror, and answers requests with 503 until then. Fails
     /// if an address cannot be bound, the brokers refuse its login, or a topic is unusable.
     pub async fn start(
         runtime: &Runtime,
@@ -104,40 +106,26 @@ impl Worker {
         }
 
         let id = worker_id(&config, servers.first().map(Server::address));
-        let mut retry = LoadRetry::new(runtime, "Connect waits for its topics", RETRY_INTERVAL);
-        let inner = loop {
-            match load(runtime, &config, &login, &plugins, &id).await {
-                Ok(inner) => break Arc::new(inner),
-                Err(Error::Retriable(reason)) => retry.after(reason).await,
-                Err(error) => return Err(StartError(error.to_string())),
-            }
+        let topics =
+            [&config.configs, &config.offsets, &config.statuses].map(|topic| topic.name.clone());
+        let watch = CopyWatch::new(&client(runtime, &login, Lane::Data), topics.into());
+        let mut keeper = Keeper {
+            runtime: runtime.clone(),
+            config,
+            login,
+            plugins,
+            id,
+            api,
+            watch,
         };
-        api.0.with_now(|worker| *worker = Some(inner.clone()));
+        let inner = keeper.until_loaded().await?;
 
-        runtime.spawn(
-            Lane::Data,
-            "connect supervisor",
-            supervisor::run(inner.clone()),
-        );
-
-        // Heartbeats must not wait for busy tasks.
-        let membership = Some(runtime.spawn(
-            Lane::Control,
-            "connect membership",
-            group::run(inner.clone()),
-        ));
-        let others = vec![
-            runtime.spawn(Lane::Data, "connect configs", follow_configs(inner.clone())),
-            runtime.spawn(Lane::Data, "connect offsets", follow_offsets(inner.clone())),
-            runtime.spawn(Lane::Data, "connect reporter", reporter::run(inner.clone())),
-        ];
-
+        let (running, stopped) = oneshot::channel();
         Ok(Worker {
-            inner,
             servers,
             scheme: protection.scheme(),
-            membership,
-            others,
+            running,
+            keeper: runtime.spawn(Lane::Data, "connect keeper", keeper.run(inner, stopped)),
         })
     }
 
@@ -153,18 +141,103 @@ impl Worker {
 
     /// Lets the tasks commit, for at most `task.shutdown.graceful.timeout.ms`, and leaves the
     /// group, so that other workers take the tasks at once.
-    pub async fn stop(mut self) {
-        self.inner.update(|local| local.is_stopping = true);
-        if let Some(membership) = self.membership.take() {
-            membership.join().await;
-        }
+    pub async fn stop(self) {
+        drop(self.running);
+        self.keeper.join().await;
     }
 }
 
-impl Drop for Worker {
-    fn drop(&mut self) {
-        self.inner.update(|local| local.is_stopping = true);
-        self.others.iter().for_each(Task::abort);
+/// Runs the parts of a worker, except while its topics are copies. The connectors in them then run
+/// on another cluster, and a sink would deliver each record twice.
+struct Keeper {
+    runtime: Runtime,
+    config: WorkerConfig,
+    login: ClusterLogin,
+    plugins: Plugins,
+    id: String,
+    api: Arc<Api>,
+    watch: CopyWatch,
+}
+
+impl Keeper {
+    async fn run(mut self, mut inner: Arc<Inner>, mut stopped: oneshot::Receiver<()>) {
+        let runtime = self.runtime.clone();
+        loop {
+            runtime.spawn(
+                Lane::Data,
+                "connect supervisor",
+                supervisor::run(inner.clone()),
+            );
+            // Heartbeats must not wait for busy tasks.
+            let membership = runtime.spawn(
+                Lane::Control,
+                "connect membership",
+                group::run(inner.clone()),
+            );
+            let others = [
+                runtime.spawn(Lane::Data, "connect configs", follow_configs(inner.clone())),
+                runtime.spawn(Lane::Data, "connect offsets", follow_offsets(inner.clone())),
+                runtime.spawn(Lane::Data, "connect reporter", reporter::run(inner.clone())),
+            ];
+
+            let is_stopped = select! {
+                _ = &mut stopped => true,
+                () = self.watch.until_taken_over() => false,
+            };
+            inner.update(|local| local.is_stopping = true);
+            membership.join().await;
+            others.iter().for_each(Task::abort);
+            if is_stopped {
+                return;
+            }
+
+            tracing::warn!(
+                "a mirror has taken the topics of Connect over, so its tasks have stopped"
+            );
+            self.api.0.with_now(|worker| *worker = None);
+            let loaded = select! {
+                _ = &mut stopped => return,
+                loaded = self.until_loaded() => loaded,
+            };
+            match loaded {
+                Ok(loaded) => inner = loaded,
+                Err(error) => {
+                    return tracing::error!("Connect cannot load its topics again: {error}");
+                }
+            }
+        }
+    }
+
+    /// Loads the state, and gives it to the REST API.
+    async fn until_loaded(&mut self) -> std::result::Result<Arc<Inner>, StartError> {
+        let mut retry = LoadRetry::new(
+            &self.runtime,
+            "Connect waits for its topics",
+            RETRY_INTERVAL,
+        );
+        let inner = loop {
+            let loaded = match self.watch.obstacle().await {
+                Ok(None) => {
+                    load(
+                        &self.runtime,
+                        &self.config,
+                        &self.login,
+                        &self.plugins,
+                        &self.id,
+                    )
+                    .await
+                }
+                Ok(Some(reason)) => Err(Error::Retriable(reason)),
+                Err(error) => Err(error.into_error()),
+            };
+            match loaded {
+                Ok(inner) => break Arc::new(inner),
+                Err(Error::Retriable(reason)) => retry.after(reason).await,
+                Err(error) => return Err(StartError(error.to_string())),
+            }
+        };
+        self.api.0.with_now(|worker| *worker = Some(inner.clone()));
+        Ok(inner)
     }
 }
 

@@ -4,6 +4,7 @@
 mod address;
 mod key_sets;
 mod location;
+mod msk;
 mod provider;
 #[cfg(test)]
 mod tests;

@@ -14,6 +14,7 @@ use milena_types::Instant;
 use serde_json::Value;
 
 use crate::location::Location;
+use crate::msk::MskTokens;
 use crate::provider::Resource;
 
 /// How long a token is used if neither it nor the endpoint's answer has a lifetime.
@@ -29,6 +30,10 @@ const RENEWAL_WAIT: Duration = Duration::from_millis(500);
 /// Gives `client` the source of tokens that its settings name. Any other client is returned as it
 /// is. Nothing is requested before the first login.
 pub fn attach(runtime: &Runtime, client: SaslClient) -> Result<SaslClient, SettingsError> {
+    if client.is_aws_iam() {
+        return Ok(client.with_token_source(Arc::new(MskTokens::new(runtime)?)));
+    }
+
     let Some(settings) = client.token_settings() else {
         return Ok(client);
     };

@@ -5,6 +5,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use milena_client::{Batch, Client, ClientError, Configured, OffsetSpec};
+use milena_mirror::FetchSize;
 use milena_mirror::compare::{Likeness, likeness};
 use milena_mirror_client::source::{self, Route, Wanted};
 use milena_mirror_client::{Error, Result};
@@ -64,6 +65,18 @@ pub(crate) async fn first_difference(
     }
 }
 
+/// Whether compaction has left a batch in `range`.
+pub(crate) async fn has_batches(
+    client: &Client,
+    partition: &TopicPartition,
+    range: Range<Offset>,
+) -> Result<bool> {
+    Ok(Reader::new(client, partition, range)
+        .next()
+        .await?
+        .is_some())
+}
+
 fn precedes(batch: &Batch, other: &Option<Batch>) -> bool {
     other
         .as_ref()
@@ -107,6 +120,7 @@ struct Reader<'a> {
     unread: Range<Offset>,
     leader: Option<(NodeId, Route)>,
     fetched: VecDeque<Batch>,
+    size: FetchSize,
 }
 
 impl<'a> Reader<'a> {
@@ -117,6 +131,7 @@ impl<'a> Reader<'a> {
             unread,
             leader: None,
             fetched: VecDeque::new(),
+            size: FetchSize::default(),
         }
     }
 
@@ -129,7 +144,10 @@ impl<'a> Reader<'a> {
                 Err(error) if error.code() == Some(ErrorCode::OffsetOutOfRange) => {
                     return Err(error);
                 }
-                Err(error) => retry.after(error).await?,
+                Err(error) => {
+                    self.size.shrink();
+                    retry.after(error).await?;
+                }
             }
         }
         Ok(self
@@ -150,8 +168,13 @@ impl<'a> Reader<'a> {
             route: &route,
             offset: self.unread.start,
         }];
-        for answer in source::fetch(&connection, &wanted, FETCH_WAIT, i32::MAX).await? {
-            let batches = answer?
+        let clock = &self.client.runtime().clock;
+        let asked_at = clock.now();
+        for answer in source::fetch(&connection, &wanted, FETCH_WAIT, self.size.get()).await? {
+            let answer = answer?;
+            self.size
+                .answered(answer.records.len(), clock.now().since(asked_at));
+            let batches = answer
                 .batches()
                 .map_err(|trouble| Error::Refused(trouble.to_string()))?;
             self.fetched.extend(batches);

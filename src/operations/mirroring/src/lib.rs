@@ -4,15 +4,17 @@
 //! None of them writes to the source of a mirror, and [`reverse`] deletes no committed record that it
 //! has not saved or found on the other side.
 
+mod audit;
 mod batches;
 mod lifecycle;
 mod pair;
 mod promotion;
 mod reversal;
-mod verification;
 
+pub use audit::{Audit, Compared, Covered, Finding, Kind, Patterns, patterns, verify};
 pub use lifecycle::{create, delete, resume, until_created};
 pub use pair::{Pair, Say};
-pub use promotion::{Outcome, Patience, failover, promote};
-pub use reversal::{Tail, find_tails, reverse};
-pub use verification::{Compared, Verification, verify};
+pub use promotion::{
+    Outcome, Terms, audit_failover, audit_promotion, failover, failover_wave, promote,
+};
+pub use reversal::{Reversal, Tail, plan_reversal, reverse};

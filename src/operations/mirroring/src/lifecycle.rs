@@ -44,12 +44,7 @@ pub fn create(
             options,
             phase: Phase::Following,
         };
-        let report = MirrorReport {
-            mirror,
-            problems: Vec::new(),
-            acls: Default::default(),
-            topics: Default::default(),
-        };
+        let report = MirrorReport::new(mirror);
 
         let selected = Vec::from_iter(topics::of_source(source, &report).await?.into_keys());
         if let Some(taken) = selected
@@ -118,11 +113,11 @@ pub fn resume<'a>(
                 "mirror {name} is being reversed: repeat `milena mirror reverse`"
             ));
         }
-        control::enter(target, name, Phase::Following).await?;
+        follow_again(target, name, &report).await?;
 
         let mut updates = Vec::new();
         let mut accepted = Vec::new();
-        for (topic, partition, led) in report.partitions() {
+        for (topic, partition, led) in report.read_only().partitions() {
             let Some(led) = led else { continue };
             let after = led.resumed(accepts_loss);
             if after.accepted_below != led.state.accepted_below {
@@ -143,6 +138,13 @@ pub fn resume<'a>(
     })
 }
 
+/// Takes back a pause, or what an unfinished promotion has begun.
+pub(crate) async fn follow_again(target: &Client, name: &str, report: &MirrorReport) -> Result<()> {
+    control::enter(target, name, Phase::Following).await?;
+    let begun = report.only(|topic| report.topics[topic].origin.wave == Some(Phase::Promoting));
+    control::enter_wave(target, name, &begun, Phase::Following).await
+}
+
 /// Deletes the mirror. Before its cut-over, that needs `with_topics`, and deletes the copies.
 pub fn delete<'a>(
     target: &'a Client,
@@ -152,7 +154,10 @@ pub fn delete<'a>(
     Box::pin(async move {
         let known = control::describe(target, name).await?;
         if with_topics {
-            let has_originals = known.topics.values().any(|topic| topic.origin.is_adopted);
+            let has_originals = known
+                .topics
+                .values()
+                .any(|topic| topic.origin.is_adopted || topic.origin.wave.is_some());
             if known.mirror.phase == Phase::CutOver || has_originals {
                 return refuse(format!(
                     "the topics of mirror {name} may have records of their own, so --delete-topics \
@@ -189,8 +194,8 @@ pub(crate) async fn check_deletable(client: &Client, topics: &[TopicName]) -> Re
         let value = protection.and_then(|setting| setting.value);
         if value.is_some_and(|value| !value.trim().eq_ignore_ascii_case("false")) {
             return refuse(format!(
-                "topic {topic} would be deleted, but it is protected: set {KEY}=false, and repeat \
-                 the command"
+                "topic {topic} would be deleted or cut, but it is protected: set {KEY}=false, and \
+                 repeat the command"
             ));
         }
     }

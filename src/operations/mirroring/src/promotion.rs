@@ -1,28 +1,34 @@
-//! Ends a mirror, so that its topics take writes: as planned, or at once.
+//! Ends a mirror or a wave of its topics, so that they take writes: as planned, or at once.
 
 use std::time::Duration;
 
 use milena_client::Client;
+use milena_mirror::patterns::Matches;
 use milena_mirror::{MirrorReport, PartitionReport, Phase};
-use milena_mirror_client::groups::{Commit, Groups, Ranges};
+use milena_mirror_client::groups::{Commit, Groups, Written};
 use milena_mirror_client::{Error, Result, acls, control, groups, topics};
+use milena_probe::{always, reachable};
 use milena_runtime::BoxFuture;
 use milena_types::{Isolation, Offset, TopicPartition};
 
-use crate::pair::{Ends, Pair, Retry, Say, ends, refuse, starts};
+use crate::audit::{Audit, Depth, Kind, Wave, audit, is_in};
+use crate::lifecycle::follow_again;
+use crate::pair::{Ends, Pair, Retry, Say, ends, refuse};
 
 /// How long the partitions may take to open. Their leaders go on without the command.
 const OPENING_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// What a promotion waits for.
+/// What a promotion takes over, waits for and accepts.
 #[derive(Clone, Copy, Debug)]
-pub struct Patience {
+pub struct Terms<'a> {
+    /// The pattern of a wave. Without it, all topics are promoted and the mirror ends.
+    pub topics: Option<&'a str>,
     /// How long the source must stand still.
     pub quiet: Duration,
     /// When to give up.
     pub timeout: Duration,
-    /// Whether groups may have members at the source, or keep their own offsets on the target.
-    pub allows_active_groups: bool,
+    /// The findings that do not hold it up.
+    pub accepted: &'a [Kind],
 }
 
 /// A complete cut-over.
@@ -32,12 +38,11 @@ pub struct Outcome {
     pub report: MirrorReport,
     /// What has changed at the source after it seemed to stand still.
     pub late: Vec<String>,
-    /// The groups and topics that did not follow the source, and why.
-    pub notes: Vec<String>,
+    /// The last audit before the cut-over.
+    pub audit: Audit,
 }
 
 /// The source at one moment.
-#[derive(PartialEq, Eq)]
 struct Look {
     ends: Ends,
     groups: Groups,
@@ -46,7 +51,7 @@ struct Look {
 /// Waits until the source stands still and is copied, cuts over, and looks at the source again.
 pub fn promote<'a>(
     pair: Pair<'a>,
-    patience: Patience,
+    terms: Terms<'a>,
     say: Say<'a>,
 ) -> BoxFuture<'a, Result<Outcome>> {
     Box::pin(async move {
@@ -55,34 +60,110 @@ pub fn promote<'a>(
             source,
             target,
         } = pair;
-        let mut notes = Vec::new();
-        let still = match control::describe(target, name).await?.mirror.phase {
-            Phase::Following | Phase::Promoting => {
-                Some(until_prepared(pair, patience, say, &mut notes).await?)
-            }
-            Phase::CutOver => None,
-            other => {
-                return refuse(format!(
-                    "mirror {name} is {}, and cannot catch up",
-                    other.name()
-                ));
-            }
-        };
-        let report = open(target, name, say).await?;
+        let before = control::describe(target, name).await?;
+        let wave = promoted_wave(pair, &before, terms, say).await?;
+        let wave = wave.as_deref();
 
-        target.runtime().sleep(patience.quiet).await;
-        let after = look(source, &report).await.map_err(|error| {
+        // A command that is repeated after its cut-over only looks again.
+        let is_cut_over = |topic: &str| before.phase_of(topic) == Phase::CutOver;
+        let is_repeated = match wave {
+            Some(topics) => topics.iter().all(|topic| is_cut_over(topic)),
+            None => before.mirror.phase == Phase::CutOver,
+        };
+        let prepared = if is_repeated {
+            None
+        } else {
+            Some(
+                Promotion {
+                    pair,
+                    wave,
+                    terms,
+                    say,
+                }
+                .until_prepared()
+                .await?,
+            )
+        };
+        let report = open(target, name, wave, say).await?;
+
+        target.runtime().sleep(terms.quiet).await;
+        let is_taken = |topic: &str| is_in(wave, topic) && (is_repeated || !is_cut_over(topic));
+        let after = look(source, &report, &is_taken).await.map_err(|error| {
             Error::Refused(format!(
                 "the topics take writes, but late writes to the source are not ruled out: {error}"
             ))
         })?;
-        let late = late_changes(&report, still.as_ref(), &after);
+
+        let late = late_changes(&report, prepared.as_ref().map(|(still, _)| still), &after);
+        let audit = match prepared {
+            Some((_, audit)) => audit,
+            None => audit(pair, &report, wave, Depth::None, say).await?,
+        };
         Ok(Outcome {
             report,
             late,
-            notes,
+            audit,
         })
     })
+}
+
+/// What [`promote`] would find now. It changes nothing.
+pub fn audit_promotion<'a>(
+    pair: Pair<'a>,
+    terms: Terms<'a>,
+    say: Say<'a>,
+) -> BoxFuture<'a, Result<Audit>> {
+    Box::pin(async move {
+        let report = control::describe(pair.target, pair.name).await?;
+        let wave = promoted_wave(pair, &report, terms, say).await?;
+        audit(pair, &report, wave.as_deref(), Depth::SmallTables, say).await
+    })
+}
+
+async fn promoted_wave(
+    pair: Pair<'_>,
+    report: &MirrorReport,
+    terms: Terms<'_>,
+    say: Say<'_>,
+) -> Result<Option<Vec<String>>> {
+    let phase = report.mirror.phase;
+    if !matches!(phase, Phase::Following | Phase::Promoting | Phase::CutOver) {
+        return refuse(format!(
+            "mirror {} is {}, and cannot catch up",
+            pair.name,
+            phase.name()
+        ));
+    }
+    let Some(pattern) = terms.topics else {
+        return Ok(None);
+    };
+
+    // A topic without a copy belongs to the wave too, and holds it up.
+    let of_source = topics::of_source(pair.source, report).await?;
+    let mut names = Vec::from_iter(of_source.keys().map(|name| name.as_str()));
+    names.retain(|name| !report.topics.contains_key(*name));
+    wave_of(report, names, pattern, say).map(Some)
+}
+
+/// The copies and further `names` that `pattern` matches. A mistyped name would split an application.
+fn wave_of<'a>(
+    report: &'a MirrorReport,
+    mut names: Vec<&'a str>,
+    pattern: &str,
+    say: Say<'_>,
+) -> Result<Vec<String>> {
+    names.extend(report.topics.keys().map(String::as_str));
+    let matches =
+        Matches::of("--topics", "mirrored topic", pattern, &names).map_err(Error::Refused)?;
+    if let Some(warning) = matches.warnings().pop() {
+        return refuse(warning);
+    }
+    if matches.names.is_empty() {
+        return refuse(matches.sentence());
+    }
+
+    say(&matches.sentence());
+    Ok(matches.names)
 }
 
 /// Cuts over without the source.
@@ -91,39 +172,113 @@ pub fn failover<'a>(
     name: &'a str,
     say: Say<'a>,
 ) -> BoxFuture<'a, Result<Outcome>> {
+    failover_wave(target, name, None, say)
+}
+
+/// Like [`failover`], for the copies that the pattern `topics` matches.
+pub fn failover_wave<'a>(
+    target: &'a Client,
+    name: &'a str,
+    topics: Option<&'a str>,
+    say: Say<'a>,
+) -> BoxFuture<'a, Result<Outcome>> {
     Box::pin(async move {
-        // The brokers forget these problems with the next phase.
         let before = control::describe(target, name).await?;
-        let mut notes = before.problems;
-        if before.mirror.phase == Phase::Restoring {
-            notes.push("the restore was unfinished: records and groups may be missing".to_owned());
-        }
+        let wave = topics
+            .map(|pattern| wave_of(&before, Vec::new(), pattern, say))
+            .transpose()?;
+        let wave = wave.as_deref();
+        let mut audit = without_source(&before, wave);
 
         if before.mirror.phase != Phase::CutOver {
-            control::enter(target, name, Phase::Promoting).await?;
+            enter(target, name, wave, Phase::Promoting).await?;
 
             // Since the groups got their offsets, a copy may have moved its start, or lost its end
             // in an unclean election. An offset outside of the log would reset its consumer.
-            let report = control::describe(target, name).await?;
-            let own = groups::read(target, &report).await?;
-            let logs = groups::ranges(&report, |led| Some(led.end));
-            groups::write(target, &own, &logs, Commit::All).await?;
-            notes.extend(own.failures);
+            let copies = read_only_copies(target, name, wave).await?;
+            let own = groups::read(target, &copies).await?;
+            let logs = groups::ranges(&copies, |led| Some(led.end));
+            groups::write(target, &own, &logs, Commit::All, &mut Written::new()).await?;
+            for failure in own.failures {
+                audit.add(Kind::Note, failure);
+            }
         }
 
-        let report = open(target, name, say).await?;
+        let report = open(target, name, wave, say).await?;
         Ok(Outcome {
             report,
             late: Vec::new(),
-            notes,
+            audit,
         })
     })
 }
 
-async fn open(target: &Client, name: &str, say: Say<'_>) -> Result<MirrorReport> {
-    control::enter(target, name, Phase::CutOver).await?;
+/// What [`failover_wave`] would find in `report`.
+pub fn audit_failover(report: &MirrorReport, topics: Option<&str>, say: Say<'_>) -> Result<Audit> {
+    let wave = topics
+        .map(|pattern| wave_of(report, Vec::new(), pattern, say))
+        .transpose()?;
+    Ok(without_source(report, wave.as_deref()))
+}
+
+fn without_source(report: &MirrorReport, wave: Wave<'_>) -> Audit {
+    let mut audit = Audit::of_report(report, wave);
+    for problem in &report.last_known.problems {
+        if !report.problems.contains(problem) {
+            audit.add(Kind::Note, problem);
+        }
+    }
+
+    let copies = report.read_only().only(|topic| is_in(wave, topic));
+    for (topic, index, led) in copies.partitions() {
+        if let Some(lag @ 1..) = led.and_then(PartitionReport::lag) {
+            audit.add(
+                Kind::Loss,
+                format!("{topic}-{index}: at least {lag} offsets are not copied"),
+            );
+        }
+    }
+    if let Some(lag_ms) = copies.lag_ms() {
+        audit.add(
+            Kind::Note,
+            format!(
+                "the source was not asked: what it took in the last {} s may be missing",
+                lag_ms / 1_000 + 1
+            ),
+        );
+    }
+
+    let options = &report.mirror.options;
+    if !options.acls {
+        audit.add(Kind::Note, "this mirror copies no ACLs");
+    }
+    for (key, value) in &options.settings {
+        audit.add(
+            Kind::Note,
+            format!("the copies have {key}={value}, whatever the source has"),
+        );
+    }
+    audit
+}
+
+async fn read_only_copies(target: &Client, name: &str, wave: Wave<'_>) -> Result<MirrorReport> {
+    let report = control::describe(target, name).await?;
+    Ok(report.read_only().only(|topic| is_in(wave, topic)))
+}
+
+async fn enter(target: &Client, name: &str, wave: Wave<'_>, phase: Phase) -> Result<()> {
+    if wave.is_none() {
+        return control::enter(target, name, phase).await;
+    }
+    let copies = read_only_copies(target, name, wave).await?;
+    control::enter_wave(target, name, &copies, phase).await
+}
+
+async fn open(target: &Client, name: &str, wave: Wave<'_>, say: Say<'_>) -> Result<MirrorReport> {
+    enter(target, name, wave, Phase::CutOver).await?;
+    let obstacle = |report: &MirrorReport| first_closed(&report.only(|topic| is_in(wave, topic)));
     Retry::new(target.runtime(), OPENING_TIMEOUT, say)
-        .until(target, name, &first_closed)
+        .until(target, name, &obstacle)
         .await
 }
 
@@ -137,92 +292,146 @@ pub(crate) fn first_closed(report: &MirrorReport) -> Option<String> {
     ))
 }
 
-async fn until_prepared(
-    pair: Pair<'_>,
-    patience: Patience,
-    say: Say<'_>,
-    notes: &mut Vec<String>,
-) -> Result<Look> {
-    let Pair { name, target, .. } = pair;
-    let mut retry = Retry::new(target.runtime(), patience.timeout, say);
-    loop {
-        let error = match prepare(pair, patience, notes).await {
-            Ok(still) => return Ok(still),
-            Err(error) => error,
-        };
-
-        // Groups and new topics must follow again, also if this was the last attempt.
-        if control::describe(target, name).await?.mirror.phase == Phase::Promoting {
-            control::enter(target, name, Phase::Following).await?;
-        }
-        if let Err(error) = retry.after(error).await {
-            return refuse(format!(
-                "mirror {name} was not promoted, and goes on: {error}"
-            ));
-        }
-    }
-}
-
 /// Everything before the cut-over, all of which can be taken back.
-async fn prepare(pair: Pair<'_>, patience: Patience, notes: &mut Vec<String>) -> Result<Look> {
-    let Pair {
-        name,
-        source,
-        target,
-    } = pair;
-    let report = control::describe(target, name).await?;
-    let still = look(source, &report).await?;
-    check_copied(&report, &still.ends)?;
-    if let Some(group) = still.groups.active.first()
-        && !patience.allows_active_groups
-    {
-        return refuse(format!("group {group} still has members at the source"));
-    }
-
-    let topics = topics::of_source(source, &report).await?;
-    let stable = ends(source, &topics, Isolation::ReadCommitted).await?;
-    if let Some(partition) = first_change(&still.ends, &stable) {
-        return refuse(format!(
-            "{partition} has an open transaction or new records at the source"
-        ));
-    }
-
-    target.runtime().sleep(patience.quiet).await;
-    check_unchanged(&still, &look(source, &report).await?)?;
-    let report = control::describe(target, name).await?;
-    check_copied(&report, &still.ends)?;
-
-    let copied = groups::ranges(&report, |led| Some(led.committed));
-    check_unread_kept(&still.groups, &starts(source, &topics).await?, &copied)?;
-
-    acls::follow(source, target, name, &report, &topics).await?;
-    if let Some(problem) = topics::follow(source, target, name, &report, &topics)
-        .await?
-        .pop()
-    {
-        return refuse(problem);
-    }
-
-    // From here on, coordinators refuse the older offsets that a broker may still be copying.
-    control::enter(target, name, Phase::Promoting).await?;
-    let kept = groups::write(target, &still.groups, &copied, Commit::All).await?;
-    if let Some(problem) = kept.first()
-        && !patience.allows_active_groups
-    {
-        return refuse(problem);
-    }
-    check_unchanged(&still, &look(source, &report).await?)?;
-
-    notes.extend(kept);
-    for group in &still.groups.shared {
-        notes.push(format!("the progress of share group {group} is not copied"));
-    }
-    Ok(still)
+struct Promotion<'a> {
+    pair: Pair<'a>,
+    wave: Wave<'a>,
+    terms: Terms<'a>,
+    say: Say<'a>,
 }
 
-async fn look(source: &Client, report: &MirrorReport) -> Result<Look> {
-    let topics = topics::of_source(source, report).await?;
-    let groups = groups::read(source, report).await?;
+impl Promotion<'_> {
+    async fn until_prepared(&self) -> Result<(Look, Audit)> {
+        let Pair { name, target, .. } = self.pair;
+        let mut retry = Retry::new(target.runtime(), self.terms.timeout, self.say);
+        loop {
+            let mut found = Audit::default();
+            let prepared = Box::pin(self.prepare(&mut found)).await;
+            let is_refused = found.refusal(self.terms.accepted).is_some();
+            let error = match prepared {
+                Ok(still) => {
+                    always!(
+                        !is_refused,
+                        "no cut-over follows a finding that was not accepted"
+                    );
+                    return Ok((still, found));
+                }
+                Err(error) => error,
+            };
+
+            // Groups and new topics must follow again, also if this was the last attempt.
+            let report = control::describe(target, name).await?;
+            if self.has_begun(&report) {
+                reachable!("mirror: a promotion was taken back");
+                follow_again(target, name, &report).await?;
+            }
+
+            let waited = if is_refused {
+                Err(error)
+            } else {
+                retry.after(error).await
+            };
+            if let Err(error) = waited {
+                for finding in &found.findings {
+                    (self.say)(&finding.to_string());
+                }
+                return refuse(format!(
+                    "mirror {name} was not promoted, and goes on: {error}"
+                ));
+            }
+        }
+    }
+
+    fn has_begun(&self, report: &MirrorReport) -> bool {
+        let mut copies = report.topics.keys().filter(|topic| is_in(self.wave, topic));
+        report.mirror.phase == Phase::Promoting
+            || copies.any(|topic| report.phase_of(topic) == Phase::Promoting)
+    }
+
+    /// One attempt. `found` gets its last audit.
+    async fn prepare(&self, found: &mut Audit) -> Result<Look> {
+        let Promotion {
+            pair,
+            wave,
+            terms,
+            say,
+        } = *self;
+        let Pair {
+            name,
+            source,
+            target,
+        } = pair;
+        let report = control::describe(target, name).await?;
+        if self.has_begun(&report) {
+            return refuse("an earlier promotion was interrupted");
+        }
+
+        let is_taken = |topic: &str| is_in(wave, topic) && report.phase_of(topic) != Phase::CutOver;
+        let still = look(source, &report, &is_taken).await?;
+        *found = audit(pair, &report, wave, Depth::None, say).await?;
+        self.check(found, Kind::Pending)?;
+
+        let mut topics = topics::of_source(source, &report).await?;
+        acls::follow(source, target, name, &report, &topics).await?;
+        topics.retain(|topic, _| is_taken(topic.as_str()));
+        if let Some(problem) = topics::follow(source, target, name, &report, &topics)
+            .await?
+            .pop()
+        {
+            return refuse(problem);
+        }
+
+        // A queue whose workers have not started yet needs its settings too.
+        let mut ids = Vec::from_iter(still.groups.offsets.keys().cloned());
+        let known = groups::read(target, &report).await?.queues;
+        ids.extend(&still.groups.queues - &known);
+        let refused_settings = groups::follow_settings(source, target, &ids).await?;
+
+        target.runtime().sleep(terms.quiet).await;
+        check_unchanged(&still, &look(source, &report, &is_taken).await?)?;
+        let latest = control::describe(target, name).await?;
+
+        // From here on, coordinators refuse the older offsets that a broker may still be copying.
+        enter(target, name, wave, Phase::Promoting).await?;
+        let copied = groups::ranges(&report.only(is_taken), |led| Some(led.committed));
+        let kept = groups::write(
+            target,
+            &still.groups,
+            &copied,
+            Commit::All,
+            &mut Written::new(),
+        )
+        .await?;
+
+        // This audit reads back what the steps above have written.
+        *found = audit(pair, &latest, wave, Depth::SmallTables, say).await?;
+        for sentence in kept {
+            found.add(Kind::InUse, sentence);
+        }
+        for sentence in refused_settings {
+            found.add(Kind::Note, sentence);
+        }
+        self.check(found, Kind::Note)?;
+        check_unchanged(&still, &look(source, &report, &is_taken).await?)?;
+        Ok(still)
+    }
+
+    fn check(&self, audit: &Audit, harmless: Kind) -> Result<()> {
+        audit
+            .obstacle(self.terms.accepted, harmless)
+            .map_or(Ok(()), refuse)
+    }
+}
+
+async fn look(
+    source: &Client,
+    report: &MirrorReport,
+    is_taken: &(dyn Fn(&str) -> bool + Sync),
+) -> Result<Look> {
+    let mut topics = topics::of_source(source, report).await?;
+    topics.retain(|topic, _| is_taken(topic.as_str()));
+
+    let groups = groups::read(source, &report.only(is_taken)).await?;
     if let Some(failure) = groups.failures.first() {
         return refuse(failure);
     }
@@ -230,65 +439,12 @@ async fn look(source: &Client, report: &MirrorReport) -> Result<Look> {
     Ok(Look { ends, groups })
 }
 
-fn check_copied(report: &MirrorReport, source: &Ends) -> Result<()> {
-    for (topic, index, led) in report.partitions() {
-        let Some(led) = led else {
-            return refuse(format!("no leader of {topic}-{index} answers"));
-        };
-        if let Some(trouble) = &led.progress.trouble {
-            return refuse(format!("{topic}-{index}: {trouble}"));
-        }
-        if !led.progress.is_checked {
-            return refuse(format!("{topic}-{index} has not heard from its source yet"));
-        }
-    }
-
-    let copied = groups::ranges(report, |led| Some(led.committed));
-    for (partition, end) in source {
-        match copied.get(partition) {
-            Some(copy) if copy.end == *end => {}
-            Some(copy) => {
-                return refuse(format!(
-                    "{partition} ends at {end} in the source, and at {} here",
-                    copy.end
-                ));
-            }
-            None => return refuse(format!("{partition} has no copy yet")),
-        }
-    }
-
-    // A broker with old metadata may not know all partitions.
-    match copied
-        .keys()
-        .find(|partition| !source.contains_key(*partition))
-    {
-        Some(partition) => refuse(format!("the source does not list {partition}")),
-        None => Ok(()),
-    }
-}
-
-/// The retention of a copy may have deleted records that a group could still read at the source.
-fn check_unread_kept(groups: &Groups, source_starts: &Ends, copied: &Ranges) -> Result<()> {
-    for (group, offsets) in &groups.offsets {
-        for (partition, committed) in offsets {
-            if let Some(start) = source_starts.get(partition)
-                && let Some(copy) = copied.get(partition)
-                && committed.offset.max(*start) < copy.start
-            {
-                return refuse(format!(
-                    "group {group} has not read {partition} up to offset {}, where the copy starts",
-                    copy.start
-                ));
-            }
-        }
-    }
-    Ok(())
-}
-
 fn check_unchanged(before: &Look, after: &Look) -> Result<()> {
     match first_change(&before.ends, &after.ends) {
         Some(partition) => refuse(format!("{partition} still gets writes at the source")),
-        None if before != after => refuse("groups or topics still change at the source"),
+        None if before.ends != after.ends || before.groups.offsets != after.groups.offsets => {
+            refuse("groups or topics still change at the source")
+        }
         None => Ok(()),
     }
 }

@@ -52,8 +52,10 @@ impl Registry {
         let keys_topic = TopicName::new(keys::TOPIC).expect("a valid name");
         let registry = Arc::new(Registry {
             runtime: runtime.clone(),
-            schemas: Store::new(runtime, topic(config.topic.clone()), Schemas::new(level)),
-            keys: Store::new(runtime, topic(keys_topic), Keys::default()),
+            schemas: Store::new(runtime, topic(config.topic.clone()), move || {
+                Schemas::new(level)
+            }),
+            keys: Store::new(runtime, topic(keys_topic), Keys::default),
             client,
         });
 

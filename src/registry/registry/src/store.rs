@@ -30,6 +30,7 @@ pub(crate) struct Store<C> {
     runtime: Runtime,
     topic: Topic,
     state: Mutex<State<C>>,
+    new_core: Box<dyn Fn() -> C + Send + Sync>,
     /// Keeps the requests of this instance from competing for an offset.
     writer: Mutex<()>,
 }
@@ -84,9 +85,13 @@ impl From<Denial> for ApiError {
 }
 
 impl<C: Core> Store<C> {
-    pub fn new(runtime: &Runtime, topic: Topic, core: C) -> Store<C> {
+    pub fn new(
+        runtime: &Runtime,
+        topic: Topic,
+        new_core: impl Fn() -> C + Send + Sync + 'static,
+    ) -> Store<C> {
         let state = State {
-            core,
+            core: new_core(),
             topic_id: None,
             position: Offset::ZERO,
             health: Health::Loading,
@@ -96,6 +101,7 @@ impl<C: Core> Store<C> {
             runtime: runtime.clone(),
             topic,
             state: Mutex::new(state),
+            new_core: Box::new(new_core),
             writer: Mutex::new(()),
         }
     }
@@ -264,21 +270,60 @@ impl<C: Core> Store<C> {
             }
         }
 
-        let mut position = self.state.lock().await.position;
-        let end = self.topic.offset(OffsetSpec::Latest).await?;
-        let id = self.topic.info().await?.id;
-        if end < position || self.state.lock().await.topic_id != Some(id) {
-            return Err(self.topic.unusable(
-                "was replaced or lost records: restore it and restart the registry".into(),
-            ));
-        }
-
-        while position < end {
-            self.read(position).await?;
-            position = self.state.lock().await.position;
+        while !self.read_to_end().await? {
+            self.start_over().await?;
         }
 
         self.state.lock().await.health = Health::Current;
+        Ok(())
+    }
+
+    /// Returns false if the topic is not the one that was applied so far.
+    async fn read_to_end(&self) -> Result<bool, TopicError> {
+        let mut position = self.state.lock().await.position;
+        let end = self.topic.offset(OffsetSpec::Latest).await?;
+        if end < position {
+            return Ok(false);
+        }
+
+        loop {
+            let id = self.topic.info().await?.id;
+            if self.state.lock().await.topic_id != Some(id) {
+                return Ok(false);
+            }
+            if position >= end {
+                return Ok(true);
+            }
+            self.read(position).await?;
+            position = self.state.lock().await.position;
+        }
+    }
+
+    /// Forgets the state if a mirror has replaced the topic. With any other new topic, the registry
+    /// would give the ids of its schemas away again.
+    async fn start_over(&self) -> Result<(), TopicError> {
+        let known = self.state.lock().await.topic_id;
+        let copy = self.topic.as_copy().await?;
+        let Some((id, start)) = copy.filter(|(id, _)| Some(*id) != known) else {
+            return Err(self.topic.unusable(
+                "was replaced or lost records: restore it and restart the registry".into(),
+            ));
+        };
+
+        let mut state = self.state.lock().await;
+        if state.topic_id == known {
+            tracing::warn!(
+                "a mirror has replaced topic {}, which is loaded again",
+                self.topic.name()
+            );
+            *state = State {
+                core: (self.new_core)(),
+                topic_id: Some(id),
+                position: start,
+                health: Health::Loading,
+                skipped: 0,
+            };
+        }
         Ok(())
     }
 
@@ -296,15 +341,19 @@ impl<C: Core> Store<C> {
         }
     }
 
-    /// Reads from `offset`, which is not above the position, and applies what is new.
+    /// Reads from `offset`, and applies what is new.
     async fn read(&self, offset: Offset) -> Result<Fetched, TopicError> {
+        let id_before = self.topic.info().await?.id;
         let fetched = self.topic.read(offset).await?;
+        let id = self.topic.info().await?.id;
+
         let mut state = self.state.lock().await;
         let position = state.position;
-        always!(
-            offset <= position,
-            "a read leaves no gap after the applied records"
-        );
+
+        // The topic was replaced during this read, or since its offset was chosen.
+        if id != id_before || state.topic_id != Some(id) || offset > position {
+            return Ok(fetched);
+        }
 
         for record in &fetched.records {
             if record.offset < position {

@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use milena_batch::{BatchBuilder, Compression};
-use milena_client::state_topic::{StateTopic, ensure_topic, replication_factor};
+use milena_client::state_topic::{
+    CopyWatch, Standing, StateTopic, ensure_topic, replication_factor,
+};
 use milena_client::{Client, ClientError, Fetched, OffsetSpec, TopicInfo};
 use milena_types::{
     ErrorCode, Isolation, NodeId, Offset, PartitionIndex, ProducerEpoch, ProducerId, Sequence,
@@ -85,6 +87,16 @@ impl Topic {
             return Err(TopicError::Unusable(UnusableTopic(problem)));
         }
         Ok((info.id, start))
+    }
+
+    /// The id and the log start of the topic, if a mirror has made it.
+    pub async fn as_copy(&self) -> Result<Option<(TopicId, Offset)>, ClientError> {
+        let mut watch = CopyWatch::new(&self.topic.client, vec![self.name().clone()]);
+        if watch.look().await? == Standing::Unchanged {
+            return Ok(None);
+        }
+        let id = self.topic.describe().await?.id;
+        Ok(Some((id, self.offset(OffsetSpec::Earliest).await?)))
     }
 
     pub fn unusable(&self, problem: String) -> TopicError {

@@ -7,6 +7,7 @@ use milena_wire::messages::client_quota_record::ClientQuotaRecord;
 use milena_wire::messages::config_record::ConfigRecord;
 use milena_wire::metadata_record::MetadataRecord;
 
+use crate::image::mirrors::LAST_KNOWN;
 use crate::image::{ConfigResource, Image};
 
 /// What `record` changes in `image`. `None` for the consequences of changes, such as new leaders.
@@ -19,6 +20,12 @@ pub(crate) fn change(image: &Image, record: &MetadataRecord) -> Option<String> {
                 "deleted topic {:?}",
                 image.topic_by_id(topic.topic_id)?.name.as_str()
             )
+        }
+        // Brokers store the lag of a mirror all the time.
+        MetadataRecord::Config(config)
+            if config.resource_type == ConfigResource::MIRROR && config.name == LAST_KNOWN =>
+        {
+            return None;
         }
         MetadataRecord::Config(config) => config_change(config),
         MetadataRecord::FeatureLevel(feature) => {

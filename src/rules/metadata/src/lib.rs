@@ -70,7 +70,7 @@ pub use features::{
     UNREGISTER_CONTROLLER_SINCE, check_initial_levels, initial_levels, levels_of_release,
     lowest_levels, registered_features, supported_features,
 };
-pub use image::mirrors::DEFINITION as MIRROR_DEFINITION;
+pub use image::mirrors::{DEFINITION as MIRROR_DEFINITION, Unreadable};
 pub use image::{
     Broker, BrokerFeature, ConfigResource, Controller, Endpoint, Image, LeaderRecovery, Partition,
     Topic, directory, online_directory,

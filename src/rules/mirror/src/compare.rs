@@ -59,3 +59,16 @@ pub fn likeness(one: &Batch, other: &Batch) -> Result<Likeness, BatchError> {
     }
     Ok(Likeness::Compacted)
 }
+
+/// Whether two batches have the same keys and values, wherever and whenever they were written.
+pub fn has_same_content(one: &Batch, other: &Batch) -> Result<bool, BatchError> {
+    let limits = Limits::default();
+    for (one, other) in one.records(&limits)?.zip(other.records(&limits)?) {
+        let one = one?;
+        let other = other?;
+        if one.key != other.key || one.value != other.value {
+            return Ok(false);
+        }
+    }
+    Ok(one.header.records_count == other.header.records_count)
+}

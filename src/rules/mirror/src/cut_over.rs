@@ -10,12 +10,29 @@
 //! the stored state; at worst it appends a second reset.
 
 use milena_batch::{Batch, BatchBuilder, Compression, EndMarker};
+use milena_probe::{always, sometimes};
 use milena_types::{Offset, ProducerEpoch, ProducerId, Sequence, Timestamp};
 
 use crate::state::{Cut, OpenTransaction, Position};
 
 /// How many aborted transactions of a partition are listed in the metadata log.
 const LISTED_MAX: usize = 100;
+
+/// The distance between the producer ids of two clusters with mirrors.
+pub const PRODUCER_ID_RANGE: i64 = 1 << 33;
+
+/// The first producer id of a cluster from its first mirror on. A producer of the source that nobody
+/// has restarted may come here with its old id, which no new producer must have. The source may have
+/// had a mirror too, so the range depends on the cluster. All ids fit into a number of JSON.
+pub fn first_producer_id(cluster_id: &str) -> i64 {
+    /// The largest prime below 2^20.
+    const RANGES: i64 = 1_048_573;
+
+    let range = cluster_id
+        .bytes()
+        .fold(0, |sum, byte| (sum * 256 + i64::from(byte)) % RANGES);
+    (range + 1) * PRODUCER_ID_RANGE
+}
 
 /// What a leader knows.
 #[derive(Clone, Copy, Debug)]
@@ -47,6 +64,11 @@ pub enum Step {
 
 /// Decides the next step.
 pub fn next_step(facts: Facts<'_>) -> Step {
+    always!(
+        facts.open.is_sorted_by_key(|open| open.first_offset),
+        "a reversal saves from the first listed transaction on"
+    );
+
     let end = facts.position.end.get();
     if facts.position.committed < facts.position.end {
         return Step::Wait;
@@ -54,7 +76,12 @@ pub fn next_step(facts: Facts<'_>) -> Step {
 
     // An unclean election can take back copied records, or the reset.
     let Some(cut) = facts.cut.filter(|cut| cut.end <= end) else {
+        sometimes!(
+            "mirror: a cut-over met an open transaction",
+            !facts.open.is_empty()
+        );
         return Step::Store(Cut {
+            start: Some(facts.position.start.get()),
             end,
             source_end: facts.source_end.max(facts.cut.map(|lost| lost.end)),
             aborted: facts.open.iter().take(LISTED_MAX).cloned().collect(),

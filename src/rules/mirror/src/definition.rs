@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::num::NonZeroU64;
 
 use milena_text::pattern::Pattern;
+use milena_types::internal_topics::{CLUSTER_METADATA, is_internal};
 use serde::{Deserialize, Serialize};
 
 /// A mirror, without its secrets.
@@ -46,6 +47,15 @@ pub struct Options {
     pub replication_factor: Option<i16>,
     /// Topic settings that replace those of the source.
     pub settings: BTreeMap<String, String>,
+}
+
+impl Options {
+    /// Whether the user has given the copies a retention of their own.
+    pub fn overrides_retention(&self) -> bool {
+        self.settings
+            .keys()
+            .any(|key| key.starts_with("retention."))
+    }
 }
 
 /// What a mirror is doing. Its topics are read-only in all phases but the last.
@@ -94,8 +104,10 @@ impl Phase {
 }
 
 /// The compiled patterns of a mirror. Errors are sentences.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Selection {
+    /// Whether the pattern of the topics has two underscores in a row.
+    asks_for_hidden: bool,
     topics: Pattern,
     exclude: Pattern,
     groups: Pattern,
@@ -109,15 +121,23 @@ impl Selection {
                 .map_err(|error| format!("`{text}` is not a regular expression: {error}"))
         };
         Ok(Selection {
+            asks_for_hidden: options.topics.contains("__"),
             topics: compile(&options.topics)?,
             exclude: compile(&options.exclude)?,
             groups: compile(&options.groups)?,
         })
     }
 
-    /// Whether the topic is to be copied. Names that begin with `__` belong to a cluster itself.
+    /// Whether the topic is to be copied. Names that begin with `__` usually belong to a cluster or
+    /// its provider, so `.*` does not select them.
     pub fn has_topic(&self, name: &str) -> Result<bool, String> {
-        Ok(!name.starts_with("__")
+        let is_hidden = name.starts_with("__") && !self.asks_for_hidden;
+        Ok(!is_hidden && self.matches_topic(name)?)
+    }
+
+    /// Like [`Selection::has_topic`], also for names that begin with `__`.
+    pub fn matches_topic(&self, name: &str) -> Result<bool, String> {
+        Ok(!belongs_to_cluster(name)
             && matches(&self.topics, name)?
             && !matches(&self.exclude, name)?)
     }
@@ -126,6 +146,13 @@ impl Selection {
     pub fn has_group(&self, id: &str) -> Result<bool, String> {
         matches(&self.groups, id)
     }
+}
+
+/// Whether the topic has a cluster's own state, which would do harm in another cluster.
+pub fn belongs_to_cluster(topic: &str) -> bool {
+    is_internal(topic)
+        || matches!(topic, CLUSTER_METADATA | "__remote_log_metadata")
+        || topic.starts_with("__milena")
 }
 
 fn matches(pattern: &Pattern, name: &str) -> Result<bool, String> {

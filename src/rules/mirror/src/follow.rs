@@ -7,6 +7,7 @@
 use std::ops::Range;
 
 use milena_batch::{Batch, BatchBuilder, Compression};
+use milena_probe::{always, reachable};
 use milena_types::{Offset, Timestamp};
 
 use crate::compare::{Likeness, likeness};
@@ -86,6 +87,7 @@ impl Follower {
             if !is_new && end >= local.accepted_below {
                 return Err(Trouble::Gap(source.start.get()));
             }
+            reachable!("mirror: a copy skipped to the start of its source");
             *self = Follower::Skipping(source.start);
         }
         Ok(())
@@ -100,6 +102,7 @@ impl Follower {
         source_end: Offset,
     ) -> Result<Append, Trouble> {
         let Position { start, end, .. } = local.position;
+        always!(start <= end, "a log starts before its end");
         let is_empty = start == end;
         let first = batches.first().map(|batch| batch.header.base_offset);
 
@@ -137,6 +140,7 @@ fn check(local: Local<'_>, of_source: &Batch) -> Result<(), Trouble> {
     if !is_same {
         return Err(Trouble::Differs(of_source.header.base_offset.get()));
     }
+    reachable!("mirror: the source had the last batch of a copy");
     Ok(())
 }
 

@@ -12,13 +12,20 @@ pub mod backup;
 pub mod compare;
 pub mod cut_over;
 mod definition;
+mod fetch_size;
 pub mod follow;
 mod login;
+pub mod offsets;
+pub mod patterns;
 pub mod protocol;
 mod report;
+pub mod settings;
 mod state;
 
-pub use definition::{Mirror, Options, Phase, Selection, Source};
+pub use definition::{Mirror, Options, Phase, Selection, Source, belongs_to_cluster};
+pub use fetch_size::FetchSize;
 pub use login::Login;
 pub use report::{BrokerReport, MirrorReport, PartitionReport, Progress, TopicReport, Trouble};
-pub use state::{Cut, Gate, OpenTransaction, Origin, PartitionState, Position};
+pub use state::{
+    Cut, Gate, LastKnown, OpenTransaction, Origin, PartitionState, Position, Truncation,
+};

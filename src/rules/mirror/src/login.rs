@@ -3,9 +3,13 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use milena_types::TopicName;
 use serde::{Deserialize, Serialize};
 
 const TOKEN_URL: &str = "sasl.oauthbearer.token.endpoint.url";
+
+/// The only key of a login that each node has in a file. Its value is the name of that login.
+const OF_NODE: &str = "milena.node.login";
 
 /// The keys that a login may have. None of them names a file: brokers would read it with their own
 /// rights, and show their own keys and tokens to any address.
@@ -38,9 +42,35 @@ const KEYS: &[&str] = &[
 pub struct Login(pub BTreeMap<String, String>);
 
 impl Login {
+    /// Refers to the login `name`, which the operator has given to each node.
+    pub fn of_node(name: &str) -> Login {
+        Login([(OF_NODE.to_owned(), name.to_owned())].into())
+    }
+
+    /// The name that [`Login::of_node`] got.
+    pub fn name_at_node(&self) -> Option<&str> {
+        self.0.get(OF_NODE).map(String::as_str)
+    }
+
     /// Fails unless the login carries all of its secrets itself. The sentence contains no value.
     pub fn check(&self) -> Result<(), String> {
+        if let Some(name) = self.name_at_node() {
+            if self.0.len() > 1 || TopicName::new(name).is_err() {
+                return Err(
+                    "the name of a login has only letters, digits, '.', '_' or '-'".to_owned(),
+                );
+            }
+            return Ok(());
+        }
+
         for (key, value) in &self.0 {
+            // Such a token is good for every cluster of its region.
+            if value.trim().eq_ignore_ascii_case("AWS_MSK_IAM") || value.contains("msk.auth.iam") {
+                return Err(
+                    "a mirror uses the IAM role of its nodes only with --node-login".to_owned(),
+                );
+            }
+
             let names_file = match key.as_str() {
                 TOKEN_URL => !value.starts_with("https://") && !value.starts_with("http://"),
                 // The options of an OAuth login can name the stores for its token endpoint.

@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use crate::definition::{Mirror, Options, Phase};
 use crate::login::Login;
 use crate::report::BrokerReport;
-use crate::state::{Origin, PartitionState};
+use crate::state::{LastKnown, Origin, PartitionState};
 
 /// The feature that the first mirror turns on. Nodes without mirrors can then no longer register.
 pub const FEATURE: &str = "milena.mirror.version";
@@ -48,6 +48,12 @@ pub enum Command {
     Connect(Vec<String>, Login),
     /// Changes its phase.
     Enter(Phase),
+    /// Changes the phase of only the copies with these ids.
+    EnterWave(Vec<String>, Phase),
+    /// Has the partitions of the copy with this id end at these offsets, by their indexes.
+    Truncate(String, Vec<(i32, i64)>),
+    /// Replaces what is stored about its lag and its problems.
+    Remember(LastKnown),
     /// Makes the existing topic with this id a copy.
     Adopt(String, Origin),
     /// Changes the state of partitions.

@@ -7,7 +7,7 @@ use milena_types::Offset;
 use serde::{Deserialize, Serialize};
 
 use crate::definition::{Mirror, Phase};
-use crate::state::{Gate, Origin, PartitionState};
+use crate::state::{Gate, LastKnown, Origin, PartitionState};
 
 /// The answer of one broker.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
@@ -16,6 +16,9 @@ pub struct BrokerReport {
     pub metadata_offset: i64,
     /// All mirrors by name, with the partitions that this broker leads.
     pub mirrors: BTreeMap<String, MirrorReport>,
+    /// The names of the mirrors whose stored definition cannot be read.
+    #[serde(default)]
+    pub unreadable: Vec<String>,
 }
 
 /// A mirror and its copies.
@@ -29,6 +32,9 @@ pub struct MirrorReport {
     pub acls: BTreeSet<String>,
     /// Its copies by name.
     pub topics: BTreeMap<String, TopicReport>,
+    /// What is stored about its lag and its problems.
+    #[serde(default)]
+    pub last_known: LastKnown,
 }
 
 /// A copy.
@@ -68,6 +74,12 @@ pub struct Progress {
     pub is_checked: bool,
     /// Why nothing is copied.
     pub trouble: Option<Trouble>,
+    /// The copy has all that the source had at this time, in milliseconds since 1970; 0 if unknown.
+    #[serde(default)]
+    pub complete_at_ms: i64,
+    /// The time since then, or since the copying began. `None` after the cut-over.
+    #[serde(default)]
+    pub lag_ms: Option<i64>,
 }
 
 /// Why a partition does not follow its source.
@@ -154,6 +166,52 @@ impl BrokerReport {
 }
 
 impl MirrorReport {
+    /// The report of a mirror without copies.
+    pub fn new(mirror: Mirror) -> MirrorReport {
+        MirrorReport {
+            mirror,
+            problems: Vec::new(),
+            acls: BTreeSet::new(),
+            topics: BTreeMap::new(),
+            last_known: LastKnown::default(),
+        }
+    }
+
+    /// The phase of the copy `topic`, or that of the mirror if there is no such copy.
+    pub fn phase_of(&self, topic: &str) -> Phase {
+        let phase = self.mirror.phase;
+        self.topics
+            .get(topic)
+            .map_or(phase, |copy| copy.origin.phase(phase))
+    }
+
+    /// The same report with only some of its copies.
+    pub fn only(&self, is_kept: impl Fn(&str) -> bool) -> MirrorReport {
+        let mut report = self.clone();
+        report.topics.retain(|topic, _| is_kept(topic));
+        report
+    }
+
+    /// The same report, as if the mirror selected every group.
+    pub fn with_all_groups(&self) -> MirrorReport {
+        let mut report = self.clone();
+        report.mirror.options.groups = "(?s).*".to_owned();
+        report
+    }
+
+    /// The same report without the copies that are cut over.
+    pub fn read_only(&self) -> MirrorReport {
+        self.only(|topic| self.phase_of(topic) != Phase::CutOver)
+    }
+
+    /// The longest time since a partition was complete.
+    pub fn lag_ms(&self) -> Option<i64> {
+        let partitions = self.partitions().into_iter();
+        partitions
+            .filter_map(|(_, _, led)| led?.progress.lag_ms)
+            .max()
+    }
+
     /// Each partition with its topic and its index.
     pub fn partitions(&self) -> Vec<(&str, i32, Option<&PartitionReport>)> {
         let mut all = Vec::new();
@@ -174,7 +232,11 @@ impl MirrorReport {
     }
 
     fn add(&mut self, other: MirrorReport) {
-        self.problems.extend(other.problems);
+        for problem in other.problems {
+            if !self.problems.contains(&problem) {
+                self.problems.push(problem);
+            }
+        }
 
         let epoch = |report: &Option<PartitionReport>| report.as_ref().map(|led| led.leader_epoch);
         for (name, other) in other.topics {
@@ -227,7 +289,7 @@ impl PartitionReport {
         PartitionState {
             differs_at: None,
             accepted_below: accepted.unwrap_or(self.state.accepted_below),
-            cut: self.state.cut.clone(),
+            ..self.state.clone()
         }
     }
 }

@@ -1,6 +1,8 @@
 //! The state of a copy: what the metadata log stores about it, as JSON, and where its log stands.
 
-use milena_types::{Offset, TopicId};
+use std::collections::BTreeMap;
+
+use milena_types::{LeaderEpoch, Offset, TopicId};
 use serde::{Deserialize, Serialize};
 
 use crate::definition::Phase;
@@ -16,9 +18,20 @@ pub struct Origin {
     pub since_ms: i64,
     /// Whether the topic had records of its own then, as the old source of a reversed mirror.
     pub is_adopted: bool,
+    /// Its own phase, if it is promoted before the rest of its mirror.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub wave: Option<Phase>,
 }
 
 impl Origin {
+    /// The phase of the copy while its mirror is in `of_mirror`.
+    pub fn phase(&self, of_mirror: Phase) -> Phase {
+        match self.wave {
+            Some(own) if of_mirror != Phase::CutOver => own,
+            _ => of_mirror,
+        }
+    }
+
     /// Whether a topic with this id can be the source. An upgrade gives ids to topics without one.
     pub fn has_source(&self, id: TopicId) -> bool {
         self.source_id == id.to_string() || self.source_id == TopicId::ZERO.to_string()
@@ -36,11 +49,86 @@ pub struct PartitionState {
     pub accepted_below: i64,
     /// How the copying has ended.
     pub cut: Option<Cut>,
+    /// The tail that a reversal has saved, and that leaders must remove.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub truncation: Option<Truncation>,
+}
+
+/// The order to remove the tail of an old source. A replica obeys before it leads, and its followers
+/// then find the difference by their leader epochs, as after any election.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Truncation {
+    /// The first offset of the tail.
+    pub from: i64,
+    /// The leader epoch that began with this order.
+    pub leader_epoch: i32,
+}
+
+impl Truncation {
+    /// Whether a log that ends at `end`, with a record of `last_epoch`, still has the tail. The order
+    /// stays stored, and must never remove what was appended after it.
+    pub fn is_due(self, end: Offset, last_epoch: Option<LeaderEpoch>) -> bool {
+        self.from < end.get() && last_epoch.is_some_and(|epoch| epoch.get() < self.leader_epoch)
+    }
+}
+
+/// What the brokers knew about a mirror a short time ago. It is stored, since a failover may come
+/// after a restart, when the source no longer answers.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct LastKnown {
+    /// A time at which all copies outside of `behind` were complete, in milliseconds since 1970.
+    pub complete_at_ms: i64,
+    /// The same time for the copies that are furthest behind, by their ids.
+    pub behind: BTreeMap<String, i64>,
+    /// Why topics, settings, groups or ACLs did not follow when the source last answered.
+    pub problems: Vec<String>,
+}
+
+impl LastKnown {
+    /// These limits keep it within one metadata record.
+    const BEHIND_MAX: usize = 100;
+    const PROBLEMS_MAX: usize = 20;
+    const PROBLEM_BYTES_MAX: usize = 400;
+
+    /// From the time at which each copy was complete, with its id.
+    pub fn new(mut times: Vec<(i64, String)>, problems: &[String]) -> LastKnown {
+        times.sort();
+        let listed = times.len().saturating_sub(1).min(Self::BEHIND_MAX);
+        let complete_at_ms = times.get(listed).map_or(0, |(time, _)| *time);
+        times.truncate(listed);
+
+        let mut kept = Vec::new();
+        for problem in problems.iter().take(Self::PROBLEMS_MAX) {
+            kept.push(problem[..problem.floor_char_boundary(Self::PROBLEM_BYTES_MAX)].to_owned());
+        }
+        if problems.len() > kept.len() {
+            let omitted = problems.len() - kept.len();
+            kept[Self::PROBLEMS_MAX - 1] = format!("{} further problems", omitted + 1);
+        }
+
+        LastKnown {
+            complete_at_ms,
+            behind: times.into_iter().map(|(time, id)| (id, time)).collect(),
+            problems: kept,
+        }
+    }
+
+    /// A time at which the copy with this id was complete.
+    pub fn complete_at(&self, topic_id: &str) -> i64 {
+        self.behind
+            .get(topic_id)
+            .copied()
+            .unwrap_or(self.complete_at_ms)
+    }
 }
 
 /// How the copying of a partition has ended.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Cut {
+    /// The log start offset at that time. Earlier releases did not store it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub start: Option<i64>,
     /// The offset after the last copied batch.
     pub end: i64,
     /// The end of the source, when the leader saw it last.

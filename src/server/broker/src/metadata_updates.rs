@@ -32,6 +32,7 @@ use crate::log_directories::LogDirectories;
 use crate::metadata_updates::unpublished::Unpublished;
 use crate::metadata_view::MetadataView;
 use crate::partition::Partition;
+use crate::partition::copying::CopyRules;
 use crate::partition::metadata_changes::{MetadataChange, until_applied};
 use crate::placement::assignments::DirectoryReports;
 use crate::placement::deferred_logs::DeferredLogs;
@@ -359,7 +360,7 @@ impl MetadataUpdates {
 
         let change = MetadataChange {
             settings: self.opening.settings.with(settings, id.partition),
-            gate: next.image.gate(id.topic_id, id.partition),
+            copy: CopyRules::of(&next.image, id),
             elr: registered.elr.clone(),
             event,
         };

@@ -13,6 +13,7 @@ use milena_wire::ApiKey;
 
 use crate::broker::Broker;
 use crate::coordinators::state_requests::STATE_APIS;
+use crate::handler::extension::{self, Decoded};
 use crate::handler::{self, admin, fetch, groups, produce, transactions};
 use crate::listings::Listing;
 
@@ -144,7 +145,7 @@ impl BrokerService {
     fn listing_of(&self, request: &Request) -> Option<Listing> {
         match request.key {
             ApiKey::Metadata => handler::metadata::listing(&self.0, request),
-            ApiKey::DescribeConfigs => admin::describe_configs::listing(request),
+            ApiKey::DescribeConfigs => extension::listing(request),
             ApiKey::DescribeTopicPartitions => Some(Listing::PagesOfTopics),
             ApiKey::DescribeLogDirs => Some(Listing::LogDirectories),
             ApiKey::DescribeProducers => Some(Listing::Producers),
@@ -183,8 +184,18 @@ impl BrokerService {
         }
         let access = &broker.access(&request);
 
+        match extension::decode(&request) {
+            Ok(Decoded::Ordinary) => {}
+            Ok(Decoded::Produce(body)) => {
+                return Call::pipelined(produce::handle(broker, access, request, body).await);
+            }
+            Ok(Decoded::Private(private)) => {
+                return Box::pin(extension::handle(broker, access, request, *private)).await;
+            }
+            Err(error) => return handler::undecodable(&error).into(),
+        }
+
         match request.key {
-            ApiKey::Produce => Call::pipelined(produce::handle(broker, access, request).await),
             ApiKey::Fetch => Box::pin(fetch::handle(broker, access, request)).await,
             // open to every client
             ApiKey::ApiVersions => handler::api_versions::handle(broker, SERVED, request)

@@ -7,6 +7,7 @@ use milena_metrics::{Metric, Report};
 use milena_mirror::{
     BrokerReport, Mirror, MirrorReport, PartitionReport, Phase, Progress, TopicReport, Trouble,
 };
+use milena_mirror_client::groups::Written;
 use milena_runtime::{Runtime, Shared};
 use milena_types::{LeaderEpoch, NodeId, TopicIdPartition};
 
@@ -15,6 +16,14 @@ use crate::led::{Led, led_by};
 const LAG: Metric = Metric::gauge(
     "milena_mirror_lag_offsets",
     "Offsets that the source had at its last answer and the copy lacks, in partitions led here",
+);
+const LAG_TIME: Metric = Metric::gauge(
+    "milena_mirror_lag_seconds",
+    "The longest time since a partition led here was known to have all records of its source",
+);
+const PAUSED: Metric = Metric::gauge(
+    "milena_mirror_paused",
+    "Whether the mirror is in a phase in which nothing follows",
 );
 const STOPPED: Metric = Metric::gauge(
     "milena_mirror_stopped_partitions",
@@ -33,16 +42,20 @@ const PROBLEMS: Metric = Metric::gauge(
 #[derive(Clone)]
 pub(crate) struct Board {
     pub node: NodeId,
+    runtime: Runtime,
     partitions: Shared<BTreeMap<TopicIdPartition, Entry>>,
     problems: Shared<BTreeMap<String, Vec<String>>>,
+    written: Shared<BTreeMap<String, Written>>,
 }
 
 #[derive(Default)]
 pub(crate) struct Entry {
     epoch: LeaderEpoch,
     pub progress: Progress,
-    /// The copy has all that the source had at this time.
-    pub complete_at_ms: i64,
+    /// The copy has all tombstones from before this time that concern its keys.
+    pub has_tombstones_at_ms: i64,
+    /// The shortest `delete.retention.ms` that was seen since the copy was last complete.
+    pub tombstone_ms: Option<i64>,
 }
 
 impl Board {
@@ -51,6 +64,8 @@ impl Board {
             node,
             partitions: runtime.shared(BTreeMap::new()),
             problems: runtime.shared(BTreeMap::new()),
+            written: runtime.shared(BTreeMap::new()),
+            runtime: runtime.clone(),
         }
     }
 
@@ -92,50 +107,87 @@ impl Board {
         }
     }
 
+    /// The offsets that this broker has given to groups.
+    pub fn written(&self, mirror: &str) -> Written {
+        self.written
+            .with_now(|all| all.get(mirror).cloned())
+            .unwrap_or_default()
+    }
+
+    pub fn set_written(&self, mirror: &str, written: Written) {
+        self.written
+            .with_now(|all| all.insert(mirror.to_owned(), written));
+    }
+
     /// Forgets what no longer holds when the tasks of a mirror end, and what was deleted.
     pub fn forget(&self, snapshot: &Snapshot, mirror: &str) {
         self.problems.with_now(|all| all.remove(mirror));
-        for led in led_by(self.node, snapshot, mirror).values() {
+        self.written
+            .with_now(|all| all.retain(|name, _| snapshot.image.mirror(name).is_some()));
+        for led in led_by(self.node, snapshot, mirror, None).values() {
             self.entry(led, |entry| entry.progress.is_checked = false);
         }
         self.partitions
             .with_now(|all| all.retain(|id, _| snapshot.image.origin(id.topic_id).is_some()));
     }
 
-    fn of_mirror(&self, snapshot: &Snapshot, name: &str, mirror: Mirror) -> MirrorReport {
-        let led = led_by(self.node, snapshot, name);
+    fn of_mirror(&self, snapshot: &Snapshot, name: &str, mirror: &Mirror) -> MirrorReport {
+        let led = led_by(self.node, snapshot, name, None);
+        let last_known = snapshot.image.last_known(name);
 
         let mut topics = BTreeMap::new();
         for (topic, origin) in snapshot.image.copies(name) {
+            let stored_ms = last_known.complete_at(&topic.id.to_string());
             let partitions = topic.partitions.keys().map(|index| {
                 let id = TopicIdPartition {
                     topic_id: topic.id,
                     partition: *index,
                 };
-                self.of_partition(led.get(&id)?)
+                self.of_partition(led.get(&id)?, stored_ms)
             });
             let report = TopicReport {
                 id: topic.id.to_string(),
-                origin,
+                origin: origin.clone(),
                 partitions: partitions.collect(),
             };
             topics.insert(topic.name.to_string(), report);
         }
 
-        let problems = self.problems.with_now(|all| all.get(name).cloned());
+        let mut problems = match mirror.phase {
+            Phase::Following => self
+                .problems
+                .with_now(|all| all.get(name).cloned())
+                .unwrap_or_else(|| last_known.problems.clone()),
+            Phase::CutOver => Vec::new(),
+            _ => last_known.problems.clone(),
+        };
+        for topic in snapshot.image.unreadable_copies(name) {
+            problems.push(format!(
+                "the stored state of the copy {} cannot be read, so it stays read-only",
+                topic.name
+            ));
+        }
+
         MirrorReport {
-            mirror,
-            problems: problems.unwrap_or_default(),
+            mirror: mirror.clone(),
+            problems,
+            last_known: (*last_known).clone(),
             acls: snapshot.image.mirror_acls(name).into_iter().collect(),
             topics,
         }
     }
 
-    fn of_partition(&self, led: &Led) -> Option<PartitionReport> {
+    fn of_partition(&self, led: &Led, stored_ms: i64) -> Option<PartitionReport> {
         let position = led.position().ok()?;
         let mut progress = self.entry(led, |entry| entry.progress.clone());
         if let Some(offset) = led.state.differs_at {
             progress.trouble = Some(Trouble::Differs(offset));
+        }
+
+        progress.complete_at_ms = progress.complete_at_ms.max(stored_ms);
+        if led.state.cut.is_none() {
+            let since = progress.complete_at_ms.max(led.origin.since_ms);
+            progress.lag_ms = Some(self.runtime.clock.wall().get().saturating_sub(since).max(0));
         }
 
         Some(PartitionReport {
@@ -156,6 +208,7 @@ impl MirrorStatus for Board {
             mirrors.insert(name.to_owned(), self.of_mirror(snapshot, name, mirror));
         }
         BrokerReport {
+            unreadable: snapshot.image.unreadable_mirrors(),
             metadata_offset: snapshot.image.next_offset().get(),
             mirrors,
         }
@@ -169,16 +222,24 @@ impl MirrorStatus for Board {
 
             let mirror = ("mirror", name.as_str());
             let mut troubles = Vec::new();
-            for (topic, copy) in &report.topics {
+            for (topic, copy) in &report.read_only().topics {
                 let led = || copy.partitions.iter().flatten();
                 let lag = led()
                     .filter_map(PartitionReport::lag)
                     .fold(0, i64::saturating_add);
                 metrics.add(&LAG, &[mirror, ("topic", topic.as_str())], lag);
-                troubles.extend(led().filter_map(|led| led.progress.trouble.as_ref()));
+                if let Some(lag_ms) = led().filter_map(|led| led.progress.lag_ms).max() {
+                    metrics.add(
+                        &LAG_TIME,
+                        &[mirror, ("topic", topic.as_str())],
+                        lag_ms / 1_000,
+                    );
+                }
+                troubles.extend(led().filter_map(|led| led.progress.trouble.clone()));
             }
 
             let stopped = troubles.iter().filter(|trouble| trouble.is_stop()).count();
+            metrics.add(&PAUSED, &[mirror], report.mirror.phase != Phase::Following);
             metrics.add(&STOPPED, &[mirror], stopped);
             metrics.add(&WAITING, &[mirror], troubles.len() - stopped);
             metrics.add(&PROBLEMS, &[mirror], report.problems.len());

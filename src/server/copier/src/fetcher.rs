@@ -7,15 +7,18 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use milena_client::{Client, HostPort, RpcClient, RpcConfig};
-use milena_mirror::Trouble;
+use milena_mirror::{FetchSize, Trouble};
+use milena_mirror_client::session::{Fetched, Session};
 use milena_mirror_client::source::{self, Routes, unavailable};
 use milena_runtime::{Lane, Shared};
 
 use crate::link::Link;
 use crate::run::Run;
 
-/// The size of a response, which bounds the memory of a fetcher however many partitions it has.
-const FETCH_BYTES_MAX: u64 = 8 << 20;
+const OVER_QUOTA: &str = "the source withholds records, because the mirror's quota is used up";
+
+/// The longest pause that a source can ask for.
+const QUOTA_WAIT_MAX: Duration = Duration::from_secs(60);
 const FETCH_WAIT: Duration = Duration::from_millis(500);
 
 /// The wait while a partition is left out until its followers catch up.
@@ -75,10 +78,12 @@ impl Fetcher {
             .map_err(unavailable)?;
         greeting.check_cluster(&run.mirror.source)?;
 
+        let mut of_all = Session::default();
+        let mut of_busy = Session::default();
         while let Some(links) = self.live_links() {
-            let bytes = fetch(run, &connection, &links, FETCH_WAIT).await?;
+            let bytes = fetch(run, &connection, &mut of_all, &links, FETCH_WAIT).await?;
             throttle(run, bytes).await;
-            fetch_busy(run, &connection, links).await?;
+            fetch_busy(run, &connection, &mut of_busy, links).await?;
         }
         Ok(())
     }
@@ -96,11 +101,12 @@ impl Fetcher {
     }
 }
 
-/// Fetches only the busy ones among `links` for a while. Otherwise each record would cost both
-/// clusters a visit of every partition.
+/// Fetches only the busy ones among `links` for a while. Otherwise each record would cost this
+/// broker a visit of every partition.
 async fn fetch_busy(
     run: &Run,
     connection: &RpcClient,
+    session: &mut Session,
     links: Vec<Arc<Link>>,
 ) -> Result<(), Trouble> {
     let clock = &run.runtime.clock;
@@ -120,7 +126,7 @@ async fn fetch_busy(
         }
 
         busy.sort_by_cached_key(|link| link.served_at());
-        let bytes = fetch(run, connection, &busy, left).await?;
+        let bytes = fetch(run, connection, session, &busy, left).await?;
         throttle(run, bytes).await;
     }
 }
@@ -129,6 +135,7 @@ async fn fetch_busy(
 async fn fetch(
     run: &Run,
     connection: &RpcClient,
+    session: &mut Session,
     links: &[Arc<Link>],
     wait_max: Duration,
 ) -> Result<usize, Trouble> {
@@ -151,19 +158,43 @@ async fn fetch(
         wait_max
     };
     let rate = run.mirror.options.throttle.map_or(u64::MAX, u64::from);
-    let max_bytes = rate.min(FETCH_BYTES_MAX) as i32;
-    let answers = source::fetch(connection, &wanted, wait, max_bytes)
-        .await
-        .map_err(unavailable)?;
+    let size = run.fetch_size.with_now(|size| *size);
+    let max_bytes = i32::try_from(rate).unwrap_or(i32::MAX).min(size.get());
+
+    let asked_at = run.runtime.now();
+    let answers = match session.fetch(connection, &wanted, wait, max_bytes).await {
+        Ok(Fetched::Answers(answers)) => answers,
+        Ok(Fetched::Withheld(pause)) => {
+            if size.is_smallest() {
+                let trouble = Trouble::Unavailable(OVER_QUOTA.to_owned());
+                links
+                    .iter()
+                    .for_each(|link| run.board.trouble(&link.led, &trouble));
+            }
+            run.fetch_size.with_now(FetchSize::shrink);
+            run.runtime.sleep(pause.min(QUOTA_WAIT_MAX)).await;
+            return Ok(0);
+        }
+        Err(error) => {
+            run.fetch_size.with_now(FetchSize::shrink);
+            return Err(unavailable(error));
+        }
+    };
 
     let bytes = answers
         .iter()
         .flatten()
+        .flatten()
         .map(|answer| answer.records.len())
         .sum();
+    let time = run.runtime.clock.now().since(asked_at.monotonic);
+    run.fetch_size.with_now(|size| size.answered(bytes, time));
+
     let mut appends = Vec::new();
     for ((link, position), answer) in asked.into_iter().zip(answers) {
-        appends.push(link.take(connection, position, answer));
+        if let Some(answer) = answer {
+            appends.push(link.take(connection, position, answer, asked_at.wall.get()));
+        }
     }
     join_all(appends).await;
     Ok(bytes)

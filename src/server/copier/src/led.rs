@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use milena_broker::{Expected, Partition, Refused, Snapshot};
 use milena_mirror::protocol::Update;
-use milena_mirror::{Gate, Origin, PartitionState, Position, Trouble};
+use milena_mirror::{Gate, Origin, PartitionState, Phase, Position, Trouble};
 use milena_types::{LeaderEpoch, NodeId, Offset, TopicIdPartition};
 
 /// Such a partition, as one snapshot of the metadata describes it.
@@ -22,11 +22,13 @@ pub(crate) struct Led {
     pub is_protected: bool,
 }
 
-/// Those of the mirror `name` whose logs are open.
+/// Those of the mirror `name` whose logs are open and whose state can be read, in any phase or
+/// in `only` one.
 pub(crate) fn led_by(
     node: NodeId,
     snapshot: &Snapshot,
     name: &str,
+    only: Option<Phase>,
 ) -> BTreeMap<TopicIdPartition, Led> {
     let mut all = BTreeMap::new();
     let Some(mirror) = snapshot.image.mirror(name) else {
@@ -34,17 +36,22 @@ pub(crate) fn led_by(
     };
 
     for (topic, origin) in snapshot.image.copies(name) {
-        let origin = Arc::new(origin);
+        let phase = origin.phase(mirror.phase);
+        if only.is_some_and(|only| only != phase) {
+            continue;
+        }
+
+        let origin = Arc::new(origin.clone());
         for (index, registered) in &topic.partitions {
             if registered.leader == Some(node)
                 && let Ok((partition, settings)) = snapshot.partition_of(topic, index.get())
+                && let Ok(state) = snapshot.image.copy_state(topic.id, *index)
             {
-                let state = snapshot.image.copy_state(topic.id, *index);
                 let is_compacted = settings.cleanup_policy.compact;
                 let led = Led {
                     partition,
                     epoch: registered.leader_epoch,
-                    gate: Gate::of(mirror.phase, &state),
+                    gate: Gate::of(phase, &state),
                     origin: origin.clone(),
                     state,
                     tombstone_ms: is_compacted.then_some(settings.delete_retention_ms),

@@ -14,6 +14,7 @@ mod board;
 mod fetcher;
 mod led;
 mod link;
+mod login;
 mod opener;
 mod router;
 mod run;

@@ -22,6 +22,8 @@ pub(crate) struct Link {
     pub led: Led,
     pub route: Route,
     run: Arc<Run>,
+    /// The shorter `delete.retention.ms` of the two sides, if one of them is compacted.
+    tombstone_ms: Option<i64>,
     has_ended: Shared<bool>,
     state: Shared<State>,
 }
@@ -38,10 +40,22 @@ struct State {
 }
 
 impl Link {
-    pub fn new(run: &Arc<Run>, led: &Led, route: Route) -> Result<Link, Trouble> {
+    pub fn new(
+        run: &Arc<Run>,
+        led: &Led,
+        route: Route,
+        tombstone_ms_of_source: Option<i64>,
+    ) -> Result<Link, Trouble> {
         let position = led.position()?;
-        run.board
-            .entry(led, |entry| entry.progress.is_checked = false);
+        let tombstone_ms = shorter(led.tombstone_ms, tombstone_ms_of_source);
+        let stored_ms = run
+            .last_known()
+            .complete_at(&led.partition.id.topic_id.to_string());
+        run.board.entry(led, |entry| {
+            entry.progress.is_checked = false;
+            entry.progress.complete_at_ms = entry.progress.complete_at_ms.max(stored_ms);
+            entry.tombstone_ms = shorter(entry.tombstone_ms, tombstone_ms);
+        });
 
         let state = State {
             follower: Follower::new(position),
@@ -55,6 +69,7 @@ impl Link {
             led: led.clone(),
             route,
             run: run.clone(),
+            tombstone_ms,
             has_ended: run.runtime.shared(false),
             state: run.runtime.shared(state),
         })
@@ -109,17 +124,18 @@ impl Link {
         }
     }
 
-    /// Takes the answer to the fetch at `position`.
+    /// Takes the answer to the fetch at `position`, which was sent at `asked_at_ms`.
     pub async fn take(
         &self,
         connection: &RpcClient,
         position: Position,
         answer: Result<Answer, Error>,
+        asked_at_ms: i64,
     ) {
         let taken = match answer {
             _ if !self.is_live() => return,
             Ok(answer) if answer.offsets.end >= position.end => {
-                self.take_records(position, answer).await
+                self.take_records(position, answer, asked_at_ms).await
             }
             Err(error) if error.code() != Some(ErrorCode::OffsetOutOfRange) => {
                 Err(unavailable(error))
@@ -146,7 +162,12 @@ impl Link {
         Ok(())
     }
 
-    async fn take_records(&self, position: Position, answer: Answer) -> Result<(), Trouble> {
+    async fn take_records(
+        &self,
+        position: Position,
+        answer: Answer,
+        asked_at_ms: i64,
+    ) -> Result<(), Trouble> {
         self.note_source_end(answer.offsets.end);
         let batches = answer.batches()?;
 
@@ -168,7 +189,8 @@ impl Link {
         }
 
         let position = self.led.position()?;
-        self.note_progress(position.end, answer.offsets.end);
+        self.note_progress(position.committed, answer.offsets.end, asked_at_ms);
+        self.led.partition.note_source_start(answer.offsets.start);
 
         let start = answer.offsets.start.min(position.committed);
         let follows_deletions = self.run.mirror.options.follow_deletions && !self.led.is_protected;
@@ -253,7 +275,7 @@ impl Link {
     fn local<'a>(&self, position: Position, last: Option<&'a Batch>) -> Local<'a> {
         let now = self.run.runtime.clock.wall().get();
 
-        // A new leader does not know when the copy was last complete. An empty copy has no key to
+        // A new leader may not know when the copy was last complete. An empty copy has no key to
         // delete, and another one has all that was written before its last batch.
         let at_least = match last {
             _ if position.start == position.end => now,
@@ -266,19 +288,20 @@ impl Link {
         } else {
             origin.since_ms
         };
-        let complete_at = self.run.board.entry(&self.led, |entry| {
-            entry.complete_at_ms = entry.complete_at_ms.max(at_least);
-            entry.complete_at_ms.max(empty_at)
+        let may_miss_tombstones = self.run.board.entry(&self.led, |entry| {
+            entry.has_tombstones_at_ms = entry.has_tombstones_at_ms.max(at_least);
+            let known_at = entry
+                .has_tombstones_at_ms
+                .max(entry.progress.complete_at_ms)
+                .max(empty_at);
+            entry.tombstone_ms.is_some_and(|ms| now - known_at > ms)
         });
 
         Local {
             position,
             last,
             accepted_below: Offset(self.led.state.accepted_below),
-            may_miss_tombstones: self
-                .led
-                .tombstone_ms
-                .is_some_and(|ms| now - complete_at > ms),
+            may_miss_tombstones,
         }
     }
 
@@ -288,17 +311,21 @@ impl Link {
         });
     }
 
-    fn note_progress(&self, end: Offset, source_end: Offset) {
-        let now = self.run.runtime.clock.wall().get();
+    fn note_progress(&self, committed: Offset, source_end: Offset, asked_at_ms: i64) {
         let reached = self.state.with_now(|state| {
-            state.milestone.get_or_insert((source_end, now));
-            state.milestone.take_if(|(offset, _)| *offset <= end)
+            let earlier = state.milestone.take_if(|(offset, _)| *offset <= committed);
+            state.milestone.get_or_insert((source_end, asked_at_ms));
+            state
+                .milestone
+                .take_if(|(offset, _)| *offset <= committed)
+                .or(earlier)
         });
 
         let is_live = self.is_live();
         self.run.board.entry(&self.led, |entry| {
             if let Some((_, time)) = reached {
-                entry.complete_at_ms = entry.complete_at_ms.max(time);
+                entry.progress.complete_at_ms = time;
+                entry.tombstone_ms = self.tombstone_ms;
             }
             if is_live {
                 entry.progress.is_checked = true;
@@ -310,6 +337,10 @@ impl Link {
     fn follower(&self) -> Follower {
         self.state.with_now(|state| state.follower)
     }
+}
+
+fn shorter(one: Option<i64>, other: Option<i64>) -> Option<i64> {
+    one.into_iter().chain(other).min()
 }
 
 fn unreadable(error: impl std::fmt::Display) -> Trouble {

@@ -1,27 +1,28 @@
 //! Takes the partitions that this broker leads through the steps of their cut-over.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use milena_log::producers::producer_reset;
 use milena_mirror::cut_over::{Facts, Step, abort_markers, next_step};
-use milena_mirror::{PartitionState, Trouble};
+use milena_mirror::{PartitionState, Phase, Trouble};
 
 use crate::led::{Led, not_written};
 use crate::run::Run;
 
 const STEP_INTERVAL: Duration = Duration::from_millis(50);
 
-/// New partitions and unclean elections can bring new work at any time.
+/// Waves, new partitions and unclean elections can bring new work at any time.
 const IDLE_INTERVAL: Duration = Duration::from_millis(500);
 
-pub(crate) async fn work(run: &Run) {
+pub(crate) async fn work(run: Arc<Run>) {
     // The leader epoch in which this broker has appended the reset of each partition.
     let mut resets = BTreeMap::new();
 
     while run.goes_on() {
-        let mut closed = run.led();
+        let mut closed = run.led(Phase::CutOver);
         closed.retain(|_, led| {
             !led.position()
                 .is_ok_and(|position| led.gate.is_open(position.end))
@@ -29,7 +30,7 @@ pub(crate) async fn work(run: &Run) {
 
         let mut steps = Vec::new();
         for (id, led) in &closed {
-            steps.push(advance(run, led, resets.get(id) == Some(&led.epoch)));
+            steps.push(advance(&run, led, resets.get(id) == Some(&led.epoch)));
         }
         let steps = join_all(steps).await;
 

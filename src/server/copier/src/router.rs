@@ -6,9 +6,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use milena_client::{Client, HostPort};
-use milena_mirror::{PartitionState, Trouble};
+use milena_mirror::settings::tombstone_ms;
+use milena_mirror::{PartitionState, Phase, Trouble};
 use milena_mirror_client::source::{Route, Routes, unavailable};
-use milena_types::TopicIdPartition;
+use milena_mirror_client::topics::{readable_settings, values};
+use milena_types::{TopicIdPartition, TopicName};
 
 use crate::fetcher::Fetcher;
 use crate::led::Led;
@@ -29,6 +31,9 @@ struct Router {
     /// The partitions for which the last look-up has found a reason to stop.
     unroutable: BTreeSet<TopicIdPartition>,
     fetchers: BTreeMap<HostPort, Fetcher>,
+    /// For how long the source kept tombstones at the last look-up. The settings of a copy are old
+    /// after a pause, which is just when this matters.
+    tombstone_ms: BTreeMap<TopicName, i64>,
 }
 
 pub(crate) async fn work(run: Arc<Run>, source: Client) {
@@ -38,6 +43,7 @@ pub(crate) async fn work(run: Arc<Run>, source: Client) {
         links: BTreeMap::new(),
         unroutable: BTreeSet::new(),
         fetchers: BTreeMap::new(),
+        tombstone_ms: BTreeMap::new(),
     };
 
     let mut next_review = run.runtime.clock.now();
@@ -56,7 +62,7 @@ pub(crate) async fn work(run: Arc<Run>, source: Client) {
 
 impl Router {
     async fn round(&mut self, is_review: bool) {
-        let all = self.run.led();
+        let all = self.run.led(Phase::Following);
         self.links.retain(|id, link| {
             let is_current = all.get(id).is_some_and(|led| led.is_same(&link.led));
             if !is_current {
@@ -100,7 +106,7 @@ impl Router {
         }
     }
 
-    async fn look_up(&self, due: &[Led]) -> Result<Routes, Trouble> {
+    async fn look_up(&mut self, due: &[Led]) -> Result<Routes, Trouble> {
         let topics = BTreeSet::from_iter(due.iter().map(|led| led.partition.name.topic.clone()));
         let connection = self.source.any_connection().await.map_err(unavailable)?;
         let routes = Routes::ask(&connection, &topics)
@@ -112,19 +118,51 @@ impl Router {
         if self.source.cluster().await.brokers.len() != routes.broker_count() {
             self.source.describe_cluster().await.map_err(unavailable)?;
         }
+
+        let mut unlinked = BTreeSet::new();
+        for led in due {
+            let name = &led.partition.name;
+            if routes
+                .to(name)
+                .is_ok_and(|route| !self.is_linked(led, &route))
+            {
+                unlinked.insert(name.topic.clone());
+            }
+        }
+
+        // The steward reports the topics whose settings the login may not read.
+        let keys = ["cleanup.policy", "delete.retention.ms"];
+        let found = readable_settings(
+            &self.source,
+            &Vec::from_iter(unlinked),
+            &keys,
+            &mut Vec::new(),
+        )
+        .await
+        .map_err(unavailable)?;
+        self.tombstone_ms = found
+            .into_iter()
+            .filter_map(|(topic, settings)| Some((topic, tombstone_ms(&values(settings))?)))
+            .collect();
         Ok(routes)
+    }
+
+    fn is_linked(&self, led: &Led, route: &Route) -> bool {
+        self.links
+            .get(&led.partition.id)
+            .is_some_and(|link| link.is_live() && link.route.epoch >= route.epoch)
     }
 
     fn link(&mut self, led: Led, route: Route) {
         if let Some(old) = self.links.get(&led.partition.id) {
-            let is_current = old.is_live() && old.route.epoch >= route.epoch;
-            if is_current || matches!(old.failure(), Some(Trouble::Differs(_))) {
+            if self.is_linked(&led, &route) || matches!(old.failure(), Some(Trouble::Differs(_))) {
                 return;
             }
             old.retire();
         }
 
-        let link = match Link::new(&self.run, &led, route) {
+        let of_source = self.tombstone_ms.get(&led.partition.name.topic).copied();
+        let link = match Link::new(&self.run, &led, route, of_source) {
             Ok(link) => Arc::new(link),
             Err(trouble) => return self.run.board.trouble(&led, &trouble),
         };

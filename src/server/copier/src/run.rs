@@ -6,7 +6,7 @@ use std::sync::Arc;
 use milena_broker::Broker;
 use milena_client::Client;
 use milena_mirror::protocol::Update;
-use milena_mirror::{Login, Mirror};
+use milena_mirror::{FetchSize, LastKnown, Login, Mirror, Phase};
 use milena_mirror_client::control;
 use milena_runtime::{Runtime, Shared};
 use milena_types::{Instant, TopicIdPartition};
@@ -23,6 +23,9 @@ pub(crate) struct Run {
     pub name: String,
     pub mirror: Mirror,
     pub login: Login,
+    pub logins_directory: Option<String>,
+    /// It outlasts the connections, since a response that is too large ends one.
+    pub fetch_size: Shared<FetchSize>,
     /// The throttle allows no fetch before this time.
     pub next_fetch: Shared<Instant>,
     pub has_ended: Shared<bool>,
@@ -37,13 +40,17 @@ impl Run {
         self.has_ended.with_now(|flag| *flag = true);
     }
 
-    /// The partitions to work on: none if the mirror has changed, and this run is about to end.
-    pub fn led(&self) -> BTreeMap<TopicIdPartition, Led> {
+    /// The partitions in `phase`: none if the mirror has changed, and this run is about to end.
+    pub fn led(&self, phase: Phase) -> BTreeMap<TopicIdPartition, Led> {
         let snapshot = self.broker.snapshot_now();
-        if snapshot.image.mirror(&self.name).as_ref() != Some(&self.mirror) {
+        if snapshot.image.mirror(&self.name) != Some(&self.mirror) {
             return BTreeMap::new();
         }
-        led_by(self.board.node, &snapshot, &self.name)
+        led_by(self.board.node, &snapshot, &self.name, Some(phase))
+    }
+
+    pub fn last_known(&self) -> Arc<LastKnown> {
+        self.broker.snapshot_now().image.last_known(&self.name)
     }
 
     pub fn set_problems(&self, problems: Vec<String>) {

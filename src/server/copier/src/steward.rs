@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use milena_client::Client;
-use milena_mirror::{MirrorReport, Phase};
+use milena_mirror::protocol::Command;
+use milena_mirror::{LastKnown, MirrorReport, Phase};
 use milena_mirror_client::groups::Commit;
 use milena_mirror_client::{Result, acls, control, groups, topics};
 
@@ -13,19 +14,68 @@ use crate::run::Run;
 
 const ROUND_INTERVAL: Duration = Duration::from_secs(3);
 
+/// How often the lag is stored. After a restart it may seem longer by this much.
+const REMEMBER_INTERVAL: Duration = Duration::from_secs(30);
+
 pub(crate) async fn work(run: Arc<Run>, source: Client) {
+    let clock = &run.runtime.clock;
+    let mut remembered_at = clock.now();
     while run.goes_on() {
-        let mut problems = Vec::new();
-        if is_steward(&run)
-            && let Err(error) = round(&run, &source, &mut problems).await
-        {
-            problems.push(format!(
+        if !is_steward(&run) {
+            run.set_problems(Vec::new());
+            run.runtime.sleep(ROUND_INTERVAL).await;
+            continue;
+        }
+
+        // A source that does not answer mends none of the problems that were known before.
+        let stored = run.last_known();
+        let mut known = Vec::new();
+        let mut failure = None;
+        if let Err(error) = round(&run, &source, &mut known).await {
+            failure = Some(format!(
                 "topics, settings and groups do not follow: {error}"
             ));
+            known.clone_from(&stored.problems);
         }
-        run.set_problems(problems);
+        run.set_problems(known.iter().cloned().chain(failure).collect());
+
+        let has_news = LastKnown::new(Vec::new(), &known).problems != stored.problems;
+        let is_due = has_news || clock.now().since(remembered_at) >= REMEMBER_INTERVAL;
+        if is_due && run.goes_on() && remember(&run, &known).await.is_ok() {
+            remembered_at = clock.now();
+        }
         run.runtime.sleep(ROUND_INTERVAL).await;
     }
+}
+
+/// Stores the lag with which a pause has begun.
+pub(crate) async fn remember_pause(run: &Run) {
+    while run.goes_on() {
+        if is_steward(run) && remember(run, &run.last_known().problems).await.is_ok() {
+            return;
+        }
+        run.runtime.sleep(ROUND_INTERVAL).await;
+    }
+}
+
+async fn remember(run: &Run, problems: &[String]) -> Result<()> {
+    let report = control::describe(&run.target, &run.name).await?.read_only();
+
+    let mut times = Vec::new();
+    for copy in report.topics.into_values() {
+        let stored = report.last_known.complete_at(&copy.id);
+        let of_partitions = copy.partitions.iter().map(|led| {
+            led.as_ref()
+                .map_or(stored, |led| led.progress.complete_at_ms)
+        });
+        times.push((of_partitions.min().unwrap_or(stored), copy.id));
+    }
+
+    let known = LastKnown::new(times, problems);
+    if known == report.last_known {
+        return Ok(());
+    }
+    control::send(&run.target, &run.name, Command::Remember(known)).await
 }
 
 fn is_steward(run: &Run) -> bool {
@@ -60,17 +110,35 @@ async fn round(run: &Run, source: &Client, problems: &mut Vec<String>) -> Result
 }
 
 async fn follow_groups(run: &Run, source: &Client, report: &MirrorReport) -> Result<Vec<String>> {
-    let groups = groups::read(source, report).await?;
+    let Run { target, name, .. } = run;
+    let mut written = run.board.written(name);
+    let mut groups = groups::read(source, &report.read_only()).await?;
+    groups::add_deleted(source, &mut groups, &written).await?;
     if groups.offsets.is_empty() {
         return Ok(groups.failures);
     }
 
-    // The leaders are asked after the groups. If a source has other records than its copy by now,
-    // its offsets say nothing about the copy.
-    let report = control::describe(&run.target, &run.name).await?;
-    let copied = groups::ranges(&report, |led| {
+    // Topics and leaders are asked after the groups. The offsets of a deleted topic go with it, and
+    // those of a source with other records say nothing about the copy.
+    let present = topics::of_source(source, report).await?;
+    let all = control::describe(target, name).await?;
+    let following = all.only(|name| {
+        let has_source = present
+            .get(name)
+            .is_some_and(|topic| all.topics[name].origin.has_source(topic.id));
+        has_source && report.topics.contains_key(name) && all.phase_of(name) == Phase::Following
+    });
+    let copied = groups::ranges(&following, |led| {
         led.progress.is_checked.then_some(led.copied_end())
     });
-    let kept = groups::write(&run.target, &groups, &copied, Commit::Changed).await?;
-    Ok([groups.failures, kept].concat())
+
+    let kept = groups::write(target, &groups, &copied, Commit::Changed, &mut written).await;
+    run.board.set_written(name, written);
+
+    // The settings of a queue decide what its workers get after a failover. Those of other groups
+    // would cost a request each in every round, and follow with the promotion.
+    let mut queues = Vec::from_iter(groups.queues);
+    queues.retain(|id| groups.offsets.contains_key(id));
+    let refused = groups::follow_settings(source, target, &queues).await?;
+    Ok([groups.failures, kept?, refused].concat())
 }

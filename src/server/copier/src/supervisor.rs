@@ -6,14 +6,13 @@ use std::time::Duration;
 
 use milena_broker::Broker;
 use milena_client::Client;
-use milena_mirror::Phase;
-use milena_mirror_client::source;
+use milena_config::ServerConfig;
+use milena_mirror::{FetchSize, Phase};
 use milena_runtime::{BoxFuture, Lane, Runtime, Shared};
-use milena_types::NodeId;
 
 use crate::board::Board;
 use crate::run::Run;
-use crate::{opener, router, steward};
+use crate::{login, opener, router, steward};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const LOGIN_RETRY_DELAY: Duration = Duration::from_secs(5);
@@ -23,18 +22,20 @@ pub struct Copier {
     runtime: Runtime,
     broker: Arc<Broker>,
     board: Board,
+    logins_directory: Option<String>,
     is_stopped: Shared<bool>,
 }
 
 impl Copier {
-    /// Lets `broker`, whose id is `node`, answer questions about mirrors. It copies nothing yet.
-    pub fn new(runtime: &Runtime, broker: &Arc<Broker>, node: NodeId) -> Copier {
-        let board = Board::new(runtime, node);
+    /// Lets `broker` answer questions about mirrors. It copies nothing yet.
+    pub fn new(runtime: &Runtime, broker: &Arc<Broker>, config: &ServerConfig) -> Copier {
+        let board = Board::new(runtime, config.node_id);
         broker.offer_mirrors(Arc::new(board.clone()));
         Copier {
             runtime: runtime.clone(),
             broker: broker.clone(),
             board,
+            logins_directory: config.settings.get(login::DIRECTORY).map(str::to_owned),
             is_stopped: runtime.shared(false),
         }
     }
@@ -59,11 +60,10 @@ impl Copier {
     fn review(&self, runs: &mut BTreeMap<String, Arc<Run>>, target: &Client) {
         let snapshot = self.broker.snapshot_now();
         let image = &snapshot.image;
-        let mirrors = BTreeMap::from_iter(image.mirrors());
 
         runs.retain(|name, run| {
-            let is_current = mirrors.get(name.as_str()) == Some(&run.mirror)
-                && image.mirror_login(name) == run.login;
+            let is_current =
+                image.mirror(name) == Some(&run.mirror) && image.mirror_login(name) == run.login;
             if !is_current {
                 run.end();
                 self.board.forget(&snapshot, name);
@@ -71,7 +71,7 @@ impl Copier {
             is_current
         });
 
-        for (name, mirror) in mirrors {
+        for (name, mirror) in image.mirrors() {
             if runs.contains_key(name) {
                 continue;
             }
@@ -86,8 +86,10 @@ impl Copier {
                 board: self.board.clone(),
                 target: target.clone(),
                 name: name.to_owned(),
-                mirror,
+                mirror: mirror.clone(),
                 login: image.mirror_login(name),
+                logins_directory: self.logins_directory.clone(),
+                fetch_size: self.runtime.shared(FetchSize::default()),
                 next_fetch: self.runtime.shared(self.runtime.clock.now()),
                 has_ended: self.runtime.shared(false),
             });
@@ -98,19 +100,25 @@ impl Copier {
 }
 
 async fn work(run: Arc<Run>) {
+    run.runtime
+        .spawn(Lane::Data, "mirror-opener", opener::work(run.clone()));
+
     let phase = run.mirror.phase;
-    if phase == Phase::CutOver {
-        return opener::work(&run).await;
+    if phase == Phase::Paused {
+        return steward::remember_pause(&run).await;
     }
 
     while phase == Phase::Following && run.goes_on() {
-        match source::connect(&run.runtime, &run.mirror.source.servers, &run.login).await {
+        match login::connect(&run).await {
             Ok(source) => {
                 let steward = steward::work(run.clone(), source.with_own_connections());
                 run.runtime.spawn(Lane::Data, "mirror-steward", steward);
                 return router::work(run, source).await;
             }
-            Err(error) => run.set_problems(vec![format!("the login cannot be used: {error}")]),
+            Err(error) => run.set_problems(vec![format!(
+                "broker {} cannot use the login: {error}",
+                run.board.node
+            )]),
         }
         run.runtime.sleep(LOGIN_RETRY_DELAY).await;
     }

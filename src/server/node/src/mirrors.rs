@@ -44,7 +44,7 @@ impl Mirrors {
             config: config.clone(),
             broker: broker.clone(),
             inter_broker,
-            copier: Copier::new(runtime, broker, config.node_id),
+            copier: Copier::new(runtime, broker, config),
             listener: runtime.shared(None),
             stopped: Notify::new(),
         });

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use milena_client::state_topic::{StateTopic, ensure_topic, replication_factor};
+use milena_client::state_topic::{CopyWatch, StateTopic, ensure_topic, replication_factor};
 use milena_client::{
     Client, Isolation, Offset, OffsetSpec, PartitionIndex, Producer, ProducerRecord, Record,
     TopicName,
@@ -97,6 +97,22 @@ impl Log {
             );
         }
         Ok(())
+    }
+
+    /// Watches whether a mirror takes the topic over.
+    pub fn watch(&self) -> CopyWatch {
+        CopyWatch::new(&self.topic.client, vec![self.topic.name.clone()])
+    }
+
+    /// Forgets all that was read.
+    pub async fn start_over(&self) {
+        let mut next = self.next.lock().await;
+        *next = Offset::ZERO;
+        self.catalogue
+            .with_now(|catalogue| *catalogue = Arc::default());
+        self.outcomes.with_now(BTreeMap::clear);
+        self.authors
+            .with_now(|authors| *authors = Authors::default());
     }
 
     /// The catalogue as far as the log has been read.

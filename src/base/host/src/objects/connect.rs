@@ -141,7 +141,7 @@ pub(super) fn connect(location: &StoreLocation) -> StoreResult<(Clients, ErrorCo
     deprecated,
     reason = "ring has no post-quantum key exchange, which the docs say"
 )]
-fn install_cryptography() {
+pub(super) fn install_cryptography() {
     // An error says that it is installed already.
     let _ = rustls::crypto::ring::default_provider().install_default();
 }
@@ -290,7 +290,7 @@ fn name_of<Key: FromStr + AsRef<str>>(name: &str) -> Option<String> {
 }
 
 /// A few quick attempts. Callers have their own, slower retries, and want to report a failure.
-fn retries() -> RetryConfig {
+pub(super) fn retries() -> RetryConfig {
     RetryConfig {
         backoff: BackoffConfig {
             init_backoff: Duration::from_millis(100),

@@ -2,6 +2,8 @@
 //! feature `cloud`.
 
 #[cfg(feature = "cloud")]
+mod aws;
+#[cfg(feature = "cloud")]
 mod body;
 #[cfg(feature = "cloud")]
 mod connect;
@@ -24,6 +26,11 @@ impl ObjectStores for RealStores {
     #[cfg(feature = "cloud")]
     fn open(&self, location: &StoreLocation) -> StoreResult<Arc<dyn ObjectStore>> {
         Ok(Arc::new(store::Store::open(location)?))
+    }
+
+    #[cfg(feature = "cloud")]
+    fn aws_identity(&self) -> StoreResult<Arc<dyn milena_runtime::AwsIdentity>> {
+        Ok(Arc::new(aws::Identity::of_environment()?))
     }
 
     #[cfg(not(feature = "cloud"))]

@@ -16,6 +16,8 @@ pub const SERVICE_CLIENT_ID: &str = "milena-service:";
 pub struct Security {
     brokers: ClientSecurity,
     node: Option<Arc<OwnNode>>,
+    /// The only addresses that get this login.
+    addresses: Option<Arc<[HostPort]>>,
 }
 
 /// How a service that `milena serve` has started reaches the broker of that node.
@@ -36,6 +38,7 @@ impl From<ClientSecurity> for Security {
         Security {
             brokers,
             node: None,
+            addresses: None,
         }
     }
 }
@@ -45,6 +48,15 @@ impl Security {
     pub fn with_own_node(self, node: OwnNode) -> Security {
         Security {
             node: Some(Arc::new(node)),
+            ..self
+        }
+    }
+
+    /// Refuses to connect to any but `addresses`, also if a broker advertises another one. A host that
+    /// begins with `*.` stands for all hosts of that domain.
+    pub fn only_to(self, addresses: Vec<HostPort>) -> Security {
+        Security {
+            addresses: Some(addresses.into()),
             ..self
         }
     }
@@ -60,6 +72,13 @@ impl Security {
         address: &HostPort,
         mut config: RpcConfig,
     ) -> Result<RpcClient, RpcError> {
+        if let Some(allowed) = &self.addresses
+            && !allowed.iter().any(|allowed| covers(allowed, address))
+        {
+            let reason = format!("this login is not meant for {address}");
+            return Err(RpcError::Authentication { reason });
+        }
+
         config.security = self.brokers.clone();
         match self.node.as_deref() {
             Some(node) if node.advertised == *address => {
@@ -76,4 +95,12 @@ impl Security {
 
         RpcClient::connect_with(runtime, &address.host, address.port, &config).await
     }
+}
+
+fn covers(allowed: &HostPort, address: &HostPort) -> bool {
+    let has_host = match allowed.host.strip_prefix('*') {
+        Some(domain) => domain.starts_with('.') && address.host.ends_with(domain),
+        None => allowed.host == address.host,
+    };
+    has_host && allowed.port == address.port
 }

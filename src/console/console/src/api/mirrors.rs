@@ -30,6 +30,7 @@ pub async fn list(client: &Client, cluster: &Cluster) -> Option<Vec<Json>> {
             "phase": report.mirror.phase.name(),
             "topics": report.topics.len(),
             "lag": report.lag(),
+            "lag_ms": report.lag_ms(),
             "problems": problems,
         }));
     }

@@ -7,12 +7,12 @@ use crate::text::count;
 
 /// A mirror under load is always a little behind.
 const LAG_MAX: i64 = 100_000;
+const LAG_MS_MAX: i64 = 120_000;
 
 pub(crate) fn findings(name: &str, report: &MirrorReport) -> Vec<Finding> {
     let advice = format!("see `milena mirror describe {name}`");
     match report.mirror.phase {
-        Phase::CutOver => return Vec::new(),
-        Phase::Following => {}
+        Phase::CutOver | Phase::Following => {}
         Phase::Restoring => {
             let what = format!("the topics of {name} are read-only until their restore ends");
             let advice = "if `milena backup restore` was interrupted, repeat it";
@@ -26,6 +26,7 @@ pub(crate) fn findings(name: &str, report: &MirrorReport) -> Vec<Finding> {
         }
     }
 
+    let report = report.read_only();
     let mut stopped = Vec::new();
     let mut failing = report.problems.clone();
     for (topic, index, led) in report.partitions() {
@@ -53,6 +54,12 @@ pub(crate) fn findings(name: &str, report: &MirrorReport) -> Vec<Finding> {
     }
     if report.lag() > LAG_MAX {
         let what = format!("mirror {name} is {} behind", count(report.lag(), "offset"));
+        findings.push(Finding::warning("mirror-lagging", what, &advice));
+    } else if let Some(lag_ms) = report.lag_ms().filter(|lag_ms| *lag_ms > LAG_MS_MAX) {
+        let what = format!(
+            "mirror {name} was last complete {} ago",
+            count(lag_ms / 60_000, "minute")
+        );
         findings.push(Finding::warning("mirror-lagging", what, &advice));
     }
     findings

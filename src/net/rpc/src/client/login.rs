@@ -46,7 +46,13 @@ impl Renewal {
         client: &RpcClient,
     ) -> Result<Option<Renewal>, RpcError> {
         runtime.sleep_until(self.allowed).await;
-        let next = log_in(runtime, client, &self.sasl).await?;
+        let next = match log_in(runtime, client, &self.sasl).await {
+            // Renewed keys of a role may have another principal, which only a new connection takes.
+            Err(RpcError::Authentication { reason }) if self.sasl.is_aws_iam() => {
+                return Err(RpcError::Disconnected { reason });
+            }
+            other => other?,
+        };
         Ok(next.map(|next| Renewal {
             allowed: runtime.clock.now().after(RENEWAL_INTERVAL),
             ..next
@@ -75,9 +81,10 @@ impl ClientSecurity {
         &self,
         runtime: &Runtime,
         client: &RpcClient,
+        host: &str,
     ) -> Result<Option<Renewal>, RpcError> {
-        match &self.current_login() {
-            Some(sasl) => log_in(runtime, client, sasl).await,
+        match self.current_login() {
+            Some(sasl) => log_in(runtime, client, &sasl.for_host(host)).await,
             None => Ok(None),
         }
     }

@@ -75,6 +75,7 @@ pub fn security_keys() -> impl Iterator<Item = &'static Key> {
         "http.listeners",
         "milena.log.",
         "milena.metrics.max.series",
+        "milena.mirror.",
         "milena.registry.",
         "milena.remote.",
         "milena.telemetry.",

@@ -266,6 +266,10 @@ pub(super) static KEYS: &[Key] = &[
         "The most series of one metric in an answer of /metrics. milena_metrics_omitted_series \
          counts the others.",
     ),
+    key("milena.mirror.logins.dir", Kind::Text, Null, Any).supported(
+        "The directory with the logins of mirrors that stay out of the metadata log. \
+         `milena mirror create --node-login NAME` uses NAME.properties.",
+    ),
     key("milena.producer.state.max.entries", Kind::Int, Text("2000000"), AtLeast(1)).supported(
 "The budget for the state of idempotent and transactional producers on a broker: one \
          entry for each producer in each replica, of about 300 bytes. Above it, clients that have \

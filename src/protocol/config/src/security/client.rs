@@ -47,7 +47,10 @@ impl ClientSecuritySettings {
         }
 
         if protocol.uses_sasl() {
-            let name = get("sasl.mechanism", "GSSAPI");
+            let name = match get("sasl.mechanism", "GSSAPI") {
+                name if name.eq_ignore_ascii_case(sasl::AWS_MSK_IAM) => "OAUTHBEARER",
+                name => name,
+            };
             let mechanism = sasl::mechanism(name)
                 .map_err(|expected| invalid("sasl.mechanism", name, expected))?;
             let values = properties
@@ -60,6 +63,22 @@ impl ClientSecuritySettings {
                 values,
                 max_reauth: None,
             });
+        }
+
+        // Whoever gets such a token can use it at every cluster of the region.
+        if settings.sasl.as_ref().is_some_and(SaslSettings::is_aws_iam) {
+            if !protocol.uses_tls() {
+                return Err(invalid(
+                    "security.protocol",
+                    name,
+                    "a login with IAM needs SASL_SSL",
+                ));
+            }
+            let key = "ssl.endpoint.identification.algorithm";
+            let algorithm = get(key, "https");
+            if !algorithm.eq_ignore_ascii_case("https") {
+                return Err(invalid(key, algorithm, "a login with IAM needs https"));
+            }
         }
 
         Ok(settings)

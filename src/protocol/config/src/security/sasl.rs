@@ -19,6 +19,20 @@ pub struct SaslSettings {
     pub max_reauth: Option<Duration>,
 }
 
+/// AWS's own mechanism. MSK takes the same signature through OAUTHBEARER, which is used instead.
+pub(crate) const AWS_MSK_IAM: &str = "AWS_MSK_IAM";
+
+impl SaslSettings {
+    /// Whether this is one of AWS's two configurations for a login to Amazon MSK with IAM.
+    pub fn is_aws_iam(&self) -> bool {
+        let value = |key: &str| self.values.get(key).map_or("", String::as_str);
+        let has_handler = value("sasl.login.callback.handler.class")
+            .ends_with("msk.auth.iam.IAMOAuthBearerLoginCallbackHandler");
+        self.mechanism == "OAUTHBEARER"
+            && (has_handler || value("sasl.mechanism").eq_ignore_ascii_case(AWS_MSK_IAM))
+    }
+}
+
 impl fmt::Debug for SaslSettings {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("SaslSettings")

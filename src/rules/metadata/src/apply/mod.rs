@@ -80,6 +80,8 @@ impl Image {
     }
 
     fn apply_config(&mut self, record: &ConfigRecord) {
+        self.mirrors.apply(record);
+
         let resource = ConfigResource::of(record);
         let overrides = self.configs.get_or_default(&resource);
 

@@ -75,6 +75,7 @@ impl Image {
         self.configs
             .remove(&ConfigResource::topic(topic.name.as_str()));
         self.configs.remove(&ConfigResource::copy(topic.id));
+        self.mirrors.remove_copy(topic.id);
     }
 
     /// Clears the eligible leader replicas of one topic, or of all if the name is empty, because

@@ -1,18 +1,24 @@
 //! The commands for mirrors, and the creation of their topics. A copy must never become writable in
 //! any other way than by its cut-over.
 
+use milena_mirror::cut_over::first_producer_id;
 use milena_mirror::protocol::{Command, FEATURE, Update, decode, encode};
-use milena_mirror::{Gate, Login, Mirror, Options, Origin, Phase, Selection};
+use milena_mirror::{
+    Login, Mirror, Options, Origin, PartitionState, Phase, Selection, Truncation,
+    belongs_to_cluster,
+};
 use milena_security::acl::{Access, Operation};
 use milena_types::{ErrorCode, PartitionIndex, TopicId, TopicName};
 use milena_wire::Str;
 use milena_wire::messages::config_record::ConfigRecord;
 use milena_wire::messages::feature_level_record::FeatureLevelRecord;
 use milena_wire::messages::incremental_alter_configs_request::AlterConfigsResource;
+use milena_wire::messages::partition_change_record::PartitionChangeRecord;
+use milena_wire::messages::producer_ids_record::ProducerIdsRecord;
 use milena_wire::metadata_record::MetadataRecord;
 
 use crate::api_error::ApiError;
-use crate::image::mirrors::{ACL, DEFINITION, LOGIN, ORIGIN};
+use crate::image::mirrors::{ACL, DEFINITION, LAST_KNOWN, LOGIN, ORIGIN};
 use crate::image::{ConfigResource, Image, Topic};
 use crate::permissions::denied;
 use crate::settings::Settings;
@@ -44,6 +50,37 @@ pub(super) fn command(
     let command = Command::from_resource(resource)
         .ok_or_else(|| refused("the controller does not know this command for mirrors"))?;
 
+    if image
+        .unreadable_mirrors()
+        .iter()
+        .any(|unreadable| unreadable == name)
+    {
+        return Err(refused(format!(
+            "this release cannot read the stored definition of mirror {name}"
+        )));
+    }
+
+    let mut records = decide(image, settings, name, command)?;
+    if !records.is_empty() {
+        records.extend(own_producer_ids(image, settings));
+    }
+    Ok(records)
+}
+
+/// Moves the cluster to its own range of producer ids. Any command does so, since an earlier release
+/// may have created the mirror.
+fn own_producer_ids(image: &Image, settings: &Settings) -> Option<MetadataRecord> {
+    let first = first_producer_id(&settings.cluster_id);
+    let record = ProducerIdsRecord {
+        broker_id: -1,
+        broker_epoch: -1,
+        next_producer_id: first,
+        ..Default::default()
+    };
+    (image.next_producer_id < first).then_some(MetadataRecord::ProducerIds(record))
+}
+
+fn decide(image: &Image, settings: &Settings, name: &str, command: Command) -> Records {
     match command {
         Command::Create(mirror, login) => create(image, settings, name, &mirror, &login),
         Command::Configure(options) => {
@@ -67,6 +104,16 @@ pub(super) fn command(
                 return Err(wrong_phase(name, &mirror));
             }
             define(name, &Mirror { phase, ..mirror })
+        }
+        Command::EnterWave(topic_ids, phase) => enter_wave(image, name, &topic_ids, phase),
+        Command::Truncate(topic_id, ends) => truncate(image, name, &topic_id, &ends),
+        Command::Remember(known) => {
+            existing(image, name)?;
+            Ok(vec![record(
+                &ConfigResource::mirror(name),
+                LAST_KNOWN,
+                Some(&encode(&known)),
+            )?])
         }
         Command::Adopt(topic_id, origin) => adopt(image, &topic_id, &origin),
         Command::Update(updates) => update(image, name, &updates),
@@ -101,7 +148,7 @@ fn create(
     login: &Login,
 ) -> Records {
     match image.mirror(name) {
-        Some(known) if known == *mirror => return Ok(Vec::new()),
+        Some(known) if known == mirror => return Ok(Vec::new()),
         Some(_) => return Err(refused(format!("mirror {name} already exists"))),
         None => {}
     }
@@ -155,11 +202,9 @@ fn enable(image: &Image) -> Records {
 fn check_options(settings: &Settings, options: &Options) -> Result<(), ApiError> {
     Selection::of(options).map_err(refused)?;
 
-    // From these two, a leader knows whether the source may have removed tombstones.
-    for key in ["cleanup.policy", "delete.retention.ms"] {
-        if options.settings.contains_key(key) {
-            return Err(refused(format!("{key} always follows the source")));
-        }
+    // Only a compacted log takes the gaps of a compacted source.
+    if options.settings.contains_key("cleanup.policy") {
+        return Err(refused("cleanup.policy always follows the source"));
     }
 
     settings
@@ -200,7 +245,7 @@ fn adopt(image: &Image, topic_id: &str, origin: &Origin) -> Records {
     }
 
     let topic = topic_of(image, topic_id).ok_or_else(|| refused("the topic does not exist"))?;
-    if topic.name.as_str().starts_with("__") {
+    if belongs_to_cluster(topic.name.as_str()) {
         return Err(refused("an internal topic cannot become a copy"));
     }
 
@@ -214,8 +259,97 @@ fn adopt(image: &Image, topic_id: &str, origin: &Origin) -> Records {
     }
 }
 
+fn enter_wave(image: &Image, name: &str, topic_ids: &[String], phase: Phase) -> Records {
+    let mirror = existing(image, name)?;
+    if matches!(mirror.phase, Phase::Reversing | Phase::Restoring) || phase == Phase::Paused {
+        return Err(wrong_phase(name, &mirror));
+    }
+
+    let mut records = Vec::new();
+    for id in topic_ids {
+        let (topic, origin) = copy_of(image, name, id)?;
+        let before = origin.phase(mirror.phase);
+        if !before.leads_to(phase) {
+            return Err(refused(format!(
+                "topic {} is in the phase `{}`",
+                topic.name,
+                before.name()
+            )));
+        }
+
+        let origin = Origin {
+            wave: (phase != Phase::Following).then_some(phase),
+            ..origin.clone()
+        };
+        records.push(record(
+            &ConfigResource::copy(topic.id),
+            ORIGIN,
+            Some(&encode(&origin)),
+        )?);
+    }
+    Ok(records)
+}
+
+/// Each order comes with a new leader epoch, since no log may get shorter within one.
+fn truncate(image: &Image, name: &str, topic_id: &str, ends: &[(i32, i64)]) -> Records {
+    let mirror = existing(image, name)?;
+    if mirror.phase != Phase::Reversing {
+        return Err(wrong_phase(name, &mirror));
+    }
+    let (topic, _) = copy_of(image, name, topic_id)?;
+    if image.is_protected(topic.name.as_str()) {
+        return Err(refused(format!(
+            "topic {} is protected against deletion",
+            topic.name
+        )));
+    }
+
+    let mut records = Vec::new();
+    for &(index, from) in ends {
+        let no_leader = || refused(format!("{}-{index} has no leader", topic.name));
+        let partition = topic
+            .partition(PartitionIndex(index))
+            .ok_or_else(no_leader)?;
+        let leader = partition.leader.ok_or_else(no_leader)?;
+
+        let leader_epoch = partition.leader_epoch.next().get();
+        let state = PartitionState {
+            truncation: Some(Truncation { from, leader_epoch }),
+            ..PartitionState::default()
+        };
+        records.push(record(
+            &ConfigResource::copy(topic.id),
+            &index.to_string(),
+            Some(&encode(&state)),
+        )?);
+        records.push(MetadataRecord::PartitionChange(PartitionChangeRecord {
+            topic_id: topic.id,
+            partition_id: index,
+            leader: leader.get(),
+            ..Default::default()
+        }));
+    }
+    Ok(records)
+}
+
+fn copy_of<'a>(
+    image: &'a Image,
+    mirror: &str,
+    id: &str,
+) -> Result<(&'a Topic, &'a Origin), ApiError> {
+    if let Some(topic) = topic_of(image, id)
+        && let Some(origin) = image.origin(topic.id)
+        && origin.mirror == mirror
+    {
+        return Ok((topic, origin));
+    }
+    Err(refused(format!(
+        "mirror {mirror} has no copy with the id {id}"
+    )))
+}
+
 fn update(image: &Image, name: &str, updates: &[Update]) -> Records {
-    let is_cut_over = existing(image, name)?.phase == Phase::CutOver;
+    existing(image, name)?;
 
     let mut records = Vec::new();
     for update in updates {
@@ -226,8 +360,9 @@ fn update(image: &Image, name: &str, updates: &[Update]) -> Records {
             && image
                 .origin(topic.id)
                 .is_some_and(|origin| origin.mirror == name)
-            && image.copy_state(topic.id, index) == update.before
-            && update.after.cut.is_some() == is_cut_over
+            && image.copy_state(topic.id, index).as_ref() == Ok(&update.before)
+            && update.after.truncation == update.before.truncation
+            && update.after.cut.is_some() == (image.copy_phase(topic.id) == Some(Phase::CutOver))
         {
             let state = encode(&update.after);
             records.push(record(
@@ -253,9 +388,7 @@ fn note_acls(image: &Image, name: &str, acls: &[String], value: Option<&str>) ->
 fn delete(image: &Image, name: &str) -> Records {
     let mut records = Vec::new();
     for (topic, _) in image.copies(name) {
-        let is_open =
-            |index: &PartitionIndex| matches!(image.gate(topic.id, *index), Gate::Open(_));
-        if !topic.partitions.keys().all(is_open) {
+        if image.is_read_only_copy(topic) {
             return Err(refused(format!(
                 "topic {} is still a read-only copy: keep the copies with `promote` or \
                  `failover`, or delete them with --delete-topics",
@@ -295,6 +428,7 @@ fn topic_of<'a>(image: &'a Image, id: &str) -> Option<&'a Topic> {
 fn existing(image: &Image, name: &str) -> Result<Mirror, ApiError> {
     image
         .mirror(name)
+        .cloned()
         .ok_or_else(|| refused(format!("there is no mirror {name}")))
 }
 

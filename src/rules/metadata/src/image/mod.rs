@@ -50,6 +50,8 @@ pub struct Image {
     /// Names that contain `.` or `_`, by their name in metrics, which replaces `.` by `_`.
     pub(crate) metric_names: SharedMap<String, BTreeSet<TopicName>>,
     pub(crate) configs: SharedMap<ConfigResource, BTreeMap<String, String>>,
+    /// Derived from `configs`.
+    pub(crate) mirrors: mirrors::Mirrors,
     /// The first producer id that was never allocated.
     pub(crate) next_producer_id: i64,
     pub(crate) security: Security,

@@ -8,7 +8,7 @@ use milena_types::Timestamp;
 
 use super::bearer::{self, Extensions};
 use super::credentials::base36;
-use super::jaas::Side;
+use super::jaas::{Jaas, Side};
 use super::scram_client::{ScramClient, ScramLogin};
 use super::settings::Settings;
 use super::step::{ClientError, ClientStep};
@@ -19,6 +19,11 @@ use super::{BoxFuture, Mechanism, SettingsError, TokenSettings};
 pub trait TokenSource: Send + Sync + 'static {
     /// A token that is valid now. It is called for each login, and may be cancelled.
     fn token(&self) -> BoxFuture<'_, Result<String, ClientError>>;
+
+    /// The source for logins at `host`, if tokens depend on that.
+    fn for_host(&self, _host: &str) -> Option<Arc<dyn TokenSource>> {
+        None
+    }
 }
 
 /// A client's mechanism and credentials. Clones are cheap, and `Debug` shows only the mechanism.
@@ -35,12 +40,61 @@ enum Login {
     Unsecured(UnsecuredLogin, Extensions),
     Bearer(Box<TokenSettings>, Extensions),
     Token(String),
+    AwsIam,
 }
 
 impl SaslClient {
     /// From a client's settings. Of a JAAS text with sections, it takes `KafkaClient`.
     pub fn new(settings: &SaslSettings) -> Result<SaslClient, SettingsError> {
+        if settings.is_aws_iam() {
+            return SaslClient::with_aws_iam(settings);
+        }
         SaslClient::read(&Settings::new(settings, Side::Client)?)
+    }
+
+    fn with_aws_iam(settings: &SaslSettings) -> Result<SaslClient, SettingsError> {
+        let text = settings
+            .values
+            .get("sasl.jaas.config")
+            .map_or("", String::as_str);
+        let jaas = Jaas::parse(text)
+            .map_err(|error| SettingsError(format!("sasl.jaas.config is not valid: {error}")))?;
+
+        // To ignore these would log in as somebody else.
+        for module in jaas.into_modules(&Side::Client.sections()) {
+            for option in ["awsProfileName", "awsRoleArn"] {
+                if module.options.contains_key(option) {
+                    return Err(SettingsError(format!(
+                        "the JAAS option {option} is not supported: put that identity into the \
+                         environment, as `aws configure export-credentials` does"
+                    )));
+                }
+            }
+        }
+
+        Ok(SaslClient {
+            mechanism: Mechanism::OAuthBearer,
+            login: Arc::new(Login::AwsIam),
+            tokens: None,
+        })
+    }
+
+    /// Whether it logs in to Amazon MSK with IAM. Then it needs
+    /// [`with_token_source`](Self::with_token_source).
+    pub fn is_aws_iam(&self) -> bool {
+        matches!(*self.login, Login::AwsIam)
+    }
+
+    /// The same client for logins at `host`.
+    pub fn for_host(self, host: &str) -> SaslClient {
+        match self
+            .tokens
+            .as_ref()
+            .and_then(|tokens| tokens.for_host(host))
+        {
+            Some(tokens) => self.with_token_source(tokens),
+            None => self,
+        }
     }
 
     /// The client with which a node connects to the listener named `listener` of other nodes, from
@@ -170,6 +224,17 @@ impl SaslClient {
             Login::Token(token) => {
                 let extensions = Extensions::default();
                 (State::Bearer, bearer::first_message(token, &extensions)?)
+            }
+            Login::AwsIam => {
+                let Some(tokens) = &self.tokens else {
+                    let reason = "a login with IAM must pass through milena_oauth::attach";
+                    return Err(ClientError::Refused(reason.to_owned()));
+                };
+                let token = tokens.token().await?;
+                (
+                    State::Bearer,
+                    bearer::first_message(&token, &Extensions::default())?,
+                )
             }
             Login::Bearer(_, extensions) => {
                 let Some(tokens) = &self.tokens else {

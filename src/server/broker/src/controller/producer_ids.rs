@@ -4,6 +4,7 @@
 use std::ops::Range;
 
 use milena_metadata::{Reply, Request};
+use milena_mirror::cut_over::PRODUCER_ID_RANGE;
 use milena_probe::{always, buggify};
 use milena_runtime::sync::Mutex;
 use milena_types::{ErrorCode, ProducerId};
@@ -43,6 +44,15 @@ impl ProducerIds {
         let id = left.next().expect("a fetched block is not empty");
         always!(id >= 0, "producer id {id} is negative");
         Ok(ProducerId(id))
+    }
+
+    /// Gives up the block if the cluster has moved to its own range of ids, where `unallocated` is.
+    /// The source of a mirror uses the old ids too.
+    pub(crate) async fn follow_range(&self, unallocated: ProducerId) {
+        let mut left = self.left.lock().await;
+        if unallocated.get() - left.end > PRODUCER_ID_RANGE / 2 {
+            *left = 0..0;
+        }
     }
 
     async fn fetch_block(&self) -> Result<Range<i64>, ErrorCode> {

@@ -176,6 +176,11 @@ fn missing_topics(image: &Image, access: &Access, body: &MetadataRequest) -> BTr
             continue;
         }
 
+        // A reader of a deleted copy must not take the name before its mirror does.
+        if image.is_reserved_for_copy(name.as_str()) {
+            continue;
+        }
+
         if allows(Operation::Describe, &name)
             && (access.allows_cluster(Operation::Create) || allows(Operation::Create, &name))
         {

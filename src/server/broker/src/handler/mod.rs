@@ -5,6 +5,7 @@ pub mod admin;
 pub mod api_versions;
 pub mod describe_cluster;
 pub mod describe_topic_partitions;
+pub(crate) mod extension;
 pub mod fetch;
 pub mod find_coordinator;
 pub mod groups;
@@ -37,7 +38,7 @@ fn check_creation(access: &Access, topic: &str) -> Result<(), ErrorCode> {
 }
 
 /// Closes the connection after a request that cannot be decoded, as in Kafka.
-fn undecodable(error: &DecodeError) -> ReplyFuture {
+pub(crate) fn undecodable(error: &DecodeError) -> ReplyFuture {
     Reply::Close {
         reason: error.to_string(),
     }

@@ -22,6 +22,7 @@ use crate::metadata_updates::log_workers::{LogWorkers, Opened, TaskResult};
 use crate::metadata_updates::{MetadataUpdates, Phase};
 use crate::metadata_view::TaskInput;
 use crate::partition::Partition;
+use crate::partition::copying::CopyRules;
 use crate::partition::metadata_changes::{MetadataChange, until_applied};
 use crate::placement::damaged_replicas::can_be_deleted;
 use crate::placement::deferred_logs::{self, DeferredLogs, replica_named};
@@ -208,7 +209,7 @@ impl MetadataUpdates {
             let settings = &before.settings[&id.topic_id];
             let change = MetadataChange {
                 settings: self.opening.settings.with(settings, id.partition),
-                gate: before.image.gate(id.topic_id, id.partition),
+                copy: CopyRules::of(&before.image, id),
                 elr: Vec::new(),
                 event: Event::Follow {
                     leader_epoch: registration(before, id).leader_epoch,

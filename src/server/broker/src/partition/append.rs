@@ -20,6 +20,7 @@ use milena_wire::TOPIC_IDS_SINCE;
 
 use crate::fetch::purgatory::Expired;
 use crate::partition::Partition;
+use crate::partition::copying::check_duplicate;
 use crate::partition::refused::Refused;
 use crate::partition::traffic::Count;
 use crate::partition::verifications::Verification;
@@ -143,6 +144,7 @@ impl Partition {
         self.state.with_now(|state| state.check_gate())?;
         self.check_space()?;
 
+        let ambiguous = self.with_ambiguous_producer(&batches);
         let bytes: usize = batches.iter().map(|batch| batch.bytes.len()).sum();
         let now = self.runtime.clock.wall();
         let appended = match origin {
@@ -187,6 +189,9 @@ impl Partition {
         let log_start = view.log_start_offset;
 
         if appended.duplicate {
+            if let Some(batch) = ambiguous {
+                Box::pin(check_duplicate(&view, &batch, appended.base_offset)).await?;
+            }
             sometimes!("a batch came a second time and was answered with its first offset");
         } else {
             let records = appended.last_offset.next().get() - appended.base_offset.get();

@@ -9,17 +9,56 @@ use std::sync::Arc;
 use bytes::{Bytes, BytesMut};
 use milena_batch::Batch;
 use milena_log::producers::is_producer_reset;
-use milena_log::{AppendError, Log, OFFSET_MAX};
-use milena_mirror::{Gate, OpenTransaction, Position};
+use milena_log::{AppendError, Log, LogView, OFFSET_MAX};
+use milena_metadata::Image;
+use milena_mirror::compare::has_same_content;
+use milena_mirror::cut_over::PRODUCER_ID_RANGE;
+use milena_mirror::{Gate, OpenTransaction, Position, Truncation};
+use milena_probe::reachable;
 use milena_replica::{Acks, Event};
-use milena_types::{ErrorCode, LeaderEpoch, LogEndOffset, Offset};
+use milena_types::{ErrorCode, LeaderEpoch, LogEndOffset, Offset, TopicIdPartition};
 
+use super::metadata_changes::MetadataChange;
 use super::refused::Refused;
 use super::traffic::Count;
 use super::{Partition, State};
 
 const READ_ONLY: &str =
     "The topic is a read-only copy until its mirror is promoted or failed over.";
+
+const SHARED_ID: &str =
+    "Another producer has the same id, from the source of a mirror: restart this producer.";
+
+/// What mirrors ask of a partition.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct CopyRules {
+    gate: Gate,
+    truncation: Option<Truncation>,
+    /// Whether the user wants a copy to delete records that its source still has.
+    has_own_retention: bool,
+    /// Whether producers of another cluster may come here, also after their mirror is deleted.
+    expects_stragglers: bool,
+}
+
+impl CopyRules {
+    pub(super) const NONE: CopyRules = CopyRules {
+        gate: Gate::ORDINARY,
+        truncation: None,
+        has_own_retention: false,
+        expects_stragglers: false,
+    };
+
+    pub(crate) fn of(image: &Image, id: TopicIdPartition) -> CopyRules {
+        let state = image.copy_state(id.topic_id, id.partition);
+        let mirror = image.mirror_of(id.topic_id);
+        CopyRules {
+            gate: image.gate(id.topic_id, id.partition),
+            truncation: state.ok().and_then(|state| state.truncation),
+            has_own_retention: mirror.is_some_and(|mirror| mirror.options.overrides_retention()),
+            expects_stragglers: image.supports_mirrors(),
+        }
+    }
+}
 
 /// The state from which a change of a copy was decided. In any other, the change is refused.
 #[derive(Clone, Copy, Debug)]
@@ -33,9 +72,20 @@ pub struct Expected {
 }
 
 impl State {
+    /// The offset below which retention may delete. A copy keeps what its source may still have:
+    /// its settings can be out of date, and it would never fetch those records again. Followers
+    /// learn the log start from their leader.
+    pub(super) fn retention_bound(&self, high_watermark: Offset) -> Offset {
+        if self.check_gate().is_ok() || self.copy.has_own_retention {
+            return high_watermark;
+        }
+        let gone_below = self.source_start.max(self.view.log_start_offset.offset());
+        high_watermark.min(gone_below)
+    }
+
     /// Fails unless clients and coordinators may change the log.
     pub(super) fn check_gate(&self) -> Result<(), Refused> {
-        match self.gate {
+        match self.copy.gate {
             gate if gate.is_open(self.view.log_end_offset.offset()) => Ok(()),
             Gate::Copying => Err(Refused::because(ErrorCode::PolicyViolation, READ_ONLY)),
             // The cut-over is under way, and clients retry this error.
@@ -49,7 +99,7 @@ impl Partition {
     pub fn copy_position(&self, epoch: LeaderEpoch, gate: Gate) -> Result<Position, Refused> {
         let committed = self.committed_in_epoch(epoch)?.offset();
         self.state.with_now(|state| {
-            if state.gate != gate {
+            if state.copy.gate != gate {
                 return Err(ErrorCode::NotLeaderOrFollower.into());
             }
             let start = state.view.log_start_offset.offset();
@@ -141,6 +191,75 @@ impl Partition {
         Ok(())
     }
 
+    /// Lets retention delete what the source has deleted.
+    pub fn note_source_start(&self, start: Offset) {
+        self.state.with_now(|state| state.source_start = start);
+    }
+
+    /// Where this replica must cut its log before it leads as `change` says.
+    pub(super) fn tail_to_cut(&self, change: &MetadataChange) -> Option<Offset> {
+        let truncation = change.copy.truncation?;
+        let Event::BecomeLeader(leadership) = &change.event else {
+            return None;
+        };
+
+        self.state.with_now(|state| {
+            let end = state.view.log_end_offset.offset();
+            let is_new_epoch = leadership.leader_epoch > state.replica.leader_epoch();
+            let is_due = truncation.is_due(end, state.view.epoch_at(end.plus(-1)));
+            (is_new_epoch && is_due).then_some(Offset(truncation.from))
+        })
+    }
+
+    /// Resigns, and removes the records from `from` on. After a failure the replica leads with its
+    /// tail, and `milena mirror reverse` gives up.
+    pub(super) async fn cut_tail(&self, log: &mut Log, from: Offset) {
+        self.state
+            .with(|state| {
+                let leader_epoch = state.replica.leader_epoch();
+                self.react(
+                    state,
+                    Event::Follow {
+                        leader_epoch,
+                        leader: None,
+                    },
+                );
+            })
+            .await;
+
+        self.until_synced().await;
+        if self.directory().has_failed() {
+            return;
+        }
+        let log_end = match log.truncate_to(from).await {
+            Ok(log_end) => log_end,
+            Err(error) => {
+                tracing::error!(partition = %self.name, %error, "the tail was not cut");
+                self.deletion_failed(&error);
+                return;
+            }
+        };
+
+        reachable!("mirror: a leader cut the tail of an old source");
+        tracing::info!(partition = %self.name, %from, "the saved tail is cut for a reversal");
+        self.state
+            .with(|state| {
+                state.flush.truncated(log_end);
+                state.show(log.view());
+                self.react(state, Event::Truncated { log_end });
+            })
+            .await;
+    }
+
+    /// The batch of an append, if its producer id is from before the cluster had a range of its own.
+    /// A producer of another cluster may then have the same one.
+    pub(super) fn with_ambiguous_producer(&self, batches: &[Batch]) -> Option<Box<Batch>> {
+        let [batch] = batches else { return None };
+        let is_ambiguous = (0..PRODUCER_ID_RANGE).contains(&batch.header.producer_id.get())
+            && self.state.with_now(|state| state.copy.expects_stragglers);
+        is_ambiguous.then(|| Box::new(batch.clone()))
+    }
+
     fn log_if<'a>(
         &self,
         writer: &'a mut Option<Log>,
@@ -173,6 +292,39 @@ impl Partition {
             self.react(state, appended);
         });
     }
+}
+
+/// Fails if `batch` has the sequence of the batch at `offset`, but other records. To acknowledge it
+/// as a duplicate would drop them. A batch that is deleted or compacted cannot be compared.
+pub(super) async fn check_duplicate(
+    view: &LogView,
+    batch: &Batch,
+    offset: Offset,
+) -> Result<(), Refused> {
+    if offset < view.local_start() {
+        return Ok(());
+    }
+    let slice = view
+        .read(offset, 1, view.log_end_offset.offset(), true)
+        .await
+        .map_err(|error| error.code())?;
+    let mut bytes = slice
+        .bytes()
+        .await
+        .map_err(|_| ErrorCode::KafkaStorageError)?;
+
+    if let Some(stored) = Batch::split_first(&mut bytes)?
+        && stored.header.base_offset == offset
+        && stored.header.records_count == batch.header.records_count
+        && !has_same_content(&stored, batch)?
+    {
+        reachable!("mirror: two producers had the same id");
+        return Err(Refused::because(
+            ErrorCode::OutOfOrderSequenceNumber,
+            SHARED_ID,
+        ));
+    }
+    Ok(())
 }
 
 fn stamped(batches: &[Batch], epoch: LeaderEpoch) -> Bytes {

@@ -79,7 +79,10 @@ impl Partition {
             return;
         };
 
-        let bound = committed.high_watermark.offset();
+        let high_watermark = committed.high_watermark.offset();
+        let bound = self
+            .state
+            .with_now(|state| state.retention_bound(high_watermark));
         match log.retain(bound, self.runtime.clock.wall()).await {
             Ok(done) if done.plan.delete > 0 => {
                 sometimes!("retention deleted segments");

@@ -7,13 +7,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use milena_mirror::Gate;
 use milena_probe::sometimes;
 use milena_replica::Event;
 use milena_runtime::{Lane, Runtime};
 use milena_types::NodeId;
 
 use crate::partition::Partition;
+use crate::partition::copying::CopyRules;
 use crate::partition::settings::PartitionSettings;
 
 /// How long a metadata update waits for busy partitions, all together. Usually they have applied it
@@ -24,8 +24,8 @@ const BUSY_WAIT: Duration = Duration::from_millis(200);
 pub(crate) struct MetadataChange {
     /// The settings in effect.
     pub settings: PartitionSettings,
-    /// Who may append.
-    pub gate: Gate,
+    /// What mirrors ask of the partition.
+    pub copy: CopyRules,
     /// The eligible leader replicas.
     pub elr: Vec<NodeId>,
     /// The leader.
@@ -45,7 +45,10 @@ impl Partition {
     pub(crate) async fn apply_or_defer(self: &Arc<Partition>, change: MetadataChange) -> bool {
         // A change must not overtake an earlier one that still waits for its task.
         let has_task = self.pending_change.with(|pending| pending.has_task).await;
-        if !has_task && let Ok(mut writer) = self.writer.try_lock() {
+        if !has_task
+            && self.tail_to_cut(&change).is_none()
+            && let Ok(mut writer) = self.writer.try_lock()
+        {
             // a closed or deleted log needs no changes
             if let Some(log) = writer.as_mut() {
                 self.apply(log, change).await;
@@ -89,6 +92,9 @@ impl Partition {
             let Some(newest) = newest else { break };
 
             if let Some(log) = writer.as_mut() {
+                if let Some(from) = self.tail_to_cut(&newest) {
+                    self.cut_tail(log, from).await;
+                }
                 self.apply(log, newest).await;
             }
         }

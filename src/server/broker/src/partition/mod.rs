@@ -28,14 +28,13 @@ use std::sync::Arc;
 use milena_log::producers::Producers;
 use milena_log::{Log, LogView};
 use milena_machine::React;
-use milena_mirror::Gate;
 use milena_probe::always;
 use milena_replica::{Action, ActiveBrokers, Alteration, Event, OpenedLog, Replica};
 use milena_runtime::sync::Mutex;
 use milena_runtime::{Runtime, Shared, Signal};
 use milena_types::{
-    DirectoryId, ErrorCode, HighWatermark, LeaderEpoch, LogEndOffset, NodeId, PartitionEpoch,
-    TopicIdPartition, TopicPartition,
+    DirectoryId, ErrorCode, HighWatermark, LeaderEpoch, LogEndOffset, NodeId, Offset,
+    PartitionEpoch, TopicIdPartition, TopicPartition,
 };
 
 use crate::fetch::purgatory::Purgatory;
@@ -43,6 +42,7 @@ use crate::fetch::waiters::{Kind, Waiters};
 use crate::log_directories::log_directory::LogDirectory;
 use crate::replication_throttles::{Throttled, Throttles};
 use condition::{Completeness, Repair};
+use copying::CopyRules;
 use counters::PartitionCounters;
 use fetcher_link::FetcherLink;
 use flush::FlushState;
@@ -134,8 +134,10 @@ pub(crate) struct State {
     is_restored: bool,
     /// Whether this replica has found, as the leader, that its empty log lacks none of them.
     has_nothing_to_restore: bool,
-    /// Who may append. It changes with the writer locked, and is set before the first leader.
-    gate: Gate,
+    /// It changes with the writer locked, and is set before the first leader.
+    copy: CopyRules,
+    /// For a copy: the log start offset of its source, as far as this replica has seen it.
+    source_start: Offset,
     /// The last leader epoch that ended without the writer.
     deposed_in: Option<LeaderEpoch>,
     /// The replicas outside the ISR that have all committed records (KIP-966).
@@ -258,7 +260,8 @@ impl Partition {
             is_uncleanable: false,
             is_restored: settings.is_restored,
             has_nothing_to_restore: false,
-            gate: Gate::ORDINARY,
+            copy: CopyRules::NONE,
+            source_start: Offset::ZERO,
             deposed_in: None,
             elr: Vec::new(),
         };
@@ -300,7 +303,7 @@ impl Partition {
     /// disk.
     async fn apply(self: &Arc<Partition>, log: &mut Log, change: MetadataChange) {
         self.state.with_now(|state| {
-            state.gate = change.gate;
+            state.copy = change.copy;
             state.elr = change.elr;
         });
         self.apply_settings(log, change.settings).await;

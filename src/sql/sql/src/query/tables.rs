@@ -105,6 +105,11 @@ impl Tables {
         }
     }
 
+    /// Forgets all copies.
+    pub fn clear(&self) {
+        self.partitions.with_now(BTreeMap::clear);
+    }
+
     /// The memory of all copies.
     pub fn bytes(&self) -> usize {
         self.partitions

@@ -21,9 +21,9 @@ use std::time::Duration;
 
 pub use asserts::{ASSERT_TIMEOUT_MAX, timeout_of};
 use milena_access::{ClusterLogin, Creators};
-use milena_client::state_topic::LoadRetry;
+use milena_client::state_topic::{CopyWatch, LoadRetry};
 use milena_client::{Producer, ProducerConfig};
-use milena_runtime::{BoxFuture, Lane, Runtime, Shared};
+use milena_runtime::{BoxFuture, Lane, Runtime, Shared, select};
 
 use crate::catalogue::Catalogue;
 use crate::cluster::Cluster;
@@ -99,13 +99,33 @@ impl Server {
     }
 
     async fn load_and_follow(self: &Arc<Self>) -> Result<(), Error> {
+        let mut watch = self.log.watch();
+        self.until_loaded(&mut watch).await?;
+
+        let server = self.clone();
+        self.runtime.spawn(Lane::Data, "sql follower", async move {
+            loop {
+                select! {
+                    () = server.follow() => return,
+                    () = watch.until_taken_over() => {}
+                }
+                if let Err(error) = server.load_again(&mut watch).await {
+                    tracing::error!("the SQL server cannot load its statements again: {error}");
+                    return;
+                }
+            }
+        });
+        Ok(())
+    }
+
+    async fn until_loaded(&self, watch: &mut CopyWatch) -> Result<(), Error> {
         let mut retry = LoadRetry::new(
             &self.runtime,
             "the SQL server waits to start",
             FOLLOW_INTERVAL,
         );
-        loop {
-            match self.load_catalogue().await {
+        while !self.is_stopping() {
+            match self.load_catalogue(watch).await {
                 Ok(()) => break,
                 Err(Error::Unavailable(reason)) => retry.after(reason).await,
                 Err(error) => return Err(error),
@@ -115,23 +135,42 @@ impl Server {
         // A server that was stopped while it loaded stays so.
         self.phase
             .with_now(|phase| *phase = Phase::Ready.max(*phase));
-        let server = self.clone();
-        self.runtime.spawn(Lane::Data, "sql follower", async move {
-            while !server.is_stopping() {
-                server.start_queries();
-                server.runtime.sleep(FOLLOW_INTERVAL).await;
-
-                let caught_up = server.log.catch_up().await;
-                server.is_behind.with_now(|flag| *flag = caught_up.is_err());
-                if let Err(error) = caught_up {
-                    tracing::debug!("cannot read the command topic: {error}");
-                }
-            }
-        });
         Ok(())
     }
 
-    async fn load_catalogue(&self) -> Result<(), Error> {
+    /// Applies the statements of other servers until this one stops. It may be cancelled.
+    async fn follow(self: &Arc<Self>) {
+        while !self.is_stopping() {
+            self.start_queries();
+            self.runtime.sleep(FOLLOW_INTERVAL).await;
+
+            let caught_up = self.log.catch_up().await;
+            self.is_behind.with_now(|flag| *flag = caught_up.is_err());
+            if let Err(error) = caught_up {
+                tracing::debug!("cannot read the command topic: {error}");
+            }
+        }
+    }
+
+    async fn load_again(&self, watch: &mut CopyWatch) -> Result<(), Error> {
+        tracing::warn!("a mirror has taken the command topic over, so all queries stop");
+        self.phase.with_now(|phase| {
+            if *phase == Phase::Ready {
+                *phase = Phase::Loading;
+            }
+        });
+        self.end_queries().await;
+
+        self.log.start_over().await;
+        self.tables.clear();
+        self.until_loaded(watch).await
+    }
+
+    async fn load_catalogue(&self, watch: &mut CopyWatch) -> Result<(), Error> {
+        if let Some(reason) = watch.obstacle().await? {
+            return Err(Error::Unavailable(reason));
+        }
+
         self.log.create(self.settings.replicas).await?;
         self.log.catch_up().await?;
         match &self.settings.queries_file {
@@ -144,6 +183,10 @@ impl Server {
     /// other servers continue them at once.
     pub async fn stop(&self) {
         self.phase.with_now(|phase| *phase = Phase::Stopping);
+        self.end_queries().await;
+    }
+
+    async fn end_queries(&self) {
         // Dropping a client's query ends it.
         self.transient.with_now(BTreeMap::clear);
         self.log.changed.raise();

@@ -72,7 +72,7 @@ impl Server {
     /// Starts a task for each query that has none.
     pub(super) fn start_queries(self: &Arc<Self>) {
         for query in self.log.catalogue().queries.values() {
-            if self.is_stopping() {
+            if !self.is_ready() {
                 continue;
             }
 
@@ -110,10 +110,10 @@ impl Server {
 
         let mut failures = 0;
         while let Some(query) = current()
-            && !self.is_stopping()
+            && self.is_ready()
         {
             let is_outdated = || {
-                self.is_stopping()
+                !self.is_ready()
                     || current().is_none_or(|latest| {
                         latest.sequence != query.sequence || latest.is_paused != query.is_paused
                     })
@@ -154,13 +154,13 @@ impl Server {
             failures = failures.saturating_add(1);
         }
 
+        // Once no query runs, a server that loads again empties its catalogue.
+        let is_terminated = current().is_none();
         self.running
             .with_now(|running| running.remove(&application));
         self.log.changed.raise();
 
-        if current().is_none()
-            && let Err(error) = self.clean_up(&application).await
-        {
+        if is_terminated && let Err(error) = self.clean_up(&application).await {
             tracing::warn!(
                 "the group, internal topics or files of the terminated query {id} remain: {error}"
             );

@@ -6,6 +6,7 @@ use clap::Args;
 use milena_client::{Client, HostPort};
 use milena_mirror::{Login, Options};
 use milena_mirror_client::source;
+use milena_mirroring::Kind;
 use milena_runtime::Runtime;
 use milena_terminal::Problem;
 use milena_terminal::input::client_file::ClientFile;
@@ -83,6 +84,44 @@ pub struct SourceFlags {
     source_config: Option<String>,
 }
 
+/// For the commands that tell the brokers how to reach the source.
+#[derive(Args)]
+pub struct LoginFlags {
+    #[command(flatten)]
+    pub source: SourceFlags,
+    /// Store no secret: brokers log in with NAME.properties in their milena.mirror.logins.dir
+    #[arg(long, value_name = "NAME")]
+    node_login: Option<String>,
+}
+
+#[derive(Args)]
+pub struct AcceptFlags {
+    /// Go on although groups have members at the source, or keep offsets of their own here
+    #[arg(long)]
+    allow_active_groups: bool,
+    /// Go on although the source has records or groups that this cluster will not get
+    #[arg(long)]
+    accept_loss: bool,
+    /// Go on although somebody may do more here than at the source
+    #[arg(long)]
+    accept_wider_rights: bool,
+    /// Go on although a group or a transactional producer also uses topics outside of --topics
+    #[arg(long)]
+    accept_split: bool,
+}
+
+impl AcceptFlags {
+    pub fn kinds(&self) -> Vec<Kind> {
+        let all = [
+            self.allow_active_groups.then_some(Kind::InUse),
+            self.accept_loss.then_some(Kind::Loss),
+            self.accept_wider_rights.then_some(Kind::WiderRight),
+            self.accept_split.then_some(Kind::Split),
+        ];
+        all.into_iter().flatten().collect()
+    }
+}
+
 /// A source that has answered.
 pub struct Reached {
     pub client: Client,
@@ -90,24 +129,52 @@ pub struct Reached {
     pub login: Login,
 }
 
-impl SourceFlags {
+impl LoginFlags {
     pub fn is_given(&self) -> bool {
-        !self.from.is_empty() || self.source_config.is_some()
+        !self.source.from.is_empty()
+            || self.source.source_config.is_some()
+            || self.node_login.is_some()
     }
 
-    /// Connects with the login that the brokers would use. Without `--from`, to the `known` servers.
+    /// Connects with the login that the brokers would get, unless they have their own.
     pub async fn reach(&self, runtime: &Runtime, known: &[String]) -> Result<Reached, Problem> {
+        if let Some(name) = &self.node_login {
+            let reached = self.source.reach(runtime, known).await?;
+            return Ok(Reached {
+                login: Login::of_node(name),
+                ..reached
+            });
+        }
+
+        let file = self.source.file()?;
+        let login = login_in(&file).map_err(|reason| file.problem(reason))?;
+        self.source.reach_with(runtime, known, login).await
+    }
+}
+
+impl SourceFlags {
+    /// Connects for this command only. Without `--from`, to the `known` servers.
+    pub async fn reach(&self, runtime: &Runtime, known: &[String]) -> Result<Reached, Problem> {
+        let login = Login(self.file()?.security().properties().clone());
+        self.reach_with(runtime, known, login).await
+    }
+
+    fn file(&self) -> Result<ClientFile, Problem> {
+        self.source_config
+            .clone()
+            .map_or_else(|| Ok(ClientFile::default()), ClientFile::read)
+    }
+
+    async fn reach_with(
+        &self,
+        runtime: &Runtime,
+        known: &[String],
+        login: Login,
+    ) -> Result<Reached, Problem> {
         let mut servers = Vec::from_iter(self.from.iter().map(HostPort::to_string));
         if servers.is_empty() {
             servers = known.to_vec();
         }
-        let login = match &self.source_config {
-            Some(name) => {
-                let file = ClientFile::read(name.clone())?;
-                login_in(&file).map_err(|reason| file.problem(reason))?
-            }
-            None => Login::default(),
-        };
 
         let client = source::connect(runtime, &servers, &login).await?;
         let greeting = async {

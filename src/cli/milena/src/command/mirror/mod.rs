@@ -10,17 +10,14 @@ use milena_client::Client;
 use milena_mirror::protocol::Command;
 use milena_mirror::{Options, Phase};
 use milena_mirror_client::{control, topics};
-use milena_mirroring::{Pair, Patience};
+use milena_mirroring::{Kind, Pair, Patterns, Terms};
 use milena_runtime::Runtime;
 use milena_terminal::input::time::parse_duration;
 use milena_terminal::{Problem, output};
 
 use super::Bootstrap;
 use super::dry_run::DryRun;
-use flags::{OptionFlags, SourceFlags};
-
-/// The topic of a Schema Registry.
-const SCHEMAS: &str = "_schemas";
+use flags::{AcceptFlags, LoginFlags, OptionFlags, SourceFlags};
 
 /// Copy topics from another Kafka at equal offsets, and take them over.
 #[derive(Args)]
@@ -44,6 +41,18 @@ struct Format {
     json: bool,
 }
 
+#[derive(Args)]
+struct CutOver {
+    /// Take over only the topics that this regular expression matches; the others go on following
+    #[arg(long, value_name = "PATTERN")]
+    topics: Option<String>,
+    /// Only show the audit
+    #[arg(long)]
+    dry_run: bool,
+    #[command(flatten)]
+    format: Format,
+}
+
 #[derive(Subcommand)]
 enum Action {
     /// Begin to copy topics, their settings and the offsets of their groups
@@ -54,7 +63,7 @@ enum Action {
     #[command(mut_arg("topics", |arg| arg.required(true)))]
     Create {
         #[command(flatten)]
-        source: SourceFlags,
+        source: LoginFlags,
         #[command(flatten)]
         options: OptionFlags,
         #[command(flatten)]
@@ -80,7 +89,7 @@ enum Action {
     #[command(after_help = "Example:\n  milena mirror alter old --throttle 50000000")]
     Alter {
         #[command(flatten)]
-        source: SourceFlags,
+        source: LoginFlags,
         #[command(flatten)]
         options: OptionFlags,
         #[command(flatten)]
@@ -101,7 +110,7 @@ enum Action {
         #[command(flatten)]
         mirror: Named,
     },
-    /// Compare the copies with the source, batch by batch
+    /// Compare records, groups, settings and ACLs with those of the source
     #[command(after_help = "Example:\n  milena mirror verify old")]
     Verify {
         #[command(flatten)]
@@ -120,21 +129,23 @@ enum Action {
         /// Give up after this time; the mirror then goes on
         #[arg(long, value_name = "DURATION", value_parser = parse_duration, default_value = "2m")]
         timeout: Duration,
-        /// Go on although groups have members at the source, or keep offsets of their own here
-        #[arg(long)]
-        allow_active_groups: bool,
+        #[command(flatten)]
+        accept: AcceptFlags,
         #[command(flatten)]
         source: SourceFlags,
         #[command(flatten)]
-        format: Format,
+        cut_over: CutOver,
         #[command(flatten)]
         mirror: Named,
     },
     /// Make the copies writable at once, without the source, and list what may be missing
     #[command(after_help = "Example:\n  milena mirror failover old")]
     Failover {
+        /// Also open the topics of an unfinished restore
+        #[arg(long)]
+        accept_loss: bool,
         #[command(flatten)]
-        format: Format,
+        cut_over: CutOver,
         #[command(flatten)]
         mirror: Named,
     },
@@ -143,7 +154,7 @@ enum Action {
     #[command(mut_arg("from", |arg| arg.required(true)))]
     Reverse {
         #[command(flatten)]
-        source: SourceFlags,
+        source: LoginFlags,
         #[command(flatten)]
         dry_run: DryRun,
         #[command(flatten)]
@@ -216,37 +227,34 @@ pub async fn run(runtime: &Runtime, command: Mirror) -> Result<(), Problem> {
         Action::Promote {
             still_for,
             timeout,
-            allow_active_groups,
+            accept,
             source,
-            format,
+            cut_over,
             ..
         } => {
             let source = &source_of(target, name, source).await?;
-            let patience = Patience {
+            let terms = Terms {
+                topics: cut_over.topics.as_deref(),
                 quiet: *still_for,
                 timeout: *timeout,
-                allows_active_groups: *allow_active_groups,
+                accepted: &accept.kinds(),
             };
-            let outcome = milena_mirroring::promote(
+            promote(
                 Pair {
                     name,
                     source,
                     target,
                 },
-                patience,
-                &say,
+                terms,
+                cut_over,
             )
             .await?;
-            show::outcome(name, &outcome, format.json)?;
         }
-        Action::Failover { format, .. } => {
-            let outcome = milena_mirroring::failover(target, name, &say).await?;
-            show::outcome(name, &outcome, format.json)?;
-            say(
-                "what the source took after its last answer is missing too, and groups may read \
-                 records again",
-            );
-        }
+        Action::Failover {
+            accept_loss,
+            cut_over,
+            ..
+        } => failover(target, name, *accept_loss, cut_over).await?,
         Action::Reverse {
             source, dry_run, ..
         } => reverse(target, name, source, *dry_run).await?,
@@ -260,7 +268,7 @@ pub async fn run(runtime: &Runtime, command: Mirror) -> Result<(), Problem> {
 }
 
 fn say(text: &str) {
-    output::progress(text);
+    output::progress(output::printable(text));
 }
 
 async fn source_of(target: &Client, name: &str, flags: &SourceFlags) -> Result<Client, Problem> {
@@ -271,7 +279,7 @@ async fn source_of(target: &Client, name: &str, flags: &SourceFlags) -> Result<C
 async fn create(
     target: &Client,
     name: &str,
-    source: &SourceFlags,
+    source: &LoginFlags,
     options: &OptionFlags,
 ) -> Result<(), Problem> {
     let options = options.applied_to(Options {
@@ -280,10 +288,6 @@ async fn create(
     })?;
     let reached = source.reach(target.runtime(), &[]).await?;
     let source = &reached.client;
-    let has_schemas = source
-        .list_topics()
-        .await
-        .is_ok_and(|cluster| cluster.topics.contains_key(SCHEMAS));
 
     let selected = milena_mirroring::create(
         Pair {
@@ -297,14 +301,7 @@ async fn create(
     )
     .await?;
     output::line(format_args!("created mirror {name}"));
-    if selected.is_empty() {
-        output::problem("no topic matches yet; --topics is a regular expression for whole names");
-    }
-    if has_schemas && !selected.iter().any(|topic| topic.as_str() == SCHEMAS) {
-        output::problem(format_args!(
-            "schema ids follow only if --topics also matches {SCHEMAS}"
-        ));
-    }
+    show::patterns(source, &control::describe(target, name).await?).await;
 
     let created = milena_mirroring::until_created(target, name, &selected, &say).await;
     created.map_err(|error| format!("{error}; the mirror keeps trying"))?;
@@ -317,11 +314,12 @@ async fn create(
 async fn alter(
     target: &Client,
     name: &str,
-    source: &SourceFlags,
+    source: &LoginFlags,
     options: &OptionFlags,
 ) -> Result<(), Problem> {
-    let report = control::describe(target, name).await?;
-    let options = options.applied_to(report.mirror.options.clone())?;
+    let mut report = control::describe(target, name).await?;
+    let before = report.mirror.options.clone();
+    let options = options.applied_to(before.clone())?;
     if source.is_given() {
         let reached = source
             .reach(target.runtime(), &report.mirror.source.servers)
@@ -336,15 +334,87 @@ async fn alter(
         .await?;
     }
 
-    control::send(target, name, Command::Configure(options)).await?;
+    control::send(target, name, Command::Configure(options.clone())).await?;
     output::line(format_args!("altered mirror {name}"));
+    if options.topics == before.topics
+        && options.exclude == before.exclude
+        && options.groups == before.groups
+    {
+        return Ok(());
+    }
+
+    report.mirror.options = options;
+    match source
+        .source
+        .reach(target.runtime(), &report.mirror.source.servers)
+        .await
+    {
+        Ok(reached) => show::patterns(&reached.client, &report).await,
+        Err(error) => {
+            output::problem(format_args!("the patterns were not tried: {error}"));
+            Patterns::unselected_copies(&report)?
+                .iter()
+                .for_each(output::problem);
+        }
+    }
+    Ok(())
+}
+
+async fn promote(pair: Pair<'_>, terms: Terms<'_>, flags: &CutOver) -> Result<(), Problem> {
+    if flags.dry_run {
+        let audit = milena_mirroring::audit_promotion(pair, terms, &say).await?;
+        show::audit(&audit, flags.format.json);
+        return match audit.obstacle(terms.accepted, Kind::InUse) {
+            Some(reason) => Err(format!(
+                "mirror {} would not be promoted: {reason}",
+                pair.name
+            )),
+            None => Ok(()),
+        };
+    }
+
+    let outcome = milena_mirroring::promote(pair, terms, &say).await?;
+    show::outcome(pair.name, &outcome, flags.format.json)?;
+
+    // This can only be a command that comes after the cut-over, such as that of a failover.
+    match outcome.audit.refusal(terms.accepted) {
+        Some(reason) => Err(format!("the topics take writes, but {reason}")),
+        None => Ok(()),
+    }
+}
+
+async fn failover(
+    target: &Client,
+    name: &str,
+    accepts_loss: bool,
+    flags: &CutOver,
+) -> Result<(), Problem> {
+    let topics = flags.topics.as_deref();
+    let report = control::describe(target, name).await?;
+    if report.mirror.phase == Phase::Restoring && !accepts_loss {
+        return Err(format!(
+            "{name} is an unfinished restore: repeat `milena backup restore`, or open its topics \
+             as they are with --accept-loss"
+        ));
+    }
+    if flags.dry_run {
+        show::audit(
+            &milena_mirroring::audit_failover(&report, topics, &say)?,
+            flags.format.json,
+        );
+        return Ok(());
+    }
+
+    let outcome = milena_mirroring::failover_wave(target, name, topics, &say).await?;
+    show::outcome(name, &outcome, flags.format.json)?;
+    say("groups may read their last records again");
     Ok(())
 }
 
 async fn reverse(
     target: &Client,
     name: &str,
-    source: &SourceFlags,
+    source: &LoginFlags,
     dry_run: DryRun,
 ) -> Result<(), Problem> {
     let reached = source.reach(target.runtime(), &[]).await?;
@@ -354,22 +424,13 @@ async fn reverse(
         target,
     };
     if dry_run.is_on {
-        for tail in milena_mirroring::find_tails(pair).await? {
-            output::line(format_args!(
-                "would copy {} anew, and keep its tail in {}",
-                tail.topic, tail.saved_in
-            ));
-        }
+        show::reversal(&milena_mirroring::plan_reversal(pair, &say).await?, dry_run);
         output::line(format_args!("would reverse mirror {name}"));
         return Ok(());
     }
 
-    for tail in milena_mirroring::reverse(pair, reached.servers, reached.login, &say).await? {
-        output::line(format_args!(
-            "{} is copied anew; its tail is in {}",
-            tail.topic, tail.saved_in
-        ));
-    }
+    let reversal = milena_mirroring::reverse(pair, reached.servers, reached.login, &say).await?;
+    show::reversal(&reversal, dry_run);
     output::line(format_args!(
         "reversed mirror {name}: this cluster is the copy"
     ));

@@ -2,10 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use milena_client::Client;
 use milena_mirror::{MirrorReport, PartitionReport, Phase};
-use milena_mirroring::{Outcome, Verification};
+use milena_mirroring::{Audit, Covered, Outcome, Reversal};
 use milena_terminal::{Problem, output};
 use serde_json::{Value, json};
+
+use crate::command::dry_run::DryRun;
 
 pub fn list(mirrors: &BTreeMap<String, MirrorReport>, is_json: bool) {
     if is_json {
@@ -22,10 +25,13 @@ pub fn list(mirrors: &BTreeMap<String, MirrorReport>, is_json: bool) {
             report.topics.len().to_string(),
             report.lag().to_string(),
             problems(report).len().to_string(),
+            seconds(report.lag_ms()),
         ]);
     }
     output::table(
-        &["MIRROR", "SOURCE", "PHASE", "TOPICS", "LAG", "PROBLEMS"],
+        &[
+            "MIRROR", "SOURCE", "PHASE", "TOPICS", "LAG", "PROBLEMS", "BEHIND",
+        ],
         &rows,
     );
 }
@@ -52,11 +58,20 @@ pub fn describe(name: &str, report: &MirrorReport, is_json: bool) {
             number(led.map(PartitionReport::copied_end)),
             number(led.and_then(source_end)),
             number(led.and_then(PartitionReport::lag)),
-            state(mirror.phase, led).to_owned(),
+            state(report.phase_of(topic), led).to_owned(),
+            seconds(led.and_then(|led| led.progress.lag_ms)),
         ]);
     }
     output::table(
-        &["TOPIC", "PARTITION", "COPIED", "SOURCE", "LAG", "STATE"],
+        &[
+            "TOPIC",
+            "PARTITION",
+            "COPIED",
+            "SOURCE",
+            "LAG",
+            "STATE",
+            "BEHIND",
+        ],
         &rows,
     );
     for sentence in problems(report).iter().chain(&losses(report)) {
@@ -69,11 +84,19 @@ pub fn outcome(name: &str, outcome: &Outcome, is_json: bool) -> Result<(), Probl
     if is_json {
         let mut value = details(name, &outcome.report);
         value["late"] = json!(outcome.late);
-        value["notes"] = json!(outcome.notes);
+        value["notes"] = Value::from_iter(
+            outcome
+                .audit
+                .findings
+                .iter()
+                .map(|finding| finding.text.as_str()),
+        );
+        value["audit"] = audit_json(&outcome.audit);
         print_json(&value);
     } else {
         describe(name, &outcome.report, false);
-        for sentence in outcome.notes.iter().chain(&outcome.late) {
+        audit(&outcome.audit, false);
+        for sentence in &outcome.late {
             print(sentence);
         }
     }
@@ -85,8 +108,8 @@ pub fn outcome(name: &str, outcome: &Outcome, is_json: bool) -> Result<(), Probl
 }
 
 /// Fails if the two sides differ.
-pub fn verification(result: &Verification, is_json: bool) -> Result<(), Problem> {
-    let findings = result.findings();
+pub fn verification(result: &Audit, is_json: bool) -> Result<(), Problem> {
+    let findings = result.differences();
     if is_json {
         let partitions = result.partitions.iter().map(|compared| {
             json!({
@@ -99,7 +122,11 @@ pub fn verification(result: &Verification, is_json: bool) -> Result<(), Problem>
                 "difference": compared.difference,
             })
         });
-        print_json(&json!({ "partitions": Vec::from_iter(partitions), "differences": findings }));
+        print_json(&json!({
+            "partitions": Vec::from_iter(partitions),
+            "differences": findings,
+            "audit": audit_json(result),
+        }));
     } else {
         let mut rows = Vec::new();
         for compared in &result.partitions {
@@ -118,13 +145,94 @@ pub fn verification(result: &Verification, is_json: bool) -> Result<(), Problem>
             ]);
         }
         output::table(&["PARTITION", "SOURCE", "COMPARED", "RESULT"], &rows);
-        findings.iter().for_each(|finding| print(finding));
+        audit(result, false);
     }
 
     if !findings.is_empty() {
         return Err("the copy differs from its source".to_owned());
     }
     Ok(())
+}
+
+/// Prints the findings, and what the audit has covered.
+pub fn audit(audit: &Audit, is_json: bool) {
+    if is_json {
+        return print_json(&json!({ "audit": audit_json(audit) }));
+    }
+
+    for finding in &audit.findings {
+        print(&finding.to_string());
+    }
+    let Covered {
+        partitions,
+        groups,
+        queues,
+        settings,
+        acls,
+    } = audit.covered;
+    print(&format!(
+        "compared with the source: partitions {partitions} (batch by batch {}), groups {groups}, \
+         queues {queues}, settings {settings}, ACLs {acls}",
+        audit.partitions.len()
+    ));
+    print("not compared: users, quotas, and what the login cannot see");
+}
+
+/// Prints what the patterns of a mirror match at its source.
+pub async fn patterns(source: &Client, report: &MirrorReport) {
+    match milena_mirroring::patterns(source, report).await {
+        Ok(found) => {
+            for sentence in &found.matches {
+                output::progress(output::printable(sentence));
+            }
+            for warning in &found.warnings {
+                output::problem(output::printable(warning));
+            }
+        }
+        Err(error) => output::problem(format_args!("the patterns were not tried: {error}")),
+    }
+}
+
+pub fn reversal(reversal: &Reversal, dry_run: DryRun) {
+    if !reversal.audit.findings.is_empty() {
+        print("the audit of the first mirror, whose source is this cluster:");
+        audit(&reversal.audit, false);
+    }
+
+    for tail in &reversal.tails {
+        let topic = &tail.topic;
+        let saved_in = &tail.saved_in;
+        print(&match (tail.replaced_because, dry_run.is_on) {
+            (Some(reason), true) => {
+                format!("would copy {topic} anew, and keep its tail in {saved_in} ({reason})")
+            }
+            (Some(reason), false) => {
+                format!("{topic} is copied anew; its tail is in {saved_in} ({reason})")
+            }
+            (None, true) => format!("would cut {topic}, and keep its tail in {saved_in}"),
+            (None, false) => format!("{topic} is cut; its tail is in {saved_in}"),
+        });
+    }
+}
+
+fn audit_json(audit: &Audit) -> Value {
+    let findings = audit
+        .findings
+        .iter()
+        .map(|finding| json!({ "kind": finding.kind.name(), "text": finding.text }));
+    json!({
+        "findings": Vec::from_iter(findings),
+        "partitions": audit.covered.partitions,
+        "partitions_read": audit.partitions.len(),
+        "groups": audit.covered.groups,
+        "queues": audit.covered.queues,
+        "settings": audit.covered.settings,
+        "acls": audit.covered.acls,
+    })
+}
+
+fn seconds(millis: Option<i64>) -> String {
+    millis.map_or("-".to_owned(), |millis| format!("{}s", millis / 1_000))
 }
 
 fn summary(name: &str, report: &MirrorReport) -> Value {
@@ -135,6 +243,7 @@ fn summary(name: &str, report: &MirrorReport) -> Value {
         "phase": report.mirror.phase.name(),
         "topics": report.topics.len(),
         "lag": report.lag(),
+        "lag_ms": report.lag_ms(),
         "problems": problems(report),
     })
 }
@@ -148,7 +257,8 @@ fn details(name: &str, report: &MirrorReport) -> Value {
             "copied_end": led.map(PartitionReport::copied_end),
             "source_end": led.and_then(source_end),
             "lag": led.and_then(PartitionReport::lag),
-            "state": state(report.mirror.phase, led),
+            "lag_ms": led.and_then(|led| led.progress.lag_ms),
+            "state": state(report.phase_of(topic), led),
         }));
     }
 

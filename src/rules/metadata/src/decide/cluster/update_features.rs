@@ -360,7 +360,8 @@ fn check(
 
     if name == milena_mirror::protocol::FEATURE
         && level < current
-        && (upgrade_type != UNSAFE_DOWNGRADE || !image.mirrors().is_empty())
+        && (upgrade_type != UNSAFE_DOWNGRADE
+            || image.configured(ConfigResource::MIRROR).next().is_some())
     {
         let why = "It needs an unsafe downgrade, after all mirrors are deleted: a node without this \
                    feature can take new writes to a promoted topic for duplicates.";

@@ -14,7 +14,6 @@ pub mod describe_log_dirs;
 pub mod describe_metadata;
 pub mod elect_leaders;
 pub mod pass_on;
-mod questions;
 pub mod reassignments;
 pub mod unregister;
 pub mod update_features;

@@ -14,6 +14,7 @@ use milena_wire::messages::fetch_response::{AbortedTransaction, PartitionData};
 use milena_wire::{Records, Str};
 
 use super::remote::{RemoteFetch, RemoteRecords};
+use super::resets::{self, Visible};
 use super::results::{FetchResults, PartitionRead, ReadLimit, blank, diverging_epoch};
 use crate::fetch::session_partitions::PartitionFetch;
 use crate::partition::Partition;
@@ -29,6 +30,8 @@ pub(super) struct Consumer {
     pub rack: Str,
     /// The version of its request.
     pub version: i16,
+    /// Whether it must not get the records that reset producers.
+    pub hides_resets: bool,
 }
 
 /// What a consumer's fetch uses of its broker.
@@ -45,6 +48,26 @@ struct ReadRecords {
     /// The aborted transactions in the records, for consumers that read committed records only;
     /// otherwise `None`, as in Kafka.
     aborted: Option<Vec<AbortedTransaction>>,
+    /// Set if the read has found nothing for this consumer, and must go on at that offset.
+    continues_at: Option<Offset>,
+}
+
+impl ReadRecords {
+    fn of(
+        visible: Visible,
+        aborted: Option<Vec<AbortedTransaction>>,
+        results: &mut FetchResults,
+    ) -> ReadRecords {
+        let (records, continues_at) = match visible {
+            Visible::Records(pieces) => (results.add_pieces(pieces), None),
+            Visible::NoneBefore(offset) => (Records::default(), Some(offset)),
+        };
+        ReadRecords {
+            records,
+            aborted,
+            continues_at,
+        }
+    }
 }
 
 impl Consumer {
@@ -82,30 +105,36 @@ impl Consumer {
         let view = &readable.view;
         let remote_offsets = view.log_start_offset.offset()..view.local_start();
         let diverging = find_divergence(view, params)?;
-        let read = if diverging.is_some() {
-            ReadRecords::default()
-        } else if remote_offsets.contains(&params.from) {
-            let read = RemoteRead {
-                from: params.from,
-                below: readable.limit(self.isolation),
-                max_bytes: bytes_to_read(params, limit),
-                isolation: self.isolation,
-            };
-            let remote = sources.remote.read(partition, view, read, limit).await;
-            match remote {
-                Ok(Some(remote)) if remote.continues_at == Some(remote_offsets.end) => {
-                    let params = PartitionFetch {
-                        from: remote_offsets.end,
-                        ..*params
-                    };
-                    self.read_local(partition, &readable, &params, limit, results)
-                        .await?
+        let mut from = params.from;
+        let read = loop {
+            let read = if diverging.is_some() {
+                ReadRecords::default()
+            } else if remote_offsets.contains(&from) {
+                let read = RemoteRead {
+                    from,
+                    below: readable.limit(self.isolation),
+                    max_bytes: bytes_to_read(params, limit),
+                    isolation: self.isolation,
+                };
+                match sources.remote.read(partition, view, read, limit).await {
+                    Ok(Some(remote)) if remote.continues_at == Some(remote_offsets.end) => {
+                        ReadRecords {
+                            continues_at: remote.continues_at,
+                            ..ReadRecords::default()
+                        }
+                    }
+                    remote => self.add_remote(remote, results)?,
                 }
-                remote => self.add_remote(remote, results)?,
+            } else {
+                let params = PartitionFetch { from, ..*params };
+                self.read_local(partition, &readable, &params, limit, results)
+                    .await?
+            };
+
+            match read.continues_at {
+                Some(offset) if offset > from => from = offset,
+                _ => break read,
             }
-        } else {
-            self.read_local(partition, &readable, params, limit, results)
-                .await?
         };
 
         results.has_more |= nearest.is_some() || diverging.is_some();
@@ -120,7 +149,7 @@ impl Consumer {
             records: Some(read.records),
             ..blank(params)
         };
-        let is_idle = params.from >= readable.limit(self.isolation);
+        let is_idle = from >= readable.limit(self.isolation);
         Ok(PartitionRead { data, is_idle })
     }
 
@@ -156,12 +185,16 @@ impl Consumer {
         }
 
         let remote = read?.unwrap_or_default();
-        results.has_more |= !remote.pieces.is_empty();
+        let visible = if self.hides_resets {
+            resets::hide(remote.pieces.concat().into())
+        } else {
+            Visible::Records(remote.pieces)
+        };
+        results.has_more |= matches!(&visible, Visible::Records(pieces) if !pieces.is_empty());
+
         let aborted = remote.aborted.iter().map(aborted_transaction);
-        Ok(ReadRecords {
-            records: results.add_pieces(remote.pieces),
-            aborted: (self.isolation == Isolation::ReadCommitted).then(|| aborted.collect()),
-        })
+        let aborted = (self.isolation == Isolation::ReadCommitted).then(|| aborted.collect());
+        Ok(ReadRecords::of(visible, aborted, results))
     }
 
     async fn read_local(
@@ -210,9 +243,19 @@ impl Consumer {
         };
 
         results.has_more |= slice.as_ref().is_some_and(|slice| slice.more);
+        if self.hides_resets
+            && let Some(slice) = &slice
+        {
+            let stored = Box::pin(slice.bytes())
+                .await
+                .map_err(|error| failed(ReadError::Io(error)))?;
+            return Ok(ReadRecords::of(resets::hide(stored), aborted, results));
+        }
+
         Ok(ReadRecords {
             records: results.add_file(slice),
             aborted,
+            continues_at: None,
         })
     }
 }

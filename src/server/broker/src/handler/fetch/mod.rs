@@ -3,6 +3,7 @@
 mod consumer;
 mod follower;
 mod remote;
+mod resets;
 mod results;
 
 use std::sync::Arc;
@@ -114,6 +115,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         None => Client::Consumer(Consumer {
             isolation,
             rack: body.rack_id.detached(),
+            hides_resets: resets::are_hidden(broker, request.version),
             version: request.version,
         }),
     };

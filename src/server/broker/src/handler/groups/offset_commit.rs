@@ -6,8 +6,6 @@ use std::collections::btree_map::Entry;
 use std::sync::Arc;
 
 use milena_group::{Reply as GroupReply, Request as GroupRequest};
-use milena_mirror::Phase;
-use milena_mirror::protocol::COPIER_CLIENT_ID;
 use milena_rpc::{Reply, ReplyFuture, Request};
 use milena_security::acl::{Access, Operation, ResourceType};
 use milena_types::{ErrorCode, PartitionIndex, Uuid};
@@ -47,10 +45,6 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         return Reply::of(ticket, &builder.response).ready();
     }
 
-    if is_late_copy(&snapshot, &request, &body) {
-        return Reply::of(ticket, &all_refused(&body, ErrorCode::PolicyViolation)).ready();
-    }
-
     let named: Vec<TopicPartitions> = body.topics.iter().map(TopicPartitions::of).collect();
     let group = body.group_id.clone();
     let commit = GroupRequest::OffsetCommit {
@@ -78,19 +72,8 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     })
 }
 
-/// Whether a broker copies these offsets for a mirror that no longer follows. After a promotion,
-/// its commit would take the group back to an older offset.
-fn is_late_copy(snapshot: &Snapshot, request: &Request, body: &OffsetCommitRequest) -> bool {
-    let follows = |topic: &OffsetCommitRequestTopic| {
-        let mirror = snapshot.image.mirror_of(topic.topic_id);
-        mirror.is_some_and(|mirror| mirror.phase == Phase::Following)
-    };
-    let client_id = request.client_id.as_deref().unwrap_or_default();
-    client_id.ends_with(COPIER_CLIENT_ID) && !body.topics.iter().all(follows)
-}
-
 /// The response with the same error for all partitions.
-pub(super) fn all_refused(body: &OffsetCommitRequest, code: ErrorCode) -> OffsetCommitResponse {
+pub(crate) fn all_refused(body: &OffsetCommitRequest, code: ErrorCode) -> OffsetCommitResponse {
     let topics = body
         .topics
         .iter()

@@ -25,14 +25,14 @@ const INVALID_TIMESTAMPS: &str = "One or more records have been rejected due to 
 
 /// The rest of the limits for one response.
 #[derive(Debug)]
-pub(super) struct MessageBudget {
+pub(crate) struct MessageBudget {
     records: usize,
     bytes: usize,
 }
 
 impl MessageBudget {
     /// The limits of a new response.
-    pub(super) fn new() -> MessageBudget {
+    pub(crate) fn new() -> MessageBudget {
         MessageBudget {
             records: RECORD_ERRORS_MAX,
             bytes: MESSAGES_MAX,
@@ -79,7 +79,7 @@ pub(super) fn appended(index: i32, appended: &Appended) -> PartitionProduceRespo
 }
 
 /// The response for rejected records.
-pub(super) fn rejected(
+pub(crate) fn rejected(
     index: i32,
     refused: &Refused,
     messages: &mut MessageBudget,
@@ -108,7 +108,7 @@ pub(super) fn rejected(
 }
 
 /// The response with the same error for all partitions.
-pub(super) fn all_rejected(produce: &ProduceRequest, code: ErrorCode) -> ProduceResponse {
+pub(crate) fn all_rejected(produce: &ProduceRequest, code: ErrorCode) -> ProduceResponse {
     let rejected = |index| PartitionProduceResponse {
         error_code: code.code(),
         ..blank(index)

@@ -4,9 +4,8 @@
 //! The next produce of the same connection starts when all partitions have appended or rejected
 //! their records, so that it follows this one in the log.
 
-mod answer;
+pub(super) mod answer;
 mod duplicates;
-mod restore;
 mod transactions;
 
 use std::sync::Arc;
@@ -28,7 +27,7 @@ use milena_wire::{Records, Str, TOPIC_IDS_SINCE};
 
 use crate::broker::Broker;
 use crate::fetch::purgatory::Expired;
-use crate::handler::{leader_hints, undecodable};
+use crate::handler::leader_hints;
 use crate::partition::Partition;
 use crate::partition::append::Appended;
 use crate::partition::refused::Refused;
@@ -76,21 +75,17 @@ struct Pending {
 }
 
 /// Appends and answers.
-pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
-    let mut produce: ProduceRequest = match request.decode() {
-        Ok(produce) => produce,
-        Err(error) => return undecodable(&error),
-    };
+pub async fn handle(
+    broker: &Arc<Broker>,
+    access: &Access,
+    request: Request,
+    mut produce: ProduceRequest,
+) -> ReplyFuture {
     if let Err(reason) = check_size(&produce) {
         return Reply::Close { reason }.ready();
     }
 
     let deadline = broker.runtime.clock.now().after(timeout_of(&produce));
-    if restore::is_requested(&produce) {
-        let response = Box::pin(restore::handle(broker, access, &produce, deadline)).await;
-        return Reply::of(&request, &response).ready();
-    }
-
     let acks = Acks::try_from(produce.acks);
     let (mut response, pending) = match check_transactional_id(access, &mut produce) {
         Ok(()) => append_all(broker, access, produce, &request).await,
@@ -231,7 +226,7 @@ fn has(topic: &Topic, index: i32) -> bool {
     topic.partition(PartitionIndex(index)).is_some()
 }
 
-fn check_size(produce: &ProduceRequest) -> Result<(), String> {
+pub(super) fn check_size(produce: &ProduceRequest) -> Result<(), String> {
     let partitions = produce
         .topic_data
         .iter()
@@ -247,11 +242,11 @@ fn check_size(produce: &ProduceRequest) -> Result<(), String> {
     }
 }
 
-fn timeout_of(produce: &ProduceRequest) -> Duration {
+pub(super) fn timeout_of(produce: &ProduceRequest) -> Duration {
     Duration::from_millis(u64::try_from(produce.timeout_ms).unwrap_or(0))
 }
 
-fn records_of(data: &PartitionProduceData) -> Result<Bytes, Refused> {
+pub(super) fn records_of(data: &PartitionProduceData) -> Result<Bytes, Refused> {
     let records = data.records.clone().and_then(Records::into_bytes);
     records.ok_or_else(|| Refused::because(ErrorCode::InvalidRecord, NO_RECORDS))
 }

@@ -42,8 +42,12 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         }
     }
 
+    let unallocated = broker.snapshot_now().image.next_producer_id();
+    broker.producer_ids.follow_range(unallocated).await;
+
     // a producer without a transactional id that wants to keep its id gets a new one: the used
     // epochs of the old id are not known (KIP-360)
+
     let id = match broker.producer_ids.next().await {
         Ok(id) => id,
         Err(code) => return Reply::of(&request, &refused(code)).ready(),

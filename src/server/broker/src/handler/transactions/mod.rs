@@ -5,7 +5,6 @@ pub mod add_partitions_to_txn;
 pub mod describe_producers;
 pub mod describe_transactions;
 pub mod end_txn;
-pub mod hold;
 pub mod init_producer_id;
 pub mod list_transactions;
 pub mod write_txn_markers;
@@ -36,6 +35,6 @@ async fn ask(
 }
 
 /// The error of an answer that is not the expected reply.
-fn refusal(answer: TransactionAnswer) -> ErrorCode {
+pub(super) fn refusal(answer: TransactionAnswer) -> ErrorCode {
     answer.err().unwrap_or(ErrorCode::UnknownServerError)
 }

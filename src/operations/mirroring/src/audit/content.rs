@@ -1,4 +1,4 @@
-//! Compares the copies of a mirror with their source. Both may be in use meanwhile.
+//! Compares the records that both sides have. Both may be in use meanwhile.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -6,12 +6,11 @@ use std::time::Duration;
 
 use futures_util::future::try_join_all;
 use milena_client::{Client, FetchOptions};
-use milena_mirror::{PartitionReport, Trouble};
-use milena_mirror_client::{Result, control, topics};
+use milena_mirror_client::Result;
 use milena_runtime::{BoxFuture, Shared};
-use milena_types::{ErrorCode, Instant, Isolation, Offset, PartitionIndex, TopicPartition};
+use milena_types::{ErrorCode, Instant, Isolation, Offset, TopicPartition};
 
-use crate::batches::{first_difference, is_compacted, readable};
+use crate::batches::{first_difference, readable};
 use crate::pair::{Pair, Say, refuse};
 
 const PARTITIONS_AT_ONCE: usize = 4;
@@ -22,15 +21,6 @@ const RESTARTS_MAX: usize = 5;
 
 /// How many fetches in a row may return nothing before the end.
 const EMPTY_FETCHES_MAX: usize = 60;
-
-/// The result of [`verify`].
-#[derive(Clone, Debug, Default)]
-pub struct Verification {
-    /// The partitions that both sides have.
-    pub partitions: Vec<Compared>,
-    /// A sentence for each topic that could not be compared, or only in part.
-    pub problems: Vec<String>,
-}
 
 /// The result for one partition.
 #[derive(Clone, Debug)]
@@ -45,70 +35,18 @@ pub struct Compared {
     pub difference: Option<String>,
 }
 
-impl Verification {
-    /// All problems and differences, as sentences.
-    pub fn findings(&self) -> Vec<String> {
-        let mut findings = self.problems.clone();
-        for compared in &self.partitions {
-            if let Some(difference) = &compared.difference {
-                findings.push(format!("{}: {difference}", compared.partition));
-            }
-        }
-        findings
-    }
-}
-
 /// Compares all that both sides have at the start of the call.
-pub fn verify<'a>(pair: Pair<'a>, say: Say<'a>) -> BoxFuture<'a, Result<Verification>> {
+pub(super) fn compare<'a>(
+    pair: Pair<'a>,
+    jobs: &'a [Job<'a>],
+    say: Say<'a>,
+) -> BoxFuture<'a, Result<Vec<Compared>>> {
     Box::pin(async move {
-        let report = control::describe(pair.target, pair.name).await?;
-        let topics = topics::of_source(pair.source, &report).await?;
-
-        let mut result = Verification::default();
-        for name in report.topics.keys() {
-            if !topics.contains_key(name.as_str()) {
-                result
-                    .problems
-                    .push(format!("the source has no topic {name}"));
-            }
-        }
-
-        let mut jobs = Vec::new();
-        for (name, topic) in &topics {
-            let Some(copy) = report.topics.get(name.as_str()) else {
-                result.problems.push(format!("topic {name} has no copy"));
-                continue;
-            };
-            if !copy.origin.has_source(topic.id) {
-                result
-                    .problems
-                    .push(format!("{name}: {}", Trouble::Recreated));
-                continue;
-            }
-
-            let is_compacted = is_compacted([pair.source, pair.target], name).await?;
-            for index in 0..topic.partitions.len() {
-                let partition = TopicPartition {
-                    topic: name.clone(),
-                    partition: PartitionIndex(index as i32),
-                };
-                match copy.partitions.get(index) {
-                    Some(Some(led)) => jobs.push(Job {
-                        pair,
-                        partition,
-                        led,
-                        is_compacted,
-                    }),
-                    Some(None) => return refuse(format!("no leader of {partition} answers")),
-                    None => result.problems.push(format!("{partition} has no copy")),
-                }
-            }
-        }
-
+        let mut result = Vec::new();
         let runtime = pair.target.runtime();
         let meter: Shared<(usize, Instant)> = runtime.shared((0, runtime.clock.now()));
         for some in jobs.chunks(PARTITIONS_AT_ONCE) {
-            let done = result.partitions.len();
+            let done = result.len();
             let advance = |more: usize| {
                 let now = runtime.clock.now();
                 meter.with_now(|(bytes, said_at)| {
@@ -128,17 +66,17 @@ pub fn verify<'a>(pair: Pair<'a>, say: Say<'a>) -> BoxFuture<'a, Result<Verifica
             for job in some {
                 running.push(job.run(&advance));
             }
-            result.partitions.extend(try_join_all(running).await?);
+            result.extend(try_join_all(running).await?);
         }
         Ok(result)
     })
 }
 
-struct Job<'a> {
-    pair: Pair<'a>,
-    partition: TopicPartition,
-    led: &'a PartitionReport,
-    is_compacted: bool,
+pub(super) struct Job<'a> {
+    pub pair: Pair<'a>,
+    pub partition: TopicPartition,
+    pub copied: Range<Offset>,
+    pub is_compacted: bool,
 }
 
 /// The latest record of a key.
@@ -171,8 +109,7 @@ impl Job<'_> {
         let here = readable(target, &self.partition, Isolation::ReadUncommitted).await?;
         let there = readable(source, &self.partition, Isolation::ReadUncommitted).await?;
 
-        let copied_end = Offset(self.led.copied_end());
-        let end = copied_end.min(there.end);
+        let end = self.copied.end.min(there.end);
         let shared = here.start.max(there.start).min(end)..end;
         let differs_at = first_difference(
             [source, target],
@@ -183,30 +120,10 @@ impl Job<'_> {
         )
         .await?;
 
-        let difference = if let Some(offset) = differs_at {
-            Some(format!("the batches at offset {offset} differ"))
-        } else if there.end < copied_end {
-            Some(Trouble::Truncated(there.end.get()).to_string())
-        } else if self.led.state.cut.is_some() {
-            (there.end > copied_end).then(|| {
-                format!(
-                    "offsets {copied_end} to {} are only in the source",
-                    there.end.plus(-1)
-                )
-            })
-        } else {
-            let stop = self
-                .led
-                .progress
-                .trouble
-                .as_ref()
-                .filter(|trouble| trouble.is_stop());
-            stop.map(ToString::to_string)
-        };
-
-        let difference = match difference {
+        let difference = match differs_at {
+            Some(offset) => Some(format!("the batches at offset {offset} differ")),
             None if self.is_compacted => self.compare_keys(shared.clone(), advance).await?,
-            found => found,
+            None => None,
         };
         Ok(Compared {
             partition: self.partition.clone(),

@@ -15,9 +15,9 @@ use milena_types::{ErrorCode, Instant, LogEndOffset, PartitionIndex, TopicId};
 use milena_wire::messages::produce_request::{PartitionProduceData, ProduceRequest};
 use milena_wire::messages::produce_response::ProduceResponse;
 
-use super::answer::{self, MessageBudget};
-use super::records_of;
 use crate::broker::Broker;
+use crate::handler::produce::answer::{self, MessageBudget};
+use crate::handler::produce::{records_of, timeout_of};
 use crate::partition::copying::Expected;
 use crate::partition::refused::Refused;
 
@@ -40,13 +40,13 @@ pub(super) async fn handle(
     broker: &Broker,
     access: &Access,
     produce: &ProduceRequest,
-    deadline: Instant,
 ) -> ProduceResponse {
     // The batches are taken on trust, like those of a mirror, which needs the same permission.
     if let Err(code) = access.check_cluster(Operation::Alter) {
         return answer::all_rejected(produce, code);
     }
 
+    let deadline = broker.runtime.clock.now().after(timeout_of(produce));
     let mut named = BTreeSet::new();
     let mut appends = Vec::new();
     for topic in &produce.topic_data {

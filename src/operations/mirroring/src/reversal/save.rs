@@ -1,0 +1,164 @@
+//! Saves the records that a reversal removes.
+
+use std::ops::Range;
+
+use milena_client::{
+    Bytes, Client, FetchOptions, Header, NewTopic, ProduceError, Producer, ProducerConfig,
+    ProducerRecord, Record,
+};
+use milena_mirror::{PartitionReport, TopicReport};
+use milena_mirror_client::{Error, Result};
+use milena_types::{Isolation, Offset, PartitionIndex, TopicPartition};
+
+use super::{Tail, create};
+use crate::batches::{first_difference, is_compacted, readable};
+use crate::pair::Pair;
+
+/// The headers of a saved record: its old offset, and that its transaction may have been open.
+const OFFSET_HEADER: &str = "milena.offset";
+const UNDECIDED_HEADER: &str = "milena.undecided";
+
+/// The largest record that can be saved.
+const RECORD_BYTES_MAX: usize = 64 << 20;
+
+/// After an interruption this saves records a second time, with the same header.
+pub(super) async fn save(
+    pair: Pair<'_>,
+    tail: &Tail,
+    factor: i16,
+    own: &TopicReport,
+    forward: &TopicReport,
+) -> Result<()> {
+    let mut topic = NewTopic::new(tail.saved_in.as_str(), own.partitions.len() as i32, factor);
+    for (key, value) in [
+        ("cleanup.policy", "delete".to_owned()),
+        ("retention.ms", "-1".to_owned()),
+        ("retention.bytes", "-1".to_owned()),
+        ("max.message.bytes", RECORD_BYTES_MAX.to_string()),
+        ("message.timestamp.type", "CreateTime".to_owned()),
+        ("message.timestamp.after.max.ms", i64::MAX.to_string()),
+    ] {
+        topic.configs.push((key.to_owned(), value));
+    }
+    create(pair.target, topic).await?;
+
+    let config = ProducerConfig {
+        max_request_bytes: RECORD_BYTES_MAX,
+        buffer_bytes: 2 * RECORD_BYTES_MAX,
+        ..ProducerConfig::default()
+    };
+    let producer = Producer::new(pair.target, config);
+    let is_cut = tail.replaced_because.is_none();
+    for (index, led) in own.partitions.iter().enumerate() {
+        let led = led.as_ref().expect("a settled topic has all its leaders");
+        let partition = TopicPartition {
+            topic: tail.topic.clone(),
+            partition: PartitionIndex(index as i32),
+        };
+        let all = Offset(led.start)..Offset(led.end);
+        let shared = match forward.partitions.get(index) {
+            // The order to cut is given only after everything was saved.
+            _ if is_cut && led.state.truncation.is_some() => continue,
+            Some(Some(copy)) if is_cut => all.start..undisputed_end(&all, copy),
+            Some(Some(copy)) => shared_offsets(pair, &partition, all.clone(), copy).await?,
+            _ => all.start..all.start,
+        };
+
+        for range in [all.start..shared.start, shared.end..all.end] {
+            save_range(pair.target, &producer, tail, &partition, range).await?;
+        }
+    }
+    producer.close().await;
+    Ok(())
+}
+
+/// The cut-over, or the start of the first transaction that it has aborted.
+fn undisputed_end(own: &Range<Offset>, copy: &PartitionReport) -> Offset {
+    let aborted = copy.state.cut.as_ref().and_then(|cut| cut.aborted.first());
+    let cut = aborted.map_or(copy.copied_end(), |oldest| oldest.first_offset);
+    Offset(cut).clamp(own.start, own.end)
+}
+
+/// The part of `own` that the new source is seen to have.
+async fn shared_offsets(
+    pair: Pair<'_>,
+    partition: &TopicPartition,
+    own: Range<Offset>,
+    copy: &PartitionReport,
+) -> Result<Range<Offset>> {
+    let end = undisputed_end(&own, copy);
+    let start = Offset(copy.start).clamp(own.start, end);
+
+    let clusters = [pair.source, pair.target];
+    let is_compacted = is_compacted(clusters, &partition.topic).await?;
+    match first_difference(clusters, partition, start..end, is_compacted, &|_| {}).await? {
+        // Transactions that were open at the difference may have ended differently.
+        Some(_) => Ok(start..start),
+        None => Ok(start..end),
+    }
+}
+
+/// Saves the records of `range`, but not those that are known to be aborted.
+async fn save_range(
+    client: &Client,
+    producer: &Producer,
+    tail: &Tail,
+    partition: &TopicPartition,
+    range: Range<Offset>,
+) -> Result<()> {
+    let not_saved =
+        |error: ProduceError| Error::Refused(format!("cannot write {}: {error}", tail.saved_in));
+    let stable = readable(client, partition, Isolation::ReadCommitted)
+        .await?
+        .end;
+
+    let mut next = range.start;
+    while next < range.end {
+        let isolation = if next < stable {
+            Isolation::ReadCommitted
+        } else {
+            Isolation::ReadUncommitted
+        };
+        let options = FetchOptions {
+            isolation,
+            ..FetchOptions::default()
+        };
+        let fetched = client
+            .fetch(&partition.topic, partition.partition, next, &options)
+            .await?;
+        next = fetched.next_offset;
+
+        let mut deliveries = Vec::new();
+        for record in fetched.records {
+            if range.contains(&record.offset) {
+                let saved = saved_record(tail, record, stable).partition(partition.partition);
+                deliveries.push(producer.send(saved).await.map_err(not_saved)?);
+            }
+        }
+        for delivery in deliveries {
+            delivery.await.map_err(not_saved)?;
+        }
+    }
+    Ok(())
+}
+
+fn saved_record(tail: &Tail, record: Record, stable: Offset) -> ProducerRecord {
+    let header = |key: &'static str, value: String| Header {
+        key: Bytes::from(key),
+        value: Some(Bytes::from(value)),
+    };
+    let mut headers = record.headers;
+    headers.push(header(OFFSET_HEADER, record.offset.to_string()));
+    if record.offset >= stable {
+        headers.push(header(UNDECIDED_HEADER, true.to_string()));
+    }
+
+    ProducerRecord {
+        topic: tail.saved_in.clone(),
+        partition: None,
+        timestamp: Some(record.timestamp),
+        key: record.key,
+        value: record.value,
+        headers,
+    }
+}

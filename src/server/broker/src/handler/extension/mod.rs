@@ -1,0 +1,114 @@
+//! Milena's private requests, which travel inside Kafka's. They are recognised here, before the
+//! dispatch, so that the handlers of Kafka's APIs know none of them. `docs/internals/extensions.md`
+//! lists them.
+
+mod copied_offsets;
+mod hold;
+mod mirrors;
+mod questions;
+mod restore;
+
+use std::sync::Arc;
+
+use milena_history::Question;
+use milena_mirror::BrokerReport;
+use milena_mirror::backup::Hold;
+use milena_rpc::{Call, Reply, Request};
+use milena_security::acl::Access;
+use milena_wire::messages::describe_configs_request::DescribeConfigsRequest;
+use milena_wire::messages::produce_request::ProduceRequest;
+use milena_wire::{ApiKey, DecodeError};
+
+use self::copied_offsets::CopiedOffsets;
+use super::produce::check_size;
+use super::transactions::refusal;
+use crate::broker::Broker;
+use crate::listings::Listing;
+
+/// What a request turns out to be.
+pub(crate) enum Decoded {
+    Private(Box<Extension>),
+    /// An ordinary Produce, which is too frequent to be decoded twice.
+    Produce(ProduceRequest),
+    /// Any other request of Kafka.
+    Ordinary,
+}
+
+/// A private request.
+pub(crate) enum Extension {
+    /// `milena explain` or `milena doctor` asks.
+    Question(Question),
+    /// A client asks how the mirrors are doing.
+    MirrorReport,
+    /// A service asks whether its topics are copies.
+    CopyStatus(DescribeConfigsRequest),
+    /// A broker changes the offsets of a group for a mirror.
+    CopiedOffsets(CopiedOffsets),
+    /// A backup delays commits.
+    Hold(Hold),
+    /// A restore appends batches at their own offsets.
+    Restore(ProduceRequest),
+}
+
+/// Looks into the requests that can carry a private one.
+pub(crate) fn decode(request: &Request) -> Result<Decoded, DecodeError> {
+    let extension = match request.key {
+        ApiKey::Produce => {
+            let produce = request.decode()?;
+            if !restore::is_requested(&produce) || check_size(&produce).is_err() {
+                return Ok(Decoded::Produce(produce));
+            }
+            Some(Extension::Restore(produce))
+        }
+        ApiKey::DescribeConfigs => in_describe_configs(request.decode()?),
+        _ => CopiedOffsets::decode(request)?.map(Extension::CopiedOffsets),
+    };
+    Ok(extension
+        .map(Box::new)
+        .map_or(Decoded::Ordinary, Decoded::Private))
+}
+
+/// What a DescribeConfigs lists. Questions and the steps of a hold take no turn: they may wait for
+/// other nodes, and commits wait for the end of a hold.
+pub(crate) fn listing(request: &Request) -> Option<Listing> {
+    match in_describe_configs(request.decode().ok()?) {
+        None | Some(Extension::MirrorReport) => Some(Listing::Settings),
+        Some(_) => None,
+    }
+}
+
+fn in_describe_configs(body: DescribeConfigsRequest) -> Option<Extension> {
+    if let Some(question) = Question::from_request(&body) {
+        Some(Extension::Question(question))
+    } else if let Some(step) = Hold::from_request(&body) {
+        Some(Extension::Hold(step))
+    } else if BrokerReport::is_requested(&body) {
+        Some(Extension::MirrorReport)
+    } else {
+        mirrors::asks_for_status(&body).then_some(Extension::CopyStatus(body))
+    }
+}
+
+/// Passes `extension` to its handler, which checks the permissions.
+pub(crate) async fn handle(
+    broker: &Arc<Broker>,
+    access: &Access,
+    request: Request,
+    extension: Extension,
+) -> Call {
+    let reply = match extension {
+        Extension::Question(question) => questions::handle(broker, access, request, question).await,
+        Extension::CopiedOffsets(offsets) => offsets.handle(broker, access, request).await,
+        Extension::MirrorReport => Reply::of(&request, &mirrors::report(broker, access)).ready(),
+        Extension::CopyStatus(body) => {
+            Reply::of(&request, &mirrors::status(broker, access, &body)).ready()
+        }
+        Extension::Hold(step) => {
+            Reply::of(&request, &hold::handle(broker, access, step).await).ready()
+        }
+        Extension::Restore(produce) => {
+            Reply::of(&request, &restore::handle(broker, access, &produce).await).ready()
+        }
+    };
+    reply.into()
+}
