@@ -19,7 +19,7 @@ import (
 type Server struct {
 	// Bootstrap is the value for bootstrap.servers.
 	Bootstrap string
-	// These are the URLs of a broker's companions.
+	// These are the URLs of a broker's companions. A cluster has a Registry too.
 	Registry, Connect, SQL, Console string
 	// API is the URL at which a cluster takes faults.
 	API string

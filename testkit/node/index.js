@@ -25,11 +25,12 @@ async function startBrokerWithCompanions(options = {}) {
 async function startCluster({ nodes = 3, seed = 1, ...options } = {}) {
   const command = ["serve", "--for-tests", `--nodes=${nodes}`, `--seed=${seed}`];
   const { server, addresses } = await start("milena-sim", [...command, ...flags(options)]);
-  const { api } = addresses;
+  const { api, registry } = addresses;
 
   return {
     ...server,
     api,
+    registry,
     fault: (kind, node, fields) => call(api, "POST", "/faults", { kind, node, ...fields }),
     heal: () => call(api, "POST", "/heal"),
     call: (method, path, fields) => call(api, method, path, fields),

@@ -48,6 +48,8 @@ export interface BrokerWithCompanions extends Server {
 export interface Cluster extends Server {
   /** The URL of the HTTP API that causes faults. */
   readonly api: string;
+  /** The URL of a Schema Registry, which starts at its first request. */
+  readonly registry: string;
   /** Resolves once the fault has begun: `fault("kill", "leader:orders-0", { down: "2s" })`. */
   fault(kind: string, node: number | string, fields?: Fields): Promise<void>;
   /** Ends all faults, and resolves once the cluster has recovered. */

@@ -5,6 +5,7 @@ No fault is chosen. A pattern selects cases by their names, such as `java` or `m
 
 import os
 import re
+import shlex
 import subprocess
 import sys
 import time
@@ -18,12 +19,14 @@ sys.path.append(str(HERE.parent / "groups"))
 import clients
 
 SIDE_BY_SIDE = int(os.environ.get("JOBS", "4"))
-MENDED_ROUNDS = 20
 
 INVOICES = ["--input", "orders", "--output", "invoices", "--promise", "order"]
 CHARGES = ["--input", "orders", "--query", "cat {dir}/charges", "--promise", "exactly-once"]
 NO_GAPS = [*CHARGES, "--promise", "no-gaps"]
 SHIPMENTS = ["--input", "orders", "--ignore", "packed_at", "--promise", "exactly-once,order"]
+ROWS = ["--input", "orders", "--query", "cat {dir}/rows"]
+RECEIPTS = ["--input", "orders", "--schema", f"orders-value={HERE}/order.avsc", "--ignore", "amount", "--set", "message.max.bytes=20000"]
+SHOP = ["--drive", shlex.join([sys.executable, str(HERE / "shop.py"), "call", "{port}"])]
 
 
 @dataclass
@@ -49,6 +52,24 @@ def cases() -> list[Case]:
         Case("python-no-key", CHARGES, python("charges", "no-key"), "repeated-work", "unique key"),
         Case("python-skip-gaps", NO_GAPS, python("charges", "skip-gaps"), "behind-retention", "auto.offset.reset=error"),
         Case("python-uncommitted", SHIPMENTS, python("shipments", "read-uncommitted"), "aborted-read", "=read_committed"),
+        Case("python-auto-commit", ROWS, python("rows", "auto-commit"), "early-commit", "enable.auto.commit=false"),
+        Case("python-hidden-timer", ROWS, python("rows", "hidden-timer"), "early-commit", "enable.auto.commit=false"),
+        Case("python-mark-first", ROWS, python("rows", "mark-first"), "ignored-redelivery", "Mark a record"),
+        Case("python-resume-late", ROWS, python("rows", "resume-late"), "skipped-input", "add nothing"),
+        Case("python-drop-at-sigterm", ROWS, python("rows", "drop-at-sigterm"), "commit-at-shutdown", "At SIGTERM"),
+        Case("python-drop-at-revoke", ROWS, python("rows", "drop-at-revoke"), "dropped-at-rebalance", "on_revoke"),
+        Case("python-drop-some", [*ROWS, "--promise", "every-input"], python("rows", "drop-some"), "dropped-input", "only logged"),
+        Case("python-accept-first", ROWS, python("jobs", "accept-first"), "early-commit", "share.acknowledgement.mode"),
+        Case("python-large-mails", RECEIPTS, python("receipts", "large-mails"), "failed-write", "on_delivery"),
+        Case("python-unchecked-mails", RECEIPTS, python("receipts", "unchecked-mails"), "failed-write", "on_delivery"),
+        Case("python-alert", RECEIPTS, python("receipts", "alert"), "failed-write", "on_delivery"),
+        Case("python-skip-errors", RECEIPTS, python("receipts", "skip-errors"), "dropped-at-error", "registry"),
+        Case("python-reply-first", SHOP, python("shop", "reply-first"), "failed-write", "report the failure"),
+        Case("python-rows-mended", [*ROWS, "--copies", "2"], python("rows")),
+        Case("python-timer-mended", ROWS, python("rows", "timer")),
+        Case("python-jobs-mended", ROWS, python("jobs")),
+        Case("python-receipts-mended", RECEIPTS, python("receipts")),
+        Case("python-shop-mended", SHOP, python("shop")),
         Case("python-prices-mended", ["--promise", "exactly-once,order"], python("prices")),
         Case("python-charges-mended", NO_GAPS, python("charges")),
         Case("python-shipments-mended", [*SHIPMENTS, "--copies", "2"], python("shipments")),
@@ -73,8 +94,7 @@ def cases() -> list[Case]:
 def prove(case: Case) -> bool:
     folder = Path(clients.TARGET, "applications", case.name)
     folder.parent.mkdir(exist_ok=True)
-    rounds = [] if case.cause else ["--rounds", str(MENDED_ROUNDS)]
-    command = [sys.argv[1], "test", "--out", str(folder), "--patience", "5m", *case.options, *rounds, "--", *case.command]
+    command = [sys.argv[1], "test", "--out", str(folder), "--patience", "5m", *case.options, "--", *case.command]
 
     began = time.monotonic()
     log = folder.with_suffix(".txt")
@@ -85,7 +105,7 @@ def prove(case: Case) -> bool:
     if case.cause:
         is_right = status == 1 and f"\n{case.cause}: " in output and case.cure in output.partition("\ncure: ")[2]
     else:
-        is_right = status == 0 and f"{MENDED_ROUNDS} rounds passed" in output
+        is_right = status == 0 and "struck nothing" not in output
     result = (case.cause or "no finding") if is_right else f"FAILED\n{output}"
     print(f"{case.name:26}{time.monotonic() - began:4.0f} s  {result}", flush=True)
     return is_right

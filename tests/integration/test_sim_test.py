@@ -5,9 +5,12 @@
 
 import fcntl
 import os
+import shlex
 import shutil
 import subprocess
 import sys
+from collections.abc import Iterator
+from concurrent.futures import Future, ThreadPoolExecutor
 from pathlib import Path
 from xml.etree import ElementTree
 
@@ -15,7 +18,8 @@ import pytest
 from harness.programs import ROOT
 from harness.waiting import until
 
-INVOICES = [sys.executable, str(ROOT / "tests/applications/invoices.py")]
+APPLICATIONS = ROOT / "tests/applications"
+INVOICES = [sys.executable, str(APPLICATIONS / "invoices.py")]
 PATIENT = ["--settle", "1s", "--patience", "5m"]
 ONE_KILL = ["--input", "orders", "--only", "kill-after-commit"]
 
@@ -25,12 +29,81 @@ def sim_test(folder: Path, *arguments: str) -> subprocess.CompletedProcess[str]:
     return subprocess.run(command, cwd=folder, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
 
 
+def app(name: str, *arguments: str) -> list[str]:
+    return [sys.executable, str(APPLICATIONS / f"{name}.py"), *arguments]
+
+
+ROWS = ["--input", "orders", "--query", "cat {dir}/rows"]
+ROWS_AND_THAW = ["--input", "orders", "--query", "cat {dir}/rows; ls {dir} | grep thawed; true"]
+RECEIPTS = ["--input", "orders", "--schema", f"orders-value={APPLICATIONS}/order.avsc", "--ignore", "amount"]
+SHOP = ["--drive", shlex.join(app("shop", "call", "{port}"))]
+# It gives the program a process group of its own, as `timeout` does.
+WRAPPER = [sys.executable, "-c", "import subprocess, sys; subprocess.run(sys.argv[1:], start_new_session=True)"]
+
+# The arguments, the exit status, and parts of the output.
+VERDICTS = {
+    "a jump is not blamed on the commit": (
+        [*ROWS, "--only", "kill-after-commit", "--", *app("rows", "resume-late")],
+        1,
+        ["\nskipped-input: "],
+    ),
+    "an alert is no dead letter": (
+        [*RECEIPTS, "--strike", "refused-write:mails", "--", *app("receipts", "alert")],
+        1,
+        ["\nfailed-write: thanks for order"],
+    ),
+    "a dead letter in Avro excuses its record": (
+        [*RECEIPTS, "--strike", "refused-write:receipts:orders-2@9", "--", *app("receipts")],
+        0,
+        ["refused-write:receipts", "dead letters stand for 1 result", "120 traced"],
+    ),
+    "the quiet run is judged": (
+        [*RECEIPTS, "--set", "message.max.bytes=20000", "--", *app("receipts", "large-mails")],
+        1,
+        ["\nfailed-write: ", "like 5 more", "MESSAGE_TOO_LARGE"],
+    ),
+    "a pass tells of doubles and of what it has left out": (
+        [*ROWS, "--only", "kill-before-commit", "--", *app("jobs")],
+        0,
+        ["\ndoubled: ", "\nnever struck: scaling"],
+    ),
+    "an accepted call must have its result": (
+        [*SHOP, "--only", "kill-before-produce", "--", *app("shop", "reply-first")],
+        1,
+        ["\nunconfirmed-write: "],
+    ),
+    "a freeze reaches behind a wrapper": (
+        [*ROWS_AND_THAW, "--only", "freeze-after-fetch", "--", *WRAPPER, *app("rows")],
+        0,
+        ["thawed is new"],
+    ),
+}
+Runs = dict[str, Future[subprocess.CompletedProcess[str]]]
+
+
+@pytest.fixture(scope="module")
+def runs(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Runs]:
+    """These runs mostly wait, so they go side by side."""
+    with ThreadPoolExecutor(4) as pool:
+        yield {name: pool.submit(sim_test, tmp_path_factory.mktemp("sim"), *PATIENT, *case[0]) for name, case in VERDICTS.items()}
+
+
+@pytest.mark.parametrize("name", VERDICTS)
+def test_verdict(runs: Runs, name: str) -> None:
+    _, status, parts = VERDICTS[name]
+    done = runs[name].result()
+
+    assert done.returncode == status, done.stdout
+    for part in parts:
+        assert part in done.stdout
+
+
 def test_a_finding_has_its_cause_its_cure_and_its_files(tmp_path: Path) -> None:
     # This program writes its last results after its last commit, and a busy machine may hold it up in between.
     done = sim_test(tmp_path, "--settle", "15s", "--patience", "5m", *ONE_KILL, "--", *INVOICES, "commit-first")
 
     assert done.returncode == 1, done.stdout
-    for part in ("is missing from invoices", "app1 commits orders-", "`commit()`", "--round 1 --"):
+    for part in ("is missing from invoices", "app1 commits orders-", "`commit()`", "--strike kill-after-commit:orders-2@0 --"):
         assert part in done.stdout
     [failure] = ElementTree.parse(tmp_path / "milena-test/junit.xml").iter("failure")
     assert failure.attrib["message"].startswith("early-commit: ")
@@ -75,6 +148,8 @@ producer.flush()
         (["--out", "my work", "--setup", "ls {dir}", "--", "true"], ['"$MILENA_ROUND_DIR"']),
         ([*PATIENT, *ONE_KILL, "--query", "echo an old row", "--", *INVOICES], ["before the program has started"]),
         (["--only", "flood", "--", "true"], ["unknown fault `flood`", "lost-leader"]),
+        (["--strike", "rebalance:orders", "--", "true"], ["no place of the input"]),
+        (["--input", "orders", "--schema", "orders-value", "--", "true"], ["--schema orders-value: "]),
         (["--out", ".", "--", "true"], ["files that no test has written"]),
     ],
 )

@@ -113,6 +113,14 @@ def test_a_cluster_fails_on_command(milena_cluster: Cluster) -> None:
         milena_cluster.fault("meteor", 1)
 
 
+def test_the_registry_of_a_cluster_starts_at_its_first_request(milena_cluster: Cluster) -> None:
+    assert "_schemas-0" not in milena_cluster.call("GET", "/cluster")["partitions"]
+
+    port = int(milena_cluster.registry.rpartition(":")[2])
+    assert json.loads(web.send(port, "GET", "/subjects", {}).body) == []
+    assert "_schemas-0" in milena_cluster.call("GET", "/cluster")["partitions"]
+
+
 def test_a_failed_start_gives_its_reason_and_leaves_nothing(temporary: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     for key in ("log.dirs", "metadata.log.dir"):
         with pytest.raises(MilenaError, match="a test broker chooses this itself"):

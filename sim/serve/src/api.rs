@@ -43,7 +43,7 @@ pub(super) fn refusal(status: StatusCode, message: &str) -> Response {
     with_status(status, &json!({ "error": message }))
 }
 
-fn with_status(status: StatusCode, body: &Value) -> Response {
+pub(super) fn with_status(status: StatusCode, body: &Value) -> Response {
     response(status, JSON, format!("{body:#}\n"))
 }
 

@@ -37,7 +37,7 @@ pub use ports::Addresses;
 use ports::{AllAddresses, Arrival, Ports};
 use relay::BrokerConnection;
 use served::{Note, Served};
-pub use trial::{InputOption, Promise, TestOptions, TestResult, test};
+pub use trial::{InputOption, Promise, SchemaOption, StrikeOption, TestOptions, TestResult, test};
 
 /// A served cluster runs until it is stopped. This stands for that in its plan and its world.
 const FOREVER: Duration = Duration::from_secs(100 * 365 * 24 * 3_600);

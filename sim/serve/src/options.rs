@@ -82,6 +82,8 @@ pub struct TopicOption {
 pub struct Extras {
     /// The port of a Schema Registry. With 0 the system chooses it.
     pub registry_port: Option<u16>,
+    /// Whether the registry starts only at its first request. Until then it has no topic.
+    pub defers_registry: bool,
     /// The user as whom clients must log in, with SASL/PLAIN.
     pub login: Option<Login>,
     /// The number of copies of a program under test. Each gets an entrance: a listener on each node.

@@ -8,7 +8,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use milena_client::{Client, ClientConfig, HostPort, NewTopic};
 use milena_http::Service;
-use milena_runtime::Task;
+use milena_runtime::{Task, sync};
 use milena_types::NodeId;
 use milena_world::{EPOCH_MS, World};
 
@@ -35,7 +35,7 @@ pub(super) struct Served {
     pub cluster: Cluster,
     pub aim: Arc<aim::State>,
     pub addresses: Arc<AllAddresses>,
-    pub registry: Option<Arc<dyn Service>>,
+    pub registry: Arc<sync::Mutex<Option<Arc<dyn Service>>>>,
     /// The number of copies of the program under test, if there is one.
     pub copies: Option<u16>,
     started_at: Duration,
@@ -54,6 +54,7 @@ pub(super) struct State {
     /// The nodes with a disk that may be out of service until they restart.
     pub need_restart: BTreeSet<NodeId>,
     pub misses: Misses,
+    pub registry_port: registry::RegistryPort,
     /// The two ends of each open connection of a client, by a serial number.
     pub connections: BTreeMap<u64, (Peer, NodeId)>,
     /// How often clients have connected to each node.
@@ -92,7 +93,7 @@ impl Served {
             cluster: Cluster::served(world, &options.plan(), properties, options.disk_bytes),
             aim: Arc::default(),
             addresses: Arc::new(addresses.clone()),
-            registry: None,
+            registry: Arc::default(),
             copies: extras.copies,
             started_at: Duration::ZERO,
             real_jump_ms: 0,
@@ -101,8 +102,8 @@ impl Served {
         served.cluster.supervise();
         served.until_healthy().await?;
         served.create_topics(options).await?;
-        if extras.registry_port.is_some() {
-            served.registry = Some(registry::start(&served).await?);
+        if extras.registry_port.is_some() && !extras.defers_registry {
+            registry::service(&served).await?;
         }
         served.until_healthy().await?;
 

@@ -100,7 +100,7 @@ pub(super) fn serve(serve: Serve) -> Result<bool, Problem> {
 }
 
 /// Serves the packages in `testkit`, in the way of `milena test-broker`.
-fn serve_for_tests(mut options: ServeOptions, extras: Extras) -> Result<(), String> {
+fn serve_for_tests(mut options: ServeOptions, mut extras: Extras) -> Result<(), String> {
     // The pipe ends with the test's process, even after SIGKILL. All data is in memory.
     std::thread::spawn(|| {
         let _ = io::copy(&mut io::stdin(), &mut io::sink());
@@ -109,6 +109,8 @@ fn serve_for_tests(mut options: ServeOptions, extras: Extras) -> Result<(), Stri
 
     options.port = 0;
     options.api_port = 0;
+    extras.defers_registry = extras.registry_port.is_none();
+    extras.registry_port.get_or_insert(0);
     crate::serve::serve_with(options, extras, |addresses, registry| {
         let mut line = json!({ "bootstrap": addresses.nodes.join(","), "api": addresses.api });
         if let Some(url) = registry {

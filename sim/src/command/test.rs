@@ -7,7 +7,9 @@ use clap::Args;
 use milena_config::Setting;
 
 use super::serve::{setting, topic};
-use crate::serve::{InputOption, Login, Promise, TestOptions, TestResult, TopicOption};
+use crate::serve::{
+    InputOption, Login, Promise, SchemaOption, StrikeOption, TestOptions, TestResult, TopicOption,
+};
 
 /// The exit status if the program could not be judged.
 const UNJUDGED: i32 = 2;
@@ -31,10 +33,16 @@ pub(super) struct Test {
     /// Feed a topic with the lines of a file, or with 60 orders in JSON. May be repeated.
     #[arg(long = "input", value_name = "TOPIC[=FILE]")]
     inputs: Vec<InputOption>,
+    /// Register an .avsc, .proto or .json file. TOPIC-value and TOPIC-key encode the input.
+    #[arg(long = "schema", value_name = "SUBJECT[=FILE]")]
+    schemas: Vec<SchemaOption>,
+    /// A shell command that calls the program at {port}, and prints the id of each accepted call.
+    #[arg(long, value_name = "SCRIPT")]
+    drive: Option<String>,
     /// A topic with results. May be repeated [default, without a script: all that it writes to].
     #[arg(long = "output", value_name = "TOPIC")]
     outputs: Vec<String>,
-    /// What must hold: at-least-once, exactly-once, order, no-gaps.
+    /// What must hold: at-least-once, exactly-once, order, no-gaps, every-input.
     #[arg(
         long = "promise",
         value_name = "LIST",
@@ -54,7 +62,7 @@ pub(super) struct Test {
     /// A shell command that runs before each round, such as one that empties a table.
     #[arg(long, value_name = "SCRIPT")]
     setup: Option<String>,
-    /// How many copies of the program run at once.
+    /// How many copies of the program run at once. With 2, it is also scaled up and down.
     #[arg(long, value_name = "N", default_value_t = 1)]
     copies: u16,
     /// The folder for logs, pages and junit.xml.
@@ -67,6 +75,9 @@ pub(super) struct Test {
     /// Run only this round, after the quiet runs.
     #[arg(long, value_name = "N", help_heading = "Rounds")]
     round: Option<usize>,
+    /// Run only this fault, at this place, as a finding names it.
+    #[arg(long, value_name = "FAULT[:TOPIC][:PLACE]", help_heading = "Rounds")]
+    strike: Option<StrikeOption>,
     /// Try only these faults.
     #[arg(
         long,
@@ -120,6 +131,8 @@ pub(super) fn test(test: Test) -> bool {
     options.command = test.command;
     options.copies = test.copies;
     options.inputs = test.inputs;
+    options.schemas = test.schemas;
+    options.drive = test.drive;
     options.outputs = test.outputs;
     options.promises = test.promises;
     options.ignored = test.ignored;
@@ -131,6 +144,7 @@ pub(super) fn test(test: Test) -> bool {
 
     options.rounds = test.rounds;
     options.round = test.round;
+    options.strike = test.strike;
     options.only = test.only;
     options.skipped = test.skip;
     options.keeps_going = test.keep_going;

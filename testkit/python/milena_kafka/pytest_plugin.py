@@ -28,7 +28,7 @@ def milena_with_companions(request: pytest.FixtureRequest) -> Iterator[BrokerWit
 
 @pytest.fixture
 def milena_cluster(request: pytest.FixtureRequest) -> Iterator[Cluster]:
-    """A simulated Kafka cluster at `.bootstrap`, with `.fault()`, `.heal()` and `.call()`."""
+    """A simulated Kafka cluster at `.bootstrap`, with `.registry`, `.fault()`, `.heal()` and `.call()`."""
     yield from _serve(Cluster, request)
 
 

@@ -5,16 +5,17 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use milena_runtime::sync::oneshot;
-use milena_types::NodeId;
+use milena_types::{ErrorCode, NodeId};
+use milena_wire::frame;
 use milena_wire::messages::produce_request::ProduceRequest;
 use milena_world::Salt;
 
-use super::failure::failure;
+use super::failure::{self, failure, without_length};
 use super::listen::Listener;
 use super::rules::{Candidate, Effect, Entry};
 use super::timeline::Exchange;
 use super::traffic::Call;
-use super::trap::Caught;
+use super::trap::{Caught, Decision, covered};
 use crate::judge::{Peer, Sender};
 use crate::{BrokerConnection, Served};
 
@@ -58,24 +59,38 @@ pub(crate) async fn exchange(
     passage.listen(served.elapsed(), |listener| listener.request());
 
     let hit = passage.rule();
-    let effect = match &hit {
+    let decision = match &hit {
         Some(entry) => {
             passage.delay(entry).await;
-            Some(entry.rule.effect)
+            Some(Decision {
+                effect: entry.rule.effect,
+                topic: None,
+            })
         }
         None => passage.pass_trap(None).await,
     };
+    let effect = decision.as_ref().map(|decision| decision.effect);
+    let only_topic = decision.and_then(|decision| decision.topic);
     let mut result = match effect {
         // A broker too has no other way to refuse records that are not acknowledged.
         Some(Effect::Fail(_)) if expects_no_reply(call) => {
             reset("acks=0 has no reply for an error")
+        }
+        Some(Effect::Fail(error)) if let Some(topic) = &only_topic => {
+            match passage.fail_topic(broker, &request, topic, error).await {
+                Some(reply) => Ok(Some(reply)),
+                None => reset("the rest of the request has no reply"),
+            }
         }
         Some(Effect::Fail(error)) => match failure(&call.header, call.body.clone(), error) {
             Some(reply) => Ok(Some(reply)),
             None => reset("the request cannot be decoded"),
         },
         Some(Effect::DropRequest) => reset("the request was dropped"),
-        Some(Effect::DropReply | Effect::Delay(_)) | None => broker.call(request.clone()).await,
+        Some(Effect::DropReply | Effect::Delay(_)) | None => {
+            passage.listen(served.elapsed(), |listener| listener.forwarded());
+            broker.call(request.clone()).await
+        }
     };
 
     let answered_at = served.elapsed();
@@ -91,18 +106,8 @@ pub(crate) async fn exchange(
         listener.reply(reply.as_ref(), is_received)
     });
 
-    let mut state = served.aim.lock();
-    served.cluster.metadata().with_image(|image| {
-        let topic_id = |name: &str| image.topic(name).map(|topic| topic.id);
-        call.enter(
-            reply.as_ref().filter(|_| is_received),
-            &topic_id,
-            &mut state.ledger,
-        );
-    });
-
     if hit.is_some() || !call.is_idle(reply.as_ref()) {
-        state.timeline.add(&Exchange {
+        served.aim.lock().timeline.add(&Exchange {
             call,
             sender: &passage.sender,
             broker: broker.node(),
@@ -118,7 +123,7 @@ pub(crate) async fn exchange(
 impl Passage<'_> {
     fn listen(&self, at: Duration, enter: impl FnOnce(&mut Listener)) {
         let transcript = &mut self.served.aim.lock().transcript;
-        if transcript.is_full() {
+        if transcript.is_closed() {
             return;
         }
 
@@ -143,10 +148,10 @@ impl Passage<'_> {
 
         // A request that names no group, such as a Fetch, counts for the groups of its client.
         let client = self.call.client();
-        let mut groups = state.ledger.groups();
+        let mut groups = Vec::from_iter(state.transcript.clients.keys().cloned());
         match self.call.named_groups() {
             Some(named) => groups = named,
-            None => groups.retain(|group| state.ledger.is_in(client, group)),
+            None => groups.retain(|group| state.transcript.is_in(&self.sender, group)),
         }
 
         let cluster = &self.served.cluster;
@@ -178,25 +183,82 @@ impl Passage<'_> {
     }
 
     /// Waits in the trap if it is set for this point, and returns what its owner has decided.
-    async fn pass_trap(&self, reply: Option<&Bytes>) -> Option<Effect> {
-        let trap = {
-            let state = &mut *self.served.aim.lock();
-            let metadata = self.served.cluster.metadata();
-            state.trap.take_if(|trap| {
-                trap.spared != Some(self.node)
-                    && metadata
-                        .with_image(|image| trap.stops(&self.call, reply, image, &state.transcript))
-            })?
-        };
+    async fn pass_trap(&self, reply: Option<&Bytes>) -> Option<Decision> {
+        self.enter_trap(reply)?.await.ok()
+    }
 
-        let (effect, decided) = oneshot::channel();
+    fn enter_trap(&self, reply: Option<&Bytes>) -> Option<oneshot::Receiver<Decision>> {
+        let state = self.served.aim.lock();
+        let trap = state
+            .trap
+            .as_ref()
+            .filter(|trap| !trap.caught.is_closed())?;
+        let call = &self.call;
+        let peer = self.sender.peer;
+
+        let metadata = self.served.cluster.metadata();
+        let covered = metadata.with_image(|image| covered(call, peer, image, &state.transcript));
+        if !trap.point.stops(call, reply, !covered.is_empty()) {
+            return None;
+        }
+
+        let (decision, decided) = oneshot::channel();
         let caught = Caught {
-            peer: self.sender.peer,
+            peer,
             node: self.node,
-            effect,
+            api: call.api,
+            topics: metadata.with_image(|image| call.topics(image)),
+            covered,
+            decision,
         };
         trap.caught.send(caught).ok()?;
-        decided.await.ok()
+        Some(decided)
+    }
+
+    /// The reply to a Produce in which only `topic` gets `error`. If all its topics failed, a program
+    /// that checks the writes to just one of them would seem to check all.
+    async fn fail_topic(
+        &self,
+        broker: &mut BrokerConnection,
+        request: &Bytes,
+        topic: &str,
+        error: ErrorCode,
+    ) -> Option<Bytes> {
+        let call = &self.call;
+        let version = call.header.api_version;
+        let names = self
+            .served
+            .cluster
+            .metadata()
+            .with_image(|image| call.topics(image));
+
+        let mut rest = call.request::<ProduceRequest>()?;
+        let mut refused = ProduceRequest::default();
+        for (data, name) in std::mem::take(&mut rest.topic_data).into_iter().zip(names) {
+            let part = if name == topic {
+                &mut refused
+            } else {
+                &mut rest
+            };
+            part.topic_data.push(data);
+        }
+
+        let mut response = failure::produce(refused, error.code(), version);
+        if !rest.topic_data.is_empty() {
+            let header = &request[..request.len() - call.body.len()];
+            let body = milena_wire::encode(&rest, version).ok()?;
+            let reply = broker
+                .call([header, &body[..]].concat().into())
+                .await
+                .ok()?;
+            response
+                .responses
+                .extend(call.response::<ProduceRequest>(reply.as_ref())?.responses);
+        }
+
+        let pieces =
+            frame::encode_response(call.api, version, call.header.correlation_id, &response);
+        without_length(pieces.ok()?)
     }
 }
 

@@ -117,7 +117,7 @@ pub(super) fn without_length(pieces: Vec<Piece>) -> Option<Bytes> {
     Some(whole.slice(frame::LENGTH_BYTES..))
 }
 
-fn produce(
+pub(super) fn produce(
     request: produce_request::ProduceRequest,
     error_code: i16,
     _: i16,

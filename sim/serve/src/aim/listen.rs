@@ -8,12 +8,14 @@ use milena_metadata::Image;
 use milena_types::{ErrorCode, NodeId, PartitionIndex, TopicId, TopicPartition};
 use milena_wire::messages::api_versions_request::ApiVersionsRequest;
 use milena_wire::messages::consumer_group_heartbeat_request::ConsumerGroupHeartbeatRequest;
+use milena_wire::messages::end_txn_request::EndTxnRequest;
 use milena_wire::messages::fetch_request::FetchRequest;
 use milena_wire::messages::init_producer_id_request::InitProducerIdRequest;
 use milena_wire::messages::join_group_request::JoinGroupRequest;
 use milena_wire::messages::list_offsets_request::ListOffsetsRequest;
 use milena_wire::messages::offset_commit_request::OffsetCommitRequest;
 use milena_wire::messages::produce_request::ProduceRequest;
+use milena_wire::messages::share_fetch_request::ShareFetchRequest;
 use milena_wire::messages::streams_group_heartbeat_request::StreamsGroupHeartbeatRequest;
 use milena_wire::messages::txn_offset_commit_request::TxnOffsetCommitRequest;
 use milena_wire::{ApiKey, Records, Str};
@@ -40,8 +42,35 @@ impl Listener<'_> {
         if self.transcript.peers.insert(self.sender.peer) {
             self.transcript.joined_at = self.at;
         }
-        self.transcript.has_share_fetches |= self.call.api == ApiKey::ShareFetch;
+        self.transcript.has_classic_members |= self.call.api == ApiKey::JoinGroup;
         self.learn_dialect();
+
+        if let Some(group) = self.call.group() {
+            let clients = self
+                .transcript
+                .clients
+                .entry(group.to_string())
+                .or_default();
+            if clients.insert(self.sender.clone()) {
+                self.transcript.count_entry(&group);
+                self.transcript.count_entry(&self.sender.client);
+            }
+        }
+
+        if let Some(fetch) = self.call.request::<ShareFetchRequest>()
+            && let Some(group) = fetch.group_id
+        {
+            for asked in fetch.topics {
+                if let Some(topic) = self.image.topic_by_id(asked.topic_id)
+                    && self
+                        .transcript
+                        .shares
+                        .insert((group.to_string(), topic.name.to_string()))
+                {
+                    self.transcript.count_entry(&group);
+                }
+            }
+        }
 
         if let Some(fetch) = self.call.request::<FetchRequest>() {
             for topic in &fetch.topics {
@@ -86,12 +115,22 @@ impl Listener<'_> {
         }
     }
 
+    /// Enters the acknowledgements of a request that goes on to its node. They take effect at once,
+    /// while the reply to a ShareFetch waits for further records.
+    pub(super) fn forwarded(&mut self) {
+        for (place, offsets) in self.call.acknowledged(self.image) {
+            self.add(Some(place), Action::Acknowledged { offsets });
+        }
+    }
+
     /// Enters the node's `reply`. A member or a commit counts even if the client never hears of it.
     pub(super) fn reply(&mut self, reply: Option<&Bytes>, is_received: bool) {
         let received = reply.filter(|_| is_received);
         self.produced(received);
         self.fetched(received);
+        self.acquired(received);
         self.committed(reply);
+        self.ended_transaction(reply);
 
         if let Some(member) = self.member_id(reply).filter(|id| !id.is_empty())
             && let Some(group) = self.call.group()
@@ -117,8 +156,10 @@ impl Listener<'_> {
             join.protocols
                 .first()
                 .and_then(|assignor| Dialect::named(&assignor.name))
-        } else {
+        } else if self.transcript.dialects.contains_key(client) {
             None
+        } else {
+            Dialect::named(client)
         };
 
         if let Some(dialect) = dialect
@@ -208,8 +249,16 @@ impl Listener<'_> {
                     continue;
                 };
                 let reader = (place.clone(), self.sender.clone());
-                let Some(offset) = self.transcript.positions.get(&reader).map(|at| at.offset)
-                else {
+
+                // A fetch session leaves out the positions that have not changed.
+                let asked = request
+                    .topics
+                    .iter()
+                    .filter(|asked| asked.topic == topic.topic && asked.topic_id == topic.topic_id)
+                    .flat_map(|asked| &asked.partitions)
+                    .find(|asked| asked.partition == index);
+                let known = self.transcript.positions.get(&reader).map(|at| at.offset);
+                let Some(offset) = asked.map(|asked| asked.fetch_offset).or(known) else {
                     continue;
                 };
 
@@ -229,6 +278,44 @@ impl Listener<'_> {
                         },
                     );
                 }
+            }
+        }
+    }
+
+    fn acquired(&mut self, reply: Option<&Bytes>) {
+        let response = self.call.response::<ShareFetchRequest>(reply);
+        for topic in response.unwrap_or_default().responses {
+            for data in topic.partitions {
+                let place = place(self.image, "", topic.topic_id, data.partition_index);
+                for records in data.acquired_records {
+                    // The isolation is a setting of the group, and no fault of its members.
+                    let fetched = Action::Fetched {
+                        offsets: records.first_offset..records.last_offset + 1,
+                        is_read_committed: true,
+                    };
+                    self.add(place.clone(), fetched);
+                }
+            }
+        }
+    }
+
+    fn ended_transaction(&mut self, reply: Option<&Bytes>) {
+        let Some(request) = self.call.request::<EndTxnRequest>() else {
+            return;
+        };
+
+        let key = (self.sender.peer, request.producer_id);
+        let response = self.call.response::<EndTxnRequest>(reply);
+        if !request.committed {
+            self.transcript.open_commits.remove(&key);
+        } else if response.is_some_and(|response| response.error_code == 0) {
+            for commit in self
+                .transcript
+                .open_commits
+                .remove(&key)
+                .unwrap_or_default()
+            {
+                self.add(Some(commit.place), commit.action);
             }
         }
     }
@@ -280,26 +367,41 @@ impl Listener<'_> {
     ) {
         let error = errors.iter().find(|(other, _)| *other == place);
         let answer = error.map_or(Answer::Missing, |(_, code)| answer(*code, offset));
-        self.add(
-            place,
-            Action::Committed {
-                group: group.to_owned(),
-                offset,
-                answer,
-            },
-        );
+        let action = Action::Committed {
+            group: group.to_owned(),
+            offset,
+            answer,
+        };
+
+        match self.call.request::<TxnOffsetCommitRequest>() {
+            Some(request) if answer.is_accepted() => {
+                let event = place.map(|place| self.event(place, action));
+                let key = (self.sender.peer, request.producer_id);
+                self.transcript
+                    .open_commits
+                    .entry(key)
+                    .or_default()
+                    .extend(event);
+                self.transcript.count_entry(group);
+                self.transcript.has_transactional_commits = true;
+            }
+            _ => self.add(place, action),
+        }
     }
 
     fn add(&mut self, place: Option<Place>, action: Action) {
         if let Some(place) = place {
-            let sender = self.sender.clone();
-            self.transcript.add(Event {
-                at: self.at,
-                sender,
-                node: self.node,
-                place,
-                action,
-            });
+            self.transcript.add(self.event(place, action));
+        }
+    }
+
+    fn event(&self, place: Place, action: Action) -> Event {
+        Event {
+            at: self.at,
+            sender: self.sender.clone(),
+            node: self.node,
+            place,
+            action,
         }
     }
 }

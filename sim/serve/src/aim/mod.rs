@@ -1,17 +1,16 @@
 //! What a served cluster does about the requests of applications.
 //!
 //! Each request passes `exchange.rs`, where a rule may hit it (`rules.rs`, `failure.rs`) or a trap
-//! may stop it (`trap.rs`). What the client gets is entered in a ledger (`traffic.rs`, `ledger.rs`),
-//! in the transcript (`listen.rs`) and on a timeline (`timeline.rs`). The report compares them with
-//! the logs (`report.rs`, `findings.rs`).
+//! may stop it (`trap.rs`). What the client gets is entered in the transcript (`traffic.rs`,
+//! `listen.rs`) and on a timeline (`timeline.rs`). The report gives the judge's view of it
+//! (`report.rs`, `lists.rs`).
 //! Scenarios combine rules and faults (`scenarios.rs`, `stage.rs`).
 
 pub(super) mod client_faults;
 mod exchange;
 mod failure;
-mod findings;
-mod ledger;
 mod listen;
+mod lists;
 mod report;
 mod rule_routes;
 mod rules;
@@ -55,7 +54,6 @@ pub(super) struct Inner {
     pub transcript: Transcript,
     pub trap: Option<Trap>,
     rules: rules::Rules,
-    ledger: ledger::Ledger,
     timeline: timeline::Timeline,
     /// The name of the scenario that runs.
     scenario: Option<&'static str>,

@@ -1,5 +1,5 @@
 //! `GET /report`: reads the logs, the committed offsets and the transactions as a client, for the
-//! [`Findings`]. What cannot be read just now is named in the report.
+//! [`Lists`]. What cannot be read just now is named in the report.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -8,12 +8,10 @@ use milena_client::{
     Client, ClientError, CommittedOffsets, TransactionDescription, TransactionFilter,
     TransactionState,
 };
-use milena_types::TopicIdPartition;
 use milena_types::internal_topics::is_internal;
 use serde_json::{Value, json};
 
-use super::findings::{Findings, LISTED_MAX, OpenTransaction, Originals, Progress};
-use super::ledger::{ENTRIES_MAX, Ledger};
+use super::lists::{LISTED_MAX, Lists, OpenTransaction, Originals, Progress};
 use super::rule_routes;
 use crate::judge::{self, Cause, Evidence, Log, Sender, read_logs};
 use crate::{BadRequest, Fields, Served};
@@ -31,26 +29,25 @@ pub(super) async fn report(served: &Served, mut fields: Fields) -> Result<Value,
     fields.end(&["topic"])?;
 
     let client = served.client();
-    let mut findings = Findings::default();
+    let mut lists = Lists::default();
 
-    // Consumers may go on meanwhile. What they have committed was fetched before, so the ledger is
-    // copied after the offsets are known.
-    let groups = served.aim.lock().ledger.groups();
-    let committed = committed_offsets(&client, &groups, &mut findings).await;
-    let ledger = served.aim.lock().ledger.clone();
-    if ledger.is_incomplete() {
-        findings.lacks(format!(
-            "groups are left out: their fetches need more than {ENTRIES_MAX} entries"
-        ));
+    // Consumers may go on meanwhile. What they have committed was fetched before, so the transcript
+    // is copied after the offsets are known.
+    let groups = Vec::from_iter(served.aim.lock().transcript.clients.keys().cloned());
+    let mut committed = committed_offsets(&client, &groups, &mut lists).await;
+    let transcript = served.aim.lock().transcript.clone();
+    if transcript.is_closed() {
+        committed.clear();
+        lists.lacks("groups are left out: they have fetched too often".to_owned());
     }
 
-    let transcript = served.aim.lock().transcript.clone();
     let settled_until = if served.lock().connections.is_empty() {
         served.elapsed()
     } else {
         served.elapsed().saturating_sub(RETRIES_END)
     };
-    let (logs, left_out) = read_logs(served, &client, topic.as_deref()).await;
+    let is_wanted = |name: &str| topic.as_ref().is_none_or(|topic| topic == name);
+    let (logs, left_out) = read_logs(served, &client, is_wanted).await;
     let evidence = Evidence {
         transcript: &transcript,
         logs: &logs,
@@ -58,30 +55,30 @@ pub(super) async fn report(served: &Served, mut fields: Fields) -> Result<Value,
     };
     let mut judgement = evidence.judge();
     for sentence in left_out.into_iter().chain(judgement.undecided.drain(..)) {
-        findings.lacks(sentence);
+        lists.lacks(sentence);
     }
-    if transcript.has_share_fetches {
-        findings.lacks("share groups are left out".to_owned());
+    if !transcript.shares.is_empty() {
+        lists.lacks("share groups are left out".to_owned());
     }
 
     let mut originals: BTreeMap<&str, Originals> = BTreeMap::new();
     for log in &logs {
         let originals = originals.entry(log.place.topic()).or_default();
         for record in &log.committed {
-            findings.compare(&log.place.partition, record, originals);
+            lists.compare(&log.place.partition, record, originals);
         }
 
-        let earlier = findings.skipped.len();
-        follow_groups(log, &ledger, &committed, &mut findings);
-        for stretch in &findings.skipped[earlier..] {
-            let is_member = |sender: &Sender| ledger.is_in(&sender.client, &stretch.group);
+        let earlier = lists.skipped.len();
+        follow_groups(log, &evidence, &committed, &mut lists);
+        for stretch in &lists.skipped[earlier..] {
+            let is_member = |sender: &Sender| transcript.is_in(sender, &stretch.group);
             judgement.add(evidence.skipped(log, stretch.first, stretch.records, is_member));
         }
     }
 
     match open_transactions(&client).await {
-        Ok(open) => findings.open_transactions = open.into_iter().map(listed).collect(),
-        Err(error) => findings.lacks(format!("transactions are left out: {error}")),
+        Ok(open) => lists.open_transactions = open.into_iter().map(listed).collect(),
+        Err(error) => lists.lacks(format!("transactions are left out: {error}")),
     }
 
     let history = served.history();
@@ -98,7 +95,7 @@ pub(super) async fn report(served: &Served, mut fields: Fields) -> Result<Value,
     }
     warnings.truncate(LISTED_MAX);
 
-    let mut report = json!(findings);
+    let mut report = json!(lists);
     report["findings"] = explained.into();
     report["warnings"] = warnings.into();
     report["struck_nothing"] = [served.misses(), rule_routes::without_hits(served)]
@@ -151,16 +148,16 @@ fn check_topic(served: &Served, wanted: &str) -> Result<(), BadRequest> {
 async fn committed_offsets(
     client: &Client,
     groups: &[String],
-    findings: &mut Findings,
+    lists: &mut Lists,
 ) -> BTreeMap<String, CommittedOffsets> {
     let mut committed = BTreeMap::new();
     match client.committed_offsets(groups).await {
-        Err(error) => findings.lacks(format!("groups are left out: {error}")),
+        Err(error) => lists.lacks(format!("groups are left out: {error}")),
         Ok(by_group) => {
             for (group, offsets) in by_group {
                 match offsets {
                     Ok(offsets) => drop(committed.insert(group, offsets)),
-                    Err(error) => findings.lacks(format!("group {group:?} is left out: {error}")),
+                    Err(error) => lists.lacks(format!("group {group:?} is left out: {error}")),
                 }
             }
         }
@@ -171,40 +168,27 @@ async fn committed_offsets(
 /// Follows each group that has committed an offset in the partition.
 fn follow_groups(
     log: &Log,
-    ledger: &Ledger,
+    evidence: &Evidence,
     committed: &BTreeMap<String, CommittedOffsets>,
-    findings: &mut Findings,
+    lists: &mut Lists,
 ) {
-    if ledger.is_incomplete() {
-        return;
-    }
-
+    let transcript = evidence.transcript;
     let partition = &log.place.partition;
-    let offsets: Vec<i64> = log
-        .committed
-        .iter()
-        .map(|record| record.offset.get())
-        .collect();
-    let by_id = TopicIdPartition {
-        topic_id: log.place.topic_id,
-        partition: partition.partition,
-    };
     let mut groups = Vec::new();
     for (group, committed) in committed {
         groups.extend(committed.get(partition).map(|at| (group, at.offset)));
     }
 
     for (group, committed) in &groups {
-        let is_in_another = |client: &&str| {
+        let ledger = evidence.ledger(log, |sender| transcript.is_in(sender, group));
+        let is_in_another = |sender: &&Sender| {
             let mut others = groups.iter().filter(|(other, _)| other != group);
-            others.any(|(other, _)| ledger.is_in(client, other))
+            others.any(|(other, _)| transcript.is_in(sender, other))
         };
-        let shared = ledger
-            .readers(group, &by_id)
-            .into_iter()
-            .find(is_in_another);
-        if let Some(client) = shared {
-            findings.lacks(format!(
+        let fetches = ledger.iter().flat_map(|entry| &entry.fetches);
+        let shared = fetches.map(|fetch| &fetch.sender).find(is_in_another);
+        if let Some(Sender { client, .. }) = shared {
+            lists.lacks(format!(
                 "the fetches of group {group:?} cannot be told from those of another group; \
                  give each its own client.id instead of {client:?}"
             ));
@@ -214,9 +198,8 @@ fn follow_groups(
             group,
             partition,
             committed: committed.get(),
-            deliveries: ledger.of_group(group, &by_id),
             is_shared: shared.is_some(),
         };
-        findings.follow(&progress, &offsets);
+        lists.follow(&progress, &ledger);
     }
 }

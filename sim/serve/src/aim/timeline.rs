@@ -117,7 +117,7 @@ impl Timeline {
                 "{}\nwhy:      {}\ncure:     {}",
                 finding.what,
                 finding.cause.why(),
-                finding.cure()
+                finding.cure
             ),
             events: (0..view.moments.len()).filter(is_evidence).collect(),
         });

@@ -1,16 +1,14 @@
-//! Reads from requests and replies which client belongs to which group, and what it has fetched.
+//! Reads from a request which groups, topics and records it is about.
 
 use std::ops::Range;
 
 use bytes::Bytes;
 use milena_batch::Batch;
 use milena_metadata::Image;
-use milena_types::{PartitionIndex, TopicId, TopicIdPartition};
 use milena_wire::frame::{self, RequestHeader};
 use milena_wire::messages::add_offsets_to_txn_request::AddOffsetsToTxnRequest;
 use milena_wire::messages::consumer_group_heartbeat_request::ConsumerGroupHeartbeatRequest;
 use milena_wire::messages::fetch_request::FetchRequest;
-use milena_wire::messages::fetch_response::FetchableTopicResponse;
 use milena_wire::messages::heartbeat_request::HeartbeatRequest;
 use milena_wire::messages::join_group_request::JoinGroupRequest;
 use milena_wire::messages::leave_group_request::LeaveGroupRequest;
@@ -26,7 +24,11 @@ use milena_wire::messages::sync_group_request::SyncGroupRequest;
 use milena_wire::messages::txn_offset_commit_request::TxnOffsetCommitRequest;
 use milena_wire::{ApiKey, Records, Request, Str, decode_prefix};
 
-use super::ledger::Ledger;
+use super::listen::place;
+use crate::judge::Place;
+
+/// The types of acknowledgements after which a record is not delivered again: accept and reject.
+const FINAL_ACKNOWLEDGEMENTS: [i8; 2] = [1, 3];
 
 /// The APIs whose topics [`Call::topics`] knows.
 pub(super) const APIS_WITH_TOPICS: [ApiKey; 5] = [
@@ -36,9 +38,6 @@ pub(super) const APIS_WITH_TOPICS: [ApiKey; 5] = [
     ApiKey::OffsetCommit,
     ApiKey::TxnOffsetCommit,
 ];
-
-/// Finds the id of a topic by its name.
-type TopicIds<'f> = &'f dyn Fn(&str) -> Option<TopicId>;
 
 /// A request of a client.
 pub(super) struct Call {
@@ -81,21 +80,6 @@ impl Call {
         let mut body = reply?.clone();
         frame::decode_response_header(&mut body, self.api, self.header.api_version).ok()?;
         decode_prefix(&mut body, self.header.api_version).ok()
-    }
-
-    /// Enters the request and the reply that the client gets.
-    pub(super) fn enter(&self, reply: Option<&Bytes>, topic_ids: TopicIds, ledger: &mut Ledger) {
-        if let Some(group) = self.group() {
-            ledger.belongs(self.client(), &group);
-        }
-
-        if let Some(request) = self.request::<FetchRequest>()
-            && let Some(response) = self.response::<FetchRequest>(reply)
-        {
-            for topic in &response.responses {
-                self.enter_fetched(&request, topic, topic_ids, ledger);
-            }
-        }
     }
 
     /// Whether this is what a consumer does while nothing happens: a fetch without records, or a
@@ -190,41 +174,46 @@ impl Call {
         names
     }
 
-    fn enter_fetched(
-        &self,
-        request: &FetchRequest,
-        topic: &FetchableTopicResponse,
-        topic_ids: TopicIds,
-        ledger: &mut Ledger,
-    ) {
-        // Each version has either the name or the id.
-        let topic_id = topic_ids(&topic.topic).unwrap_or(topic.topic_id);
-        let mut topics = request.topics.iter();
-        let asked =
-            topics.find(|asked| asked.topic == topic.topic && asked.topic_id == topic.topic_id);
-        let asked = asked.map_or([].as_slice(), |asked| &asked.partitions);
+    /// The records that a member of a share group is done with by this request.
+    pub(super) fn acknowledged(&self, image: &Image) -> Vec<(Place, Range<i64>)> {
+        let mut acknowledged = Vec::new();
 
-        for data in &topic.partitions {
-            let Some(mut offsets) = data.records.clone().and_then(offsets_in) else {
-                continue;
+        // The two requests have the same fields, but no common type.
+        macro_rules! collect {
+            ($request:ty) => {
+                for topic in self.request::<$request>().unwrap_or_default().topics {
+                    for data in topic.partitions {
+                        let place = place(image, "", topic.topic_id, data.partition_index);
+                        for batch in data.acknowledgement_batches {
+                            let offsets = batch.first_offset..batch.last_offset.saturating_add(1);
+                            for part in final_parts(offsets, &batch.acknowledge_types) {
+                                acknowledged.extend(place.clone().map(|place| (place, part)));
+                            }
+                        }
+                    }
+                }
             };
+        }
+        collect!(ShareFetchRequest);
+        collect!(ShareAcknowledgeRequest);
+        acknowledged
+    }
+}
 
-            // The client skips the part of the first batch that is before its position. A fetch
-            // session leaves out a position that was at the end of the log, where a batch begins.
-            if let Some(position) = asked
-                .iter()
-                .find(|asked| asked.partition == data.partition_index)
-            {
-                offsets.start = offsets.start.max(position.fetch_offset);
-            }
-
-            let partition = TopicIdPartition {
-                topic_id,
-                partition: PartitionIndex(data.partition_index),
+/// The accepted and rejected parts of a batch, which has one type for all offsets or one for each.
+fn final_parts(offsets: Range<i64>, types: &[i8]) -> Vec<Range<i64>> {
+    let mut parts = Vec::new();
+    for (offset, kind) in offsets.clone().zip(types) {
+        if FINAL_ACKNOWLEDGEMENTS.contains(kind) {
+            let end = if types.len() == 1 {
+                offsets.end
+            } else {
+                offset + 1
             };
-            ledger.delivered(self.client(), partition, offsets);
+            parts.push(offset..end);
         }
     }
+    parts
 }
 
 /// The offsets of the complete batches in `records`. The last one may be cut off.

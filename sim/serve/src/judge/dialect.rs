@@ -10,25 +10,33 @@ pub(crate) enum Dialect {
     KafkaPython,
     FranzGo,
     Sarama,
+    KafkaGo,
     KafkaJs,
 }
 
-/// Each field completes the sentence "Use …".
+/// The names of settings and calls.
 pub(super) struct Spelling {
     pub acks_all: &'static str,
     pub idempotence: &'static str,
     pub read_committed: &'static str,
     pub earliest: &'static str,
     pub no_reset: &'static str,
-    pub manual_commit: &'static str,
+    pub commit: &'static str,
+    /// A sentence about commits that the program does not ask for. The wire cannot tell them apart.
+    pub auto_commit: &'static str,
+    pub on_revoke: &'static str,
     pub delivery_result: &'static str,
-    pub transactions: &'static str,
+    pub send_offsets: &'static str,
 }
 
 impl Dialect {
     /// The library that has this name in ApiVersions, as its default `client.id`, or for its
     /// assignor.
     pub fn named(name: &str) -> Option<Dialect> {
+        if name.contains("segmentio/kafka-go") {
+            return Some(Dialect::KafkaGo);
+        }
+
         let prefixes = [
             ("apache-kafka-java", Dialect::Java),
             ("librdkafka", Dialect::Librdkafka),
@@ -53,15 +61,19 @@ impl Dialect {
                 read_committed: "`isolation.level=read_committed`",
                 earliest: "`auto.offset.reset=earliest`",
                 no_reset: "`auto.offset.reset=none`",
-                manual_commit: "`enable.auto.commit=false` and `commitSync()`",
+                commit: "`commitSync()`",
+                auto_commit: "If automatic commits are on, use `enable.auto.commit=false`.",
+                on_revoke: "`onPartitionsRevoked()`",
                 delivery_result: "`get()` on the future of each `send()`",
-                transactions: "`transactional.id` and `sendOffsetsToTransaction()`",
+                send_offsets: "`sendOffsetsToTransaction()`",
             },
             Dialect::Librdkafka => Spelling {
                 no_reset: "`auto.offset.reset=error`",
-                manual_commit: "`enable.auto.commit=false` and `commit()`",
+                commit: "`commit()`",
+                auto_commit: "If automatic commits are on, use `enable.auto.commit=false`.",
+                on_revoke: "`on_revoke`",
                 delivery_result: "the delivery report (`on_delivery`) after `flush()`",
-                transactions: "`transactional.id` and `send_offsets_to_transaction()`",
+                send_offsets: "`send_offsets_to_transaction()`",
                 ..Dialect::Java.spelling()
             },
             Dialect::KafkaPython => Spelling {
@@ -70,9 +82,11 @@ impl Dialect {
                 read_committed: "`isolation_level='read_committed'`",
                 earliest: "`auto_offset_reset='earliest'`",
                 no_reset: "`auto_offset_reset='none'`",
-                manual_commit: "`enable_auto_commit=False` and `commit()`",
+                commit: "`commit()`",
+                auto_commit: "If automatic commits are on, use `enable_auto_commit=False`.",
+                on_revoke: "`on_partitions_revoked()`",
                 delivery_result: "the future of each `send()`",
-                transactions: "`transactional_id` and `send_offsets_to_transaction()`",
+                send_offsets: "`send_offsets_to_transaction()`",
             },
             Dialect::FranzGo => Spelling {
                 acks_all: "`kgo.RequiredAcks(kgo.AllISRAcks())`",
@@ -80,9 +94,11 @@ impl Dialect {
                 read_committed: "`kgo.FetchIsolationLevel(kgo.ReadCommitted())`",
                 earliest: "`kgo.ConsumeResetOffset(kgo.NewOffset().AtStart())`",
                 no_reset: "`kgo.ConsumeResetOffset(kgo.NoResetOffset())`",
-                manual_commit: "`kgo.DisableAutoCommit()` and `CommitRecords()`",
+                commit: "`CommitRecords()`",
+                auto_commit: "If automatic commits are on, use `kgo.DisableAutoCommit()`.",
+                on_revoke: "`kgo.OnPartitionsRevoked()`",
                 delivery_result: "`ProduceSync(…).FirstErr()`",
-                transactions: "`kgo.NewGroupTransactSession()`",
+                send_offsets: "`kgo.NewGroupTransactSession()`",
             },
             Dialect::Sarama => Spelling {
                 acks_all: "`Producer.RequiredAcks = sarama.WaitForAll`",
@@ -90,9 +106,23 @@ impl Dialect {
                 read_committed: "`Consumer.IsolationLevel = sarama.ReadCommitted`",
                 earliest: "`Consumer.Offsets.Initial = sarama.OffsetOldest`",
                 no_reset: "`Consumer.Group.ResetInvalidOffsets = false`",
-                manual_commit: "`MarkMessage()`",
+                commit: "`MarkMessage()`",
+                auto_commit: "Sarama commits up to the highest mark.",
+                on_revoke: "`ConsumeClaim()`, when its session ends",
                 delivery_result: "the error of `SendMessage()`",
-                transactions: "`Producer.Transaction.ID` and `AddMessageToTxn()`",
+                send_offsets: "`AddMessageToTxn()`",
+            },
+            Dialect::KafkaGo => Spelling {
+                acks_all: "`RequiredAcks: kafka.RequireAll`",
+                idempotence: "a client with idempotence, which kafka-go's `Writer` lacks",
+                read_committed: "`IsolationLevel: kafka.ReadCommitted`",
+                earliest: "`StartOffset: kafka.FirstOffset`",
+                no_reset: "`OffsetOutOfRangeError: true`",
+                commit: "`CommitMessages()`",
+                auto_commit: "`ReadMessage()` commits by itself, and `FetchMessage()` does not.",
+                on_revoke: "the function of `Generation.Start()`, when its context ends",
+                delivery_result: "the error of `WriteMessages()`, without `Async`",
+                send_offsets: "a client whose writer has transactions",
             },
             Dialect::KafkaJs => Spelling {
                 acks_all: "`acks: -1`",
@@ -100,9 +130,12 @@ impl Dialect {
                 read_committed: "`readUncommitted: false`",
                 earliest: "`fromBeginning: true`",
                 no_reset: "`admin.fetchTopicOffsets()` at the start, for the lowest offsets",
-                manual_commit: "`autoCommit: false` and `commitOffsets()`",
+                commit: "`commitOffsets()` or `resolveOffset()`",
+                auto_commit: "With `autoCommit`, a handler commits by returning: await its work, and \
+                              give `eachBatch` the option `eachBatchAutoResolve: false`.",
+                on_revoke: "the handler of `REBALANCING`",
                 delivery_result: "`await producer.send()`",
-                transactions: "`transactionalId` and `transaction.sendOffsets()`",
+                send_offsets: "`transaction.sendOffsets()`",
             },
         }
     }

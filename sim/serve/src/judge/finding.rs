@@ -6,32 +6,13 @@ use std::time::Duration;
 use milena_batch::Record;
 use serde_json::{Value, json};
 
-use super::{Dialect, Event, Transcript};
+use super::{Cause, Event, Transcript};
 use crate::Note;
 
 /// How many characters of a record are shown.
 const RECORD_CHARS_MAX: usize = 200;
 /// How many lines of the history a finding shows.
 const NOTES_MAX: usize = 8;
-
-/// Why records were harmed.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Cause {
-    WeakAcks,
-    LostByCluster,
-    FailedWrite,
-    AbortedWrite,
-    EarlyCommit,
-    ResetToLatest,
-    SkippedInput,
-    BehindRetention,
-    NoIdempotence,
-    RepeatedWork,
-    ChangedResult,
-    ReorderedRetry,
-    AbortedRead,
-    Unknown,
-}
 
 #[derive(Clone, Debug)]
 pub(crate) struct Finding {
@@ -45,7 +26,7 @@ pub(crate) struct Finding {
     pub steps: Vec<Step>,
     /// The records, if a client has written them.
     pub records: Vec<Record>,
-    dialect: Dialect,
+    pub cure: String,
 }
 
 /// An event of a finding.
@@ -72,6 +53,7 @@ impl Finding {
             });
         }
         steps.sort_by_key(|step| step.at);
+        steps.dedup();
 
         let client = events.first().map_or("", |event| &event.sender.client);
         let topic = events.first().map_or("", |event| event.place.topic());
@@ -83,7 +65,7 @@ impl Finding {
             topic: topic.to_owned(),
             steps,
             records: Vec::new(),
-            dialect: transcript.dialect(client),
+            cure: cause.cure(client, events, transcript),
         }
     }
 
@@ -116,10 +98,6 @@ impl Finding {
         self.steps.sort_by_key(|step| step.at);
     }
 
-    pub fn cure(&self) -> String {
-        self.cause.cure(self.dialect)
-    }
-
     pub fn to_json(&self) -> Value {
         let event = |step: &Step| json!({ "at_ms": step.at.as_millis() as u64, "text": step.text });
         json!({
@@ -129,7 +107,7 @@ impl Finding {
             "records": self.count,
             "what": self.what,
             "why": self.cause.why(),
-            "cure": self.cure(),
+            "cure": self.cure,
             "events": self.steps.iter().map(event).collect::<Vec<_>>(),
         })
     }
@@ -141,105 +119,7 @@ impl fmt::Display for Finding {
         for step in &self.steps {
             writeln!(f, "{:9.3}s  {}", step.at.as_secs_f64(), step.text)?;
         }
-        write!(f, "\nwhy:   {}\ncure:  {}", self.cause.why(), self.cure())
-    }
-}
-
-impl Cause {
-    pub fn name(self) -> &'static str {
-        match self {
-            Cause::WeakAcks => "weak-acks",
-            Cause::LostByCluster => "lost-by-cluster",
-            Cause::FailedWrite => "failed-write",
-            Cause::AbortedWrite => "aborted-write",
-            Cause::EarlyCommit => "early-commit",
-            Cause::ResetToLatest => "reset-to-latest",
-            Cause::SkippedInput => "skipped-input",
-            Cause::BehindRetention => "behind-retention",
-            Cause::NoIdempotence => "no-idempotence",
-            Cause::RepeatedWork => "repeated-work",
-            Cause::ChangedResult => "changed-result",
-            Cause::ReorderedRetry => "reordered-retry",
-            Cause::AbortedRead => "aborted-read",
-            Cause::Unknown => "unknown-cause",
-        }
-    }
-
-    pub fn why(self) -> &'static str {
-        match self {
-            Cause::WeakAcks => {
-                "With acks=1 or acks=0, a write counts as done before a second replica has it."
-            }
-            Cause::LostByCluster => "No replica that had the record became the next leader.",
-            Cause::FailedWrite => "The write failed, and the program never sent the record again.",
-            Cause::AbortedWrite => "Its transaction was aborted, and no later one had the record.",
-            Cause::EarlyCommit => {
-                "The offset was committed before the work was done, so nobody read the input again."
-            }
-            Cause::ResetToLatest => {
-                "The consumer had no valid committed offset, and began at the end of the log."
-            }
-            Cause::SkippedInput => "The consumer moved past records that it had not fetched.",
-            Cause::BehindRetention => {
-                "Records were deleted before the consumer came to them, and it went on without them."
-            }
-            Cause::NoIdempotence => {
-                "The producer retried a write that was stored. Without idempotence, it is stored again."
-            }
-            Cause::RepeatedWork => {
-                "Input that is not committed is delivered again, and the work is not safe to repeat."
-            }
-            Cause::ChangedResult => {
-                "The result depends on state that was lost, or that has counted some input twice."
-            }
-            Cause::ReorderedRetry => "A write failed, and a later one was stored before its retry.",
-            Cause::AbortedRead => "A read_uncommitted consumer also gets aborted records.",
-            Cause::Unknown => "The requests of the program show no cause.",
-        }
-    }
-
-    pub(super) fn cure(self, dialect: Dialect) -> String {
-        let spelling = dialect.spelling();
-        match self {
-            Cause::WeakAcks => format!("Use {}.", spelling.acks_all),
-            Cause::LostByCluster => "Use three replicas, `min.insync.replicas=2` and \
-                                     `unclean.leader.election.enable=false`."
-                .to_owned(),
-            Cause::FailedWrite => format!(
-                "Use {}. After an error, send again, or stop without a commit.",
-                spelling.delivery_result
-            ),
-            Cause::AbortedWrite => "After an abort, go back to the committed offsets.".to_owned(),
-            Cause::EarlyCommit => format!(
-                "Use {}, after the work is done and its writes are acknowledged.",
-                spelling.manual_commit
-            ),
-            Cause::ResetToLatest => format!("Use {}.", spelling.earliest),
-            Cause::SkippedInput => {
-                "Commit the offset of the last processed record plus one, and seek no further."
-                    .to_owned()
-            }
-            Cause::BehindRetention => format!(
-                "Use {}, and stop at a gap. Keep `retention.ms` above your longest outage.",
-                spelling.no_reset
-            ),
-            Cause::NoIdempotence => format!("Use {}.", spelling.idempotence),
-            Cause::ReorderedRetry => {
-                format!(
-                    "Use {}, and leave retries to the client.",
-                    spelling.idempotence
-                )
-            }
-            Cause::RepeatedWork => format!(
-                "Store each result under a unique key from its input. Between topics, use {}.",
-                spelling.transactions
-            ),
-            Cause::ChangedResult => {
-                "Store the state and the offsets of its input in one transaction.".to_owned()
-            }
-            Cause::AbortedRead => format!("Use {}.", spelling.read_committed),
-            Cause::Unknown => "Look at the program's log from the fault on.".to_owned(),
-        }
+        write!(f, "\nwhy:   {}\ncure:  {}", self.cause.why(), self.cure)
     }
 }
 

@@ -35,14 +35,14 @@ pub(crate) struct Log {
     pub leader: Option<(NodeId, LeaderEpoch)>,
 }
 
-/// The logs of all topics, or of the `wanted` one, and a sentence for each part that is left out.
+/// The logs of the wanted topics, and a sentence for each part that is left out.
 pub(crate) async fn read_logs(
     served: &Served,
     client: &Client,
-    wanted: Option<&str>,
+    is_wanted: impl Fn(&str) -> bool,
 ) -> (Vec<Log>, Vec<String>) {
     let mut unread = served.cluster.metadata().with_image(empty_logs);
-    unread.retain(|log| wanted.is_none_or(|topic| topic == log.place.topic()));
+    unread.retain(|log| is_wanted(log.place.topic()));
     unread.sort_by_key(|log| log.place.partition.clone());
 
     let mut logs = Vec::new();

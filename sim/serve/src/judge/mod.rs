@@ -1,11 +1,13 @@
 //! Says what went wrong with the records of applications, why, and what cures it.
 //!
-//! The `transcript` has what clients sent and got, and `logs` what the cluster has kept. `writes`
-//! and `reads` compare the two without any I/O. Each `finding` names its cure in the `dialect` of
-//! the client, as do the warnings of `risks`.
+//! The `transcript` has what clients sent and got, and `logs` what the cluster has kept. `writes`,
+//! `reads` and the `ledger` compare the two without any I/O. Each `finding` has a `cause`, and names
+//! its cure in the `dialect` of the client, as do the warnings of `risks`.
 
+mod cause;
 mod dialect;
 mod finding;
+mod ledger;
 mod logs;
 mod reads;
 mod risks;
@@ -16,8 +18,10 @@ mod writes;
 
 use std::time::Duration;
 
+pub(crate) use cause::Cause;
 pub(crate) use dialect::Dialect;
-pub(crate) use finding::{Cause, Finding, counted, shortened, text_of};
+pub(crate) use finding::{Finding, counted, shortened, text_of};
+pub(crate) use ledger::Entry;
 pub(crate) use logs::{Log, read_logs};
 pub(crate) use risks::{Risk, risks, warnings};
 pub(crate) use transcript::{Action, Answer, Event, Peer, Place, Sender, Transcript, Write};

@@ -1,7 +1,5 @@
 //! Finds the records that consumers have missed, or have read though they were aborted.
 
-use std::collections::BTreeSet;
-
 use super::finding::shown;
 use super::logs::{record_at, records_in};
 use super::{Action, Cause, Event, Evidence, Finding, Judgement, Log, Sender};
@@ -75,7 +73,7 @@ impl Evidence<'_> {
 
             let own_reset = reset.take_if(|reset| reset.sender == event.sender);
             if position > first {
-                if own_reset.is_some() {
+                if own_reset.is_some_and(|reset| !self.had_valid_commit(reset)) {
                     cause = Cause::ResetToLatest;
                 }
                 events.extend(own_reset);
@@ -98,14 +96,21 @@ impl Evidence<'_> {
 
     /// The finding for the records of `log` that no client has fetched, if there are any.
     pub fn never_fetched(&self, log: &Log) -> Option<Finding> {
-        let mut unread: BTreeSet<_> = log.committed.iter().map(|record| record.offset).collect();
-        for event in self.transcript.events_in(&log.place) {
-            if let Action::Fetched { offsets, .. } = &event.action {
-                for record in records_in(&log.committed, offsets) {
-                    unread.remove(&record.offset);
-                }
-            }
-        }
-        Some(self.skipped(log, unread.first()?.get(), unread.len(), |_| true))
+        let mut unread = self.ledger(log, |_| true);
+        unread.retain(|entry| entry.fetches.is_empty());
+        Some(self.skipped(log, unread.first()?.offset(), unread.len(), |_| true))
+    }
+
+    /// Whether the client's group had an offset to go on from. Then no policy for resets applied:
+    /// some clients ask for the end of the log at each start.
+    fn had_valid_commit(&self, reset: &Event) -> bool {
+        let is_of_its_group = |event: &Event| match &event.action {
+            Action::Committed { group, .. } => self.transcript.is_in(&reset.sender, group),
+            _ => false,
+        };
+        let mut events = self.transcript.events_in(&reset.place);
+        !matches!(reset.action, Action::OutOfRange { .. })
+            && events
+                .any(|event| event.at < reset.at && event.is_commit() && is_of_its_group(event))
     }
 }

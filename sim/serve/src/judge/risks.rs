@@ -71,7 +71,7 @@ pub(crate) fn warnings(transcript: &Transcript) -> Vec<String> {
                 "would read aborted records, if its input were written in transactions",
             ),
         };
-        let cure = cause.cure(transcript.dialect(client));
+        let cure = cause.cure(client, &[], transcript);
         warnings.push(format!("client {client:?} {what}. {cure}"));
     }
     warnings

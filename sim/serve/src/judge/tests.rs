@@ -54,8 +54,8 @@ fn wrote(letters: &str, answer: Answer) -> Action {
     })
 }
 
-/// The names of the causes, and `?` for what is undecided. Only the first action is settled.
-fn judged(actions: &[Action], log: Log) -> String {
+/// One action in each second.
+fn transcript(actions: &[Action], log: &Log) -> Transcript {
     let mut transcript = Transcript::default();
     for (second, action) in (0..).zip(actions) {
         transcript.add(Event {
@@ -69,7 +69,12 @@ fn judged(actions: &[Action], log: Log) -> String {
             action: action.clone(),
         });
     }
+    transcript
+}
 
+/// The names of the causes, and `?` for what is undecided. Only the first action is settled.
+fn judged(actions: &[Action], log: Log) -> String {
+    let transcript = transcript(actions, &log);
     let evidence = Evidence {
         transcript: &transcript,
         logs: &[log],
@@ -174,4 +179,52 @@ fn a_consumer_that_stops_at_deleted_records_skips_none() {
     };
     assert_eq!(judged(&then_at(5), trimmed()), "behind-retention");
     assert_eq!(judged(&then_at(1), trimmed()), "");
+}
+
+#[test]
+fn the_ledger_has_the_fetches_of_a_record_and_the_first_commit_beyond_it() {
+    let fetched = |offsets| Action::Fetched {
+        offsets,
+        is_read_committed: true,
+    };
+    let committed = |offset, answer| Action::Committed {
+        group: "billing".to_owned(),
+        offset,
+        answer,
+    };
+    let actions = [
+        fetched(0..2),
+        committed(2, Missing),
+        committed(1, Accepted(1)),
+        fetched(1..2),
+        committed(3, Accepted(3)),
+        Action::Acknowledged { offsets: 4..5 },
+    ];
+
+    let log = log("abcde");
+    let transcript = transcript(&actions, &log);
+    let evidence = Evidence {
+        transcript: &transcript,
+        logs: &[],
+        settled_until: Duration::ZERO,
+    };
+    let summary = |entry: &Entry| {
+        (
+            entry.fetches.len(),
+            entry.commit.map(|commit| commit.at.as_secs()),
+        )
+    };
+    let of = |is_member| Vec::from_iter(evidence.ledger(&log, |_| is_member).iter().map(summary));
+
+    assert_eq!(
+        of(true),
+        [
+            (1, Some(2)),
+            (2, Some(4)),
+            (0, Some(4)),
+            (0, None),
+            (0, Some(5))
+        ]
+    );
+    assert_eq!(of(false), [(0, None); 5]);
 }

@@ -10,7 +10,7 @@ use milena_types::{ErrorCode, LeaderEpoch, NodeId, TopicId, TopicPartition};
 
 use super::{Dialect, counted};
 
-/// About the most memory that a transcript takes. It notes nothing more after that.
+/// About the most memory that the writes of a transcript take, and again all its other entries.
 const BYTES_MAX: usize = 128 << 20;
 /// What an entry takes besides its names and records.
 const ENTRY_BYTES: usize = 256;
@@ -57,7 +57,7 @@ pub(crate) enum Action {
     LookedUp {
         is_end: bool,
     },
-    /// Its first fetch.
+    /// Its first fetch, or one beyond the end of the fetch before.
     Began {
         offset: i64,
     },
@@ -72,10 +72,15 @@ pub(crate) enum Action {
     Jumped {
         over: Range<i64>,
     },
+    /// A commit in a transaction is entered when that transaction commits.
     Committed {
         group: String,
         offset: i64,
         answer: Answer,
+    },
+    /// A member of a share group has accepted or rejected these records.
+    Acknowledged {
+        offsets: Range<i64>,
     },
 }
 
@@ -107,8 +112,15 @@ pub(crate) struct Transcript {
     pub events: Vec<Event>,
     /// The next offset that each client fetches.
     pub positions: BTreeMap<(Place, Sender), Position>,
-    /// The latest offset that each group has committed, be it in a transaction.
+    /// The latest offset that each group has committed.
     pub commits: BTreeMap<(String, Place), i64>,
+    /// The commits in the open transaction of each process and producer id.
+    pub open_commits: BTreeMap<(Peer, i64), Vec<Event>>,
+    /// The clients that have joined each group, or committed for it. A Fetch names no group, so
+    /// this is the only link between the two.
+    pub clients: BTreeMap<String, BTreeSet<Sender>>,
+    /// Each share group with each topic that it fetches.
+    pub shares: BTreeSet<(String, String)>,
     /// The process behind each group and member id.
     pub members: BTreeMap<(String, String), Peer>,
     /// The process that has last taken each transactional id.
@@ -119,7 +131,9 @@ pub(crate) struct Transcript {
     pub peers: BTreeSet<Peer>,
     /// When a new process has last connected, or a member has joined a group.
     pub joined_at: Duration,
-    pub has_share_fetches: bool,
+    pub has_classic_members: bool,
+    pub has_transactional_commits: bool,
+    written_bytes: usize,
     bytes: usize,
 }
 
@@ -140,10 +154,14 @@ impl Transcript {
         };
 
         match &event.action {
-            Action::Wrote(write) => self.bytes += write.records.iter().map(bytes_of).sum::<usize>(),
+            Action::Wrote(write) => {
+                self.written_bytes += ENTRY_BYTES + event.sender.client.len();
+                self.written_bytes += write.records.iter().map(bytes_of).sum::<usize>();
+                return self.events.push(event);
+            }
             // A client that reads already only measures its lag.
             Action::LookedUp { .. } if self.positions.contains_key(&reader) => return,
-            Action::LookedUp { .. } | Action::Jumped { .. } => {}
+            Action::LookedUp { .. } | Action::Jumped { .. } | Action::Acknowledged { .. } => {}
             &Action::Began { offset } => {
                 let before = self.positions.get(&reader).copied();
                 if before.is_some_and(|before| before.offset == offset) {
@@ -158,6 +176,7 @@ impl Transcript {
                             over: before.offset..offset,
                         };
                     }
+                    Some(before) if before.offset < offset => {}
                     Some(_) => return,
                 }
             }
@@ -195,12 +214,53 @@ impl Transcript {
         self.bytes += ENTRY_BYTES + name.len();
     }
 
+    /// Whether it takes no more writes.
     pub fn is_full(&self) -> bool {
+        self.written_bytes >= BYTES_MAX || self.is_closed()
+    }
+
+    /// Whether it takes no more entries of any kind.
+    pub fn is_closed(&self) -> bool {
         self.bytes >= BYTES_MAX
     }
 
+    /// The library of a client. One that has not told is taken to be that of all the others.
     pub fn dialect(&self, client: &str) -> Dialect {
-        self.dialects.get(client).copied().unwrap_or_default()
+        let mut known = self.dialects.values();
+        let common = known
+            .next()
+            .filter(|first| known.all(|other| other == *first));
+        self.dialects
+            .get(client)
+            .or(common)
+            .copied()
+            .unwrap_or_default()
+    }
+
+    pub fn is_in(&self, sender: &Sender, group: &str) -> bool {
+        self.clients
+            .get(group)
+            .is_some_and(|clients| clients.contains(sender))
+    }
+
+    /// Whether the program under test has joined a new group after a restart.
+    pub fn has_changed_group(&self) -> bool {
+        let mut first_starts = BTreeSet::new();
+        for clients in self.clients.values() {
+            first_starts.extend(clients.iter().map(|client| client.peer.start).min());
+        }
+        first_starts.len() > 1
+    }
+
+    /// Whether a share group reads the topic.
+    pub fn is_shared(&self, topic: &str) -> bool {
+        self.shares.iter().any(|(_, name)| name == topic)
+    }
+
+    pub fn writes(&self) -> impl Iterator<Item = (&Event, &Write)> {
+        self.events
+            .iter()
+            .filter_map(|event| Some((event, event.write()?)))
     }
 
     pub fn events_in(&self, place: &Place) -> impl Iterator<Item = &Event> {
@@ -242,6 +302,33 @@ fn bytes_of(record: &Record) -> usize {
         bytes += header.value.as_ref().map_or(0, |value| value.len());
     }
     bytes
+}
+
+impl Event {
+    pub fn write(&self) -> Option<&Write> {
+        match &self.action {
+            Action::Wrote(write) => Some(write),
+            _ => None,
+        }
+    }
+
+    pub fn is_fetch(&self) -> bool {
+        matches!(self.action, Action::Fetched { .. })
+    }
+
+    /// Whether it is a fetch with `offset` as its first.
+    pub fn begins_at(&self, offset: i64) -> bool {
+        matches!(&self.action, Action::Fetched { offsets, .. } if offsets.start == offset)
+    }
+
+    /// Whether a group is done with some records by it.
+    pub fn is_commit(&self) -> bool {
+        match self.action {
+            Action::Committed { offset, answer, .. } => offset > 0 && answer.is_accepted(),
+            Action::Acknowledged { .. } => true,
+            _ => false,
+        }
+    }
 }
 
 impl Answer {
@@ -294,16 +381,9 @@ impl fmt::Display for Event {
             Action::LookedUp { is_end: true } => write!(f, "asks for the end of {partition}"),
             Action::LookedUp { is_end: false } => write!(f, "asks where to begin in {partition}"),
             Action::Began { offset } => write!(f, "begins to read at {partition}@{offset}"),
-            Action::Fetched { offsets, .. } if offsets.end == offsets.start + 1 => {
-                write!(f, "fetches {partition}@{}", offsets.start)
-            }
-            Action::Fetched { offsets, .. } => {
-                write!(
-                    f,
-                    "fetches {partition}@{} to {}",
-                    offsets.start,
-                    offsets.end - 1
-                )
+            Action::Fetched { offsets, .. } => write!(f, "fetches {partition}@{}", span(offsets)),
+            Action::Acknowledged { offsets } => {
+                write!(f, "acknowledges {partition}@{}", span(offsets))
             }
             Action::OutOfRange { offset } => {
                 write!(
@@ -325,5 +405,13 @@ impl fmt::Display for Event {
                 }
             }
         }
+    }
+}
+
+/// `4`, or `4 to 7`.
+fn span(offsets: &Range<i64>) -> String {
+    match offsets.end - 1 {
+        last if last == offsets.start => last.to_string(),
+        last => format!("{} to {last}", offsets.start),
     }
 }

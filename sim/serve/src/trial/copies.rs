@@ -1,32 +1,26 @@
-//! Starts, ends and restarts the copies of the program, and runs the user's other commands.
+//! Starts, pauses, ends and restarts the copies of the program.
 
 use std::fs::File;
 use std::path::PathBuf;
-use std::process::{Command, ExitStatus};
+use std::process::ExitStatus;
 use std::time::Duration;
 
 use milena_client::{MemberRef, TransactionState};
 
 use super::folder::failure;
-use super::options::is_plain;
+use super::look::Ending;
 use super::process::{Process, with_last_output};
 use super::round::{Life, POLL_INTERVAL, Round};
 use crate::judge::Peer;
 
-/// The variables in which programs and their frameworks look for the brokers.
-const BOOTSTRAP_VARIABLES: [&str; 7] = [
-    "KAFKA_BOOTSTRAP_SERVERS",
-    "BOOTSTRAP_SERVERS",
-    "KAFKA_BROKERS",
-    "KAFKA_BROKER",
-    "KAFKA_BOOTSTRAP",
-    "SPRING_KAFKA_BOOTSTRAP_SERVERS",
-    "Kafka__BootstrapServers",
-];
 /// How often a copy is started in one round.
 const STARTS_MAX: u32 = 20;
 /// The simulated time in which the last requests of a dead process reach their nodes.
 const LAST_REQUESTS: Duration = Duration::from_millis(200);
+/// How long a program has between SIGTERM and SIGKILL, as in Docker.
+const GRACE: Duration = Duration::from_secs(10);
+/// How often the processes that a program has started are looked for.
+const SEARCH_INTERVAL: Duration = Duration::from_millis(250);
 
 impl Round {
     /// Starts a copy, unless it runs.
@@ -51,7 +45,9 @@ impl Round {
             let log = File::options().create(true).append(true).open(&path);
             log.map_err(|error| failure(&path, &error))
         };
-        let started = Process::start(self.command(words, copy).stdout(open()?).stderr(open()?));
+        let mut command = self.command(words, copy);
+        command.stdout(open()?).stderr(open()?);
+        let started = Process::start(&mut command, Some(path));
         let process =
             started.map_err(|error| format!("`{}` cannot be started: {error}", words[0]))?;
         *life = Life::Running(process);
@@ -66,13 +62,67 @@ impl Round {
     /// Kills a copy at once, and returns which process that was.
     pub fn kill(&self, copy: u16) -> Peer {
         self.copies.borrow_mut()[usize::from(copy)] = Life::Down;
-        self.served.peer(copy)
+        let peer = self.served.peer(copy);
+        self.endings.borrow_mut().insert(peer, Ending::Killed);
+        peer
     }
 
-    pub fn with_process(&self, copy: u16, act: fn(&Process)) {
-        if let Life::Running(process) = &self.copies.borrow()[usize::from(copy)] {
+    /// Stops a copy as a deployment does. The `pause` ends once the signal is sent.
+    pub async fn terminate(&self, copy: u16, pause: Pause<'_>) -> Peer {
+        let peer = self.served.peer(copy);
+        let life = std::mem::replace(&mut self.copies.borrow_mut()[usize::from(copy)], Life::Down);
+        let Life::Running(mut process) = life else {
+            return peer;
+        };
+
+        let began = self.served.elapsed();
+        self.endings
+            .borrow_mut()
+            .insert(peer, Ending::Terminated(began));
+        self.served.note(format!("{peer} gets SIGTERM"));
+        process.terminate();
+        drop(pause);
+
+        while !process.is_gone() {
+            if self.served.elapsed() > began + GRACE {
+                self.served
+                    .note(format!("{peer} is killed after {GRACE:?}"));
+                self.remark(format!(
+                    "the program did not end within {GRACE:?} of SIGTERM"
+                ));
+                return peer;
+            }
+            self.sleep(POLL_INTERVAL).await;
+        }
+        self.served.note(format!("{peer} has ended"));
+        peer
+    }
+
+    /// Freezes the program, as a busy machine or a garbage collector may do at any moment.
+    pub fn pause(&self) -> Pause<'_> {
+        self.is_quiet.set(false);
+        self.pauses.update(|count| count + 1);
+        self.with_processes(Process::freeze);
+        Pause(self)
+    }
+
+    pub fn with_process(&self, copy: u16, act: fn(&mut Process)) {
+        if let Life::Running(process) = &mut self.copies.borrow_mut()[usize::from(copy)] {
             act(process);
         }
+    }
+
+    fn with_processes(&self, act: fn(&mut Process)) {
+        for copy in 0..self.options().copies {
+            self.with_process(copy, act);
+        }
+    }
+
+    /// The copies that are meant to run.
+    pub fn deployed(&self) -> Vec<u16> {
+        let copies = self.copies.borrow();
+        let is_deployed = |copy: &u16| !matches!(copies[usize::from(*copy)], Life::ScaledAway);
+        (0..self.options().copies).filter(is_deployed).collect()
     }
 
     /// The copies that have exited with status 0.
@@ -84,12 +134,18 @@ impl Round {
 
     /// Restarts each copy that fails, as its operator would. Returns only with an error.
     pub async fn supervise(&self) -> Result<std::convert::Infallible, String> {
+        let mut next_search = Duration::ZERO;
         loop {
             self.sleep(POLL_INTERVAL).await;
+            if self.served.elapsed() >= next_search {
+                next_search = self.served.elapsed() + SEARCH_INTERVAL;
+                self.with_processes(Process::search);
+            }
+
             for copy in 0..self.options().copies {
                 let status = match &mut self.copies.borrow_mut()[usize::from(copy)] {
                     Life::Running(process) => process.status(),
-                    Life::Down | Life::Finished => None,
+                    Life::Down | Life::Finished | Life::ScaledAway => None,
                 };
                 if let Some(status) = status {
                     self.handle_exit(copy, status).await?;
@@ -100,12 +156,14 @@ impl Round {
 
     async fn handle_exit(&self, copy: u16, status: ExitStatus) -> Result<(), String> {
         let peer = self.kill(copy);
+        self.endings.borrow_mut().insert(peer, Ending::Exited);
         self.served
             .note(format!("{peer} ends by itself ({status})"));
         self.mark_progress();
         self.clear_away(peer).await?;
 
-        if peer.start == 1 && !self.served.aim.lock().transcript.peers.contains(&peer) {
+        let has_connected = self.served.aim.lock().transcript.peers.contains(&peer);
+        if peer.start == 1 && !has_connected && !self.has_struck.get() {
             return Err(self.about(
                 copy,
                 &format!("the program ended before it connected ({status})"),
@@ -179,61 +237,6 @@ impl Round {
         Ok(())
     }
 
-    /// Runs the shell command of the option `flag`. The inner result has its standard output, or
-    /// says how it has failed.
-    pub async fn run_script(
-        &self,
-        flag: &str,
-        script: &str,
-    ) -> Result<Result<String, String>, String> {
-        // In `/home/My Work`, the script `rm -r {dir}/state` would remove `/home/My`.
-        let folder = self.folder.display().to_string();
-        let names_folder = replace_placeholder(script, "{dir}", "") != script;
-        if names_folder && !is_plain(&folder) {
-            return Err(format!(
-                "a shell would misread the path `{folder}`: in --{flag}, write \
-                 \"$MILENA_ROUND_DIR\" with its quotes instead of {{dir}}"
-            ));
-        }
-
-        let output = self.folder.join(format!("{flag}.out"));
-        let errors = self.folder.join(format!("{flag}.log"));
-        let create = |path: &PathBuf| File::create(path).map_err(|error| failure(path, &error));
-
-        // The ports after those of the last copy are not watched.
-        let words = ["/bin/sh", "-c", script].map(String::from);
-        let mut command = self.command(&words, self.options().copies);
-        let started = Process::start(command.stdout(create(&output)?).stderr(create(&errors)?));
-        let mut process =
-            started.map_err(|error| format!("--{flag} cannot be started: {error}"))?;
-
-        let patience = self.options().patience;
-        let deadline = self.served.elapsed() + patience;
-        let status = loop {
-            if let Some(status) = process.status() {
-                break status;
-            }
-            if self.served.elapsed() > deadline {
-                return Err(with_last_output(
-                    &format!("--{flag} has not ended in {patience:?}"),
-                    &errors,
-                ));
-            }
-            self.sleep(POLL_INTERVAL).await;
-        };
-
-        if !status.success() {
-            let has_errors = errors.metadata().is_ok_and(|file| file.len() > 0);
-            let log = if has_errors { &errors } else { &output };
-            return Ok(Err(with_last_output(
-                &format!("--{flag} fails ({status})"),
-                log,
-            )));
-        }
-        let bytes = std::fs::read(&output).map_err(|error| failure(&output, &error))?;
-        Ok(Ok(String::from_utf8_lossy(&bytes).into_owned()))
-    }
-
     /// `sentence`, followed by the last output of a copy.
     pub fn about(&self, copy: u16, sentence: &str) -> String {
         with_last_output(sentence, &self.log_path(copy))
@@ -242,49 +245,17 @@ impl Round {
     fn log_path(&self, copy: u16) -> PathBuf {
         self.folder.join(format!("app{}.log", copy + 1))
     }
-
-    /// A command with the addresses of `copy` in its variables and in place of its placeholders.
-    fn command(&self, words: &[String], copy: u16) -> Command {
-        let addresses = &self.served.addresses;
-        let bootstrap = addresses.entrances[usize::from(copy)].join(",");
-        let mut values = vec![
-            ("{copy}", "MILENA_COPY", (copy + 1).to_string()),
-            (
-                "{dir}",
-                "MILENA_ROUND_DIR",
-                self.folder.display().to_string(),
-            ),
-        ];
-        values.extend(BOOTSTRAP_VARIABLES.map(|name| ("{bootstrap}", name, bootstrap.clone())));
-        values.extend(
-            addresses
-                .registry
-                .clone()
-                .map(|url| ("{registry}", "SCHEMA_REGISTRY_URL", url)),
-        );
-
-        let mut command = Command::new(&words[0]);
-        for word in &words[1..] {
-            let mut word = word.clone();
-            for (placeholder, _, value) in &values {
-                word = replace_placeholder(&word, placeholder, value);
-            }
-            command.arg(word);
-        }
-        command.envs(values.into_iter().map(|(_, name, value)| (name, value)));
-
-        // Python would lose its last output when it is killed.
-        command.env("PYTHONUNBUFFERED", "1");
-        command
-    }
 }
 
-/// Leaves `${dir}` alone, which is a variable of a shell.
-fn replace_placeholder(word: &str, placeholder: &str, value: &str) -> String {
-    let variable = format!("${placeholder}");
-    let parts: Vec<String> = word
-        .split(&variable)
-        .map(|part| part.replace(placeholder, value))
-        .collect();
-    parts.join(&variable)
+/// While one of these exists, all copies are frozen.
+pub(super) struct Pause<'r>(&'r Round);
+
+impl Drop for Pause<'_> {
+    fn drop(&mut self) {
+        let Pause(round) = self;
+        round.pauses.update(|count| count - 1);
+        if round.pauses.get() == 0 {
+            round.with_processes(Process::thaw);
+        }
+    }
 }

@@ -1,15 +1,16 @@
 //! The records that a program is fed. Each has the same partition, offset and timestamp in every
 //! round, so results may depend on them.
 
-use std::ops::Range;
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::str::FromStr;
 use std::time::UNIX_EPOCH;
 
-use bytes::Bytes;
-use milena_client::{Header, ProducerRecord, partition_of_key};
-use milena_types::{PartitionIndex, Timestamp, TopicName};
-use serde_json::{Value, json};
+use milena_client::{ProducerRecord, partition_of_key};
+use milena_records::{Line, Part, parse_json, parse_line};
+use milena_text::json::Json;
+use milena_types::{PartitionIndex, Timestamp, TopicName, TopicPartition};
+use serde_json::json;
 
 use super::TestOptions;
 use super::folder::failure;
@@ -19,17 +20,6 @@ pub(super) const WAVES: usize = 10;
 const GENERATED_RECORDS: usize = 60;
 const GENERATED_KEYS: usize = 6;
 const RECORDS_MAX: usize = 100_000;
-/// The fields of a line of `milena consume --json`.
-const RECORD_FIELDS: [&str; 8] = [
-    "key",
-    "value",
-    "headers",
-    "timestamp",
-    "topic",
-    "partition",
-    "offset",
-    "delivery_count",
-];
 
 /// An input topic, as `TOPIC` or `TOPIC=FILE`.
 #[derive(Clone, Debug)]
@@ -55,144 +45,209 @@ impl FromStr for InputOption {
     }
 }
 
-/// The records of each topic.
-pub(super) struct Input(Vec<Vec<ProducerRecord>>);
+#[derive(Default)]
+pub(super) struct Input {
+    /// In the order in which they are fed.
+    pub records: Vec<InputRecord>,
+    pub warnings: Vec<String>,
+}
+
+pub(super) struct InputRecord {
+    /// As it is sent without a schema.
+    pub plain: ProducerRecord,
+    /// The key and the value that a schema encodes.
+    pub parts: [Part<'static>; 2],
+    /// Its line in the file, from 1.
+    pub line: usize,
+    pub wave: usize,
+    pub partition: TopicPartition,
+    pub offset: i64,
+}
 
 impl Input {
-    pub fn read(options: &[InputOption]) -> Result<Input, String> {
-        let now_ms = UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as i64;
-        let mut topics = Vec::new();
-        for (index, option) in options.iter().enumerate() {
-            let failed = |why: String| format!("--input {}: {why}", option.topic);
-            if options[..index]
+    pub fn read(options: &TestOptions) -> Result<Input, String> {
+        let mut input = Input::default();
+        for (index, option) in options.inputs.iter().enumerate() {
+            let topic = &option.topic;
+            if options.inputs[..index]
                 .iter()
-                .any(|other| other.topic == option.topic)
+                .any(|other| other.topic == *topic)
             {
-                return Err(failed("it is given twice".to_owned()));
+                return Err(format!("--input {topic}: it is given twice"));
             }
 
-            let mut records = option.records().map_err(failed)?;
-            for (ms, record) in (now_ms - records.len() as i64..).zip(&mut records) {
-                record.timestamp.get_or_insert(Timestamp(ms));
-            }
-            topics.push(records);
+            let (name, bytes) = match &option.file {
+                Some(path) => {
+                    let bytes = std::fs::read(path)
+                        .map_err(|error| format!("--input {topic}: {}", failure(path, &error)))?;
+                    (format!("--input {topic}: {}", path.display()), bytes)
+                }
+                None => (format!("--input {topic}"), generated().into_bytes()),
+            };
+            let added = input.add(topic, &name, &bytes, options);
+            added.map_err(|why| format!("{name}: {why}"))?;
         }
-        Ok(Input(topics))
+
+        input.records.sort_by_key(|record| record.wave);
+        Ok(input)
     }
 
-    pub fn count(&self) -> usize {
-        self.0.iter().map(Vec::len).sum()
+    /// How many records come before `wave`.
+    pub fn count_before(&self, wave: usize) -> usize {
+        self.records.partition_point(|record| record.wave < wave)
     }
 
-    /// The records of these waves, each with its partition.
-    pub fn waves(&self, waves: Range<usize>, options: &TestOptions) -> Vec<ProducerRecord> {
-        let mut chosen = Vec::new();
-        for records in &self.0 {
-            let partitions = i32::from(options.partitions_of(records[0].topic.as_str()));
-            for (index, record) in records.iter().enumerate() {
-                if waves.contains(&(index * WAVES / records.len())) {
-                    chosen.push(record.clone().partition(match &record.key {
-                        Some(key) => partition_of_key(key, partitions),
-                        None => PartitionIndex(index as i32 % partitions),
-                    }));
+    /// Adds the records of the file `name`.
+    fn add(
+        &mut self,
+        topic: &str,
+        name: &str,
+        bytes: &[u8],
+        options: &TestOptions,
+    ) -> Result<(), String> {
+        let lines = lines_of(bytes)?;
+        let now_ms = UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as i64;
+        let partitions = i32::from(options.partitions_of(topic));
+        let topic = TopicName::new(topic).expect("it was checked");
+
+        let is_ambiguous = |line: &str| {
+            !is_envelope(line) && matches!(parse_line(line.as_bytes()), Ok(Line::Record(_)))
+        };
+        if let Some((number, _)) = lines.iter().find(|(_, line)| is_ambiguous(line)) {
+            self.warnings.push(format!(
+                "{name}: line {number} is fed whole; add \"key\": null to feed only its `value`"
+            ));
+        }
+
+        let mut ends: BTreeMap<PartitionIndex, i64> = BTreeMap::new();
+        for (index, &(number, line)) in lines.iter().enumerate() {
+            let (mut plain, parts) =
+                record_of(&topic, line).map_err(|why| format!("line {number}: {why}"))?;
+            for (part, subject) in parts.iter().zip(subjects_of(&topic)) {
+                if part.is_decoded
+                    && options
+                        .schemas
+                        .iter()
+                        .all(|schema| schema.subject != subject)
+                {
+                    return Err(format!(
+                        "line {number}: it was decoded, so give --schema {subject}=FILE"
+                    ));
                 }
             }
+
+            let partition = match &plain.key {
+                Some(key) => partition_of_key(key, partitions),
+                None => PartitionIndex(index as i32 % partitions),
+            };
+            plain.partition = Some(partition);
+            plain
+                .timestamp
+                .get_or_insert(Timestamp(now_ms - (lines.len() - index) as i64));
+
+            let end = ends.entry(partition).or_default();
+            self.records.push(InputRecord {
+                plain,
+                parts,
+                line: number,
+                wave: index * WAVES / lines.len(),
+                partition: TopicPartition {
+                    topic: topic.clone(),
+                    partition,
+                },
+                offset: *end,
+            });
+            *end += 1;
         }
-        chosen
+        Ok(())
     }
 }
 
-impl InputOption {
-    fn records(&self) -> Result<Vec<ProducerRecord>, String> {
-        let topic = TopicName::new(&self.topic).expect("it was checked");
-        let Some(path) = &self.file else {
-            return Ok((1..=GENERATED_RECORDS)
-                .map(|id| generated(&topic, id))
-                .collect());
-        };
-
-        let bytes = std::fs::read(path).map_err(|error| failure(path, &error))?;
-        records_of(&topic, &bytes).map_err(|why| format!("{}: {why}", path.display()))
+impl InputRecord {
+    /// `orders-0@17`.
+    pub fn place(&self) -> String {
+        format!("{}@{}", self.partition, self.offset)
     }
 }
 
-/// The records of a file. An editor may have added a byte order mark and blank lines.
-fn records_of(topic: &TopicName, bytes: &[u8]) -> Result<Vec<ProducerRecord>, String> {
+/// The subjects of the keys and of the values of a topic.
+pub(super) fn subjects_of(topic: &TopicName) -> [String; 2] {
+    [format!("{topic}-key"), format!("{topic}-value")]
+}
+
+/// The lines of a file with their numbers. An editor may have added a byte order mark and blank lines.
+fn lines_of(bytes: &[u8]) -> Result<Vec<(usize, &str)>, String> {
     let text = str::from_utf8(bytes).map_err(|_| "it is not UTF-8, so save it as UTF-8")?;
     let text = text.trim_start_matches('\u{feff}');
     if matches!(text.trim().lines().next(), Some("[" | "{")) {
         return Err("each record must be on one line, as `jq -c` prints it".to_owned());
     }
 
-    let mut records = Vec::new();
-    for (number, line) in (1..).zip(text.lines()) {
-        if !line.trim().is_empty() {
-            let record = record_of(topic, line);
-            records.push(record.map_err(|why| format!("line {number}: {why}"))?);
-        }
-    }
-
-    if !(1..=RECORDS_MAX).contains(&records.len()) {
+    let mut lines: Vec<_> = (1..).zip(text.lines()).collect();
+    lines.retain(|(_, line)| !line.trim().is_empty());
+    if !(1..=RECORDS_MAX).contains(&lines.len()) {
         return Err(format!("it must have 1 to {RECORDS_MAX} records"));
     }
-    Ok(records)
+    Ok(lines)
 }
 
-fn generated(topic: &TopicName, id: usize) -> ProducerRecord {
-    let customer = format!("c{}", id % GENERATED_KEYS);
-    let value = json!({ "id": id, "customer": customer, "amount": id * 10 });
-    ProducerRecord::new(topic.clone(), value.to_string()).key(customer)
+fn generated() -> String {
+    let mut lines = String::new();
+    for id in 1..=GENERATED_RECORDS {
+        let customer = format!("c{}", id % GENERATED_KEYS);
+        let value = json!({ "id": id, "customer": customer, "amount": id * 10 });
+        lines += &format!("{}\n", json!({ "key": customer, "value": value }));
+    }
+    lines
 }
 
-/// A line of `milena consume --json`. Any other line is the value of a record without a key.
-fn record_of(topic: &TopicName, line: &str) -> Result<ProducerRecord, String> {
+/// Whether the line is a whole record. A user's own event may well have a field `value`.
+fn is_envelope(line: &str) -> bool {
+    let json = parse_json(line.as_bytes()).unwrap_or(Json::Null);
+    let has = |name: &str| json.get(name).is_some();
+    has("value")
+        && ["key", "headers", "value_schema_id", "value_message"]
+            .into_iter()
+            .any(has)
+}
+
+/// A line of `milena produce --json`. Any other line is the value of a record without a key.
+fn record_of(
+    topic: &TopicName,
+    line: &str,
+) -> Result<(ProducerRecord, [Part<'static>; 2]), String> {
     let mut record = ProducerRecord::new(topic.clone(), line.to_owned());
-    let object: Value = serde_json::from_str(line).unwrap_or_default();
-    let (Some(key), Some(value)) = (object.get("key"), object.get("value")) else {
-        return Ok(record);
+    if !is_envelope(line) {
+        let value = parse_json(line.as_bytes()).unwrap_or_else(|_| line.into());
+        return Ok((record, [Json::Null, value.into_owned()].map(Part::new)));
+    }
+
+    // The reader's advice on unknown fields names a flag of `milena produce`.
+    let parsed = parse_line(line.as_bytes()).map_err(|why| match why.split_once(", so write ") {
+        Some((problem, _)) => format!("{problem}; put your own fields inside `value`"),
+        None => why,
+    });
+    let Line::Record(fields) = parsed? else {
+        unreachable!("the line has a value");
     };
 
-    // The line may be the user's own event, or a decoded record. Neither must be fed in part.
-    let mut names = object.as_object().expect("it has fields").keys();
-    if let Some(name) = names.find(|name| !RECORD_FIELDS.contains(&name.as_str())) {
-        return Err(format!(
-            "a record has no field `{name}`; put your own fields inside `value`, and copy a topic \
-             without --decode"
+    record.key = fields.key.bytes()?;
+    record.value = fields.value.bytes()?;
+    record.headers = fields.headers;
+    if let Some(time) = fields.timestamp {
+        let ms = time.to_string().parse();
+        record.timestamp = Some(Timestamp(
+            ms.map_err(|_| "`timestamp` must be in milliseconds")?,
         ));
     }
 
-    record.key = bytes_of(key)?;
-    record.value = bytes_of(value)?;
-    if !object["timestamp"].is_null() {
-        let ms = object["timestamp"]
-            .as_i64()
-            .ok_or("`timestamp` must be in milliseconds")?;
-        record.timestamp = Some(Timestamp(ms));
-    }
-    if !object["headers"].is_null() {
-        let invalid = "`headers` must be a list of objects with `key` and `value`";
-        for header in object["headers"].as_array().ok_or(invalid)? {
-            record.headers.push(Header {
-                key: bytes_of(&header["key"])?.ok_or(invalid)?,
-                value: bytes_of(&header["value"])?,
-            });
-        }
-    }
-    Ok(record)
-}
-
-fn bytes_of(value: &Value) -> Result<Option<Bytes>, &'static str> {
-    let bytes = match (value, value["hex"].as_str()) {
-        (Value::Null, _) => return Ok(None),
-        (Value::String(text), _) => text.clone().into_bytes(),
-        (Value::Object(fields), Some(hex)) if fields.len() == 1 => {
-            let byte_at = |at| u8::from_str_radix(hex.get(at..at + 2)?, 16).ok();
-            let bytes: Option<Vec<u8>> = (0..hex.len()).step_by(2).map(byte_at).collect();
-            bytes.ok_or("`hex` must have two digits for each byte")?
-        }
-        _ => value.to_string().into_bytes(),
-    };
-    Ok(Some(bytes.into()))
+    let parts = [fields.key, fields.value].map(|part| Part {
+        json: part.json.into_owned(),
+        is_decoded: part.is_decoded,
+        schema_id: part.schema_id,
+        message: part.message,
+    });
+    Ok((record, parts))
 }
 
 #[cfg(test)]
@@ -200,9 +255,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_line_is_a_record_only_with_key_and_value() {
+    fn a_line_is_a_record_only_with_a_key_or_headers() {
         let topic = TopicName::new("orders").unwrap();
-        let read = |line| record_of(&topic, line).map(|record| (record.key, record.value));
+        let read = |line| record_of(&topic, line).map(|(record, _)| (record.key, record.value));
 
         assert_eq!(
             read(r#"{"value": 1}"#),
@@ -212,17 +267,20 @@ mod tests {
             read(r#"{"key": {"hex": "4142"}, "value": null}"#),
             Ok((Some("AB".into()), None))
         );
+        assert_eq!(
+            read(r#"{"value": [1234567890.123456789012], "headers": {"v": "2"}}"#),
+            Ok((None, Some("[1234567890.123456789012]".into())))
+        );
         assert!(read(r#"{"key": null, "value": {"hex": "414"}}"#).is_err());
-        assert!(read(r#"{"key": "colour", "value": "red", "user": 7}"#).is_err());
+        assert_eq!(
+            read(r#"{"key": "colour", "value": "red", "user": 7}"#).unwrap_err(),
+            "a record has no field `user`; put your own fields inside `value`"
+        );
     }
 
     #[test]
     fn what_an_editor_adds_is_not_fed() {
-        let topic = TopicName::new("orders").unwrap();
-        let records = records_of(&topic, b"\xef\xbb\xbfa\r\n \r\n").unwrap();
-        assert_eq!(records.len(), 1);
-        assert_eq!(records[0].value, Some(Bytes::from("a")));
-
-        assert!(records_of(&topic, b"[\r\n  1\r\n]").is_err());
+        assert_eq!(lines_of(b"\xef\xbb\xbfa\r\n \r\n"), Ok(vec![(1, "a")]));
+        assert!(lines_of(b"[\r\n  1\r\n]").is_err());
     }
 }

@@ -9,6 +9,7 @@ pub(super) fn xml(outcomes: &[Outcome]) -> String {
         name,
         verdict,
         took,
+        ..
     } in outcomes
     {
         let (tag, text) = match verdict {

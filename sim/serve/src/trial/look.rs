@@ -1,29 +1,64 @@
-//! What a round has seen at one moment, and which of the program's writes explain its results.
+//! What a round has seen at one moment: the wire, the logs, the commits and the results.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
 
-use super::TestOptions;
-use super::results::{Breach, Difference, Item, Results};
-use crate::judge::{Action, Cause, Evidence, Finding, Log, Transcript};
+use milena_batch::Record;
+use milena_types::{TopicId, TopicPartition};
 
-const LOST_WRITES: [Cause; 4] = [
-    Cause::WeakAcks,
-    Cause::LostByCluster,
-    Cause::FailedWrite,
-    Cause::AbortedWrite,
-];
+use super::baseline::Baseline;
+use super::results::{Item, QUERY, Results};
+use super::round::Round;
+use crate::judge::{Action, Event, Evidence, Log, Peer, Place, Transcript, content_of, read_logs};
 
-/// The state of a round during a silence of the program.
+/// How much longer than usual a query may take while the program is paused.
+const LOCK_WAIT: Duration = Duration::from_secs(1);
+
+/// The item for each topic and content.
+pub(super) type Decoded = HashMap<(TopicId, u64), Item>;
+
+#[derive(Default)]
 pub(super) struct Look {
     pub transcript: Transcript,
     pub logs: Vec<Log>,
+    /// The records in all topics that the program writes to, whether or not they are compared.
+    pub stored: Vec<Stored>,
+    /// Each attempt to write a record.
+    pub sent: Vec<Sent>,
     pub results: Results,
+    /// What the driving script has said to be accepted.
+    pub accepted: Option<Vec<Item>>,
+    pub endings: BTreeMap<Peer, Ending>,
+    /// When the registry has last refused a request.
+    pub registry_refused_at: Option<Duration>,
     pub silence: Duration,
+    pub query_took: Duration,
     /// Why the results cannot be complete, such as input that no living process has fetched.
     pub pending: Option<String>,
     /// Whether the program has committed all that it reads, or has exited for good.
     pub is_done: bool,
+}
+
+pub(super) struct Stored {
+    pub item: Item,
+    pub partition: TopicPartition,
+    pub offset: i64,
+}
+
+pub(super) struct Sent {
+    pub item: Item,
+    pub content: u64,
+    /// The index of its event in the transcript.
+    pub event: usize,
+}
+
+/// How a process has ended.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Ending {
+    Killed,
+    /// It got SIGTERM at this time.
+    Terminated(Duration),
+    Exited,
 }
 
 impl Look {
@@ -42,51 +77,330 @@ impl Look {
             .any(|event| is_meant(&event.action))
     }
 
+    /// Each group with each topic that it commits or acknowledges.
     pub fn subscriptions(&self) -> BTreeSet<(String, String)> {
-        let commits = self.transcript.commits.keys();
-        commits
-            .map(|(group, place)| (group.clone(), place.topic().to_owned()))
+        let mut subscriptions = self.transcript.shares.clone();
+        for (group, place) in self.transcript.commits.keys() {
+            subscriptions.insert((group.clone(), place.topic().to_owned()));
+        }
+        subscriptions
+    }
+
+    pub fn reads(&self, topic: &str) -> bool {
+        self.transcript
+            .positions
+            .keys()
+            .any(|(place, _)| place.topic() == topic)
+    }
+
+    pub fn written_topics(&self) -> BTreeSet<&str> {
+        self.transcript
+            .writes()
+            .map(|(event, _)| event.place.topic())
+            .collect()
+    }
+
+    /// The stored records and the lines of the query.
+    pub fn all_items(&self) -> Vec<&Item> {
+        let lines = self
+            .results
+            .items
+            .iter()
+            .filter(|item| item.source == QUERY);
+        self.stored
+            .iter()
+            .map(|stored| &stored.item)
+            .chain(lines)
+            .collect()
+    }
+
+    /// The attempts to write `item`, in their order.
+    pub fn writes_of(&self, item: &Item) -> Vec<&Event> {
+        let attempts = self.sent.iter().filter(|sent| sent.item == *item);
+        attempts
+            .map(|sent| &self.transcript.events[sent.event])
+            .collect()
+    }
+
+    /// Whether each committed offset is that of the last record, and not the one after it.
+    pub fn commits_one_short(&self) -> bool {
+        let commits = &self.transcript.commits;
+        !commits.is_empty()
+            && commits.iter().all(|((_, place), offset)| {
+                let log = self.logs.iter().find(|log| log.place == *place);
+                log.and_then(Log::records_end).map(|end| end - 1) == Some(*offset)
+            })
+    }
+}
+
+impl Round {
+    /// Looks, whatever the program is doing.
+    pub async fn look_now(&self, baseline: Option<&Baseline>) -> Result<Look, String> {
+        let options = self.options();
+        let has_exited = self.finished() == self.deployed();
+        let mut look = self.begin_look()?;
+        let (logs, mut left_out) = read_logs(&self.served, &self.client, |_| true).await;
+        look.logs = logs;
+
+        // A group of the quiet run that has not committed yet has all its work before it. Groups are
+        // only counted, since a program may take a new group id in each run.
+        let subscriptions = look.subscriptions();
+        let has_all_groups =
+            baseline.is_none_or(|quiet| quiet.look.subscriptions().len() <= subscriptions.len());
+        look.is_done = match subscriptions.is_empty() {
+            true => has_all_groups && has_exited,
+            false => has_all_groups && self.has_committed(&look).await,
+        };
+
+        let open = look.logs.iter().find(|log| log.stable_end < log.end);
+        let open = open.map(|log| format!("a transaction is open in {}", log.place.partition));
+        look.pending = left_out.pop().or(self.unfetched(&look)).or(open);
+
+        let outputs = baseline.map_or_else(|| self.outputs(&look), |quiet| quiet.outputs.clone());
+        self.collect_stored(&mut look, &outputs).await?;
+        for (index, event) in look.transcript.events.iter().enumerate() {
+            for record in event.write().iter().flat_map(|write| &write.records) {
+                let item = self.item_of(&event.place, record).await?;
+                look.sent.push(Sent {
+                    item,
+                    content: content_of(record),
+                    event: index,
+                });
+            }
+        }
+
+        if let Some(query) = &options.query {
+            let began = self.served.elapsed();
+            let ran = self.run_script("query", query).await?;
+            look.query_took = self.served.elapsed() - began;
+            match ran.failure {
+                None => look.results.items.extend(self.items_of(ran.output.lines())),
+                // Its table may be locked, or not exist yet.
+                failure => look.pending = failure,
+            }
+        }
+        if let Some(check) = &options.check {
+            look.results.failed_check = self.run_script("check", check).await?.failure;
+        }
+        Ok(look)
+    }
+
+    /// Looks only at the results, while the program is paused. If it `is_committing` a transaction,
+    /// the records of open transactions count.
+    pub async fn glance(&self, baseline: &Baseline, is_committing: bool) -> Result<Look, String> {
+        let mut look = self.begin_look()?;
+        let written = baseline.look.written_topics();
+        (look.logs, _) =
+            read_logs(&self.served, &self.client, |topic| written.contains(topic)).await;
+        if is_committing {
+            for log in &mut look.logs {
+                let open = log
+                    .uncommitted
+                    .iter()
+                    .filter(|record| record.offset.get() >= log.stable_end);
+                log.committed.extend(open.cloned());
+            }
+        }
+        self.collect_stored(&mut look, &baseline.outputs).await?;
+
+        // The paused program may hold a lock. Then it is at work, and its rows count as absent.
+        if let Some(query) = &self.options().query {
+            let limit = 3 * baseline.look.query_took + LOCK_WAIT;
+            let ran = self.try_script("query", query, limit).await?;
+            look.results.items.extend(self.items_of(ran.output.lines()));
+        }
+        Ok(look)
+    }
+
+    /// Names a partition that the present processes have not fetched to its end.
+    pub fn unfetched(&self, look: &Look) -> Option<String> {
+        let subscriptions = look.subscriptions();
+        for log in &look.logs {
+            let topic = log.place.topic();
+            if !self.options().is_input(topic)
+                && subscriptions.iter().all(|(_, name)| name != topic)
+            {
+                continue;
+            }
+
+            let mut furthest = None;
+            for ((place, sender), position) in &look.transcript.positions {
+                if *place == log.place && self.is_present(sender.peer) {
+                    furthest = furthest.max(Some(position.offset));
+                }
+            }
+
+            // The members of a share group have no positions of their own.
+            let aborted_end = log.uncommitted.last().map(|record| record.offset.get() + 1);
+            let is_behind = match look.transcript.is_shared(topic) {
+                true => !look.is_done,
+                false => furthest < log.records_end().max(aborted_end),
+            };
+            if is_behind {
+                return Some(format!(
+                    "the program has not read {} to its end",
+                    log.place.partition
+                ));
+            }
+        }
+        None
+    }
+
+    /// The topics that the user has named. Without those and without a script, all that are written.
+    pub fn outputs(&self, look: &Look) -> Vec<String> {
+        let options = self.options();
+        if !options.outputs.is_empty() || options.query.is_some() || options.check.is_some() {
+            return options.outputs.clone();
+        }
+        self.own_topics(look)
+    }
+
+    /// The topics that the program has written to, except its inputs and a framework's own.
+    pub fn own_topics(&self, look: &Look) -> Vec<String> {
+        let mut topics = look.written_topics();
+        topics.retain(|topic| !is_of_framework(topic) && !self.options().is_input(topic));
+        topics.into_iter().map(str::to_owned).collect()
+    }
+
+    /// The offset at which a group would go on in each partition. This asks the coordinator, since
+    /// the reply to a commit may have been lost.
+    pub async fn offsets_of(
+        &self,
+        group: &str,
+        is_shared: bool,
+    ) -> Option<BTreeMap<TopicPartition, i64>> {
+        if is_shared {
+            let mut groups = self.client.share_offsets(&[group]).await.ok()?;
+            let offsets = groups.remove(group)?.ok()?.into_iter();
+            return Some(
+                offsets
+                    .filter_map(|(partition, at)| Some((partition, at.start?.get())))
+                    .collect(),
+            );
+        }
+
+        let mut groups = self.client.committed_offsets(&[group]).await.ok()?;
+        let offsets = groups.remove(group)?.ok()?.into_iter();
+        Some(
+            offsets
+                .map(|(partition, at)| (partition, at.offset.get()))
+                .collect(),
+        )
+    }
+
+    /// Whether `peer` is the newest process of a copy that is meant to run.
+    fn is_present(&self, peer: Peer) -> bool {
+        peer == self.served.peer(peer.copy) && self.deployed().contains(&peer.copy)
+    }
+
+    fn begin_look(&self) -> Result<Look, String> {
+        let transcript = self.served.aim.lock().transcript.clone();
+        if transcript.is_full() {
+            return Err(
+                "the program has sent more than a test remembers; give it less input".to_owned(),
+            );
+        }
+
+        let accepted = self.accepted.borrow();
+        let registry_refused_at = self.served.lock().registry_port.refused_at;
+        Ok(Look {
+            transcript,
+            accepted: accepted
+                .as_ref()
+                .map(|lines| self.items_of(lines.iter().map(String::as_str))),
+            endings: self.endings.borrow().clone(),
+            registry_refused_at,
+            silence: self.silence(),
+            ..Look::default()
+        })
+    }
+
+    async fn has_committed(&self, look: &Look) -> bool {
+        let subscriptions = look.subscriptions();
+        let is_in_use = |group: &String| {
+            let mut clients = look.transcript.clients.get(group).into_iter().flatten();
+            clients.any(|client| self.is_present(client.peer))
+        };
+
+        for (group, topic) in &subscriptions {
+            // A program that takes a new group id at each start never returns to the old one.
+            let has_successor = subscriptions
+                .iter()
+                .any(|(other, its_topic)| its_topic == topic && is_in_use(other));
+            if has_successor && !is_in_use(group) && look.transcript.has_changed_group() {
+                continue;
+            }
+
+            let is_shared = look
+                .transcript
+                .shares
+                .contains(&(group.clone(), topic.clone()));
+            let offsets = self.offsets_of(group, is_shared).await.unwrap_or_default();
+            let mut logs = look.logs.iter().filter(|log| log.place.topic() == topic);
+            if logs.any(|log| offsets.get(&log.place.partition).copied() < log.records_end()) {
+                return false;
+            }
+        }
+        true
+    }
+
+    async fn collect_stored(&self, look: &mut Look, outputs: &[String]) -> Result<(), String> {
+        for log in &look.logs {
+            let topic = log.place.topic();
+            let is_output = outputs.iter().any(|output| output == topic);
+            if !is_output
+                && look
+                    .transcript
+                    .writes()
+                    .all(|(event, _)| event.place != log.place)
+            {
+                continue;
+            }
+
+            for record in &log.committed {
+                let item = self.item_of(&log.place, record).await?;
+                if is_output {
+                    look.results.items.push(item.clone());
+                }
+                look.stored.push(Stored {
+                    item,
+                    partition: log.place.partition.clone(),
+                    offset: record.offset.get(),
+                });
+            }
+        }
+        Ok(())
+    }
+
+    async fn item_of(&self, place: &Place, record: &Record) -> Result<Item, String> {
+        let key = (place.topic_id, content_of(record));
+        if let Some(item) = self.decoded.borrow().get(&key) {
+            return Ok(item.clone());
+        }
+
+        #[cfg(feature = "registry")]
+        let record = match &self.schemas {
+            Some(schemas) => schemas.decode(&place.partition, record).await?,
+            None => record.clone(),
+        };
+        let parts = [record.key.as_deref(), record.value.as_deref()];
+        let item = Item::of_record(
+            place.topic(),
+            parts,
+            &record.headers,
+            &self.options().ignored,
+        );
+        self.decoded.borrow_mut().insert(key, item.clone());
+        Ok(item)
+    }
+
+    fn items_of<'l>(&self, lines: impl Iterator<Item = &'l str>) -> Vec<Item> {
+        lines
+            .map(|line| Item::of_line(line, &self.options().ignored))
             .collect()
     }
 }
 
-/// The write that has lost one of the missing results.
-pub(super) fn lost_write(
-    look: &Look,
-    difference: &Difference,
-    options: &TestOptions,
-) -> Option<Finding> {
-    matching(look, difference, Breach::Missing, &LOST_WRITES, options)
-}
-
-/// The finding of the wire that has one of `causes`, and is about a result that shows `breach`.
-pub(super) fn matching(
-    look: &Look,
-    difference: &Difference,
-    breach: Breach,
-    causes: &[Cause],
-    options: &TestOptions,
-) -> Option<Finding> {
-    let wanted = BTreeSet::from_iter(difference.items(breach));
-    for mut finding in look.evidence().judge().findings {
-        // A write that died with its process could not be sent again.
-        let was_refused = || {
-            look.has(|action| matches!(action, Action::Wrote(write) if write.answer.is_refused()))
-        };
-        let was_restarted = look.transcript.peers.iter().any(|peer| peer.start > 1);
-        let has_died = finding.cause == Cause::FailedWrite && was_restarted && !was_refused();
-        if has_died || !causes.contains(&finding.cause) {
-            continue;
-        }
-
-        let mut items = finding
-            .records
-            .iter()
-            .map(|record| Item::of_record(&finding.topic, record, &options.ignored));
-        if let Some(item) = items.find(|item| wanted.contains(item)) {
-            finding.what = difference.describe(breach, Some(&item));
-            return Some(finding);
-        }
-    }
-    None
+fn is_of_framework(topic: &str) -> bool {
+    topic.starts_with('_') || topic.ends_with("-changelog") || topic.ends_with("-repartition")
 }

@@ -1,38 +1,53 @@
 //! `milena-sim test`: runs a program under faults, and compares its results with a quiet run's.
 //!
 //! Each `round` has a new cluster and new `copies` of the program, which `play` directs from inside
-//! the world. It feeds the `input`, and one `fault` will `strike`. `settle` takes one `look` after
-//! the other until the program has come to rest. If its `results` break the promise, `diagnose`
-//! finds the cause.
+//! the world. The `quiet` runs give the `baseline`: the `results` that are due, and their `origins`
+//! in the `input`. Each further round has one `fault`. It may `strike` at a request, `examine` the
+//! commits, or be one of the `operations` whose `timing` falls into the program's work. `settle`
+//! takes one `look` after the other until the program has come to rest. If the `verdict` is that a
+//! promise is broken, `diagnose` finds the cause in the judge's ledger.
 
+mod baseline;
 mod copies;
 mod diagnose;
+mod examine;
+mod family;
 mod fault;
 mod folder;
 mod input;
 mod junit;
 mod look;
+mod operations;
 mod options;
+mod origins;
 mod play;
 mod process;
+mod quiet;
 mod results;
 mod round;
+#[cfg(feature = "registry")]
+mod schemas;
+mod scripts;
 mod settle;
 mod strike;
+mod summary;
+mod timing;
+mod verdict;
 
-use std::collections::BTreeSet;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+pub use fault::StrikeOption;
 pub use input::InputOption;
-pub use options::{Promise, TestOptions};
+pub use options::{Promise, SchemaOption, TestOptions};
 
-use crate::judge::{Finding, Risk, counted};
-use fault::Fault;
+use crate::judge::{Finding, counted};
+use baseline::Baseline;
+use fault::Strike;
 use folder::Folder;
 use input::Input;
-use results::Results;
+use quiet::QuietRun;
+use round::Tally;
 
 /// How a test has ended.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -53,25 +68,6 @@ struct Trial {
     folder: Folder,
 }
 
-/// What the first quiet run has shown of the program.
-struct Baseline {
-    results: Results,
-    /// The topics whose records are results.
-    outputs: Vec<String>,
-    /// All topics that have records.
-    used_topics: BTreeSet<String>,
-    /// Each group with each topic that it commits for.
-    subscriptions: BTreeSet<(String, String)>,
-    reads: bool,
-    writes: bool,
-    /// Whether it shows that its work is done: it commits all that it reads, or it exits.
-    shows_its_end: bool,
-    /// The longest silence after which a result still came.
-    longest_pause: Duration,
-    risks: BTreeSet<Risk>,
-    warnings: Vec<String>,
-}
-
 enum Verdict {
     /// With what the user should know all the same.
     Passed(Option<String>),
@@ -86,60 +82,153 @@ struct Outcome {
     name: String,
     verdict: Verdict,
     took: Duration,
+    tally: Tally,
 }
 
 /// Tests a program, and tells of each round through `say`. An error means that no round with a
 /// fault could be run, or that the files cannot be written.
-pub fn test(options: TestOptions, say: fn(&str)) -> Result<TestResult, String> {
+pub fn test(mut options: TestOptions, say: fn(&str)) -> Result<TestResult, String> {
     options.check()?;
-    let input = Input::read(&options.inputs)?;
+    if !options.schemas.is_empty() {
+        options.extras.registry_port.get_or_insert(0);
+    }
+    if options.strike.is_some() {
+        options.round = None;
+        options.rounds = None;
+    }
+
+    let input = Input::read(&options)?;
     let folder = Folder::open(&options.folder)?;
     let trial = Arc::new(Trial {
         options,
         input,
         folder,
     });
+    let mut test = Test {
+        trial: trial.clone(),
+        outcomes: Vec::new(),
+        say,
+    };
 
     let began = Instant::now();
-    let outcomes = match run_rounds(&trial, say) {
-        Ok(outcomes) => outcomes,
-        Err(problem) => {
-            let verdict = Verdict::Unjudged(problem.clone());
-            let quiet = Outcome {
-                name: "quiet".to_owned(),
-                verdict,
-                took: began.elapsed(),
-            };
-            trial.folder.write_junit(&junit::xml(&[quiet]))?;
-            return Err(problem);
-        }
-    };
-    let junit = trial.folder.write_junit(&junit::xml(&outcomes))?;
-    Ok(conclude(&outcomes, began.elapsed(), junit, say))
+    let ran = test.run();
+    if let Err(problem) = &ran {
+        test.outcomes.push(Outcome {
+            name: "quiet".to_owned(),
+            verdict: Verdict::Unjudged(problem.clone()),
+            took: began.elapsed(),
+            tally: Tally::default(),
+        });
+    }
+    let junit = trial.folder.write_junit(&junit::xml(&test.outcomes))?;
+    ran?;
+
+    let (result, last_line) =
+        summary::conclude(&trial.options, &test.outcomes, began.elapsed(), &junit);
+    say(&last_line);
+    Ok(result)
 }
 
-fn run_rounds(trial: &Arc<Trial>, say: fn(&str)) -> Result<Vec<Outcome>, String> {
-    let options = &trial.options;
-    let baseline = run_quietly(trial, say)?;
-    let (faults, left_out) = Fault::choose(options, &baseline);
-    for sentence in left_out {
-        say(&format!("not tried: {sentence}"));
-    }
-    if faults.is_empty() {
-        return Err("none of the chosen faults can strike this program".to_owned());
+/// A test that is under way.
+struct Test {
+    trial: Arc<Trial>,
+    outcomes: Vec<Outcome>,
+    say: fn(&str),
+}
+
+impl Test {
+    fn run(&mut self) -> Result<(), String> {
+        let trial = self.trial.clone();
+        let options = &trial.options;
+        let promises = Vec::from_iter(options.promises.iter().map(|promise| promise.name()));
+        let input = match options.drive {
+            Some(_) => "the calls of --drive".to_owned(),
+            None => counted(trial.input.records.len(), "input record"),
+        };
+        (self.say)(&format!("testing for {} with {input}", promises.join(", ")));
+        self.warn(&trial.input.warnings);
+
+        let Some(baseline) = self.run_quietly()? else {
+            return Ok(());
+        };
+        let (strikes, mut left_out) = Strike::choose(options, &baseline, &trial.input)?;
+        if strikes.is_empty() {
+            return Err(format!(
+                "none of the chosen faults can strike this program:\n  {}",
+                left_out.join("\n  ")
+            ));
+        }
+
+        let count = options.rounds.unwrap_or(strikes.len());
+        let mut untried: Vec<String> = strikes.iter().map(Strike::name).collect();
+        for number in options.round.map_or(1..=count, |number| number..=number) {
+            let first = &strikes[(number - 1) % strikes.len()];
+            let strike = match (number - 1) / strikes.len() {
+                0 => first.clone(),
+                time => first.varied(time, &baseline, &trial.input),
+            };
+            untried.retain(|name| *name != strike.name());
+
+            self.run_round(number, count.max(number), &baseline, strike);
+            if self.is_over() {
+                return Ok(());
+            }
+        }
+
+        if !untried.is_empty() {
+            left_out.push(format!(
+                "{}, since their rounds were not run",
+                untried.join(", ")
+            ));
+        }
+        for line in summary::coverage(&baseline, &self.outcomes, &left_out) {
+            (self.say)(&line);
+        }
+        Ok(())
     }
 
-    let count = options.rounds.unwrap_or(faults.len());
-    let numbers = options.round.map_or(1..=count, |number| number..=number);
-    let mut outcomes = Vec::new();
-    for number in numbers {
-        let fault = faults[(number - 1) % faults.len()];
-        let variation = (number - 1) / faults.len();
+    /// Runs the program twice without faults. Only results that repeat can show what a fault has
+    /// done. `None` if a finding ends the test.
+    fn run_quietly(&mut self) -> Result<Option<Arc<Baseline>>, String> {
+        let began = Instant::now();
+        let (baseline, run) = play::run(&self.trial, "quiet-1", 0, async |round| {
+            round.first_quiet().await
+        })?;
+        self.tell_of_quiet(1, began.elapsed(), &baseline.look.results.summary(), run);
+        if self.is_over() {
+            return Ok(None);
+        }
 
         let began = Instant::now();
+        let baseline = Arc::new(baseline);
+        let first = baseline.clone();
+        let run = play::run(&self.trial, "quiet-2", 0, async move |round| {
+            round.second_quiet(&first).await
+        })?;
+        let repeats = run.finding.is_none();
+        self.tell_of_quiet(
+            2,
+            began.elapsed(),
+            if repeats { "the same" } else { "other results" },
+            run,
+        );
+        Ok(repeats.then_some(baseline))
+    }
+
+    fn run_round(&mut self, number: usize, count: usize, baseline: &Arc<Baseline>, strike: Strike) {
         let name = format!("round-{number}");
-        let judged = play::with_fault(trial, &name, &baseline, fault, variation);
-        let verdict = judged.unwrap_or_else(Verdict::Unjudged);
+        let fault = strike.name();
+        let again = strike.to_option(&self.trial.input);
+
+        // The seed chooses the leaders. It follows from the strike, so that `--strike` repeats them.
+        let began = Instant::now();
+        let baseline = baseline.clone();
+        let played = play::run(&self.trial, &name, strike.wave as u64, async move |round| {
+            let verdict = round.with_fault(&baseline, &strike).await?;
+            Ok((verdict, round.tally.take()))
+        });
+        let (verdict, tally) =
+            played.unwrap_or_else(|why| (Verdict::Unjudged(why), Tally::default()));
         let took = began.elapsed();
 
         let (word, details) = match &verdict {
@@ -149,99 +238,69 @@ fn run_rounds(trial: &Arc<Trial>, say: fn(&str)) -> Result<Vec<Outcome>, String>
             Verdict::Unjudged(why) => ("NOT JUDGED".to_owned(), Some(why.clone())),
             Verdict::Found(finding) => ("FOUND".to_owned(), Some(finding.to_string())),
         };
-        let title = format!("round {number}/{}", count.max(number));
-        say(&line(&title, fault.name(), took, &word));
-        if let Some(details) = &details {
-            say(&format!(
-                "\n{details}\nagain: {}",
-                options.command_line_of(number)
-            ));
-            say(&format!("page:  {}\n", trial.folder.page(&name).display()));
+        (self.say)(&line(
+            &format!("round {number}/{count}"),
+            &fault,
+            took,
+            &word,
+        ));
+        if let Some(details) = details {
+            self.tell_details(&name, &details, Some(again));
         }
-
-        let is_last = matches!(verdict, Verdict::Found(_)) && !options.keeps_going;
-        outcomes.push(Outcome {
-            name: format!("{name} {}", fault.name()),
+        self.outcomes.push(Outcome {
+            name: format!("{name} {fault}"),
             verdict,
             took,
+            tally,
         });
-        if is_last {
-            break;
+    }
+
+    fn tell_of_quiet(&mut self, number: usize, took: Duration, results: &str, run: QuietRun) {
+        let mark = if run.finding.is_some() { "; FOUND" } else { "" };
+        (self.say)(&line(
+            &format!("quiet {number}/2"),
+            "no fault",
+            took,
+            &format!("{results}{mark}"),
+        ));
+        self.warn(&run.warnings);
+
+        if let Some(finding) = run.finding {
+            let name = format!("quiet-{number}");
+            self.tell_details(&name, &finding.to_string(), None);
+            self.outcomes.push(Outcome {
+                name,
+                verdict: Verdict::Found(Box::new(finding)),
+                took,
+                tally: Tally::default(),
+            });
         }
     }
-    Ok(outcomes)
-}
 
-/// Runs the program twice without faults. Only results that repeat can show what a fault has done.
-fn run_quietly(trial: &Arc<Trial>, say: fn(&str)) -> Result<Arc<Baseline>, String> {
-    let promises: Vec<&str> = trial
-        .options
-        .promises
-        .iter()
-        .map(|promise| promise.name())
-        .collect();
-    let records = counted(trial.input.count(), "input record");
-    say(&format!(
-        "testing for {} with {records}",
-        promises.join(", ")
-    ));
-
-    let began = Instant::now();
-    let baseline = Arc::new(play::first_quiet(trial)?);
-    say(&line(
-        "quiet 1/2",
-        "no fault",
-        began.elapsed(),
-        &baseline.results.summary(),
-    ));
-
-    let began = Instant::now();
-    let of_check = play::second_quiet(trial, &baseline)?;
-    say(&line("quiet 2/2", "no fault", began.elapsed(), "the same"));
-
-    for warning in baseline.warnings.iter().chain(&of_check) {
-        say(&format!("warning: {warning}"));
+    fn tell_details(&self, round: &str, details: &str, strike: Option<String>) {
+        let again = self.trial.options.command_line_of(strike);
+        let page = self.trial.folder.page(round);
+        (self.say)(&format!(
+            "\n{details}\nagain: {again}\npage:  {}\n",
+            page.display()
+        ));
     }
-    Ok(baseline)
+
+    fn warn(&self, warnings: &[String]) {
+        for warning in warnings {
+            (self.say)(&format!("warning: {warning}"));
+        }
+    }
+
+    fn is_over(&self) -> bool {
+        let is_found = |outcome: &Outcome| matches!(outcome.verdict, Verdict::Found(_));
+        !self.trial.options.keeps_going && self.outcomes.iter().any(is_found)
+    }
 }
 
 fn line(title: &str, fault: &str, took: Duration, result: &str) -> String {
-    format!("{title:12} {fault:21}{:5.1}s  {result}", took.as_secs_f64())
-}
-
-fn conclude(outcomes: &[Outcome], took: Duration, junit: PathBuf, say: fn(&str)) -> TestResult {
-    let count = |is_meant: fn(&Verdict) -> bool| {
-        outcomes
-            .iter()
-            .filter(|outcome| is_meant(&outcome.verdict))
-            .count()
-    };
-    let passed = count(|verdict| matches!(verdict, Verdict::Passed(_)));
-    let found = count(|verdict| matches!(verdict, Verdict::Found(_)));
-    let unjudged = count(|verdict| matches!(verdict, Verdict::Unjudged(_)));
-    let missed = count(|verdict| matches!(verdict, Verdict::Missed));
-
-    let mut summary = format!(
-        "{}, {} passed",
-        counted(found, "finding"),
-        counted(passed, "round")
-    );
-    for (rounds, what) in [(unjudged, "not judged"), (missed, "struck nothing")] {
-        if rounds > 0 {
-            summary.push_str(&format!(", {rounds} {what}"));
-        }
-    }
-    say(&format!(
-        "{summary}, in {}s; see {}",
-        took.as_secs(),
-        junit.display()
-    ));
-
-    if found > 0 {
-        TestResult::Found
-    } else if unjudged > 0 || passed == 0 {
-        TestResult::Unjudged
-    } else {
-        TestResult::Passed
-    }
+    format!(
+        "{title:12} {fault:29} {:5.1}s  {result}",
+        took.as_secs_f64()
+    )
 }

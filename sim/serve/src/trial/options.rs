@@ -8,15 +8,15 @@ use std::time::Duration;
 
 use milena_config::{Setting, parse_set};
 
-use super::InputOption;
 use super::fault::Fault;
+use super::{InputOption, StrikeOption};
 use crate::{Extras, ServeOptions, TopicOption};
 
 const COPIES_MAX: u16 = 8;
 const PARTITIONS: u16 = 3;
 
 /// The settings of all nodes, unless the user gives others.
-const SETTINGS: [&str; 5] = [
+const SETTINGS: [&str; 10] = [
     // The input may have been copied from a topic long ago, with its timestamps.
     "log.retention.ms=-1",
     // These spare rounds some waiting.
@@ -25,6 +25,12 @@ const SETTINGS: [&str; 5] = [
     "group.consumer.heartbeat.interval.ms=2000",
     "group.streams.min.heartbeat.interval.ms=500",
     "group.streams.heartbeat.interval.ms=500",
+    "group.share.min.heartbeat.interval.ms=500",
+    "group.share.heartbeat.interval.ms=1000",
+    "group.share.assignment.interval.ms=0",
+    // No request removes a dead member from a share group.
+    "group.share.min.session.timeout.ms=3000",
+    "group.share.session.timeout.ms=3000",
 ];
 
 /// The test of a program.
@@ -37,6 +43,10 @@ pub struct TestOptions {
     pub copies: u16,
     /// What it is fed.
     pub inputs: Vec<InputOption>,
+    /// The schemas of its input, and others that it needs. With any, the cluster has a registry.
+    pub schemas: Vec<SchemaOption>,
+    /// A shell command that calls the program, and prints a line for each call that was accepted.
+    pub drive: Option<String>,
     /// The topics with its results. Without any, those that it writes to.
     pub outputs: Vec<String>,
     /// What must hold for its results.
@@ -53,6 +63,8 @@ pub struct TestOptions {
     pub rounds: Option<usize>,
     /// The only round to run.
     pub round: Option<usize>,
+    /// The only fault to cause. It overrides the other choices of rounds and faults.
+    pub strike: Option<StrikeOption>,
     /// The names of the faults to try; none: all.
     pub only: Vec<String>,
     /// The names of the faults to leave out.
@@ -77,6 +89,34 @@ pub struct TestOptions {
     pub command_line: Vec<OsString>,
 }
 
+/// A schema, as `SUBJECT=FILE`, or as `SUBJECT` if the set-up registers it.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct SchemaOption {
+    /// `TOPIC-key` and `TOPIC-value` encode the input of that topic.
+    pub subject: String,
+    /// Its ending tells the format.
+    pub file: Option<PathBuf>,
+}
+
+impl FromStr for SchemaOption {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<SchemaOption, Self::Err> {
+        let (subject, file) = match text.split_once('=') {
+            Some((subject, file)) => (subject, Some(file.into())),
+            None => (text, None),
+        };
+        if subject.is_empty() {
+            return Err("expected a subject and a file, such as orders-value=order.avsc");
+        }
+        Ok(SchemaOption {
+            subject: subject.to_owned(),
+            file,
+        })
+    }
+}
+
 /// What a program promises about its results. Each includes the first.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
@@ -89,6 +129,8 @@ pub enum Promise {
     Order,
     /// The program stops if input was deleted before it was read.
     NoGaps,
+    /// Each input has a result or a dead letter: the program filters nothing.
+    EveryInput,
 }
 
 impl Promise {
@@ -98,6 +140,7 @@ impl Promise {
             Promise::ExactlyOnce => "exactly-once",
             Promise::Order => "order",
             Promise::NoGaps => "no-gaps",
+            Promise::EveryInput => "every-input",
         }
     }
 }
@@ -111,6 +154,7 @@ impl FromStr for Promise {
             Promise::ExactlyOnce,
             Promise::Order,
             Promise::NoGaps,
+            Promise::EveryInput,
         ];
         let found = all.into_iter().find(|promise| promise.name() == name);
         found.ok_or_else(|| format!("expected one of {}", all.map(Promise::name).join(", ")))
@@ -141,14 +185,19 @@ impl TestOptions {
         if let Some(topic) = self.outputs.iter().find(|topic| self.is_input(topic)) {
             return Err(format!("{topic} cannot be both --input and --output"));
         }
+        if let Some(SchemaOption { subject, .. }) = self
+            .schemas
+            .iter()
+            .find(|schema| self.is_input(&schema.subject))
+        {
+            return Err(format!("--schema takes a subject, such as {subject}-value"));
+        }
+        if self.drive.is_some() && !self.inputs.is_empty() {
+            return Err("give --input or --drive, not both".to_owned());
+        }
 
-        let names = Fault::ALL.map(Fault::name);
-        let mut chosen = self.only.iter().chain(&self.skipped);
-        if let Some(name) = chosen.find(|name| !names.contains(&name.as_str())) {
-            return Err(format!(
-                "unknown fault `{name}`; the faults are {}",
-                names.join(", ")
-            ));
+        for name in self.only.iter().chain(&self.skipped) {
+            name.parse::<Fault>()?;
         }
         self.cluster(0).check()
     }
@@ -194,16 +243,16 @@ impl TestOptions {
         }
     }
 
-    /// The shell command that repeats a round.
-    pub(super) fn command_line_of(&self, round: usize) -> String {
+    /// The shell command that repeats a strike, or else the whole test.
+    pub(super) fn command_line_of(&self, strike: Option<String>) -> String {
         let words = self
             .command_line
             .iter()
             .map(|word| quoted(&word.to_string_lossy()));
         let mut words: Vec<String> = words.collect();
-        if self.round.is_none() {
+        if let (Some(strike), None) = (strike, &self.strike) {
             let end = words.iter().position(|word| word == "--");
-            words.insert(end.unwrap_or(words.len()), format!("--round {round}"));
+            words.insert(end.unwrap_or(words.len()), format!("--strike {strike}"));
         }
         words.join(" ")
     }

@@ -1,23 +1,26 @@
 //! A process of the user's, with all that it starts. None of them outlives this value, or us.
 //!
 //! A shell leads their process group, and reads from a pipe that only we can write to. The pipe
-//! ends when we close it or die, even by SIGKILL, and then that guard kills them.
+//! ends when we die, even by SIGKILL, and then that guard kills them.
 
 use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::os::unix::process::CommandExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 
 use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 
-/// The guard reads the program's id, and waits. Wrappers such as `timeout` leave the group, so it
-/// also looks for the descendants in other groups. Slim images have no `ps`, and there it reaches
-/// only the program's own group. The kernel sends SIGHUP to a frozen group whose parent has died.
+use super::family::Family;
+
+/// The guard reads the program's id, and then each new list of its other process groups. With `ps`,
+/// which slim images lack, it also finds the descendants that are newer than the last list. The
+/// kernel sends SIGHUP to a frozen group whose parent has died.
 const GUARD: &str = r#"
 trap '' HUP INT TERM
 read -r program || kill -9 0
-read -r _
+groups=
+while read -r line; do groups=$line; done
 kill -9 $(ps -A -o pid= -o ppid= -o pgid= | awk -v own=$$ -v program="$program" '
     { parent[$1] = $2; group[$1] = $3 }
     END {
@@ -26,7 +29,7 @@ kill -9 $(ps -A -o pid= -o ppid= -o pgid= | awk -v own=$$ -v program="$program" 
             for (up = ids[i]; group[ids[i]] != own && up + 0 > 1; up = parent[up])
                 if (up in group && (group[up] == own || group[up] == program)) { print ids[i]; break }
     }')
-kill -9 "-$program"
+for group in $groups $program; do kill -9 "-$group"; done
 kill -9 0
 "#;
 
@@ -36,10 +39,12 @@ const TAIL_LINES: usize = 12;
 pub(super) struct Process {
     program: Child,
     guard: Child,
+    family: Family,
 }
 
 impl Process {
-    pub fn start(command: &mut Command) -> io::Result<Process> {
+    /// Any process that has `log` as its standard error counts as a part of this one.
+    pub fn start(command: &mut Command, log: Option<PathBuf>) -> io::Result<Process> {
         let mut guard = Command::new("/bin/sh")
             .args(["-c", GUARD])
             .process_group(0)
@@ -55,7 +60,12 @@ impl Process {
             .spawn();
         let program = started.inspect_err(|_| drop(guard.wait()))?;
 
-        let mut process = Process { program, guard };
+        let family = Family::new(guard.id() as i32, program.id() as i32, log);
+        let mut process = Process {
+            program,
+            guard,
+            family,
+        };
         let pipe = process.guard.stdin.as_mut().expect("it is piped");
         writeln!(pipe, "{}", process.program.id())?;
         Ok(process)
@@ -66,33 +76,61 @@ impl Process {
         self.program.try_wait().ok().flatten()
     }
 
-    pub fn freeze(&self) {
-        self.signal(Signal::STOP);
-        let _ = kill_process(Pid::from_child(&self.guard), Signal::CONT);
+    /// Whether all its processes have ended. A wrapper may end long before its child.
+    pub fn is_gone(&mut self) -> bool {
+        self.search();
+        let guard = self.guard.id() as i32;
+        self.status().is_some() && self.family.members.iter().all(|id| *id == guard)
     }
 
-    pub fn thaw(&self) {
+    /// Looks for new processes, and tells the guard of their groups.
+    pub fn search(&mut self) {
+        let before = self.family.groups.clone();
+        self.family.search();
+        if self.family.groups == before {
+            return;
+        }
+
+        let guard = self.guard.id() as i32;
+        let others = self.family.groups.iter().filter(|group| **group != guard);
+        let line = others.map(i32::to_string).collect::<Vec<_>>().join(" ");
+
+        // Writing fails if somebody has killed the guard.
+        let _ = writeln!(self.guard.stdin.as_mut().expect("it is piped"), "{line}");
+    }
+
+    pub fn freeze(&mut self) {
+        // The known processes must do no more work during the search.
+        self.signal(Signal::STOP);
+        self.search();
+        self.signal(Signal::STOP);
+    }
+
+    pub fn thaw(&mut self) {
         self.signal(Signal::CONT);
     }
 
+    pub fn terminate(&mut self) {
+        self.search();
+        self.signal(Signal::TERM);
+        self.thaw();
+    }
+
     fn signal(&self, signal: Signal) {
-        // The second group exists only if the program has made one of its own.
-        for leader in [&self.guard, &self.program] {
-            let _ = kill_process_group(Pid::from_child(leader), signal);
+        for group in self.family.groups.iter().copied().filter_map(Pid::from_raw) {
+            let _ = kill_process_group(group, signal);
         }
+        let _ = kill_process(Pid::from_child(&self.guard), Signal::CONT);
     }
 }
 
 impl Drop for Process {
     fn drop(&mut self) {
-        // The program must do no more work while the guard looks around. Waiting closes the pipe.
         self.freeze();
-        let _ = self.guard.wait();
-
-        // This is for a guard that somebody has killed.
         self.signal(Signal::KILL);
         let _ = self.program.kill();
         let _ = self.program.wait();
+        let _ = self.guard.wait();
     }
 }
 

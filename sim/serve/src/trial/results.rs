@@ -3,21 +3,22 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use milena_batch::Record;
-use serde_json::Value;
+use milena_batch::Header;
+use milena_records::parse_json;
+use milena_text::json::Json;
 
 use super::Promise;
 use crate::judge::{counted, shortened, text_of};
 
 /// The source of the results that are not in a topic.
-const QUERY: &str = "--query";
+pub(super) const QUERY: &str = "--query";
 
 /// A record or a line, without what the user ignores.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) struct Item {
     /// A topic, or [`QUERY`].
-    source: String,
-    key: Option<String>,
+    pub source: String,
+    pub key: Option<String>,
     value: String,
     headers: Vec<(String, String)>,
 }
@@ -34,6 +35,8 @@ pub(super) struct Results {
 #[derive(Default, Debug)]
 pub(super) struct Difference {
     pub missing: Vec<Item>,
+    /// Those that are absent, but whose records have dead letters.
+    pub excused: Vec<Item>,
     pub doubled: Vec<Item>,
     /// Those that the quiet run did not have at all.
     pub new: Vec<Item>,
@@ -53,11 +56,16 @@ pub(super) enum Breach {
 }
 
 impl Item {
-    pub fn of_record(topic: &str, record: &Record, ignored: &[String]) -> Item {
+    pub fn of_record(
+        topic: &str,
+        [key, value]: [Option<&[u8]>; 2],
+        all_headers: &[Header],
+        ignored: &[String],
+    ) -> Item {
         let is_kept = |name: &str| ignored.iter().all(|other| other != name);
 
         let mut headers = Vec::new();
-        for header in &record.headers {
+        for header in all_headers {
             let name = text_of(Some(&header.key));
             if is_kept("@headers") && is_kept(&name) {
                 headers.push((name, text_of(header.value.as_deref())));
@@ -65,8 +73,8 @@ impl Item {
         }
         headers.sort();
 
-        let key = record.key.as_deref().filter(|_| is_kept("@key"));
-        let value = record.value.as_deref().filter(|_| is_kept("@value"));
+        let key = key.filter(|_| is_kept("@key"));
+        let value = value.filter(|_| is_kept("@value"));
         Item {
             source: topic.to_owned(),
             key: key.map(|key| comparable(Some(key), ignored)),
@@ -88,31 +96,59 @@ impl Item {
             headers: Vec::new(),
         }
     }
+
+    /// The key and the headers, each with the name by which `--ignore` knows it.
+    pub fn outer_fields(&self) -> Vec<(String, String)> {
+        let mut fields = self.headers.clone();
+        fields.extend(self.key.clone().map(|key| ("@key".to_owned(), key)));
+        fields
+    }
+
+    /// The plain fields of a JSON value at any depth, or else the whole value.
+    pub fn value_fields(&self) -> Vec<(String, String)> {
+        let json = parse_json(self.value.as_bytes()).unwrap_or_else(|_| self.value.as_str().into());
+        let mut fields = Vec::new();
+        let mut unvisited = vec![("@value", &json)];
+        while let Some((name, value)) = unvisited.pop() {
+            match value {
+                Json::Object(inner) => {
+                    unvisited.extend(inner.iter().map(|(name, one)| (&**name, one)))
+                }
+                Json::Array(inner) => unvisited.extend(inner.iter().map(|one| (name, one))),
+                Json::String(text) => fields.push((name.to_owned(), text.to_string())),
+                plain => fields.push((name.to_owned(), plain.to_string())),
+            }
+        }
+        fields
+    }
 }
 
-/// JSON with sorted fields and without the `ignored` ones, or any other bytes as they are.
+/// JSON with sorted fields and without the `ignored` ones, or any other bytes as they are. Numbers
+/// keep all their digits.
 fn comparable(bytes: Option<&[u8]>, ignored: &[String]) -> String {
-    match bytes.map(serde_json::from_slice) {
-        Some(Ok(mut json @ (Value::Object(_) | Value::Array(_)))) => {
-            remove_fields(&mut json, ignored);
-            json.sort_all_objects();
+    match bytes.map(parse_json) {
+        Some(Ok(mut json @ (Json::Object(_) | Json::Array(_)))) => {
+            normalize(&mut json, ignored);
             json.to_string()
         }
         _ => text_of(bytes),
     }
 }
 
-fn remove_fields(json: &mut Value, ignored: &[String]) {
+fn normalize(json: &mut Json, ignored: &[String]) {
     match json {
-        Value::Object(fields) => {
-            fields.retain(|name, _| !ignored.contains(name));
-            fields
-                .values_mut()
-                .for_each(|field| remove_fields(field, ignored));
+        Json::Object(fields) => {
+            fields.retain(|(name, _)| ignored.iter().all(|other| other != name));
+            fields.sort_by(|(left, _), (right, _)| left.cmp(right));
+            for (_, field) in fields {
+                normalize(field, ignored);
+            }
         }
-        Value::Array(values) => values
-            .iter_mut()
-            .for_each(|value| remove_fields(value, ignored)),
+        Json::Array(values) => {
+            for value in values {
+                normalize(value, ignored);
+            }
+        }
         _ => {}
     }
 }
@@ -209,23 +245,7 @@ impl Results {
     fn values_by_field(&self) -> BTreeMap<String, Vec<String>> {
         let mut by_field: BTreeMap<String, Vec<String>> = BTreeMap::new();
         for item in &self.items {
-            let mut fields = item.headers.clone();
-            fields.extend(item.key.clone().map(|key| ("@key".to_owned(), key)));
-
-            let json =
-                serde_json::from_str(&item.value).unwrap_or_else(|_| item.value.clone().into());
-            let mut unvisited: Vec<(String, Value)> = vec![("@value".to_owned(), json)];
-            while let Some((name, value)) = unvisited.pop() {
-                match value {
-                    Value::Object(inner) => unvisited.extend(inner),
-                    Value::Array(inner) => {
-                        unvisited.extend(inner.into_iter().map(|one| (name.clone(), one)))
-                    }
-                    plain => fields.push((name, plain.to_string())),
-                }
-            }
-
-            for (name, value) in fields {
+            for (name, value) in [item.outer_fields(), item.value_fields()].concat() {
                 by_field.entry(name).or_default().push(value);
             }
         }
@@ -341,6 +361,13 @@ mod tests {
                 "{lines}"
             );
         }
+    }
+
+    #[test]
+    fn long_numbers_differ_in_their_last_digit() {
+        let expected = results("[1234567890.123456789012]", &[]);
+        let difference = results("[1234567890.123456789013]", &[]).compare(&expected);
+        assert_eq!(difference.breach(&[]), Some(Breach::Missing));
     }
 
     #[test]

@@ -1,25 +1,31 @@
 //! Waits for the program, by its progress on the wire.
 //!
 //! Time alone never makes a result count as lost, since the machine may be slow. The program must
-//! have committed past the input, or have skipped it, or have exited. A program that only falls
-//! silent is not judged.
+//! have committed past the input, or have skipped it, or have exited. If it never commits, the wire
+//! must show where the result went. A program that only falls silent is not judged.
 
 use std::collections::BTreeSet;
 use std::io::Write;
+use std::net::{Ipv4Addr, TcpStream};
 use std::time::Duration;
 
 use milena_client::GroupState;
 
-use super::look::{Look, lost_write};
-use super::results::{Breach, Item, Results};
+use super::Promise;
+use super::baseline::Baseline;
+use super::look::Look;
+use super::results::{Breach, Difference};
 use super::round::{Life, POLL_INTERVAL, Round};
-use super::{Baseline, Promise};
-use crate::judge::{self, Action, Event, Finding, Transcript, read_logs};
+use crate::judge::{Action, Cause, Event, Finding, Transcript};
 
-/// The silence before each look at the results, and the time between two looks.
+/// The silence before each look at the results.
+pub(super) const SHORT_SILENCE: Duration = Duration::from_millis(250);
+/// The longest time between two looks.
 const LOOK_INTERVAL: Duration = Duration::from_millis(800);
-/// How long the first run waits for a member's commit. Kafka Streams commits every 30 s.
-const COMMIT_INTERVAL_MAX: Duration = Duration::from_secs(35);
+/// How long a program may hold records back besides its timer, as in a poll that waits for more.
+pub(super) const BATCHING: Duration = Duration::from_millis(1_500);
+/// How long a service gets to start if its port is unknown.
+const SERVICE_START: Duration = Duration::from_secs(3);
 /// How often the user is told what a round waits for.
 const TELL_INTERVAL: Duration = Duration::from_secs(15);
 
@@ -74,21 +80,21 @@ impl Round {
     pub async fn until_ready(&self) -> Result<(), String> {
         loop {
             let transcript = self.served.aim.lock().transcript.clone();
-            if transcript.has_share_fetches {
-                return Err("the members of share groups cannot be judged".to_owned());
-            }
-
             let Some(what) = self.unready(&transcript).await else {
                 return Ok(());
             };
             self.keep_waiting(self.silence(), &what)?;
-            self.sleep(4 * POLL_INTERVAL).await;
+            self.sleep(2 * POLL_INTERVAL).await;
         }
     }
 
     async fn unready(&self, transcript: &Transcript) -> Option<String> {
         let options = self.options();
-        let copies = usize::from(options.copies);
+        if options.drive.is_some() {
+            return self.unready_service();
+        }
+
+        let copies = self.deployed().len();
         if transcript.peers.len() < copies {
             let what = "the program has not connected: it must take its brokers from \
                         $KAFKA_BOOTSTRAP_SERVERS or an argument {bootstrap}, or else use --port";
@@ -98,17 +104,29 @@ impl Round {
             return None;
         }
 
+        let mut begun: BTreeSet<_> = transcript
+            .positions
+            .keys()
+            .map(|(place, _)| place.partition.clone())
+            .collect();
+        for (group, _) in &transcript.shares {
+            begun.extend(
+                self.offsets_of(group, true)
+                    .await
+                    .unwrap_or_default()
+                    .into_keys(),
+            );
+        }
         for input in &options.inputs {
-            let places = transcript.positions.keys().map(|(place, _)| place);
-            let fetched: BTreeSet<_> = places
-                .filter(|place| place.topic() == input.topic)
-                .collect();
+            let fetched = begun
+                .iter()
+                .filter(|partition| partition.topic.as_str() == input.topic)
+                .count();
             let partitions = options.partitions_of(&input.topic);
-            if fetched.len() < partitions.into() {
+            if fetched < partitions.into() {
                 return Some(format!(
                     "the program reads {} of the {partitions} partitions of {}",
-                    fetched.len(),
-                    input.topic
+                    fetched, input.topic
                 ));
             }
         }
@@ -125,83 +143,17 @@ impl Round {
         (!is_ready).then(|| "not all copies have joined their group".to_owned())
     }
 
-    /// Waits for the end of the first run, whose results nobody knows.
-    pub async fn learn(&self) -> Result<Baseline, String> {
+    /// A service may connect to Kafka only at its first call, so its port tells whether it is up.
+    fn unready_service(&self) -> Option<String> {
         let options = self.options();
-        let mut longest_pause = Duration::ZERO;
-        let mut look = self.look(None, None).await?;
+        let is_closed = |port: &&u16| TcpStream::connect((Ipv4Addr::LOCALHOST, **port)).is_err();
+        let closed = self.ports.iter().find(is_closed)?;
 
-        loop {
-            let settle = options.settle.max(2 * longest_pause);
-            let needed = match look.is_done {
-                true => settle,
-                false if look.transcript.members.is_empty() => 2 * settle,
-                false => COMMIT_INTERVAL_MAX.max(2 * settle),
-            };
-            let is_at_rest = look.silence >= needed.min(options.patience);
-
-            let is_empty = look.results.items.is_empty() && options.check.is_none();
-            let lack = is_empty.then(|| {
-                "the program has no results: it may need an --input, or a --query or --check for \
-                 results outside Kafka"
-                    .to_owned()
-            });
-            match look
-                .pending
-                .clone()
-                .or(look.results.failed_check.clone())
-                .or(lack)
-            {
-                Some(what) => self.keep_waiting(look.silence, &what)?,
-                None if is_at_rest => break,
-                None => self.keep_waiting(look.silence, "more results or a commit may come")?,
-            }
-
-            let next = self.look(None, Some(&look)).await?;
-            let has_mended_check =
-                look.results.failed_check.is_some() && next.results.failed_check.is_none();
-            if look.is_done && (has_mended_check || next.results.items != look.results.items) {
-                longest_pause = longest_pause.max(look.silence);
-            }
-            look = next;
-        }
-
-        let outputs = self.outputs(&look.transcript);
-        let used = look.logs.iter().filter(|log| !log.committed.is_empty());
-        let used_topics: BTreeSet<String> = used.map(|log| log.place.topic().to_owned()).collect();
-        let mut warnings = judge::warnings(&look.transcript);
-        if !look.is_done && !look.transcript.commits.is_empty() {
-            let sentence = "the program has not committed the end of its input, so a restart \
-                            repeats work. Commit the offset of the last record plus one.";
-            warnings.push(sentence.to_owned());
-        }
-        for topic in outputs.iter().filter(|topic| !used_topics.contains(*topic)) {
-            warnings.push(format!(
-                "{topic} has no results, so none can be missed there"
-            ));
-        }
-        for topic in self.written_topics(&look.transcript) {
-            if !outputs.contains(&topic) {
-                warnings.push(format!(
-                    "{topic} is not compared, since no --output names it"
-                ));
-            }
-        }
-
-        Ok(Baseline {
-            outputs,
-            used_topics,
-            subscriptions: look.subscriptions(),
-            reads: look.has(|action| matches!(action, Action::Fetched { .. })),
-            writes: look.has(|action| matches!(action, Action::Wrote(_))),
-            shows_its_end: look.is_done,
-            longest_pause,
-            risks: judge::risks(&look.transcript)
-                .into_iter()
-                .map(|(risk, _)| risk)
-                .collect(),
-            warnings,
-            results: look.results,
+        let mut words = options.command.iter().chain(&options.drive);
+        let uses_port =
+            words.any(|word| word.contains("{port}") || word.contains("MILENA_APP_PORT"));
+        (uses_port || self.silence() < SERVICE_START).then(|| {
+            format!("the program does not listen at {{port}}, which is 127.0.0.1:{closed}")
         })
     }
 
@@ -212,25 +164,44 @@ impl Round {
             .settle
             .max(2 * baseline.longest_pause)
             .min(options.patience);
-        let mut look = self.look(Some(baseline), None).await?;
 
+        // Once each input has its results, only a double or a check can still break a promise.
+        let needs_no_commit = baseline.is_traced
+            && options.check.is_none()
+            && !promises.contains(&Promise::ExactlyOnce);
+
+        let mut look = self.look(Some(baseline), None).await?;
         loop {
-            let difference = look.results.compare(&baseline.results);
+            let difference = baseline.compare(&look);
             let breach = difference.breach(promises);
 
             // A commit may have failed, or never come. Doubled results still get their time.
             let needed = match breach {
+                None if needs_no_commit => Some(Duration::ZERO),
                 None if look.is_done => Some(baseline.longest_pause),
-                None if baseline.shows_its_end => Some((2 * settle).min(options.patience)),
+                None if baseline.shows_its_end() => Some((2 * settle).min(options.patience)),
+                None if baseline.is_traced => Some(settle.min(BATCHING)),
                 None | Some(Breach::Doubled | Breach::New) => Some(settle),
                 Some(_) if look.is_done || self.skipped_input(&look).is_some() => Some(settle),
                 // A program that never commits has no other way to say that it is done.
-                Some(_) if !baseline.shows_its_end => {
-                    let is_explained = lost_write(&look, &difference, options).is_some();
-                    let is_complete = look.results.items.len() >= baseline.results.items.len();
-                    (is_explained || is_complete).then_some(options.patience)
+                Some(breach) if !baseline.shows_its_end() => {
+                    self.wait_without_commit(baseline, &look, &difference, breach, settle)
                 }
-                Some(_) => None,
+                // Other partitions may lack their commits, but the program is past this record.
+                Some(breach) => {
+                    let cause = self
+                        .inquiry(baseline, &look, &difference)
+                        .explain(breach)
+                        .cause;
+                    matches!(
+                        cause,
+                        Cause::SkippedInput
+                            | Cause::ResetToLatest
+                            | Cause::EarlyCommit
+                            | Cause::CommitAtShutdown
+                    )
+                    .then_some(2 * settle)
+                }
             };
             if look.pending.is_none() && needed.is_some_and(|needed| look.silence >= needed) {
                 return Ok(look);
@@ -252,13 +223,71 @@ impl Round {
         }
     }
 
+    /// The silence after which `breach` counts against a program that never commits.
+    fn wait_without_commit(
+        &self,
+        baseline: &Baseline,
+        look: &Look,
+        difference: &Difference,
+        breach: Breach,
+        settle: Duration,
+    ) -> Option<Duration> {
+        let patience = self.options().patience;
+        let last_result = look
+            .results
+            .items
+            .iter()
+            .filter_map(|item| baseline.origins.of(item))
+            .max();
+        let first_gap = difference
+            .missing
+            .iter()
+            .filter_map(|item| baseline.origins.of(item))
+            .min();
+        let has_gone_on = first_gap.is_some() && first_gap < last_result;
+        let is_complete = look.results.items.len() >= baseline.look.results.items.len();
+        let is_explained = self
+            .inquiry(baseline, look, difference)
+            .explain(breach)
+            .cause
+            != Cause::Unknown;
+
+        if is_explained && (has_gone_on || is_complete || !self.is_fed()) {
+            return Some((3 * settle).min(patience));
+        }
+        (is_explained || is_complete || look.accepted.is_some()).then_some(patience)
+    }
+
     /// Waits until the input so far is committed, or no commit is to come.
     pub async fn until_committed(&self, baseline: &Baseline) -> Result<Look, String> {
+        let limit = baseline.timer.unwrap_or_default() + self.options().settle;
+        let mut look = self.look(Some(baseline), None).await?;
+        while !look.is_done && look.silence < limit {
+            look = self.look(Some(baseline), Some(&look)).await?;
+        }
+        Ok(look)
+    }
+
+    /// Waits until the program has worked off the input so far. Returns false if results seem lost:
+    /// a further fault would then blur their history.
+    pub async fn catch_up(&self, baseline: &Baseline) -> Result<bool, String> {
+        let mut look = self.look(Some(baseline), None).await?;
         loop {
-            let look = self.look(Some(baseline), None).await?;
-            if look.is_done || look.silence >= COMMIT_INTERVAL_MAX {
-                return Ok(look);
+            let missing = baseline.compare(&look).missing;
+            let mut origins = missing.iter().filter_map(|item| baseline.origins.of(item));
+            let lacks_results = origins.any(|origin| origin < self.fed.get());
+            let limit = match look.is_done {
+                true => BATCHING + baseline.longest_pause,
+                false => BATCHING + baseline.timer.unwrap_or_default(),
+            };
+
+            match self.unfetched(&look) {
+                Some(what) => self.keep_waiting(look.silence, &what)?,
+                None if !lacks_results && (baseline.is_traced || look.is_done) => return Ok(true),
+                None if look.silence >= limit => return Ok(!lacks_results),
+                None => {}
             }
+            look = self.look(Some(baseline), Some(&look)).await?;
         }
     }
 
@@ -277,9 +306,13 @@ impl Round {
         baseline: Option<&Baseline>,
         before: Option<&Look>,
     ) -> Result<Look, String> {
+        if let Some(before) = before {
+            self.sleep((before.silence / 2).clamp(SHORT_SILENCE, LOOK_INTERVAL))
+                .await;
+        }
+
         loop {
-            self.sleep(LOOK_INTERVAL).await;
-            while self.is_busy() || self.silence() < LOOK_INTERVAL {
+            while self.is_busy() || self.silence() < SHORT_SILENCE {
                 self.keep_waiting(Duration::ZERO, "the program is still at work")?;
                 self.sleep(POLL_INTERVAL).await;
             }
@@ -301,8 +334,8 @@ impl Round {
                 look.silence = Duration::ZERO;
             }
 
-            let lacks_commit =
-                baseline.is_some_and(|quiet| quiet.reads && quiet.shows_its_end) && !look.is_done;
+            let lacks_commit = baseline.is_some_and(|quiet| quiet.reads() && quiet.shows_its_end())
+                && !look.is_done;
             let finished = self.finished();
             if finished.is_empty() || (self.unfetched(&look).is_none() && !lacks_commit) {
                 return Ok(look);
@@ -321,160 +354,5 @@ impl Round {
                 .borrow()
                 .iter()
                 .any(|life| matches!(life, Life::Down))
-    }
-
-    /// Looks, whatever the program is doing.
-    pub async fn look_now(&self, baseline: Option<&Baseline>) -> Result<Look, String> {
-        let silence = self.silence();
-        let has_exited = self.finished().len() == usize::from(self.options().copies);
-        let transcript = self.served.aim.lock().transcript.clone();
-        if transcript.is_full() {
-            return Err(
-                "the program has sent more than a test remembers; give it less input".to_owned(),
-            );
-        }
-
-        let (logs, mut left_out) = read_logs(&self.served, &self.client, None).await;
-        let mut look = Look {
-            transcript,
-            logs,
-            results: Results::default(),
-            silence,
-            pending: None,
-            is_done: false,
-        };
-
-        // A group of the quiet run that has not committed yet has all its work before it. Groups are
-        // only counted, since a program may take a new group id in each run.
-        let subscriptions = look.subscriptions();
-        let has_all_groups =
-            baseline.is_none_or(|quiet| quiet.subscriptions.len() <= subscriptions.len());
-        look.is_done = match subscriptions.is_empty() {
-            true => has_all_groups && has_exited,
-            false => has_all_groups && self.has_committed(&look, &subscriptions).await,
-        };
-
-        let open = look.logs.iter().find(|log| log.stable_end < log.end);
-        let open = open.map(|log| format!("a transaction is open in {}", log.place.partition));
-        look.pending = left_out.pop().or(self.unfetched(&look)).or(open);
-
-        self.collect_results(&mut look, baseline).await?;
-        Ok(look)
-    }
-
-    /// Asks the coordinators, since a commit on the wire may belong to an aborted transaction.
-    async fn has_committed(&self, look: &Look, subscriptions: &BTreeSet<(String, String)>) -> bool {
-        for (group, topic) in subscriptions {
-            let mut groups = self
-                .client
-                .committed_offsets(&[group])
-                .await
-                .unwrap_or_default();
-            let Some(Ok(offsets)) = groups.remove(group) else {
-                return false;
-            };
-
-            for log in look.logs.iter().filter(|log| log.place.topic() == topic) {
-                if offsets.get(&log.place.partition).map(|at| at.offset.get()) < log.records_end() {
-                    return false;
-                }
-            }
-        }
-        true
-    }
-
-    /// Names a partition that the present processes have not fetched to its end.
-    fn unfetched(&self, look: &Look) -> Option<String> {
-        let subscriptions = look.subscriptions();
-        for log in &look.logs {
-            let topic = log.place.topic();
-            if !self.options().is_input(topic)
-                && subscriptions.iter().all(|(_, name)| name != topic)
-            {
-                continue;
-            }
-
-            let mut furthest = None;
-            for ((place, sender), position) in &look.transcript.positions {
-                if *place == log.place && sender.peer == self.served.peer(sender.peer.copy) {
-                    furthest = furthest.max(Some(position.offset));
-                }
-            }
-
-            let aborted_end = log.uncommitted.last().map(|record| record.offset.get() + 1);
-            if furthest < log.records_end().max(aborted_end) {
-                return Some(format!(
-                    "the program has not read {} to its end",
-                    log.place.partition
-                ));
-            }
-        }
-        None
-    }
-
-    async fn collect_results(
-        &self,
-        look: &mut Look,
-        baseline: Option<&Baseline>,
-    ) -> Result<(), String> {
-        let options = self.options();
-        let items = &mut look.results.items;
-        let outputs = baseline.map_or_else(
-            || self.outputs(&look.transcript),
-            |quiet| quiet.outputs.clone(),
-        );
-        for log in &look.logs {
-            let topic = log.place.topic();
-            if outputs.iter().any(|output| output == topic) {
-                items.extend(
-                    log.committed
-                        .iter()
-                        .map(|record| Item::of_record(topic, record, &options.ignored)),
-                );
-            }
-        }
-
-        if let Some(query) = &options.query {
-            match self.run_script("query", query).await? {
-                Ok(text) => items.extend(
-                    text.lines()
-                        .map(|line| Item::of_line(line, &options.ignored)),
-                ),
-                // Its table may be locked, or not exist yet.
-                Err(failure) => look.pending = Some(failure),
-            }
-        }
-        if let Some(check) = &options.check {
-            look.results.failed_check = self.run_script("check", check).await?.err();
-        }
-        Ok(())
-    }
-
-    /// The topics that the user has named. Without those and without a script, all that are written.
-    fn outputs(&self, transcript: &Transcript) -> Vec<String> {
-        let options = self.options();
-        if !options.outputs.is_empty() || options.query.is_some() || options.check.is_some() {
-            return options.outputs.clone();
-        }
-        self.written_topics(transcript)
-    }
-
-    /// The topics that the program has written to, except its inputs and a framework's own.
-    fn written_topics(&self, transcript: &Transcript) -> Vec<String> {
-        let mut topics = BTreeSet::new();
-        for event in transcript
-            .events
-            .iter()
-            .filter(|event| matches!(event.action, Action::Wrote(_)))
-        {
-            let topic = event.place.topic();
-            let is_internal = topic.starts_with('_')
-                || topic.ends_with("-changelog")
-                || topic.ends_with("-repartition");
-            if !is_internal && !self.options().is_input(topic) {
-                topics.insert(topic.to_owned());
-            }
-        }
-        Vec::from_iter(topics)
     }
 }

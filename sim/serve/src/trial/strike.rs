@@ -1,25 +1,28 @@
-//! What each fault does to the program, its cluster or its input.
+//! The faults that strike at one request of the program, and those that change its input.
 
 use std::collections::BTreeMap;
+use std::future::pending;
 use std::time::Duration;
 
 use milena_client::{TransactionConfig, TransactionError, TransactionalProducer};
-use milena_runtime::sync::oneshot;
+use milena_runtime::select;
 use milena_types::{ErrorCode, NodeId, Offset};
 use serde_json::json;
 
-use super::fault::Fault;
+use super::Verdict;
+use super::baseline::Baseline;
+use super::fault::{Fault, Strike};
 use super::input::WAVES;
 use super::process::Process;
 use super::round::{POLL_INTERVAL, Round};
-use super::{Baseline, Verdict};
+use super::settle::BATCHING;
 use crate::Fields;
-use crate::aim::{Caught, Effect, Trap};
+use crate::aim::{Caught, Effect, Point};
 use crate::cluster::Cluster;
 use crate::plan::{self, Args};
 
 /// Consumers commit every 5 s by default, whether or not their writes are acknowledged.
-const UNTIL_AUTO_COMMIT: Duration = Duration::from_secs(6);
+pub(super) const UNTIL_AUTO_COMMIT: Duration = Duration::from_secs(6);
 /// How long a write waits for its error, so that the client sends later ones.
 const UNTIL_LATER_WRITES: Duration = Duration::from_millis(1_500);
 /// How long a program is frozen if other copies are to take over. They hear of it within 3 s.
@@ -30,43 +33,101 @@ const SHORT_OUTAGE: Duration = Duration::from_secs(1);
 const CUT_MAX: Duration = Duration::from_secs(60);
 
 impl Round {
-    pub async fn set_trap(
+    /// Feeds the input, and lets the fault strike at the first request that fits from its wave on.
+    pub async fn strike_on_the_wire(
         &self,
-        fault: Fault,
         baseline: &Baseline,
-    ) -> Result<oneshot::Receiver<Caught>, String> {
-        let spared = match baseline.subscriptions.first() {
-            Some((group, _)) if fault == Fault::LostLeader => {
-                Some(self.spare_coordinator(group, baseline).await?)
+        strike: &Strike,
+    ) -> Result<Verdict, String> {
+        // A program that needs no input may be done before it is seen to be ready.
+        if self.is_fed() {
+            self.start_all().await?;
+            self.feed_until(strike.wave).await?;
+        }
+        let spared = match (baseline.look.subscriptions().first(), &strike.topic) {
+            (Some((group, _)), Some(topic)) if strike.fault == Fault::LostLeader => {
+                self.spare_coordinator(group, topic).await?
             }
             _ => None,
         };
 
-        let (caught, trap) = oneshot::channel();
-        self.served.aim.lock().trap = Some(Trap {
-            point: fault.point().expect("only faults on the wire have traps"),
-            spared,
-            topics: baseline.outputs.clone(),
-            caught,
-        });
-        Ok(trap)
+        let mut early_requests = 0..if self.is_fed() { 0 } else { strike.wave };
+        let is_meant = |caught: &Caught| {
+            spared != Some(caught.node)
+                && strike
+                    .topic
+                    .as_ref()
+                    .is_none_or(|topic| caught.topics.contains(topic))
+                && early_requests.next().is_none()
+        };
+        let striking = async {
+            let point = strike
+                .fault
+                .point()
+                .expect("the other faults have rounds of their own");
+            let caught = self.catch(point, is_meant).await;
+            self.strike(baseline, strike, caught).await?;
+            pending().await
+        };
+
+        let feeding = async {
+            if self.is_fed() {
+                self.feed_until(WAVES - 1).await?;
+            } else {
+                self.start_all().await?;
+                self.drive().await?;
+            }
+
+            // The last wave shows whether the program goes on after the fault.
+            let limit = self.options().settle + baseline.timer.unwrap_or_default();
+            while self.is_striking.get() || (!self.has_struck.get() && self.silence() < limit) {
+                self.sleep(POLL_INTERVAL).await;
+            }
+            self.feed_until(WAVES).await?;
+            self.judge(baseline, strike.fault).await
+        };
+        select! {
+            failed = striking => failed,
+            verdict = feeding => verdict,
+        }
     }
 
-    /// The coordinator of `group`, which is moved if it leads the first partition of an output. If
-    /// the commit were lost together with the write, the program would repeat both, and pass.
-    async fn spare_coordinator(&self, group: &str, baseline: &Baseline) -> Result<NodeId, String> {
+    /// Stops the first exchange at `point` that is meant.
+    pub async fn catch(&self, point: Point, mut is_meant: impl FnMut(&Caught) -> bool) -> Caught {
+        let mut trap = self.set_trap(point);
+        loop {
+            let caught = trap.recv().await.expect("the trap stays set");
+            if is_meant(&caught) {
+                return caught;
+            }
+        }
+    }
+
+    /// Whether the committed offsets add up to the input so far.
+    pub fn has_committed_all_fed(&self) -> bool {
+        let mut by_partition = BTreeMap::new();
+        let transcript = &self.served.aim.lock().transcript;
+        for ((_, place), offset) in &transcript.commits {
+            if self.options().is_input(place.topic()) {
+                let slowest = by_partition.entry(place).or_insert(*offset);
+                *slowest = (*slowest).min(*offset);
+            }
+        }
+        self.is_fed()
+            && by_partition.into_values().fold(0, i64::saturating_add) >= self.fed.get() as i64
+    }
+
+    /// The coordinator of `group`, which is moved if it leads the first partition of `topic`. If the
+    /// commit were lost together with the write, the program would repeat both, and pass.
+    async fn spare_coordinator(&self, group: &str, topic: &str) -> Result<Option<NodeId>, String> {
         let role = format!("group:{group}");
         let find = |role: &str| self.served.find(role).map(|member| member.node_id());
         let coordinator = || find(&role).map_err(|error| error.message);
 
-        let Some(output) = baseline.outputs.first() else {
-            return coordinator();
-        };
-
         // A topic that no --output names is created by the program's first write.
-        let leader = format!("leader:{output}-0");
-        while find(&leader).is_err() && self.silence() < self.options().settle {
-            self.sleep(POLL_INTERVAL).await;
+        let leader = format!("leader:{topic}-0");
+        if !self.wait(2 * BATCHING, || find(&leader).is_ok()).await {
+            return Ok(None);
         }
 
         if find(&leader).ok() == Some(coordinator()?) {
@@ -78,12 +139,17 @@ impl Round {
                 .await
                 .map_err(|error| error.message)?;
         }
-        coordinator()
+        coordinator().map(Some)
     }
 
-    /// Causes `fault` at the exchange that is `caught`, and returns when it is over.
-    pub async fn strike(&self, fault: Fault, caught: Caught) -> Result<(), String> {
-        self.is_quiet.set(false);
+    /// Causes the fault at the exchange that is `caught`, and returns when it is over.
+    async fn strike(
+        &self,
+        baseline: &Baseline,
+        strike: &Strike,
+        caught: Caught,
+    ) -> Result<(), String> {
+        self.mark_struck();
         self.is_striking.set(true);
 
         let peer = caught.peer;
@@ -91,7 +157,7 @@ impl Round {
             .served
             .find(&caught.node.to_string())
             .map_err(|error| error.message)?;
-        match fault {
+        match strike.fault {
             Fault::KillAfterFetch => self.kill_at(caught, "as a fetch brings records").await?,
             Fault::KillAfterProduce => {
                 self.kill_at(caught, "right after a write is stored")
@@ -101,22 +167,34 @@ impl Round {
             Fault::KillBeforeCommit => self.kill_at(caught, "before its commit arrives").await?,
             Fault::KillBeforeProduce => {
                 self.served.note(format!("a write of {peer} is held up"));
-                self.sleep(UNTIL_AUTO_COMMIT).await;
+                let limit = if baseline.reads() {
+                    UNTIL_AUTO_COMMIT
+                } else {
+                    UNTIL_LATER_WRITES
+                };
+                self.wait(limit, || self.has_committed_all_fed()).await;
                 self.kill_at(caught, "before its write arrives").await?;
             }
+            Fault::RollingDeploy => self.terminate_at(caught).await?,
             Fault::FreezeAfterFetch | Fault::FreezeAfterProduce | Fault::FreezeAfterCommit => {
                 self.freeze_at(caught).await;
             }
             Fault::RefusedWrite => {
                 self.served
                     .note("one write gets an error that clients do not retry");
-                caught.release(Effect::Fail(ErrorCode::TopicAuthorizationFailed));
+                caught.release_for(
+                    strike.topic.clone(),
+                    Effect::Fail(ErrorCode::TopicAuthorizationFailed),
+                );
             }
             Fault::RetriedWrite => {
                 self.served
                     .note("one write is slow, and gets an error that clients retry");
                 self.sleep(UNTIL_LATER_WRITES).await;
-                caught.release(Effect::Fail(ErrorCode::NotEnoughReplicas));
+                caught.release_for(
+                    strike.topic.clone(),
+                    Effect::Fail(ErrorCode::NotEnoughReplicas),
+                );
             }
             Fault::LostReply => {
                 self.served
@@ -133,7 +211,7 @@ impl Round {
                 caught.release(Effect::DropRequest);
                 self.served.until_healthy().await?;
             }
-            Fault::AbortedInput | Fault::Retention => unreachable!("they set no trap"),
+            other => unreachable!("{other:?} has no point on the wire"),
         }
 
         self.is_striking.set(false);
@@ -148,6 +226,31 @@ impl Round {
 
         self.clear_away(peer).await?;
         self.start(peer.copy)
+    }
+
+    /// Stops a service while a write is slow. The write arrives if the service waits for it.
+    async fn terminate_at(&self, caught: Caught) -> Result<(), String> {
+        let copy = caught.peer.copy;
+        self.served
+            .note(format!("a write of {} is held up", caught.peer));
+        self.sleep(UNTIL_LATER_WRITES / 4).await;
+
+        let mut held = Some(caught);
+        let arriving = async {
+            self.sleep(UNTIL_LATER_WRITES).await;
+            held = None;
+            pending().await
+        };
+        let peer = select! {
+            peer = self.terminate(copy, self.pause()) => peer,
+            never = arriving => never,
+        };
+        if let Some(caught) = held {
+            caught.release(Effect::DropRequest);
+        }
+
+        self.clear_away(peer).await?;
+        self.start(copy)
     }
 
     /// The program finds the reply when it wakes, and believes that it still has its partitions.
@@ -200,7 +303,10 @@ impl Round {
     /// Writes some input once more, in a transaction that is aborted. It comes last, so that all
     /// other records keep their offsets.
     pub async fn abort_input(&self) -> Result<(), String> {
-        self.is_quiet.set(false);
+        self.start_all().await?;
+        self.feed_until(WAVES).await?;
+
+        self.mark_struck();
         self.served
             .note("copies of the first input records are written in a transaction");
 
@@ -208,8 +314,8 @@ impl Round {
             let config = TransactionConfig::new("milena-sim");
             let mut producer = TransactionalProducer::init(&self.client, config).await?;
             let mut transaction = producer.begin().await?;
-            for record in self.trial.input.waves(0..1, self.options()) {
-                drop(transaction.send(record).await?);
+            for record in &self.records[..self.trial.input.count_before(1)] {
+                drop(transaction.send(record.clone()).await?);
             }
             transaction.flush().await?;
             transaction.abort().await
@@ -225,7 +331,7 @@ impl Round {
     /// The round in which the program is down, and the first record that it has not read expires.
     pub async fn delete_unread_input(&self, baseline: &Baseline) -> Result<Verdict, String> {
         self.start_all().await?;
-        self.feed(0..WAVES / 2).await?;
+        self.feed_until(WAVES / 2).await?;
         let before = self.until_committed(baseline).await?;
 
         self.is_quiet.set(false);
@@ -236,14 +342,15 @@ impl Round {
         for peer in &peers {
             self.clear_away(*peer).await?;
         }
-        self.feed(WAVES / 2..WAVES).await?;
+        let unread = &self.trial.input.records[self.fed.get()..];
+        self.feed_at_once(WAVES).await?;
 
         let mut new_starts = BTreeMap::new();
-        for record in self.trial.input.waves(WAVES / 2..WAVES, self.options()) {
-            let log = before.logs.iter().find(|log| {
-                let at = &log.place.partition;
-                at.topic == record.topic && Some(at.partition) == record.partition
-            });
+        for record in unread {
+            let log = before
+                .logs
+                .iter()
+                .find(|log| log.place.partition == record.partition);
             let mut committed = before.transcript.commits.keys();
             if let Some(log) = log.filter(|log| committed.any(|(_, place)| *place == log.place)) {
                 new_starts.insert(log.place.partition.clone(), Offset(log.end + 1));

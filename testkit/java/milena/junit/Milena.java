@@ -57,7 +57,7 @@ public final class Milena implements BeforeAllCallback, BeforeEachCallback, Afte
         return address("bootstrap");
     }
 
-    /** The URL of {@code registry}, {@code connect}, {@code sql} or {@code console}, or of a cluster's {@code api}. */
+    /** The URL of {@code registry}, {@code connect}, {@code sql} or {@code console}, or a cluster's {@code api} or {@code registry}. */
     public String address(String name) {
         if (addresses == null) {
             throw new IllegalStateException("Milena runs only during the tests, and needs @RegisterExtension");

@@ -1,4 +1,4 @@
-//! Compares the records of a partition with each other, and with what groups have fetched.
+//! The lists of a report: equal records, and the stretches of a ledger that stand out.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
@@ -7,15 +7,14 @@ use milena_batch::Record;
 use milena_types::TopicPartition;
 use serde::Serialize;
 
-use super::ledger::Deliveries;
-use crate::judge::content_of;
+use crate::judge::{self, content_of};
 
 /// The most entries in each list of a report.
 pub(super) const LISTED_MAX: usize = 1_000;
 
 /// What has happened to the records of applications.
 #[derive(Default, Debug, Serialize)]
-pub(super) struct Findings {
+pub(super) struct Lists {
     /// Records that equal an earlier one of their topic.
     pub duplicates: Vec<Duplicate>,
     /// Records that a group has fetched more than once.
@@ -64,12 +63,11 @@ pub(super) struct Progress<'p> {
     pub group: &'p str,
     pub partition: &'p TopicPartition,
     pub committed: i64,
-    pub deliveries: Deliveries,
-    /// Whether the deliveries may include those of another group.
+    /// Whether the fetches may include those of another group.
     pub is_shared: bool,
 }
 
-impl Findings {
+impl Lists {
     /// Looks for `record` among the `originals` of its topic.
     pub(super) fn compare(
         &mut self,
@@ -99,9 +97,8 @@ impl Findings {
         }
     }
 
-    /// Finds what a group has skipped or fetched again. `offsets` are those of the partition's
-    /// records, in order.
-    pub(super) fn follow(&mut self, progress: &Progress, offsets: &[i64]) {
+    /// Finds what a group has skipped or fetched again.
+    pub(super) fn follow(&mut self, progress: &Progress, ledger: &[judge::Entry]) {
         #[derive(Clone, Copy, PartialEq)]
         enum Fate {
             Skipped,
@@ -110,13 +107,13 @@ impl Findings {
         }
 
         let mut fates = Vec::new();
-        for (offset, count) in offsets.iter().zip(progress.deliveries.counts(offsets)) {
-            let fate = match count {
-                0 if *offset < progress.committed => Fate::Skipped,
+        for entry in ledger {
+            let fate = match entry.fetches.len() {
+                0 if entry.offset() < progress.committed => Fate::Skipped,
                 2.. if !progress.is_shared => Fate::Redelivered,
                 _ => Fate::Other,
             };
-            fates.push((*offset, fate));
+            fates.push((entry.offset(), fate));
         }
 
         for alike in fates.chunk_by(|(_, left), (_, right)| left == right) {
@@ -162,53 +159,15 @@ fn push<T>(list: &mut Vec<T>, item: T) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use milena_types::{Offset, PartitionIndex, Timestamp, TopicId, TopicIdPartition, TopicName};
+    use milena_types::{Offset, PartitionIndex, Timestamp, TopicName};
 
-    use super::super::ledger::Ledger;
     use super::*;
-
-    const ORDERS: TopicIdPartition = TopicIdPartition {
-        topic_id: TopicId::ZERO,
-        partition: PartitionIndex(0),
-    };
 
     fn orders(index: i32) -> TopicPartition {
         TopicPartition {
             topic: TopicName::new("orders").unwrap(),
             partition: PartitionIndex(index),
         }
-    }
-
-    #[test]
-    fn a_group_has_fetched_what_its_clients_have() {
-        let mut ledger = Ledger::default();
-        ledger.belongs("a", "billing");
-        ledger.belongs("b", "billing");
-        ledger.delivered("a", ORDERS, 0..2);
-        ledger.delivered("a", ORDERS, 2..4);
-        ledger.delivered("b", ORDERS, 3..5);
-        ledger.delivered("b", ORDERS, 9..10);
-        ledger.delivered("stranger", ORDERS, 0..12);
-
-        let progress = Progress {
-            group: "billing",
-            partition: &orders(0),
-            committed: 10,
-            deliveries: ledger.of_group("billing", &ORDERS),
-            is_shared: false,
-        };
-        let mut findings = Findings::default();
-        // Offset 6 is a marker, and the group has not yet come to 10.
-        findings.follow(&progress, &[0, 1, 2, 3, 4, 5, 7, 8, 9, 10]);
-
-        let ends = |list: &[Stretch]| -> Vec<_> {
-            let stretches = list.iter();
-            stretches
-                .map(|it| (it.first, it.last, it.records))
-                .collect()
-        };
-        assert_eq!(ends(&findings.redelivered), [(3, 3, 1)]);
-        assert_eq!(ends(&findings.skipped), [(5, 8, 3)]);
     }
 
     #[test]
@@ -221,7 +180,7 @@ mod tests {
             (1, "b", Some("1")),
         ];
 
-        let mut findings = Findings::default();
+        let mut lists = Lists::default();
         let mut originals = Originals::default();
         for (offset, (index, key, value)) in (0..).zip(records) {
             let record = Record {
@@ -231,13 +190,13 @@ mod tests {
                 value: value.map(Into::into),
                 headers: Vec::new(),
             };
-            findings.compare(&orders(index), &record, &mut originals);
+            lists.compare(&orders(index), &record, &mut originals);
         }
 
         let duplicate = Duplicate {
             record: "orders-1@4".to_owned(),
             copy_of: "orders-0@1".to_owned(),
         };
-        assert_eq!(findings.duplicates, [duplicate]);
+        assert_eq!(lists.duplicates, [duplicate]);
     }
 }
