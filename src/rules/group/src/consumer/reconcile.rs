@@ -39,11 +39,15 @@ impl Consumer {
         let member = &self.hard.members[member_id];
         let current = &member.current;
         let has_arrived = current.state == State::Stable && current.epoch == self.hard.epoch;
-        if has_arrived || report.may_own_any(&current.revoking) {
+        if has_arrived {
             return false;
         }
 
-        let next = self.next_step(current, &self.wanted(decision, member), report);
+        let next = if report.may_own_any(&current.revoking) {
+            self.revoking_unsubscribed(decision, member)
+        } else {
+            self.next_step(current, &self.wanted(decision, member), report)
+        };
         if next == *current {
             return false;
         }
@@ -55,6 +59,22 @@ impl Consumer {
         };
         self.write_current(decision, member_id, &next);
         is_changed
+    }
+
+    /// The state of a member that is still revoking. It takes no step, but it is not left with
+    /// partitions of topics from which it has unsubscribed.
+    fn revoking_unsubscribed(&self, decision: &Decision<'_>, member: &Member) -> Current {
+        let subscribed: BTreeSet<&str> = self.topics_of(member).map(|name| &**name).collect();
+
+        let mut next = member.current.clone();
+        for (partition @ (topic_id, _), since) in &member.current.assigned {
+            let topic = decision.cluster.topic_by_id(*topic_id);
+            if topic.is_some_and(|topic| !subscribed.contains(topic.name)) {
+                next.assigned.remove(partition);
+                next.revoking.insert(*partition, *since);
+            }
+        }
+        next
     }
 
     /// The target of a member, without the topics from which it has unsubscribed since the target
