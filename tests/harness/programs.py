@@ -65,10 +65,11 @@ def as_root(program: str, package: str) -> str:
     return _in_path(program, f"apt-get install {package}")
 
 
-def kafka_jars() -> Path:
+def kafka_jars(version: str | None = None) -> Path:
     """The folder of Apache Kafka's jars."""
     maven()
-    return _download("Apache Kafka", ROOT / "tests/peer-kafka/fetch")
+    chosen = ["env", f"KAFKA_VERSION={version}"] if version else []
+    return _download("Apache Kafka", *chosen, ROOT / "tests/peer-kafka/fetch")
 
 
 def debezium() -> Path:

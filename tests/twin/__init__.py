@@ -1,0 +1,1 @@
+"""Plays drawn histories of raw requests on Apache Kafka and on Milena, and compares the answers."""

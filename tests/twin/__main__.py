@@ -1,0 +1,103 @@
+"""Compares Milena with a live Apache Kafka. Exits with 1 if they differ in a way that is not listed."""
+
+import argparse
+import random
+import signal
+import sys
+from collections import Counter
+
+from harness.lab import Lab
+
+from . import recording
+from .compare import Comparison
+from .history import History, draw, for_each, parse
+from .known import FREE, LISTED
+from .pair import Pair
+from .servers import Kafka, Server
+from .themes import THEMES
+
+RECORDED_SEEDS = range(6)
+
+
+def main() -> int:
+    parser = _parser()
+    options = parser.parse_args()
+    try:
+        histories = _histories(options)
+    except ValueError as error:
+        parser.error(str(error))
+
+    # The servers have process groups of their own, so only their labs can end them.
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    with Lab() as first, Lab() as second:
+        if options.control:
+            pair = Pair(Kafka(first), Kafka(second), FREE)
+        else:
+            pair = Pair(Kafka(first), Server(second), FREE + LISTED)
+
+        results = []
+        for result in for_each(histories, pair.judge):
+            results.append(result)
+            if result.unlisted:
+                print(result, flush=True)
+        _summarize(results, pair.repeats)
+
+        by_kind = {result.unlisted.kind(): result for result in results if result.unlisted}
+        if not options.whole:
+            for result in by_kind.values():
+                print(f"shrunk: {pair.shrink(result)}", flush=True)
+
+    if by_kind:
+        return 1
+    if options.command == "record":
+        recording.save(results)
+    return 0
+
+
+def _parser() -> argparse.ArgumentParser:
+    parser = argparse.ArgumentParser(prog="tests/twin/run", description=__doc__)
+    parser.set_defaults(control=False)
+    commands = parser.add_subparsers(dest="command", required=True)
+
+    drawing = commands.add_parser("draw", help="play new histories")
+    drawing.add_argument("--theme", action="append", choices=THEMES, help="default: all")
+    drawing.add_argument("--seeds", type=int, default=20, help="histories of each theme")
+    drawing.add_argument("--first", type=int, default=random.randrange(10**9), help="the first seed; default: any")
+    drawing.add_argument("--control", action="store_true", help="compare Kafka with a second Kafka")
+
+    playing = commands.add_parser("play", help="play histories as they were printed")
+    playing.add_argument("history", nargs="+")
+
+    commands.add_parser("record", help="renew the recording, unless the servers differ")
+    for command in commands.choices.values():
+        command.add_argument("--whole", action="store_true", help="do not shrink")
+    return parser
+
+
+def _histories(options: argparse.Namespace) -> list[History]:
+    if options.command == "play":
+        return [parse(line) for line in options.history]
+    if options.command == "record":
+        return recording.written() + [draw(theme, seed) for theme in THEMES for seed in RECORDED_SEEDS]
+
+    if options.seeds < 1:
+        raise ValueError("--seeds must be at least 1")
+    print(f"drawing with --first {options.first} --seeds {options.seeds}", flush=True)
+    seeds = range(options.first, options.first + options.seeds)
+    return [draw(theme, seed) for theme in options.theme or THEMES for seed in seeds]
+
+
+def _summarize(results: list[Comparison], repeats: int) -> None:
+    met = Counter(what for result in results for what in {known.what for known in result.listed})
+    for what, count in met.most_common():
+        print(f"{count:6} {what}")
+
+    steps = sum(len(result.history.steps) for result in results)
+    compared = sum(len(result.reached().steps) for result in results)
+    failed = sum(result.unlisted is not None for result in results)
+    print(f"{len(results)} histories, {compared} of their {steps} steps compared")
+    print(f"{failed} differ in a way that is not listed; {repeats - failed} more did so only until they were repeated")
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,269 @@
+"""How the intended differences from Kafka show in a history."""
+
+import re
+from dataclasses import dataclass
+
+
+@dataclass(frozen=True)
+class Known:
+    # For a listed difference, the beginning of its `what` in docs/reference/deviations.toml.
+    what: str
+    # A pattern for the difference as it is printed.
+    shows: str
+    # A pattern for the history up to that step. It keeps other causes of the same symptom visible.
+    after: str = ""
+    # Whether the states differ afterwards, so that the comparison ends.
+    parts: bool = False
+    # Whether Milena may give either answer, so that a replay must allow it, too.
+    is_race: bool = False
+
+    def explains(self, difference: str, history: str) -> bool:
+        return bool(re.search(self.shows, difference) and re.search(self.after, history))
+
+
+# Kafka differs from itself in these, since it follows random ids.
+FREE = [
+    Known(
+        "any member may follow a leader that left",
+        r"JoinGroup.*\.Leader: kafka 'id\d+', milena 'id",
+        after="leave|beat",
+        parts=True,
+    ),
+    Known("an assignor may choose the owners", r" Owners:", parts=True),
+]
+
+LISTED = [
+    Known("flush.messages (log.flush", r"Configs\[flush.messages\]"),
+    Known("max.decompressed.message.bytes limits", r"Configs\[max.decompressed.message.bytes\]"),
+    Known("the stored start offset of a share partition moves", r"state.Queue.*StartOffset", after=r"take"),
+    Known("in DescribeShareGroupOffsets a partition has", r"state.Queue.*Lag: kafka -\d+, milena 0"),
+    Known(
+        "a KIP-848 group with only classic members",
+        r"^(leave|depart|join) state.Classic.*(ErrorCode: kafka 0, milena 69|kafka 'Stable', milena 'Preparing)",
+        after=r" beat.*join|join.* beat",
+        parts=True,
+    ),
+    Known(
+        "a KIP-848 group with only classic members",
+        r"JoinGroup\[s2?\].GenerationId: kafka 0,",
+        after=r" beat",
+        parts=True,
+    ),
+    Known(
+        "a KIP-848 group with only classic members",
+        r"JoinGroup\[s2?\].(GenerationId|Leader):",
+        after=r" beat[^;]*member=s.*join[^;]*member=s",
+        parts=True,
+    ),
+    Known("a KIP-848 heartbeat with a member epoch", r"ConsumerGroupHeartbeat.ErrorCode: kafka 69, milena 25"),
+    Known(
+        "a KIP-848 heartbeat with a member epoch", r"ConsumerGroupHeartbeat.ErrorCode: kafka 111, milena 0", parts=True
+    ),
+    Known("a commit that arrives after the coordinator aborted", r"EndTxn.*ErrorCode: kafka 48, milena 90"),
+    Known(
+        "from Produce 13 on, the first batch of a partition that never had a record",
+        r"Produce.*\[id\d+\].*ErrorCode: kafka 0, milena 45 at offset 0",
+        parts=True,
+    ),
+    Known(
+        "the retry of a batch gets a LogAppendTimeMs only if its topic uses", r"LogAppendTimeMs: kafka 'dawn.*milena -1"
+    ),
+    Known(
+        "no answer names a deleted offset: the last stable offset is at least the",
+        r"state.Stable.*Offset|LastStableOffset",
+        after=r"delete_records[^;]*$",
+        parts=True,
+    ),
+    Known(
+        "no answer names a deleted offset: the last stable offset is at least the",
+        r"^list_offsets .*\.(Offset|Timestamp|LeaderEpoch):",
+        after=r"delete_records.*when=(-3|\d)[^;]*$",
+    ),
+    Known(
+        "a fetch session gets UNKNOWN_TOPIC_ID for the id of a deleted topic",
+        r"^fetch_more .*ErrorCode: kafka (3|103), milena 100",
+    ),
+    Known(
+        "a fetch lists only the aborted transactions that begin before its last",
+        r"AbortedTransactions: kafka \['",
+        after=r"(each|total)=\d+[^;]*$",
+    ),
+    Known("DescribeConfigs shows the defaults of log.retention.hours and", r"(retention|segment).ms\].Synonyms.*hours"),
+    Known(
+        "fields without a meaning may have other values: those beside an error, and",
+        r"(AbortedTransactions|ProtocolName|LogStartOffset): .* beside error",
+    ),
+    Known(
+        "fields without a meaning may have other values: those beside an error, and",
+        r"Share.*CurrentLeader.*kafka 0, milena -1",
+    ),
+    Known(
+        "InitProducerId with the epoch of a fenced producer changes nothing",
+        r"^init InitProducerId.ErrorCode: kafka 0, milena (47|90)",
+        after=r"epoch=[^;]*$",
+        parts=True,
+    ),
+    Known(
+        "InitProducerId with the epoch of a fenced producer changes nothing",
+        r"^init state.(Transactions.*'CompleteAbort', milena 'Ongoing'|End|Offsets.*milena 88)",
+        after=r"epoch=[^;]*$",
+        parts=True,
+    ),
+    Known(
+        "InitProducerId with the epoch of the last transaction keeps the state",
+        r"^init state.Transactions.*State: kafka 'Empty', milena 'Complete",
+        after=r"epoch=[^;]*$",
+        parts=True,
+    ),
+    Known(
+        "EndTxn with the epoch before the current one counts as a retry only if the",
+        r"EndTxn.*ErrorCode: kafka 0, milena 90",
+        after=r"(end|burst) producer=old",
+        parts=True,
+    ),
+    Known(
+        "before KIP-890, a transaction that wrote nothing to a partition gets no",
+        r"^(end|burst) state.End.*Offset",
+        after=r"(end|burst) producer=old.*(end|burst) producer=old[^;]*$",
+        parts=True,
+    ),
+    Known(
+        "a classic member keeps its assignment until a leader sends the next one", r"MemberAssignment: kafka '', milena"
+    ),
+    Known(
+        "OffsetDelete follows the subscriptions of classic members at once, also",
+        r"OffsetDelete.*ErrorCode: kafka (0, milena 86|86, milena 0)",
+        after=r"join",
+        parts=True,
+    ),
+    Known(
+        "a commit with a stale member epoch gets that error for all partitions",
+        r"OffsetCommit.*ErrorCode: kafka 12, milena (113|22)",
+        parts=True,
+    ),
+    Known(
+        "a classic group that becomes a KIP-848 group always gets a new epoch, and",
+        r"^beat state.Consumer.*GroupState: kafka 'Stable', milena 'Assigning",
+        after=r"join",
+        parts=True,
+    ),
+    Known(
+        "a classic group that becomes a KIP-848 group always gets a new epoch, and",
+        r"^beat state.Consumer.Groups\[g\].Members:",
+        after=r"join.*join",
+        parts=True,
+    ),
+    Known(
+        "a classic group that becomes a KIP-848 group always gets a new epoch, and",
+        r"^beat (ConsumerGroupHeartbeat.MemberEpoch|state.Consumer.Groups\[g\].Group)",
+        after=r"join.* beat[^;]*wants=''[^;]*$",
+        parts=True,
+    ),
+    Known(
+        "a KIP-848 group takes the SyncGroup of a classic member for any of that",
+        r"SyncGroup.*ErrorCode: kafka 23, milena (0|27)",
+        after=r"sticky range",
+    ),
+    Known(
+        "a share reply may name partitions without news, and split the same records",
+        r"ShareAcknowledge.Responses: kafka \[\]",
+    ),
+    Known(
+        "a share reply may name partitions without news, and split the same records",
+        r"ShareFetch.*\.(AcquiredRecords|Records:)",
+    ),
+    Known(
+        "a share reply may name partitions without news, and split the same records",
+        r"ShareFetch.Responses: kafka \[\]",
+        after=r"most=0[^;]*$",
+    ),
+    Known(
+        "a batch of a transaction is accepted if it has the next sequence",
+        r"Produce.*ErrorCode: kafka 45, milena 0 at offset [1-9]",
+        after=r"(sequence=|epoch=|resend|order=|unannounced).*;(?![^;]*sequence=)[^;]*$",
+        parts=True,
+    ),
+    Known(
+        "a classic group is written to __consumer_offsets when",
+        r"(state.Classic.Groups\[g\]|DeleteGroups.*|OffsetDelete).ErrorCode: kafka 0, milena 69|Share.*kafka 69, milena 0",
+        after=r"join[^;]*(kind=''|protocols=''|hesitates)",
+        parts=True,
+    ),
+    Known(
+        "a commit whose offsets are all refused creates no group",
+        r"(state.Classic.Groups\[g\]|DeleteGroups.*|OffsetDelete).ErrorCode: kafka 0, milena 69|Share.*kafka 69, milena 0",
+        after=r"note=n{9}",
+        parts=True,
+    ),
+    Known(
+        "a KIP-848 heartbeat in the member's previous epoch is answered with the",
+        r"Heartbeat.Assignment: kafka None, milena 'present'",
+        after=r"unheard=true|epoch=(earlier|less)[^;]*$",
+        parts=True,
+    ),
+    Known(
+        "a KIP-848 heartbeat in the member's previous epoch is answered with the",
+        r"ConsumerGroupHeartbeat.ErrorCode: kafka (0, milena 110|110, milena 0)",
+        after=r"unheard=true|epoch=(earlier|less)[^;]*$",
+        parts=True,
+    ),
+    Known(
+        "when a KIP-848 group becomes a classic one, each member keeps the",
+        r"state.Classic.*MemberAssignment:",
+        after=r"join.* beat| beat.*join",
+    ),
+    Known(
+        "a client that was given a member id and leaves before it joins is",
+        r"^leave (\w+Group\[\w+\].Waits|state.Classic.*GroupState)",
+        after=r"hesitates=true",
+        parts=True,
+    ),
+    Known(
+        "a subscription's pattern may have repeated quantifiers, nested classes",
+        r"Pattern.ErrorCode: kafka 128, milena 0",
+        after=r"oddity='(a\*[*+]|a\{1001|\\1'|\\u)[^;]*$",
+    ),
+    Known(
+        "a subscription's pattern may have repeated quantifiers, nested classes",
+        r"Pattern.ErrorCode: kafka 0, milena 128",
+        after=r"oddity='(\{|a\{,)[^;]*$",
+    ),
+    Known(
+        "a subscription's pattern may have repeated quantifiers, nested classes",
+        r"Pattern.Matched",
+        after=r"oddity='(\\<|\[a[&\[])[^;]*$",
+    ),
+    Known(
+        "a request may begin once the earlier Produce requests of its connection",
+        r"^burst ListOffsets.*\.Offset:",
+        is_race=True,
+    ),
+    Known(
+        "a share partition skips deleted records within the fetch that meets them",
+        r"^take ShareFetch.(Deliveries: kafka '',|Responses: kafka \[\])",
+        after=r"delete_records",
+        parts=True,
+    ),
+    Known(
+        "a share partition skips deleted records within the fetch that meets them",
+        r"state.Queue.*Lag",
+        after=r"delete_records.*take",
+        parts=True,
+    ),
+    Known(
+        "a fetch that names and forgets the last partition of its session gets no",
+        r"^fetch_more Fetch.Responses: .*milena \[\]",
+        after=r"forget=[^;]*$",
+    ),
+    Known(
+        "a share fetch reads MaxRecords offsets from the first available record, so",
+        r"ShareFetch.Deliveries: kafka '(.+) .*', milena '\1'",
+        after=r"take.*(release|epoch=-1)",
+        parts=True,
+    ),
+    Known(
+        "before version 4, TxnOffsetCommit outside of a transaction gets",
+        r"TxnOffsetCommit.*ErrorCode: kafka 120, milena 48",
+        after=r"producer=old age=[1-46-8][^;]*$",
+    ),
+]
