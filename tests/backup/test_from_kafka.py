@@ -56,3 +56,20 @@ def test_records_groups_and_settings_come_back(release: str) -> None:
         assert facts(target.bootstrap) == expected
         assert "987654321" in target.milena("topic", "settings", "orders")
         assert "compact" in target.milena("topic", "settings", "latest")
+
+
+def test_a_queue_repeats_no_finished_job() -> None:
+    """Kafka reports a start that trails the last acknowledgement."""
+    with Lab() as lab:
+        milena = [programs.milena(), "-b", Kafka(lab, NEWEST).bootstrap]
+        store = str(lab.folder / "backup")
+        run([*milena, "group", "alter", "workers", "--set=share.auto.offset.reset=earliest"])
+        run([*milena, "topic", "create", "jobs", "--partitions=1"])
+        run([*milena, "produce", "jobs"], "old\n" * 100)
+        run([*milena, "consume", "jobs", "--group=workers", "--share", "--count=100"])
+        run([*milena, "backup", "run", "--to", store, "--once"])
+
+        target = Cluster(lab)
+        assert "groups with settings: 1" in target.milena("backup", "restore", "--from", store)
+        target.milena("produce", "jobs", stdin="new\n")
+        assert target.milena("consume", "jobs", "--group=workers", "--share", "--count=1") == "new\n"

@@ -2,8 +2,10 @@
 
 import re
 import shutil
+import signal
 from pathlib import Path
 
+import pytest
 from confluent_kafka import Producer
 from harness import programs
 from harness.cluster import Cluster
@@ -76,3 +78,56 @@ def test_users_transactions_and_mirrors_outlast_a_lost_quorum() -> None:
         source.milena("produce", "copied", stdin="b\n")
         until("the mirror goes on", lambda: len(cluster.records("copied")) == 2)
         cluster.milena("mirror", "verify", "old")
+
+
+def recover_alone(cluster: Cluster, node: int) -> None:
+    config = cluster.lab.folder / f"node{node}.properties"
+    controllers = ",".join(cluster.addresses[f"controller{other}"] for other in cluster.ids)
+    config.write_text(re.sub("controller.quorum.voters=.*", f"controller.quorum.bootstrap.servers={controllers}", config.read_text()))
+
+    recover = [programs.milena(), "cluster", "recover"]
+    surveys = cluster.lab.folder / f"surveys{node}"
+    lost = "--lost=" + ",".join(str(other) for other in cluster.ids if other != node)
+    run([*recover, "survey", surveys, "--config", config])
+    [plan_id] = re.findall(r"Plan (\w{8})", run([*recover, "plan", surveys, lost]))
+    run([*recover, "apply", surveys, lost, "--plan", plan_id, "--config", config])
+
+
+def test_a_recovered_cluster_fences_the_old_quorum_and_another_half() -> None:
+    with Lab() as lab:
+        cluster = Cluster(lab, nodes=3, settings={"min.insync.replicas": 1})
+
+        def start(*nodes: int) -> None:
+            starts = {node: cluster.nodes[node].output().count(cluster.READY) for node in nodes}
+            for node in nodes:
+                cluster.nodes[node].start()
+            until("they serve", lambda: all(cluster.nodes[node].output().count(cluster.READY) > starts[node] for node in nodes))
+
+        def save_and_kill(node: int) -> None:
+            try:
+                run([programs.milena(), "backup", "run", "--once", "--to", lab.folder / "backup", "-b", cluster.addresses[f"client{node}"]])
+            finally:
+                for process in cluster.nodes.values():
+                    process.kill()
+
+        cluster.milena("produce", "orders", stdin="a\n")
+        save_and_kill(1)
+        recover_alone(cluster, 1)
+        start(1)
+        save_and_kill(1)
+
+        start(2, 3)
+        with pytest.raises(AssertionError, match="has replaced this one"):
+            save_and_kill(2)
+        recover_alone(cluster, 2)
+        start(2)
+        with pytest.raises(AssertionError, match="recovered apart"):
+            save_and_kill(2)
+
+        # Both halves lead before they can reach each other.
+        halves = [cluster.nodes[1], cluster.nodes[2]]
+        start(1)
+        halves[0].process.send_signal(signal.SIGSTOP)
+        start(2)
+        halves[0].process.send_signal(signal.SIGCONT)
+        until("a half stops", lambda: any(half.process.poll() and "recovered apart" in half.output() for half in halves))

@@ -58,6 +58,13 @@ class Minio(Process):
     def create_bucket(self, bucket: str) -> None:
         self.call("PUT", f"/{bucket}")
 
+    def create_locked_bucket(self, bucket: str) -> None:
+        """With Object Lock: nobody can delete a version of an object for a day."""
+        self.call("PUT", f"/{bucket}", more={"x-amz-bucket-object-lock-enabled": "true"})
+        rule = "<Rule><DefaultRetention><Mode>COMPLIANCE</Mode><Days>1</Days></DefaultRetention></Rule>"
+        body = f"<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>{rule}</ObjectLockConfiguration>"
+        self.call("PUT", f"/{bucket}", "object-lock=", body.encode())
+
     def read(self, bucket: str, key: str) -> bytes:
         return self.call("GET", f"/{bucket}/{key}")
 
@@ -75,19 +82,20 @@ class Minio(Process):
             if page.findtext("{*}IsTruncated") != "true":
                 return sizes
 
-    def call(self, method: str, path: str, query: str = "", body: bytes = b"") -> bytes:
+    def call(self, method: str, path: str, query: str = "", body: bytes = b"", more: dict[str, str] | None = None) -> bytes:
         """Sends a request that must succeed, and returns the body of the response."""
         encoded_path = urllib.parse.quote(path)
-        headers = sign(method, self.address, encoded_path, query)
+        headers = sign(method, self.address, encoded_path, query, more)
         response = send(self.port, method, f"{encoded_path}?{query}", headers, body)
         assert response.status in (HTTPStatus.OK, HTTPStatus.NO_CONTENT), f"{method} {path}: {response}"
         return response.body
 
 
-def sign(method: str, host: str, path: str, query: str) -> dict[str, str]:
+def sign(method: str, host: str, path: str, query: str, more: dict[str, str] | None = None) -> dict[str, str]:
     """The headers of a request with AWS Signature Version 4. `path` and `query` are encoded and sorted."""
     now = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
     headers = {"host": host, "x-amz-content-sha256": "UNSIGNED-PAYLOAD", "x-amz-date": now}
+    headers = dict(sorted((headers | (more or {})).items()))
     names = ";".join(headers)
     lines = "".join(f"{name}:{value}\n" for name, value in headers.items())
     request = f"{method}\n{path}\n{query}\n{lines}\n{names}\nUNSIGNED-PAYLOAD"

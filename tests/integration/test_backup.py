@@ -1,11 +1,13 @@
 """Backups in a directory: the commands, the service of a node, and what operators see of them."""
 
 import json
+import subprocess
 
 import pytest
 from harness import programs
 from harness.cluster import Cluster
 from harness.lab import Lab, free_port, run
+from harness.secured import SecuredCluster
 from harness.waiting import until
 from harness.web import send
 
@@ -37,7 +39,7 @@ def test_a_cluster_comes_back_whole_and_a_topic_beside_itself(lab: Lab) -> None:
     store = str(lab.folder / "backup")
     old = Cluster(lab.enter_context(Lab()), settings=ACLS | FEW_PARTITIONS | {"message.max.bytes": 7654321})
     fill(old)
-    assert "not saved: SCRAM users" in old.milena("backup", "run", "--once", "--to", store)
+    assert "not saved: delegation tokens" in old.milena("backup", "run", "--once", "--to", store)
     old.milena("produce", "orders", stdin="bad\n")
     old.milena("backup", "run", "--once", "--to", store)
     first, _ = json.loads(run([programs.milena(), "backup", "list", "--json", "--from", store]))["checkpoints_ms"]
@@ -51,6 +53,7 @@ def test_a_cluster_comes_back_whole_and_a_topic_beside_itself(lab: Lab) -> None:
     new.milena(*restore)
     assert_filled(new)
     assert "7654321" in new.milena("topic", "settings", "orders")
+    assert "earliest" in new.milena("group", "settings", "workers")
 
     with pytest.raises(AssertionError, match="overwrites nothing"):
         old.milena(*restore)
@@ -75,7 +78,7 @@ def test_a_backup_of_format_1_is_restored(lab: Lab) -> None:
 def test_a_node_reports_its_backup_until_it_works(lab: Lab) -> None:
     store = lab.folder / "backup"
     store.write_text("not a directory")
-    config = lab.properties("backup", {"url": store, "interval": "500ms"})
+    config = lab.properties("backup", {"url": store, "interval": "500ms", "rehearse.interval": "2s"})
     cluster = Cluster(lab, services=("metrics",), settings=ACLS | {"milena.backup.config": config, "milena.http.authentication": "none"})
 
     def findings() -> str:
@@ -85,26 +88,102 @@ def test_a_node_reports_its_backup_until_it_works(lab: Lab) -> None:
     store.unlink()
     cluster.nodes[1].until_printed("the backup has caught up")
     until("the finding ends", lambda: "backup-overdue" not in findings())
-    until_checkpoint(int(cluster.addresses["metrics"].split(":")[1]))
+    until_age_falls(int(cluster.addresses["metrics"].split(":")[1]))
+    assert store.stat().st_mode & 0o777 == 0o700
+
+    cluster.milena("produce", "orders", stdin="a\n")
+    until_age_falls(int(cluster.addresses["metrics"].split(":")[1]), "milena_backup_rehearsal_age_seconds")
 
 
 def test_a_second_writer_is_refused(lab: Lab, cluster: Cluster) -> None:
     command = ["backup", "run", "--to", str(lab.folder / "backup")]
     port = free_port()
     cluster.start("first", *command, "--interval=500ms", f"--metrics=127.0.0.1:{port}").until_printed("not saved")
-    until_checkpoint(port)
+    until_age_falls(port)
 
     with pytest.raises(AssertionError, match="another process is writing"):
         cluster.milena(*command, "--once")
 
 
-def until_checkpoint(port: int) -> None:
+def test_damage_fails_a_rehearsal_and_a_restore_goes_past_it_on_request(lab: Lab) -> None:
+    cluster = Cluster(lab)
+    store = lab.folder / "backup"
+    for value in ("first", "second", "third"):
+        cluster.milena("produce", "orders", stdin=value)
+        cluster.milena("backup", "run", "--once", f"--to={store}")
+    rehearse = ["backup", "rehearse", f"--from={store}", f"--directory={lab.folder}", "--json"]
+    assert json.loads(cluster.milena(*rehearse))["compared_records"] == 3
+    assert json.loads(cluster.milena(*rehearse, "--budget=1B"))["records"] == 1
+
+    for pack in store.glob("series/*/packs/*/*"):
+        pack.write_bytes(pack.read_bytes().replace(b"second", b"sekond"))
+    restore = ["backup", "restore", f"--from={store}", "--topics=orders", "--as=copy"]
+    for command in (rehearse, [*restore, "--dry-run"], restore):
+        with pytest.raises(AssertionError, match="is cut or changed"):
+            cluster.milena(*command)
+    assert not list(lab.folder.glob("milena-rehearsal-*"))
+    assert "backup-unrehearsed" in run([programs.milena(), "doctor", "--json", "-b", cluster.bootstrap], check=False)
+
+    # Neither a backup nor a reader takes the unfinished topic for a whole one.
+    assert "copy, whose restore is unfinished" in cluster.milena("backup", "run", "--once", f"--to={store}")
+    reader = cluster.start("reader", "consume", "copy", "--from=beginning", "--exit")
+    with pytest.raises(subprocess.TimeoutExpired):
+        reader.process.wait(1)
+
+    assert "lost: offsets 1 to 1 of copy-0" in cluster.milena(*restore, "--skip-damage")
+    assert [(record["offset"], record["value"]) for record in cluster.records("copy")] == [(0, "first"), (2, "third")]
+
+
+@pytest.mark.parametrize("saves_logins", [True, False])
+def test_users_come_back_or_are_named(lab: Lab, saves_logins: bool) -> None:
+    store = str(lab.folder / "backup")
+    old = SecuredCluster(lab.enter_context(Lab()), settings={"milena.backup.logins.enable": str(saves_logins).lower()})
+    old.milena("user", "create", "billing", stdin="billing-pw")
+    old.milena("cluster", "alter", "--set=log.retention.ms=987654321")
+    old.milena("produce", "orders", stdin="a\n")
+    old.milena("backup", "run", "--once", "--to", store)
+
+    new = SecuredCluster(lab)
+    said = new.milena("backup", "restore", "--from", store)
+    assert "987654321" in new.milena("cluster", "settings")
+    assert ("need a new password after a restore: billing" in said) != saves_logins
+    if saves_logins:
+        run([programs.milena(), "topic", "list", "--command-config", lab.properties("billing", {**new.login("billing")})])
+
+
+def test_a_topic_needs_its_schemas(lab: Lab) -> None:
+    store = str(lab.folder / "backup")
+    old, new = (Cluster(lab.enter_context(Lab()), services=("registry",)) for _ in range(2))
+    for cluster, subject, schema in ((old, "orders-value", "int"), (new, "people-value", "string")):
+        port = int(cluster.addresses["registry"].split(":")[1])
+        body = json.dumps({"schema": json.dumps(schema)}).encode()
+        assert json.loads(send(port, "POST", f"/subjects/{subject}/versions", {"Content-Type": "application/json"}, body).body)["id"] == 1
+    old.milena("produce", "orders", "--encode", "-r", old.url("registry"), stdin="42\n")
+    old.milena("backup", "run", "--once", "--to", store)
+
+    restore = ["backup", "restore", "--from", store, "--topics=orders", "--as=copy"]
+    old.milena(*restore)
+    with pytest.raises(AssertionError, match="uses the schema with id 1"):
+        new.milena(*restore)
+    new.milena(*restore, "--without-schemas")
+
+
+def test_what_would_have_no_effect_or_another_one_is_refused(lab: Lab) -> None:
+    cluster = Cluster(lab)
+    for url in ('"/mnt/backup"', "~/backup", "$HOME/backup"):
+        with pytest.raises(AssertionError, match="quotes"):
+            cluster.milena("backup", "run", "--once", f"--config={lab.properties('backup', {'url': url})}")
+    with pytest.raises(AssertionError, match="works only on a topic"):
+        cluster.milena("cluster", "alter", "--set=milena.deletion.protection=true")
+
+
+def until_age_falls(port: int, metric: str = AGE) -> None:
     """Waits until the metric falls."""
     ages = [0.0]
 
     def has_fallen() -> bool:
         lines = send(port, "GET", "/metrics", {}).body.decode().splitlines()
-        ages.append(next(float(line.split()[-1]) for line in lines if line.startswith(AGE)))
+        ages.append(next((float(line.split()[-1]) for line in lines if line.startswith(metric)), 0.0))
         return ages[-1] < ages[-2]
 
     until("the age falls", has_fallen)

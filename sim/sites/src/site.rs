@@ -41,11 +41,23 @@ pub struct Site {
     pub nodes: Vec<Node>,
     pub servers: Vec<String>,
     pub client: Client,
+    /// Further lines for the properties of its nodes.
+    pub settings: &'static str,
 }
 
 impl Site {
     /// Starts the nodes `{name}1` and so on. `runtime` is that of the users' machine.
     pub fn start(world: &World, runtime: &Runtime, name: &str, size: usize) -> Site {
+        Site::start_with(world, runtime, name, size, "")
+    }
+
+    pub fn start_with(
+        world: &World,
+        runtime: &Runtime,
+        name: &str,
+        size: usize,
+        settings: &'static str,
+    ) -> Site {
         let nodes = Vec::from_iter((1..=size).map(|id| world.node(&format!("{name}{id}"))));
         let servers = Vec::from_iter(nodes.iter().map(|node| format!("{}:9092", node.name())));
         let bootstrap = servers
@@ -59,6 +71,7 @@ impl Site {
             nodes,
             servers,
             client,
+            settings,
         };
         site.boot(name);
         site
@@ -103,7 +116,9 @@ impl Site {
              log.cleaner.backoff.ms=1000
              log.cleaner.dedupe.buffer.size=2097152
              unclean.leader.election.interval.ms=1000
-             milena.log.journal.bytes=262144"
+             milena.log.journal.bytes=262144
+             {}",
+            self.settings
         )
     }
 

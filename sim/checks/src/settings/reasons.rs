@@ -43,6 +43,10 @@ const REASONS: &[(&str, &str)] = &[
          milena.sql.config milena.backup.config milena.mirror.logins.dir",
     ),
     (
+        "Only a backup uses it. The drill `backup` sets it.",
+        "milena.backup.logins.enable",
+    ),
+    (
         "TLS does not run in the simulator, because its randomness follows no seed.",
         "ssl.* milena.http.ssl.*",
     ),

@@ -5,23 +5,25 @@ use std::time::Duration;
 use futures_util::future::join;
 use milena_backup::format::CheckpointId;
 use milena_backup::restorer::Request;
-use milena_backup::verify;
-use milena_backup::writer::Job;
+use milena_backup::writer::{self, Job, Mode};
+use milena_backup::{Error, verify};
 use milena_client::{
-    NewTopic, NodeId, Producer, ProducerConfig, ProducerRecord, TransactionConfig,
-    TransactionalProducer,
+    Client, ClientConfig, NewTopic, NodeId, Producer, ProducerConfig, ProducerRecord,
+    TransactionConfig, TransactionalProducer,
 };
-use milena_mirror::backup::{Hold, Placement};
+use milena_mirror::backup::{BackupRequest, Placement};
 use milena_mirror_client::{backups, control};
+use milena_runtime::{Runtime, select};
 use milena_sim_cluster::plan::Plan;
 use milena_types::{ErrorCode, Offset};
 use milena_wire::messages::produce_request::{
     PartitionProduceData, ProduceRequest, TopicProduceData,
 };
 
-use super::checks;
-use super::lab::{Lab, PREFIX};
+use super::lab::{Lab, PREFIX, archive};
+use super::policy::Policy;
 use super::users::{COMPACTED, Users};
+use super::{checks, mishaps};
 use crate::site::partition;
 
 /// Runs `story` on one node with the topic `log`, which has the record `a`.
@@ -35,48 +37,30 @@ fn run_on(nodes: u16, story: impl AsyncFnOnce(&Lab) + Send + 'static) {
         ..Plan::default()
     };
     let result = crate::testing::run(plan, |stage| async move {
-        let lab = &Lab::start(stage);
+        let lab = &Lab::start(stage, Policy::default());
         lab.east.create("log", 1, &[]).await;
-        write(lab, "log", "a").await;
+        lab.write("log", "a").await;
         story(lab).await;
     });
     assert!(result.failure.is_none(), "{:?}", result.failure);
-}
-
-async fn write(lab: &Lab, topic: &str, value: &str) {
-    lab.east
-        .produce(&partition(topic, 0), None, &[value])
-        .await
-        .unwrap();
 }
 
 async fn save(lab: &Lab) -> CheckpointId {
     lab.save(&Job::default()).await
 }
 
-fn beside(lab: &Lab, topic: &str, at_ms: Option<i64>) -> Request {
-    Request {
-        at_ms,
-        topics: Some(topic.to_owned()),
-        new_name: Some(format!("copy{}", lab.stage.world.serial())),
-        ..Request::default()
-    }
-}
-
 /// The values of `topic` at the checkpoint `id`.
 async fn values_at(lab: &Lab, topic: &str, id: CheckpointId) -> Vec<String> {
-    let request = beside(lab, topic, Some(id.time_ms));
-    lab.try_restore(&lab.east, &request).await.unwrap();
-    lab.east
-        .values(&partition(&request.new_name.unwrap(), 0))
+    lab.restored_values(&lab.beside(topic, Some(id.time_ms)))
         .await
+        .unwrap()
 }
 
 #[test]
 fn verify_and_restore_name_each_damaged_object() {
     run(async |lab| {
         let first = save(lab).await;
-        write(lab, "log", &"b".repeat(50_000)).await;
+        lab.write("log", &"b".repeat(50_000)).await;
         save(lab).await;
 
         let bucket = lab.bucket();
@@ -112,11 +96,14 @@ fn verify_and_restore_name_each_damaged_object() {
                 );
 
                 let at_ms = (name == first.key()).then_some(first.time_ms + 1);
-                let error = lab
-                    .try_restore(&lab.east, &beside(lab, "log", at_ms))
-                    .await
-                    .unwrap_err();
-                assert!(error.to_string().contains(name), "{name}: {error}");
+                let said = lab.try_restore(&lab.east, &lab.beside("log", at_ms)).await;
+                assert!(format!("{said:?}").contains(name), "{name}: {said:?}");
+
+                // A pack that has only grown still has all its batches.
+                let has_grown = bucket
+                    .contents(key)
+                    .is_some_and(|bytes| bytes.starts_with(&sound));
+                assert_eq!(said.is_ok(), has_grown && name.contains("packs"), "{name}");
 
                 for mirror in control::list(&lab.east.client).await.unwrap().keys() {
                     milena_mirroring::delete(&lab.east.client, mirror, true)
@@ -144,7 +131,7 @@ fn each_checkpoint_keeps_its_own_life_of_a_topic() {
         let first = save(lab).await;
         delete().await;
         lab.east.create("log", 1, &[]).await;
-        write(lab, "log", "b").await;
+        lab.write("log", "b").await;
         let second = save(lab).await;
 
         // A restored topic has a reset of its producers, which the next restore must get past.
@@ -152,7 +139,7 @@ fn each_checkpoint_keeps_its_own_life_of_a_topic() {
         lab.try_restore(&lab.east, &Request::default())
             .await
             .unwrap();
-        write(lab, "log", "c").await;
+        lab.write("log", "c").await;
         let third = save(lab).await;
 
         assert_eq!(values_at(lab, "log", first).await, ["a"]);
@@ -173,7 +160,7 @@ fn a_partition_that_has_lost_and_rewritten_records_is_copied_anew() {
                 .into_iter()
                 .map(|path| (disk.contents(&path).unwrap(), path)),
         );
-        write(lab, "log", "lost").await;
+        lab.write("log", "lost").await;
         let before = save(lab).await;
 
         node.power_loss();
@@ -182,8 +169,8 @@ fn a_partition_that_has_lost_and_rewritten_records_is_copied_anew() {
             .iter()
             .for_each(|(content, path)| disk.write_durable(path, content));
         node.restart();
-        write(lab, "log", "b").await;
-        write(lab, "log", "c").await;
+        lab.write("log", "b").await;
+        lab.write("log", "c").await;
 
         assert_eq!(
             values_at(lab, "log", save(lab).await).await,
@@ -197,8 +184,8 @@ fn a_partition_that_has_lost_and_rewritten_records_is_copied_anew() {
 fn a_tombstone_that_came_and_went_between_two_runs_still_deletes() {
     run(async |lab| {
         lab.east.create("table", 1, &COMPACTED).await;
-        write(lab, "table", "deleted").await;
-        write(lab, "table", "kept").await;
+        lab.write("table", "deleted").await;
+        lab.write("table", "kept").await;
         save(lab).await;
 
         let mut tombstone = ProducerRecord::new(partition("table", 0).topic, "").key("deleted");
@@ -206,7 +193,7 @@ fn a_tombstone_that_came_and_went_between_two_runs_still_deletes() {
         let producer = Producer::new(&lab.east.client, ProducerConfig::default());
         producer.send(tombstone).await.unwrap().await.unwrap();
         for _ in 0..30 {
-            write(lab, "table", "busy").await;
+            lab.write("table", "busy").await;
             lab.stage.world.sleep(Duration::from_secs(2)).await;
         }
 
@@ -274,11 +261,20 @@ fn a_commit_breaks_a_hold_that_nobody_ends() {
         );
 
         let broker = client.connection(NodeId(1)).await.unwrap();
-        let tell =
-            async |hold: Hold| broker.call(&hold.to_request()).await.unwrap().results[0].error_code;
-        assert_eq!(tell(Hold::Begin(7)).await, 0);
+        let tell = async |hold: BackupRequest| {
+            broker.call(&hold.to_request()).await.unwrap().results[0].error_code
+        };
+        assert_eq!(tell(BackupRequest::Begin(7)).await, 0);
         transaction.commit().await.unwrap();
-        assert_eq!(tell(Hold::End(7)).await, ErrorCode::RequestTimedOut.code());
+        assert_eq!(
+            tell(BackupRequest::End(7)).await,
+            ErrorCode::RequestTimedOut.code()
+        );
+
+        // Commits now have a rest.
+        assert_ne!(tell(BackupRequest::Begin(8)).await, 0);
+        lab.stage.world.sleep(milena_mirror::hold::REST).await;
+        assert_eq!(tell(BackupRequest::Begin(9)).await, 0);
     });
 }
 
@@ -324,7 +320,7 @@ fn a_topic_without_a_leader_keeps_its_records_and_holds_up_no_other() {
             .create_topics(&[NewTopic::new("lonely", 1, 1)])
             .await
             .unwrap();
-        write(lab, "lonely", "x").await;
+        lab.write("lonely", "x").await;
         let complete = save(lab).await;
 
         let cluster = client.list_topics().await.unwrap();
@@ -337,7 +333,7 @@ fn a_topic_without_a_leader_keeps_its_records_and_holds_up_no_other() {
         let node = &lab.east.nodes[leader.get() as usize - 1];
         node.kill();
         lab.stage.world.sleep(Duration::from_secs(10)).await;
-        write(lab, "log", "b").await;
+        lab.write("log", "b").await;
 
         let error = lab.try_save(&lab.east, &Job::default()).await.unwrap_err();
         assert_eq!(
@@ -351,7 +347,7 @@ fn a_topic_without_a_leader_keeps_its_records_and_holds_up_no_other() {
         node.restart();
         lab.stage.world.sleep(Duration::from_secs(10)).await;
         let error = lab
-            .try_restore(&lab.east, &beside(lab, "log", None))
+            .try_restore(&lab.east, &lab.beside("log", None))
             .await
             .unwrap_err();
         assert!(
@@ -371,7 +367,7 @@ fn a_topic_without_a_leader_keeps_its_records_and_holds_up_no_other() {
 fn verify_tells_of_records_that_were_deleted_before_they_were_saved() {
     run(async |lab| {
         save(lab).await;
-        write(lab, "log", "b").await;
+        lab.write("log", "b").await;
         lab.east
             .delete_records(&partition("log", 0), 2)
             .await
@@ -402,5 +398,266 @@ fn no_cut_falls_between_the_markers_of_a_commit() {
         let (all, ()) = join(saving, users.write()).await;
         lab.stage.world.sleep(Duration::from_secs(1)).await;
         checks::checkpoints(lab, users, &all).await;
+    });
+}
+
+#[test]
+fn no_command_succeeds_in_spite_of_a_mishap() {
+    run(async |lab| {
+        for kind in 0..mishaps::MISHAPS {
+            mishaps::play(lab, kind).await;
+        }
+    });
+}
+
+/// Runs a writer on the machine of `runtime`.
+async fn write_from(
+    lab: &Lab,
+    runtime: &Runtime,
+    policy: Policy,
+    seconds: u64,
+    mode: Mode,
+) -> Result<(), Error> {
+    let job = Job {
+        interval: Duration::from_secs(1),
+        retention: Some(Duration::from_secs(seconds)),
+        ..Job::default()
+    };
+    let client = Client::new(
+        runtime,
+        vec![lab.east.servers[0].parse().unwrap()],
+        ClientConfig::default(),
+    );
+    writer::run(
+        &client,
+        &archive(runtime, policy),
+        &job,
+        mode,
+        &|_| {},
+        Box::pin(std::future::pending()),
+    )
+    .await
+}
+
+#[test]
+fn a_full_store_gets_room_from_what_has_expired() {
+    run(async |lab| {
+        let users = &lab.stage.users;
+        lab.write("log", &"b".repeat(50_000)).await;
+        save(lab).await;
+        lab.east
+            .delete_records(&partition("log", 0), 2)
+            .await
+            .unwrap();
+        users.sleep(Duration::from_secs(5)).await;
+        write_from(lab, users, Policy::default(), 1, Mode::Once)
+            .await
+            .unwrap();
+        users.sleep(Duration::from_secs(5)).await;
+
+        // Not even a claim fits.
+        let full = Policy {
+            quota_bytes: Some(50_000),
+            ..Policy::default()
+        };
+        assert!(matches!(
+            write_from(lab, users, full, 3_600, Mode::Once).await,
+            Err(Error::Full(_))
+        ));
+        write_from(lab, users, full, 3, Mode::Once).await.unwrap();
+        checks::is_sound(lab).await;
+    });
+}
+
+#[test]
+fn a_store_that_only_takes_new_objects_has_one_writer_after_the_other() {
+    run(async |lab| {
+        let users = &lab.stage.users;
+        let policy = Policy {
+            denies_deleting: true,
+            denies_overwriting: true,
+            quota_bytes: None,
+        };
+        write_from(lab, users, policy, 5, Mode::Once).await.unwrap();
+
+        let second = async {
+            users.sleep(Duration::from_secs(20)).await;
+            write_from(lab, users, policy, 5, Mode::Once)
+                .await
+                .unwrap_err()
+        };
+        select! {
+            ended = write_from(lab, users, policy, 5, Mode::Continuous) => panic!("{ended:?}"),
+            error = second => assert!(error.to_string().contains("another process"), "{error}"),
+        }
+
+        lab.write("log", "b").await;
+        write_from(lab, users, policy, 5, Mode::Once).await.unwrap();
+        assert_eq!(
+            lab.restored_values(&lab.beside("log", None)).await.unwrap(),
+            ["a", "b"]
+        );
+        checks::is_sound(lab).await;
+    });
+}
+
+#[test]
+fn a_clock_that_jumps_dates_no_checkpoint_and_expires_none() {
+    const YEAR_MS: i64 = 365 * 24 * 3_600_000;
+    run(async |lab| {
+        let users = &lab.stage.users;
+        let machine = lab.stage.world.node(&Plan::client_name(0));
+        let jumps = async {
+            for jump_ms in [0, YEAR_MS, -YEAR_MS] {
+                machine.jump_wall(jump_ms);
+                users.sleep(Duration::from_secs(8)).await;
+            }
+        };
+        select! {
+            ended = write_from(lab, users, Policy::default(), 3_600, Mode::Continuous) => panic!("{ended:?}"),
+            () = jumps => {}
+        }
+
+        let (last, _) = lab.archive.find(None).await.unwrap();
+        assert_eq!(last.series, 0);
+        assert!(users.clock.wall().get().abs_diff(last.time_ms) < 3_000);
+    });
+}
+
+#[test]
+fn a_running_backup_notices_a_log_that_was_rewritten_in_the_same_epoch() {
+    run(async |lab| {
+        let world = &lab.stage.world;
+        let node = &lab.east.nodes[0];
+        let disk = node.disk("/data");
+        save(lab).await;
+        world.sleep(Duration::from_secs(1)).await;
+        let image = Vec::from_iter(
+            disk.files()
+                .into_iter()
+                .map(|path| (disk.contents(&path).unwrap(), path)),
+        );
+
+        // Each start from the same image leads to the same epoch.
+        let start_from_image = async |value| {
+            node.power_loss();
+            disk.replace();
+            image
+                .iter()
+                .for_each(|(content, path)| disk.write_durable(path, content));
+            node.restart();
+            lab.write("log", value).await;
+        };
+        start_from_image("lost").await;
+
+        let job = Job {
+            interval: Duration::from_secs(30),
+            ..Job::default()
+        };
+        let client = lab.east.client.with_own_connections();
+        let stop = lab.stage.users.sleep(Duration::from_secs(45));
+        let rewriting = async {
+            world.sleep(Duration::from_secs(10)).await;
+            start_from_image("b").await;
+            lab.write("log", "c").await;
+        };
+        let (ended, ()) = join(
+            writer::run(&client, &lab.archive, &job, Mode::Continuous, &|_| {}, stop),
+            rewriting,
+        )
+        .await;
+        ended.unwrap();
+        assert_eq!(
+            lab.restored_values(&lab.beside("log", None)).await.unwrap(),
+            ["a", "b", "c"]
+        );
+    });
+}
+
+#[test]
+fn a_lost_marker_does_not_commit_an_aborted_transaction() {
+    run(async |lab| {
+        let record = |value| ProducerRecord::new(partition("log", 0).topic, value);
+        let mut producer =
+            TransactionalProducer::init(&lab.east.client, TransactionConfig::new("one"))
+                .await
+                .unwrap();
+        let mut transaction = producer.begin().await.unwrap();
+        transaction
+            .send(record("aborted"))
+            .await
+            .unwrap()
+            .await
+            .unwrap();
+        save(lab).await;
+        transaction.abort().await.unwrap();
+        lab.stage.world.sleep(Duration::from_secs(1)).await;
+        lab.write("log", "beside the marker").await;
+        save(lab).await;
+        let mut transaction = producer.begin().await.unwrap();
+        transaction
+            .send(record("committed"))
+            .await
+            .unwrap()
+            .await
+            .unwrap();
+        transaction.commit().await.unwrap();
+        save(lab).await;
+
+        let (key, _, _) = lab.pack_with("beside the marker");
+        lab.bucket().remove(&key);
+        let request = Request {
+            skips_damage: true,
+            ..lab.beside("log", None)
+        };
+        assert_eq!(
+            lab.restored_values(&request).await.unwrap(),
+            ["a", "committed"]
+        );
+    });
+}
+
+#[test]
+fn no_commit_waits_for_a_distant_backup() {
+    const DISTANCE: Duration = Duration::from_millis(300);
+    run_on(3, async |lab| {
+        let world = &lab.stage.world;
+        let mut producer =
+            TransactionalProducer::init(&lab.east.client, TransactionConfig::new("one"))
+                .await
+                .unwrap();
+        save(lab).await;
+        let far = world.node("far");
+        let nanos = DISTANCE.as_nanos() as u64;
+        far.boot_idle();
+        for node in &lab.east.nodes {
+            world.link(&far, node, |link| link.latency_ns = (nanos, nanos));
+        }
+
+        let commits = async {
+            loop {
+                let mut transaction = producer.begin().await.unwrap();
+                let record = ProducerRecord::new(partition("log", 0).topic, "b");
+                transaction.send(record).await.unwrap().await.unwrap();
+                let began = world.now();
+                transaction.commit().await.unwrap();
+                assert!(world.now() < began + DISTANCE);
+                world.sleep(DISTANCE).await;
+            }
+        };
+        let runtime = far.runtime().unwrap();
+        select! {
+            ended = write_from(lab, &runtime, Policy::default(), 3_600, Mode::Once) => ended.unwrap(),
+            () = commits => {}
+        }
+        let (last, _) = lab.archive.find(None).await.unwrap();
+        assert!(
+            lab.archive
+                .checkpoint(last)
+                .await
+                .unwrap()
+                .state
+                .has_whole_transactions
+        );
     });
 }

@@ -83,6 +83,11 @@ pub async fn checkpoints(lab: &Lab, users: &Users<'_>, all: &[CheckpointId]) {
             .take(records as usize)
             .any(|record| record.timestamp.get() > id.time_ms);
         stage.require(MOMENT, !is_late, format!("{id:?} has a later record"));
+        stage.require(
+            MOMENT,
+            id.time_ms <= stage.users.clock.wall().get(),
+            format!("{id:?} is dated in the future"),
+        );
 
         // The first checkpoint of a series shares its cut with the last one of the series before.
         if let Some(before_ms) = times_ms
@@ -164,6 +169,13 @@ pub async fn restored(lab: &Lab, users: &Users<'_>, west: &Site, id: CheckpointI
         }
     }
 
+    stage.require_equal(
+        EQUAL,
+        "settings and users",
+        &surroundings(west).await,
+        &surroundings(east).await,
+    );
+
     let ask = async || {
         west.client
             .committed_offsets(&[GROUP])
@@ -216,5 +228,21 @@ async fn own_settings(site: &Site, topic: &str) -> Vec<(String, Option<String>)>
     all.into_iter()
         .filter(|setting| setting.is_own)
         .map(|setting| (setting.name, setting.value))
+        .collect()
+}
+
+/// The settings of the group, and the users.
+async fn surroundings(site: &Site) -> Vec<String> {
+    let settings = site
+        .eventually("describing a group", async || {
+            site.client.group_settings(GROUP).await
+        })
+        .await;
+    let users = site
+        .eventually("describing users", async || site.client.scram_users().await)
+        .await;
+    let own = settings.iter().filter(|setting| setting.is_own);
+    own.map(|setting| format!("{setting:?}"))
+        .chain(users.into_keys())
         .collect()
 }

@@ -11,11 +11,17 @@ use milena_mirror_client::control;
 use milena_runtime::{Runtime, StoreLocation};
 use milena_world::Bucket;
 
-use crate::site::Site;
+use super::policy::Policy;
+use crate::site::{Site, partition};
 use crate::stage::Stage;
 
 const BUCKET: &str = "backups";
 pub const PREFIX: &str = "east/";
+
+const AUTHORIZER: &str =
+    "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
+     allow.everyone.if.no.acl.found=true
+     milena.backup.logins.enable=true";
 
 pub struct Lab {
     pub stage: Stage,
@@ -24,25 +30,92 @@ pub struct Lab {
 }
 
 /// The backup, as the machine of `runtime` reaches it.
-pub fn archive(runtime: &Runtime) -> Archive {
+pub fn archive(runtime: &Runtime, policy: Policy) -> Archive {
     let location = StoreLocation {
         url: format!("s3://{BUCKET}/{}", PREFIX.trim_end_matches('/')),
         ..StoreLocation::default()
     };
-    Archive::open(runtime, &location).unwrap()
+    Archive::open(&policy.applied_to(runtime), &location).unwrap()
 }
 
 impl Lab {
-    pub fn start(stage: Stage) -> Lab {
+    pub fn start(stage: Stage, policy: Policy) -> Lab {
         Lab {
-            east: Site::start(&stage.world, &stage.users, "east", stage.plan.nodes.into()),
-            archive: archive(&stage.users),
+            east: Site::start_with(
+                &stage.world,
+                &stage.users,
+                "east",
+                stage.plan.nodes.into(),
+                AUTHORIZER,
+            ),
+            archive: archive(&stage.users, policy),
             stage,
         }
     }
 
     pub fn new_site(&self, size: usize) -> Site {
-        Site::start(&self.stage.world, &self.stage.users, "west", size)
+        Site::start_with(
+            &self.stage.world,
+            &self.stage.users,
+            "west",
+            size,
+            AUTHORIZER,
+        )
+    }
+
+    /// The empty node of a rehearsal.
+    pub async fn scratch(&self) -> Site {
+        let Stage { world, users, .. } = &self.stage;
+        let site = Site::start_with(
+            world,
+            users,
+            &format!("scratch{}x", world.serial()),
+            1,
+            "log.cleaner.enable=false",
+        );
+        site.eventually("starting", async || site.client.list_topics().await)
+            .await;
+        site
+    }
+
+    pub async fn write(&self, topic: &str, value: &str) {
+        self.east
+            .produce(&partition(topic, 0), None, &[value])
+            .await
+            .unwrap();
+    }
+
+    /// The request for a copy of `topic` under a new name.
+    pub fn beside(&self, topic: &str, at_ms: Option<i64>) -> Request {
+        Request {
+            at_ms,
+            topics: Some(topic.to_owned()),
+            new_name: Some(format!("copy{}", self.stage.world.serial())),
+            skips_acls: true,
+            ..Request::default()
+        }
+    }
+
+    /// Restores such a copy into the east, and returns its committed values.
+    pub async fn restored_values(&self, request: &Request) -> Result<Vec<String>, Error> {
+        self.try_restore(&self.east, request).await?;
+        Ok(self
+            .east
+            .values(&partition(request.new_name.as_ref().unwrap(), 0))
+            .await)
+    }
+
+    /// The key and the content of the newest pack with `text`, and where that text begins.
+    pub fn pack_with(&self, text: &str) -> (String, Vec<u8>, usize) {
+        let bucket = self.bucket();
+        let found = bucket.keys().into_iter().rev().find_map(|key| {
+            let content = bucket.contents(&key).filter(|_| key.starts_with(PREFIX))?;
+            let position = content
+                .windows(text.len())
+                .position(|bytes| bytes == text.as_bytes())?;
+            Some((key, content.to_vec(), position))
+        });
+        found.expect("the text was saved")
     }
 
     pub fn bucket(&self) -> Bucket {

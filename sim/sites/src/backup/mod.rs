@@ -1,11 +1,13 @@
 //! The drill `backup`. Two machines compete to back up the east, under faults of the cluster, the
 //! machines and the store. All lose power at once, and the west is restored from what the store has.
-//! The east comes back only as the witness of what it had.
+//! The east comes back only as the witness of what it had, and for a few [`mishaps`].
 
 #[cfg(test)]
 mod cases;
 mod checks;
 mod lab;
+mod mishaps;
+mod policy;
 mod users;
 
 use std::sync::Arc;
@@ -24,6 +26,7 @@ use milena_world::{Node, Ratio, Stream, start};
 
 use self::checks::{EQUAL, MOMENT, SOUND, WHOLE};
 use self::lab::{Lab, archive};
+use self::policy::Policy;
 use self::users::Users;
 use crate::stage::Stage;
 use crate::{Drill, Kind};
@@ -65,7 +68,12 @@ fn draw(random: &mut Stream) -> Args {
 }
 
 async fn story(stage: Stage, args: Backup) {
-    let lab = &Lab::start(stage);
+    let policy = Policy {
+        denies_deleting: stage.draw(4) == 0,
+        denies_overwriting: stage.draw(4) == 0,
+        quota_bytes: None,
+    };
+    let lab = &Lab::start(stage, policy);
     let Lab {
         stage,
         east,
@@ -79,7 +87,7 @@ async fn story(stage: Stage, args: Backup) {
         ..Job::default()
     };
     lab.save(&job).await;
-    use_and_lose(lab, users, &job, args).await;
+    use_and_lose(lab, users, &job, policy, args).await;
 
     let all = archive.checkpoints().await.unwrap();
     checks::is_sound(lab).await;
@@ -116,10 +124,15 @@ async fn story(stage: Stage, args: Backup) {
     );
     east.eventually("saving again", async || lab.try_save(east, &job).await)
         .await;
+
+    west.nodes.iter().for_each(Node::kill);
+    for _ in 0..2 {
+        Box::pin(mishaps::play(lab, stage.draw(mishaps::MISHAPS))).await;
+    }
     checks::is_sound(lab).await;
 }
 
-async fn use_and_lose(lab: &Lab, users: &Users<'_>, job: &Job, args: Backup) {
+async fn use_and_lose(lab: &Lab, users: &Users<'_>, job: &Job, policy: Policy, args: Backup) {
     let Lab { stage, east, .. } = lab;
     let is_lost = Arc::new(AtomicBool::new(false));
     let machines = ["saver1", "saver2"].map(|name| stage.world.node(name));
@@ -127,13 +140,17 @@ async fn use_and_lose(lab: &Lab, users: &Users<'_>, job: &Job, args: Backup) {
         let saver = Saver {
             servers: east.servers.clone(),
             job: job.clone(),
+            policy,
             is_lost: is_lost.clone(),
         };
         machine.boot(start(move |runtime| saver.clone().run(runtime)));
     }
 
     let disaster = async {
-        with_store_faults(lab, args, stage.world.sleep(args.us)).await;
+        select! {
+            () = with_store_faults(lab, args, stage.world.sleep(args.us)) => {}
+            () = jump_clocks(stage, &machines) => {}
+        }
         is_lost.store(true, Ordering::Relaxed);
         users.stop();
 
@@ -154,11 +171,25 @@ async fn use_and_lose(lab: &Lab, users: &Users<'_>, job: &Job, args: Backup) {
     stage.world.sleep(Duration::from_secs(5)).await;
 }
 
+/// Now and then, the clock of a machine is wrong by up to a year.
+async fn jump_clocks(stage: &Stage, machines: &[Node; 2]) {
+    loop {
+        stage.pause(30_000).await;
+        let machine = &machines[stage.draw(2) as usize];
+        let jump_ms = [1, -1, 8_760, -8_760][stage.draw(4) as usize] * 3_600_000;
+        stage.did("backup: a clock jumped");
+        machine.jump_wall(jump_ms);
+        stage.pause(4_000).await;
+        machine.jump_wall(-jump_ms);
+    }
+}
+
 /// The process of a backup machine.
 #[derive(Clone)]
 struct Saver {
     servers: Vec<String>,
     job: Job,
+    policy: Policy,
     /// From then on, a machine that starts does nothing.
     is_lost: Arc<AtomicBool>,
 }
@@ -177,7 +208,7 @@ impl Saver {
         let never = Box::pin(std::future::pending());
         let ended = writer::run(
             &client,
-            &archive(&runtime),
+            &archive(&runtime, self.policy),
             &self.job,
             Mode::Standby,
             &|_| {},

@@ -1,11 +1,13 @@
 //! The clients that work while the backup runs.
 
 use std::cell::{Cell, RefCell};
+use std::time::Duration;
 
 use futures_util::future::join;
 use milena_client::{
-    Bytes, CommittedOffset, CommittedOffsets, GroupMetadata, Producer, ProducerConfig,
-    ProducerRecord, TransactionConfig, TransactionError, TransactionalProducer,
+    Bytes, CommittedOffset, CommittedOffsets, ConfigChange, GroupMetadata, Producer,
+    ProducerConfig, ProducerRecord, ScramMechanism, TransactionConfig, TransactionError,
+    TransactionalProducer,
 };
 use milena_types::Offset;
 
@@ -48,6 +50,16 @@ impl<'a> Users<'a> {
             .produce(&partition("trimmed", 0), None, &["first"])
             .await
             .unwrap();
+
+        let client = &lab.east.client;
+        let setting =
+            ConfigChange::Set("consumer.session.timeout.ms".to_owned(), "50000".to_owned());
+        client.alter_group(GROUP, &[setting]).await.unwrap();
+        client
+            .set_scram_password("ann", ScramMechanism::Sha256, "secret", 4_096)
+            .await
+            .unwrap();
+        lab.stage.world.sleep(Duration::from_secs(1)).await;
 
         Users {
             lab,

@@ -381,6 +381,7 @@ fn site_of(stage: &Stage, machines: &[Machine]) -> Site {
     let servers = Vec::from_iter(brokers.map(|machine| format!("{}:9092", machine.node.name())));
     let bootstrap = servers.iter().map(|server| server.parse().unwrap());
     Site {
+        settings: "",
         world: stage.world.clone(),
         nodes: nodes(machines),
         client: Client::new(&stage.users, bootstrap.collect(), client_config("user")),

@@ -217,3 +217,36 @@ fn a_range_is_read_in_steps_up_to_the_end_of_its_object() {
         assert_eq!(error.kind, StoreErrorKind::Unavailable, "{error}");
     }
 }
+
+#[test]
+fn a_write_has_the_checksum_and_the_condition_that_its_bucket_demands() {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let endpoint = format!("http://{}", listener.local_addr().unwrap());
+    let (sender, statuses) = std::sync::mpsc::channel();
+    std::thread::spawn(move || {
+        for mut stream in listener.incoming().flatten() {
+            let lines = BufReader::new(&stream).lines().map_while(Result::ok);
+            let head: String = lines.take_while(|line| !line.is_empty()).collect();
+            let (status, body) = if !head.contains("if-none-match") {
+                (403, xml("AccessDenied", "Access Denied"))
+            } else if !head.contains("x-amz-checksum-") {
+                (400, xml("InvalidRequest", "Object Lock needs Content-MD5"))
+            } else {
+                (200, String::new())
+            };
+            sender.send(status).unwrap();
+            let _ = write!(
+                stream,
+                "HTTP/1.1 {status} X\r\nConnection: close\r\nETag: \"1\"\r\n\r\n{body}"
+            );
+        }
+    });
+
+    let host = host();
+    let [s3, ..] = clouds(&host, &endpoint);
+    host.block_on(async {
+        s3.put("first", Bytes::new()).await.unwrap();
+        s3.put("second", Bytes::new()).await.unwrap();
+    });
+    assert_eq!(Vec::from_iter(statuses.try_iter()), [403, 400, 200, 200]);
+}

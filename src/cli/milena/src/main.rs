@@ -111,6 +111,7 @@ fn run(cli: Cli) -> Result<(), Problem> {
             Command::BackupServer(options) => {
                 milena_services::backup::run_child(&host, options).await
             }
+            Command::RehearsalNode => milena_services::backup::run_scratch_node(&host).await,
             Command::Explain(explain) => command::diagnose::explain(&runtime, explain).await,
             Command::Doctor(doctor) => command::diagnose::doctor(&runtime, doctor).await,
             Command::Migrate(migrate) => command::migrate::run(&runtime, migrate).await,

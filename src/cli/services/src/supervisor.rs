@@ -471,11 +471,8 @@ impl Companion {
 
         if let Some(age) = self.metrics.checkpoint_age.clone() {
             let output = BufReader::new(child.stdout.take().expect("it is piped"));
-            let times = output
-                .lines()
-                .map_while(Result::ok)
-                .filter_map(|line| line.parse().ok());
-            std::thread::spawn(move || times.for_each(|time_ms| age.set(time_ms)));
+            let lines = output.lines().map_while(Result::ok);
+            std::thread::spawn(move || lines.for_each(|line| age.note(&line)));
         }
 
         let stdin = child.stdin.as_mut().expect("it is piped");

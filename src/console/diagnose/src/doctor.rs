@@ -120,7 +120,7 @@ fn check(observer: Observer, older_than: Duration) -> BoxFuture<'static, Result<
         findings.extend(of_queues);
         findings.extend(of_mirrors);
         if has_backups {
-            findings.extend(overdue_backups(observer).await);
+            findings.extend(backup_findings(observer).await);
         }
 
         findings.sort_by_key(|finding| finding.severity);
@@ -229,7 +229,7 @@ async fn mirrors(observer: &Observer, broker: Option<NodeId>) -> Vec<Finding> {
     findings
 }
 
-async fn overdue_backups(observer: &Observer) -> Vec<Finding> {
+async fn backup_findings(observer: &Observer) -> Vec<Finding> {
     let topics = [backups::TOPIC.to_owned()].into();
     if !observer
         .may_see("the backups", Right::ReadTopic, topics)
@@ -240,9 +240,9 @@ async fn overdue_backups(observer: &Observer) -> Vec<Finding> {
     let all = observer
         .attempt("the backups", backups::list(&observer.client))
         .await;
-    let overdue = all
+    let findings = all
         .iter()
         .flatten()
-        .filter_map(|status| rules::backup::finding(status, observer.now()));
-    overdue.collect()
+        .flat_map(|status| rules::backup::findings(status, observer.now()));
+    findings.collect()
 }

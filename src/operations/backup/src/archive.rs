@@ -1,23 +1,36 @@
 //! The prefix of a store that holds a backup: reads and writes its objects, and finds checkpoints.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::stream::{self, BoxStream, StreamExt};
 use milena_client::Bytes;
 use milena_runtime::{
-    BoxFuture, ObjectInfo, ObjectStore, Runtime, StoreErrorKind, StoreLocation, StoreResult,
+    BoxFuture, ObjectInfo, ObjectStore, Runtime, Shared, StoreErrorKind, StoreLocation, StoreResult,
 };
+use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::error::{Error, Result, refuse};
 use crate::format::{
     Checkpoint, CheckpointId, HEAD, Head, IDENTITY, Identity, SERIES, checkpoints_directory,
-    hour_of, unseal,
+    hour_of, revision_key, revisions_directory, seal, unseal,
 };
 
+const CHECKPOINTS_AT_ONCE: usize = 8;
 const ATTEMPTS: u32 = 3;
 const RETRY_DELAY: Duration = Duration::from_millis(200);
+
+/// Stores have no common code for being full, so these words of theirs count.
+const FULL: [&str; 5] = [
+    "quota",
+    "no space",
+    "storagefull",
+    "insufficient storage",
+    "cap exceeded",
+];
 
 /// A backup in a store.
 #[derive(Clone)]
@@ -25,6 +38,10 @@ pub struct Archive {
     pub(crate) runtime: Runtime,
     pub(crate) url: String,
     store: Arc<dyn ObjectStore>,
+    /// The key of an object that is known to lie in this backup.
+    landmark: Shared<String>,
+    /// Whether the store has ever refused to overwrite an object.
+    keeps_revisions: Shared<bool>,
 }
 
 impl Archive {
@@ -35,7 +52,14 @@ impl Archive {
             runtime: runtime.clone(),
             url: location.url.trim_end_matches('/').to_owned(),
             store: store.map_err(|error| Error::Refused(error.message))?,
+            landmark: runtime.shared(IDENTITY.to_owned()),
+            keeps_revisions: runtime.shared(false),
         })
+    }
+
+    /// Where it is.
+    pub fn url(&self) -> &str {
+        &self.url
     }
 
     /// All checkpoints that have not expired, oldest first.
@@ -58,6 +82,17 @@ impl Archive {
         Box::pin(async move { self.read(&id.key()).await })
     }
 
+    /// Reads checkpoints in order, several at a time.
+    pub(crate) fn read_checkpoints(
+        &self,
+        ids: BTreeSet<CheckpointId>,
+    ) -> BoxStream<'_, Result<(CheckpointId, Checkpoint)>> {
+        stream::iter(ids)
+            .map(move |id| async move { Ok((id, self.checkpoint(id).await?)) })
+            .buffered(CHECKPOINTS_AT_ONCE)
+            .boxed()
+    }
+
     /// The last checkpoint up to `at_ms`, even if its object is missing, and the damage that was met
     /// on the way. Without a time, such damage is an error, since it may hide the last checkpoint.
     pub fn find(&self, at_ms: Option<i64>) -> BoxFuture<'_, Result<(CheckpointId, Vec<Error>)>> {
@@ -75,10 +110,11 @@ impl Archive {
 
             // A listing does not show what is missing, but the next checkpoint names its predecessor.
             let is_exact = known.iter().any(|id| id.time_ms == limit);
+            let up_to_limit = known.iter().copied().filter(|id| id.time_ms <= limit).max();
             let mut next = known
                 .iter()
                 .copied()
-                .filter(|id| id.time_ms > limit && !is_exact)
+                .filter(|id| id.time_ms > limit && Some(*id) > up_to_limit && !is_exact)
                 .min();
             while let Some(id) = next.take() {
                 match self.checkpoint(id).await {
@@ -92,7 +128,15 @@ impl Archive {
                 }
             }
 
-            match known.iter().filter(|id| id.time_ms <= limit).max() {
+            // The last checkpoint is not the one with the latest time if a clock was ahead.
+            let found = match at_ms {
+                Some(_) => known
+                    .iter()
+                    .filter(|id| id.time_ms <= limit)
+                    .max_by_key(|id| id.time_ms),
+                None => known.iter().max(),
+            };
+            match found {
                 Some(id) => Ok((*id, damage)),
                 None if known.is_empty() => refuse(format!("{} has no checkpoint yet", self.url)),
                 None => refuse("all checkpoints are later; `milena backup list` shows them"),
@@ -102,12 +146,12 @@ impl Archive {
 
     /// The head, or an empty one. Readers can do without it and the identity, but must say so.
     pub(crate) async fn head_or_damage(&self) -> Result<(Head, Vec<Error>)> {
-        let identity = self.read::<Identity>(IDENTITY).await;
+        let identity = self.read_current::<Identity>(IDENTITY).await;
         if matches!(identity, Err(Error::Missing(_))) && self.series_from(0).await?.is_empty() {
             return refuse(format!("there is no backup at {}", self.url));
         }
 
-        let head = self.read::<Head>(HEAD).await;
+        let head = self.read_current::<Head>(HEAD).await;
         let errors = Vec::from_iter(identity.err().into_iter().chain(head.clone().err()));
         match errors.iter().find(|error| !error.is_damage()) {
             Some(error) => Err(error.clone()),
@@ -156,8 +200,18 @@ impl Archive {
         unseal(key, &self.get(key, None).await?)
     }
 
+    /// Reads an object that may have been rewritten.
+    pub(crate) async fn read_current<T: DeserializeOwned>(&self, key: &str) -> Result<T> {
+        let original = self.read(key).await;
+        let Some(number) = self.last_revision(key).await? else {
+            return original;
+        };
+        self.keeps_revisions.with_now(|keeps| *keeps = true);
+        self.read(&revision_key(key, number)).await
+    }
+
     pub(crate) async fn read_if_there<T: DeserializeOwned>(&self, key: &str) -> Result<Option<T>> {
-        match self.read(key).await {
+        match self.read_current(key).await {
             Err(Error::Missing(_)) => Ok(None),
             other => other.map(Some),
         }
@@ -172,14 +226,100 @@ impl Archive {
             .await
     }
 
-    /// Writes an object that others will refer to. A directory whose volume is not mounted takes
-    /// writes too, so this makes sure that the object lies in the backup `backup_id`.
-    pub(crate) async fn add(&self, backup_id: &str, key: &str, content: Bytes) -> Result<()> {
-        self.put(key, content).await?;
-        if self.read::<Identity>(IDENTITY).await?.backup_id != backup_id {
-            return Err(Error::Damaged(IDENTITY.to_owned()));
+    /// Writes an object that never changes. A store that overwrites nothing refuses a second attempt
+    /// if the first has arrived.
+    pub(crate) async fn put_new(&self, key: &str, content: Bytes) -> Result<()> {
+        let written = self.put(key, content.clone()).await;
+        if matches!(written, Err(Error::Refused(_))) && self.get(key, None).await == Ok(content) {
+            return Ok(());
         }
+        written
+    }
+
+    /// Writes an object that others will refer to.
+    pub(crate) async fn add(&self, key: &str, content: Bytes) -> Result<()> {
+        self.put_new(key, content).await?;
+        self.check_stored(key).await
+    }
+
+    /// Replaces the document of the object `key`, or else adds a revision of it.
+    pub(crate) async fn rewrite(&self, key: &str, document: &impl Serialize) -> Result<()> {
+        if !self.keeps_revisions.with_now(|keeps| *keeps) {
+            match self.put(key, seal(key, document).into()).await {
+                Ok(()) => return self.check_stored(key).await,
+                // Keys that have expired cannot read either.
+                Err(Error::Refused(_)) => self.check_mounted().await?,
+                Err(error) => return Err(error),
+            }
+            self.keeps_revisions.with_now(|keeps| *keeps = true);
+        }
+
+        let number = self.last_revision(key).await?.map_or(0, |last| last + 1);
+        let key = revision_key(key, number);
+        self.add(&key, seal(&key, document).into()).await
+    }
+
+    async fn last_revision(&self, key: &str) -> Result<Option<u64>> {
+        let directory = revisions_directory(key);
+        for group in self.directories(&directory).await?.iter().rev() {
+            let objects = self.list(&format!("{directory}/{group}")).await?;
+            let numbers = objects
+                .iter()
+                .filter_map(|object| object.key.rsplit('/').next()?.parse().ok());
+            if let Some(last) = numbers.max() {
+                return Ok(Some(last));
+            }
+        }
+        Ok(None)
+    }
+
+    /// A directory whose volume is not mounted takes writes too. It may so get an identity and a head,
+    /// but never the `last` checkpoint that was stored on the volume.
+    pub(crate) fn set_landmark(&self, last: Option<CheckpointId>) {
+        let key = last.map_or_else(|| IDENTITY.to_owned(), CheckpointId::key);
+        self.landmark.with_now(|landmark| *landmark = key);
+    }
+
+    pub(crate) async fn check_mounted(&self) -> Result<()> {
+        let landmark = self.landmark.with_now(|landmark| landmark.clone());
+        self.get(&landmark, Some(0..1)).await.map(drop)
+    }
+
+    async fn check_stored(&self, key: &str) -> Result<()> {
+        self.check_mounted().await?;
         self.get(key, Some(0..1)).await.map(drop)
+    }
+
+    pub(crate) async fn has(&self, key: &str) -> Result<bool> {
+        match self.get(key, Some(0..1)).await {
+            Err(Error::Missing(_)) => Ok(false),
+            Ok(_) => Ok(true),
+            // An object that was cut to nothing has no first byte.
+            Err(_) => self.get(key, None).await.map(|_| true),
+        }
+    }
+
+    /// The first of `keys` that the store has lost. This lists their directories.
+    pub(crate) async fn first_lost(&self, keys: &[String]) -> Result<Option<String>> {
+        fn directory_of(key: &str) -> &str {
+            key.rsplit_once('/').map_or("", |(directory, _)| directory)
+        }
+
+        for keys in keys.chunk_by(|one, next| directory_of(one) == directory_of(next)) {
+            let listed = self.list(directory_of(&keys[0])).await?;
+            for key in keys {
+                if listed
+                    .binary_search_by(|object| object.key.cmp(key))
+                    .is_err()
+                {
+                    self.check_mounted().await?;
+                    if !self.has(key).await? {
+                        return Ok(Some(key.clone()));
+                    }
+                }
+            }
+        }
+        Ok(None)
     }
 
     pub(crate) async fn delete(&self, key: &str) -> Result<()> {
@@ -216,8 +356,15 @@ impl Archive {
                 Ok(value) => return Ok(value),
                 Err(error) => error,
             };
+            let words = error
+                .message
+                .replace(self.url.rsplit("://").next().unwrap_or_default(), "")
+                .to_ascii_lowercase();
             match error.kind {
                 StoreErrorKind::NotFound => return Err(Error::Missing(key.to_owned())),
+                _ if FULL.iter().any(|word| words.contains(word)) => {
+                    return Err(Error::Full(format!("{key}: {error}")));
+                }
                 StoreErrorKind::Unavailable if attempts < ATTEMPTS => attempts += 1,
                 StoreErrorKind::Unavailable => {
                     return Err(Error::Unavailable(format!("{key}: {error}")));

@@ -19,6 +19,9 @@ pub enum Error {
     /// A user must act.
     #[error("{0}")]
     Refused(String),
+    /// The store has no room.
+    #[error("{0}; make room, or shorten the retention")]
+    Full(String),
     /// The store lacks the object with this key.
     #[error("the object {0} is missing")]
     Missing(String),

@@ -3,9 +3,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
+use std::str::FromStr;
 
-use milena_batch::{Compression, Limits, compress, crc32c, decompress};
+use milena_batch::{Batch, Compression, Limits, compress, crc32c, decompress};
 use milena_client::Bytes;
+use milena_mirror::backup::ScramLogin;
+use milena_text::date::iso;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -22,9 +25,10 @@ pub(crate) const IDENTITY: &str = "identity";
 pub(crate) const HEAD: &str = "head";
 pub(crate) const SERIES: &str = "series";
 pub(crate) const WRITERS: &str = "writers";
+pub(crate) const CLAIMS: &str = "claims";
 
 /// A listing is held in memory, so no directory grows with the age of the backup.
-const PACKS_PER_DIRECTORY: u64 = 1_000;
+const OBJECTS_PER_DIRECTORY: u64 = 1_000;
 const HOUR_MS: i64 = 3_600_000;
 
 /// Settings by their keys.
@@ -41,6 +45,8 @@ pub(crate) struct Identity {
     pub cluster_id: String,
     /// The id of `__consumer_offsets`. A cluster that is set up again may get its old id, but not this.
     pub offsets_topic_id: Option<String>,
+    /// When the backup began, or was first written by a release that notes this.
+    pub since_ms: Option<i64>,
 }
 
 /// Both ends of the chain of checkpoints. Without it, nobody would miss the first or the last one.
@@ -55,13 +61,13 @@ pub(crate) struct Head {
     pub retention_ms: Option<u64>,
 }
 
-/// Names a checkpoint. Ids sort by their time.
+/// Names a checkpoint. Ids sort as they were written: times go back only with a new series.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 pub struct CheckpointId {
-    /// In milliseconds since 1970. The checkpoint has nothing that happened later.
-    pub time_ms: i64,
     /// The series that it belongs to: a full copy, and all that was added to it.
     pub series: u32,
+    /// In milliseconds since 1970. The checkpoint has nothing that happened later.
+    pub time_ms: i64,
 }
 
 /// A cluster at one moment.
@@ -73,6 +79,60 @@ pub struct Checkpoint {
     pub contents: Contents,
     /// All else.
     pub state: State,
+    /// What topics have lost since the checkpoints that have not expired, oldest first.
+    #[serde(default)]
+    pub history: Vec<Change>,
+}
+
+/// What a topic has lost from one checkpoint to the next.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Change {
+    /// Its name.
+    pub topic: String,
+    /// What has happened.
+    pub kind: ChangeKind,
+    /// The last checkpoint before that.
+    pub before: CheckpointId,
+    /// The number of offsets that are gone.
+    pub offsets: i64,
+}
+
+/// The kinds of [`Change`].
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum ChangeKind {
+    /// The cluster no longer has the topic.
+    Deleted,
+    /// It has another topic of that name.
+    Recreated,
+    /// The patterns of the backup no longer select it.
+    Excluded,
+    /// A partition has lost its end, or has other records than were saved.
+    Truncated,
+    /// A tenth or more of its offsets were deleted.
+    Shrank,
+    /// Its `retention.ms` or `retention.bytes` was lowered.
+    RetentionLowered,
+}
+
+/// A part of a cluster beside its topics, which needs a permission of its own.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Part {
+    /// The offsets of groups.
+    Groups,
+    /// The ACLs.
+    Acls,
+    /// The quotas.
+    Quotas,
+    /// The dynamic settings of all brokers.
+    ClusterSettings,
+    /// The settings of groups.
+    GroupSettings,
+    /// The names of the SCRAM users.
+    Users,
+    /// The hashes of their passwords.
+    Logins,
 }
 
 /// The records that a series has.
@@ -80,6 +140,10 @@ pub struct Checkpoint {
 pub struct Contents {
     /// The time of the first checkpoint of the series.
     pub(crate) first_checkpoint_ms: Option<i64>,
+    /// The time of the checkpoint before that one.
+    pub(crate) predecessor_ms: Option<i64>,
+    /// What the series before has lost, if this one began for that reason.
+    pub damage: Option<String>,
     /// The packs, oldest first.
     pub(crate) runs: Vec<Run>,
     /// The size of their batches.
@@ -127,6 +191,9 @@ pub struct SavedLog {
     /// Whether it ever had all of them.
     pub(crate) was_complete: bool,
     pub(crate) may_lack_tombstones: bool,
+    /// Whether it replaces a copy that the partition did not continue.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) has_diverged: bool,
 }
 
 /// What shows that the cluster still has a batch.
@@ -140,11 +207,22 @@ pub(crate) struct Fingerprint {
 
 /// What a checkpoint has beside records.
 #[derive(Clone, Default, Debug, Serialize, Deserialize)]
+#[serde(default)]
 pub struct State {
     /// The id of the cluster.
     pub cluster_id: String,
     /// The topics that could not be read, and why. They are as in the checkpoint before.
     pub stuck: BTreeMap<String, String>,
+    /// The other parts that can no longer be read, and why. They too are as before.
+    pub stale: BTreeMap<Part, String>,
+    /// The topics that the patterns leave out.
+    pub excluded: BTreeSet<String>,
+    /// The topics that are left out because a restore is still filling them.
+    pub restoring: BTreeSet<String>,
+    /// The topics of registries. Earlier releases did not note them.
+    pub schema_topics: Option<BTreeSet<String>>,
+    /// An offset of the metadata log, which tells the quorum that the cluster had.
+    pub metadata_offset: i64,
     /// The offsets of each group.
     pub groups: BTreeMap<String, GroupOffsets>,
     /// Those that are share groups. Their offsets are where their unfinished records begin.
@@ -155,6 +233,14 @@ pub struct State {
     pub acls: Vec<SavedAcl>,
     /// The quotas.
     pub quotas: Vec<SavedQuota>,
+    /// The dynamic settings of all brokers. A secret has no value.
+    pub cluster_settings: BTreeMap<String, Option<String>>,
+    /// The settings of each group that has some.
+    pub group_settings: BTreeMap<String, Settings>,
+    /// The SCRAM users.
+    pub users: BTreeSet<String>,
+    /// The hashes of their passwords, if the cluster gives them out.
+    pub logins: Vec<ScramLogin>,
     /// Whether no transaction was half committed.
     pub has_whole_transactions: bool,
     /// What is not saved, as phrases.
@@ -210,6 +296,51 @@ pub(crate) struct Extent {
     pub to: i64,
     pub bytes: u32,
     pub crc: u32,
+    /// The lowest and the highest `retention_time` of the batches. Earlier releases did not note them.
+    pub times_ms: Option<(i64, i64)>,
+}
+
+impl State {
+    /// Why the checkpoint covers less than it should.
+    pub fn problem(&self) -> Option<&String> {
+        self.stuck.values().chain(self.stale.values()).next()
+    }
+
+    /// The users whose passwords are not saved.
+    pub fn users_without_login(&self) -> Vec<&str> {
+        let saved = BTreeSet::from_iter(self.logins.iter().map(|login| &login.user));
+        let others = self.users.iter().filter(|user| !saved.contains(user));
+        others.map(String::as_str).collect()
+    }
+}
+
+impl Part {
+    /// Its word on the command line.
+    pub(crate) fn word(self) -> String {
+        serde_json::json!(self)
+            .as_str()
+            .expect("it has no fields")
+            .to_owned()
+    }
+}
+
+impl FromStr for Part {
+    type Err = String;
+
+    fn from_str(word: &str) -> std::result::Result<Part, String> {
+        serde_json::from_value(word.trim().into()).map_err(|error| error.to_string())
+    }
+}
+
+impl SavedTopic {
+    /// The number of offsets in all its partitions.
+    pub fn offsets(&self) -> i64 {
+        let spans = self
+            .logs
+            .iter()
+            .map(|log| log.end.saturating_sub(log.start));
+        spans.fold(0, i64::saturating_add)
+    }
 }
 
 impl Contents {
@@ -225,6 +356,18 @@ impl Contents {
 }
 
 impl TopicSettings {
+    /// Whether `cleanup.policy` has `policy`.
+    pub(crate) fn has_policy(&self, policy: &str) -> bool {
+        self.get("cleanup.policy")
+            .is_some_and(|all| all.contains(policy))
+    }
+
+    /// The value of `retention.ms` or `retention.bytes`, if it deletes records.
+    pub(crate) fn retention(&self, key: &str) -> Option<i64> {
+        self.number(key)
+            .filter(|limit| *limit >= 0 && self.has_policy("delete"))
+    }
+
     /// The value in effect for `key`.
     pub(crate) fn get(&self, key: &str) -> Option<&String> {
         self.own.get(key).or(self.inherited.get(key))
@@ -236,6 +379,11 @@ impl TopicSettings {
 }
 
 impl CheckpointId {
+    /// Its time, as `--at` takes it.
+    pub fn time(self) -> String {
+        format!("{}Z", iso::format_timestamp(self.time_ms))
+    }
+
     /// The key of the checkpoint.
     pub fn key(self) -> String {
         let directory = checkpoints_directory(self.series);
@@ -270,11 +418,40 @@ pub(crate) fn progress_key(series: u32) -> String {
 }
 
 pub(crate) fn pack_key(series: u32, run: &str, number: u64) -> String {
-    let group = number / PACKS_PER_DIRECTORY;
+    let group = number / OBJECTS_PER_DIRECTORY;
     format!(
         "{}/packs/{run}-{group:06}/{number:09}",
         series_directory(series)
     )
+}
+
+/// The keys of the packs of `runs`, in order.
+pub(crate) fn pack_keys(series: u32, runs: &[Run]) -> Vec<String> {
+    let mut keys = Vec::new();
+    for run in runs {
+        keys.extend((0..run.packs).map(|number| pack_key(series, &run.id, number)));
+    }
+    keys
+}
+
+/// Where the later contents of the object `key` are, in a store that overwrites nothing.
+pub(crate) fn revisions_directory(key: &str) -> String {
+    format!("{key}.revisions")
+}
+
+pub(crate) fn revision_key(key: &str, number: u64) -> String {
+    let group = number / OBJECTS_PER_DIRECTORY;
+    format!("{}/{group:06}/{number:09}", revisions_directory(key))
+}
+
+/// The time from which retention counts the age of the records in `batch`, if it has any.
+pub(crate) fn retention_time(batch: &Batch) -> Option<i64> {
+    match batch.header.max_timestamp.get() {
+        _ if batch.header.attributes.is_control() || batch.header.records_count == 0 => None,
+        // The time of the segment file counts then.
+        ..0 => Some(i64::MAX),
+        time_ms => Some(time_ms),
+    }
 }
 
 /// The frame with `document` for the object `key`.

@@ -3,12 +3,12 @@
 use std::ops::Range;
 
 use futures_util::stream::{self, BoxStream, StreamExt};
-use milena_batch::crc32c;
+use milena_batch::{Batch, Limits, Record, crc32c};
 use milena_client::Bytes;
 
 use crate::archive::Archive;
 use crate::error::{Error, Result};
-use crate::format::{Extent, Run, frame_bytes, pack_key, unseal};
+use crate::format::{Extent, frame_bytes, unseal};
 
 /// The first read of a pack. It has the list of extents, and all of a quiet cluster's pack.
 const BEGINNING_BYTES: usize = 64 << 10;
@@ -18,8 +18,14 @@ const BODIES_AT_ONCE: usize = 4;
 /// Chooses extents.
 pub(crate) type Filter<'a> = &'a (dyn Fn(&Extent) -> bool + Sync);
 
-/// The wanted extents of a pack, with their checked bytes.
-pub(crate) type Pack = Vec<(Extent, Bytes)>;
+/// What was read of a pack.
+pub(crate) struct Pack {
+    pub key: String,
+    /// Its extents but the damaged ones. The wanted ones have their checked bytes.
+    pub extents: Vec<(Extent, Option<Bytes>)>,
+    /// Set if the pack is missing, cut or changed.
+    pub damage: Option<Error>,
+}
 
 struct Opened {
     key: String,
@@ -29,21 +35,52 @@ struct Opened {
     size: usize,
 }
 
-/// One result for each pack of `runs`.
+/// One result for each of `keys`.
 pub(crate) fn read<'a>(
     archive: &'a Archive,
-    series: u32,
-    runs: Vec<Run>,
+    keys: Vec<String>,
     is_wanted: Filter<'a>,
 ) -> BoxStream<'a, Result<Pack>> {
-    let keys_of =
-        move |run: Run| (0..run.packs).map(move |number| pack_key(series, &run.id, number));
-    stream::iter(runs.into_iter().flat_map(keys_of))
+    stream::iter(keys)
         .map(move |key| open(archive, key))
         .buffered(BEGINNINGS_AT_ONCE)
         .map(move |opened| async move { read_extents(archive, opened?, is_wanted).await })
         .buffered(BODIES_AT_ONCE)
+        .map(|read| match &read {
+            Err(error @ (Error::Missing(key) | Error::Damaged(key))) => Ok(Pack {
+                key: key.clone(),
+                extents: Vec::new(),
+                damage: Some(error.clone()),
+            }),
+            _ => read,
+        })
         .boxed()
+}
+
+/// The batches of an extent of the pack `key`.
+pub(crate) fn batches(key: &str, mut bytes: Bytes) -> Result<Vec<Batch>> {
+    let mut batches = Vec::new();
+    while !bytes.is_empty() {
+        let batch = Batch::split_first(&mut bytes).ok().flatten();
+        batches.push(batch.ok_or_else(|| Error::Damaged(key.to_owned()))?);
+    }
+    Ok(batches)
+}
+
+/// The records of `batch` that a client gets.
+pub(crate) fn records(batch: &Batch) -> Result<Vec<Record>> {
+    if batch.header.attributes.is_control() {
+        return Ok(Vec::new());
+    }
+    let records = batch
+        .records(&Limits::default())
+        .and_then(Iterator::collect);
+    records.map_err(|error| {
+        let offset = batch.header.base_offset;
+        Error::Refused(format!(
+            "a saved batch at offset {offset} cannot be read: {error}"
+        ))
+    })
 }
 
 async fn open(archive: &Archive, key: String) -> Result<Opened> {
@@ -69,39 +106,46 @@ async fn open(archive: &Archive, key: String) -> Result<Opened> {
     })
 }
 
-async fn read_extents(archive: &Archive, mut pack: Opened, is_wanted: Filter<'_>) -> Result<Pack> {
-    pack.extents.retain(|(extent, _)| is_wanted(extent));
-    let (Some((_, first)), Some((_, last))) = (pack.extents.first(), pack.extents.last()) else {
-        return Ok(Pack::new());
-    };
+async fn read_extents(archive: &Archive, pack: Opened, is_wanted: Filter<'_>) -> Result<Pack> {
+    let mut wanted = pack.extents.clone();
+    wanted.retain(|(extent, _)| is_wanted(extent));
 
     let mut base = 0;
     let mut bytes = pack.beginning;
-    if last.end >= BEGINNING_BYTES {
+    if let (Some((_, first)), Some((_, last))) = (wanted.first(), wanted.last())
+        && last.end >= BEGINNING_BYTES
+    {
         // One more byte shows a pack that has grown.
         base = first.start;
         bytes = get(archive, &pack.key, base..last.end + 1).await?;
     }
-    if !(last.end..=pack.size).contains(&(base + bytes.len())) {
-        return Err(Error::Damaged(pack.key));
-    }
+    let mut is_damaged = base + bytes.len() > pack.size;
 
     // A few small extents must not keep a large buffer in memory.
-    let wanted_bytes: usize = pack.extents.iter().map(|(_, place)| place.len()).sum();
+    let wanted_bytes: usize = wanted.iter().map(|(_, place)| place.len()).sum();
     let is_sparse = wanted_bytes < bytes.len().max(BEGINNING_BYTES) / 2;
 
-    let mut extents = Pack::new();
+    // Each extent has its own checksum, so damage costs no other partition its records.
+    let mut extents = Vec::new();
     for (extent, place) in pack.extents {
-        let mut batches = bytes.slice(place.start - base..place.end - base);
-        if crc32c(&batches) != extent.crc {
-            return Err(Error::Damaged(pack.key));
+        if !is_wanted(&extent) {
+            extents.push((extent, None));
+            continue;
         }
-        if is_sparse {
-            batches = Bytes::copy_from_slice(&batches);
+        let batches = bytes.get(place.start - base..place.end - base);
+        match batches.filter(|batches| crc32c(batches) == extent.crc) {
+            Some(batches) if is_sparse => {
+                extents.push((extent, Some(Bytes::copy_from_slice(batches))))
+            }
+            Some(batches) => extents.push((extent, Some(bytes.slice_ref(batches)))),
+            None => is_damaged = true,
         }
-        extents.push((extent, batches));
     }
-    Ok(extents)
+    Ok(Pack {
+        damage: is_damaged.then(|| Error::Damaged(pack.key.clone())),
+        key: pack.key,
+        extents,
+    })
 }
 
 /// Like a ranged read, but empty if the object ends before `range`.

@@ -2,15 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use futures_util::stream::{self, BoxStream, StreamExt};
+use futures_util::StreamExt;
 use milena_runtime::BoxFuture;
 
 use crate::archive::Archive;
 use crate::error::{Error, Result};
-use crate::format::{Checkpoint, CheckpointId, Run};
+use crate::format::{CheckpointId, Run, pack_keys};
 use crate::packs;
-
-const CHECKPOINTS_AT_ONCE: usize = 8;
 
 /// The result of [`verify`].
 #[derive(Default, Debug)]
@@ -23,8 +21,12 @@ pub struct Verification {
     pub bytes: u64,
     /// The objects that are missing, cut or changed.
     pub damage: Vec<Error>,
-    /// The records that the backup has missed, and the topics that are stuck, as phrases.
+    /// The records that the backup has missed, and what its last checkpoint could not read.
     pub left_out: Vec<String>,
+    /// The last checkpoint.
+    pub last: Option<CheckpointId>,
+    /// Whether that one covers less than it should.
+    pub is_incomplete: bool,
 }
 
 /// Checks a backup, which may be running. `progress` gets the result so far, after each object.
@@ -41,16 +43,19 @@ pub fn verify<'a>(
 
         let mut unread = BTreeSet::from_iter(archive.checkpoints().await?);
         unread.extend(head.last);
+        found.last = unread.last().copied();
         let mut known = unread.clone();
         let mut packs_of_runs = BTreeMap::<(u32, String), u64>::new();
         while !unread.is_empty() {
-            let mut checkpoints = read_all(archive, std::mem::take(&mut unread));
+            let mut checkpoints = archive.read_checkpoints(std::mem::take(&mut unread));
             while let Some(read) = checkpoints.next().await {
                 let Some((id, checkpoint)) = found.sound(read)? else {
                     continue;
                 };
                 found.left_out.extend(checkpoint.contents.gaps());
-                if head.last == Some(id) {
+                if found.last == Some(id) {
+                    found.is_incomplete = checkpoint.state.problem().is_some();
+                    found.left_out.extend(checkpoint.state.stale.into_values());
                     found.left_out.extend(checkpoint.state.stuck.into_values());
                 }
                 for run in checkpoint.contents.runs {
@@ -69,16 +74,15 @@ pub fn verify<'a>(
         }
 
         for ((series, id), packs) in packs_of_runs {
-            let mut packs = packs::read(archive, series, vec![Run { id, packs }], &|_| true);
-            while let Some(read) = packs.next().await {
-                if let Some(pack) = found.sound(read)? {
-                    found.packs += 1;
-                    found.bytes += pack
-                        .iter()
-                        .map(|(extent, _)| u64::from(extent.bytes))
-                        .sum::<u64>();
-                    progress(&found);
+            let mut packs =
+                packs::read(archive, pack_keys(series, &[Run { id, packs }]), &|_| true);
+            while let Some(pack) = packs.next().await.transpose()? {
+                found.packs += u64::from(pack.damage.is_none());
+                found.damage.extend(pack.damage);
+                for (extent, _) in pack.extents {
+                    found.bytes += u64::from(extent.bytes);
                 }
+                progress(&found);
             }
         }
 
@@ -102,14 +106,4 @@ impl Verification {
             other => other.map(Some),
         }
     }
-}
-
-fn read_all(
-    archive: &Archive,
-    ids: BTreeSet<CheckpointId>,
-) -> BoxStream<'_, Result<(CheckpointId, Checkpoint)>> {
-    stream::iter(ids)
-        .map(move |id| async move { Ok((id, archive.checkpoint(id).await?)) })
-        .buffered(CHECKPOINTS_AT_ONCE)
-        .boxed()
 }

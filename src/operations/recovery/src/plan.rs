@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use milena_metalog::offline::WholeLog;
 use milena_metalog::{SnapshotId, VoterSet, recovered_epoch};
-use milena_tiering::OFFSETS_PER_QUORUM;
+use milena_tiering::quorums::recovered_offset;
 use milena_types::{LeaderEpoch, Offset, Timestamp};
 
 use crate::error::{RecoveryError, unless_used_up};
@@ -64,7 +64,7 @@ impl Plan {
         }
 
         let log = WholeLog {
-            id: first_position(&surveys, checksum)?,
+            id: first_position(&surveys, best.node, checksum)?,
             newest: Timestamp(best.metadata.time_ms),
             voters: (!are_fixed).then(|| voters.clone()),
             records: rewrite.records()?,
@@ -84,7 +84,7 @@ impl Plan {
 
     /// A name that is the same wherever the surveys and the choices are the same.
     pub fn id(&self) -> String {
-        format!("{:08x}", self.log.id.end.get() % OFFSETS_PER_QUORUM)
+        format!("{:08x}", self.log.id.end.get() as u32)
     }
 }
 
@@ -92,7 +92,11 @@ impl Plan {
 ///
 /// Replicas take logs that end at the same position for equal. The `checksum` keeps two nodes that
 /// were given different plans from that mistake.
-fn first_position(surveys: &[Survey], checksum: u32) -> Result<SnapshotId, RecoveryError> {
+fn first_position(
+    surveys: &[Survey],
+    source: i32,
+    checksum: u32,
+) -> Result<SnapshotId, RecoveryError> {
     let mut end = 0;
     let mut epoch = 0;
     for Survey { metadata, .. } in surveys {
@@ -100,10 +104,8 @@ fn first_position(surveys: &[Survey], checksum: u32) -> Result<SnapshotId, Recov
         epoch = metadata.epoch.max(epoch);
     }
 
-    let quorum = end / OFFSETS_PER_QUORUM + 1;
-    let start = unless_used_up(quorum.checked_mul(OFFSETS_PER_QUORUM))?;
     Ok(SnapshotId {
-        end: Offset(start + i64::from(checksum)),
+        end: unless_used_up(recovered_offset(Offset(end), source, checksum))?,
         epoch: unless_used_up(recovered_epoch(LeaderEpoch(epoch)))?,
     })
 }

@@ -4,8 +4,8 @@
 
 use crate::key::Key;
 use crate::{
-    ConfigError, InvalidConfig, Origin, broker_keys, keys, own_keys, security_keys, suggest,
-    topic_key,
+    ConfigError, DELETION_PROTECTION, InvalidConfig, Origin, broker_keys, keys, own_keys,
+    security_keys, suggest, topic_key,
 };
 
 /// The warning that `key` is ignored, or an error if it is a misspelt key.
@@ -21,6 +21,18 @@ pub(crate) fn ignore(key: &str, origin: &Origin) -> Result<String, ConfigError> 
             key: key.to_owned(),
             origin: origin.clone(),
             suggestion,
+        });
+    }
+
+    // Whoever sets this believes that no topic can be deleted.
+    if key.contains("milena.") && key.contains("deletion.protection") {
+        let invalid = InvalidConfig::Conflict(format!(
+            "`{DELETION_PROTECTION}` works only on a topic: set it on each one, or start the \
+             nodes with delete.topic.enable=false"
+        ));
+        return Err(ConfigError::Invalid {
+            origin: origin.clone(),
+            invalid,
         });
     }
 

@@ -579,13 +579,14 @@ fn keys_have_an_effect_if_and_only_if_another_value_changes_the_configuration() 
     };
 
     // used before or after `ServerConfig` is built, or only checked against other settings
-    const ELSEWHERE: [&str; 8] = [
+    const ELSEWHERE: [&str; 9] = [
         "security.inter.broker.protocol",
         "config.providers",
         "cordoned.log.dirs",
         "group.coordinator.rebalance.protocols",
         "listener.security.protocol.map",
         "milena.backup.config",
+        "milena.backup.logins.enable",
         "milena.connect.allowed.paths",
         "remote.log.storage.manager.class.name",
     ];

@@ -14,6 +14,7 @@ pub mod cut_over;
 mod definition;
 mod fetch_size;
 pub mod follow;
+pub mod hold;
 mod login;
 pub mod offsets;
 pub mod patterns;

@@ -164,7 +164,7 @@ pub fn decode<T: DeserializeOwned>(text: &str) -> Option<T> {
 }
 
 /// The numbered pieces of `value`.
-fn pieces(value: &impl Serialize) -> Vec<(Str, Str)> {
+pub(crate) fn pieces(value: &impl Serialize) -> Vec<(Str, Str)> {
     let text = encode(value);
     let mut rest = text.as_str();
     let mut pieces = Vec::new();

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use milena_types::{Offset, Timestamp};
 
 use crate::catalogue::Catalogue;
+use crate::quorums::recoveries;
 use crate::record::Record;
 use crate::replica::Replica;
 use crate::retention::{Retention, newest_of};
@@ -40,12 +41,8 @@ pub struct Removal {
     pub reason: Reason,
 }
 
-/// A recovered quorum continues the metadata log beyond the next multiple of this offset. So an
-/// offset tells how many recoveries came before it.
-pub const OFFSETS_PER_QUORUM: i64 = 1 << 40;
-
 fn is_of_same_quorum(segment: &RemoteSegment, metadata_offset: Offset) -> bool {
-    segment.metadata_offset.get() / OFFSETS_PER_QUORUM == metadata_offset.get() / OFFSETS_PER_QUORUM
+    recoveries(segment.metadata_offset) == recoveries(metadata_offset)
 }
 
 impl Catalogue {

@@ -64,6 +64,18 @@ pub enum MetaLogError {
         /// The log directory.
         directory: String,
     },
+    /// A leader belongs to another part of the cluster, which has had its own recovery.
+    #[error(
+        "the controller at {leader} leads a part of this cluster that was recovered apart from the \
+         one in `{directory}`. This node stops and keeps its records; choose one part, and let the \
+         nodes of the other join it with empty directories"
+    )]
+    RecoveredApart {
+        /// The log directory.
+        directory: String,
+        /// The leader's address.
+        leader: String,
+    },
     /// The old log was set aside, and the recovered one is not in its place yet.
     #[error("`milena cluster recover apply` was interrupted in `{directory}`: run it again")]
     HalfReplaced {

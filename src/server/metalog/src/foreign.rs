@@ -11,6 +11,7 @@
 //! 2. A snapshot covers only committed records. Every leader of the replica's current epoch or of a
 //!    later one has them.
 //! 3. An epoch has one leader, so two batches of one epoch at one offset are the same batch.
+//! 4. Parts of a cluster that were recovered apart have offsets far from each other.
 //!
 //! Without a proof, as when the leader has deleted that part of its log, the leader is trusted.
 
@@ -25,6 +26,7 @@ use milena_quorum::{
 };
 use milena_runtime::sync::mpsc;
 use milena_runtime::{Lane, Runtime};
+use milena_tiering::quorums::are_recovered_apart;
 use milena_types::{DirectoryId, ErrorCode, LeaderEpoch, NodeId, Offset};
 
 use crate::peers::{Peers, QuorumPort, Reply, SendError};
@@ -59,6 +61,7 @@ pub(crate) struct OwnLog {
     pub(crate) port: Arc<dyn QuorumPort>,
     pub(crate) directory: String,
     pub(crate) epoch: LeaderEpoch,
+    pub(crate) end: Offset,
     pub(crate) view: Option<Arc<LogView>>,
     pub(crate) snapshot: Option<SnapshotId>,
     /// Whether this replica was formatted as the only voter and has no records yet. No other node
@@ -157,16 +160,26 @@ impl OwnLog {
             return Ok(Verdict::NotLeader(reply));
         }
 
+        let directory = self.directory.clone();
+        let address = endpoints.first();
+        let address = address.map(|endpoint| format!("{}:{}", endpoint.host, endpoint.port));
+        let leader = address.unwrap_or_default();
+
+        // Rule 4. The leader's snapshot would replace this log, and its epochs the records.
+        if offset_in(&reply).is_some_and(|other| are_recovered_apart(self.end, other)) {
+            return Ok(Verdict::Foreign(MetaLogError::RecoveredApart {
+                directory,
+                leader,
+            }));
+        }
+
         let differs = witness.is_some_and(|witness| witness.contradicts(&reply));
         if !differs && !self.is_founder {
             return Ok(Verdict::Trusted);
         }
-
-        let address = endpoints.first();
-        let address = address.map(|endpoint| format!("{}:{}", endpoint.host, endpoint.port));
         Ok(Verdict::Foreign(MetaLogError::Foreign {
-            directory: self.directory.clone(),
-            leader: address.unwrap_or_default(),
+            directory,
+            leader,
         }))
     }
 
@@ -241,6 +254,18 @@ impl Witness {
             // Epochs never fall along a log, so the leader lacks the committed batch.
             _ => epoch < self.committed.epoch,
         }
+    }
+}
+
+/// An offset of the leader's log, if that log does not go on where it was read.
+fn offset_in(reply: &Reply) -> Option<Offset> {
+    let Body::Fetch { outcome, .. } = reply.response.body else {
+        return None;
+    };
+    match outcome {
+        FetchOutcome::Snapshot(snapshot) => Some(snapshot.end),
+        FetchOutcome::Diverging(common) => Some(common.end),
+        FetchOutcome::Nothing | FetchOutcome::Records { .. } => None,
     }
 }
 

@@ -73,6 +73,7 @@ impl MetaLog {
                 port: peers.port.clone(),
                 directory: disk.path().to_owned(),
                 epoch: quorum.epoch(),
+                end: quorum.log_end().end,
                 view: found.view.map(Arc::new),
                 snapshot: found.files.snapshots.last().map(|snapshot| snapshot.id),
                 is_founder: !has_records && quorum.is_voter() && quorum.voters().set.count() == 1,
@@ -183,6 +184,7 @@ impl CheckedLog {
             trash: points.deletion_queue().clone(),
             snapshots,
             uncommitted: Uncommitted::default(),
+            next_search: None,
         };
         rt.spawn(Lane::Control, "metalog", driver.run());
 

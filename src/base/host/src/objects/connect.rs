@@ -21,12 +21,16 @@ use super::write_limit::WriteLimit;
 /// A request fails if the store stays silent for this long.
 const SILENCE_MAX: Duration = Duration::from_secs(30);
 
+const CHECKSUM: &str = "aws_checksum_algorithm";
+
 /// The clients of one store. Their keys are relative to its prefix.
 pub(super) struct Clients {
     /// For all calls but writes.
     pub(super) reader: Arc<dyn ObjectStore>,
     /// The reader's limit on silence would also count the time in which a body is sent.
     pub(super) writer: Arc<dyn ObjectStore>,
+    /// For a bucket of S3 with Object Lock, which takes no write without a checksum.
+    pub(super) checksum_writer: Option<Arc<dyn ObjectStore>>,
     /// `None` for a directory, and if the options set a limit of their own.
     pub(super) write_limit: Option<WriteLimit>,
     /// The path of a store that is a directory.
@@ -172,6 +176,7 @@ fn open_directory(directory: &str, options: &Options) -> Result<Clients, String>
     Ok(Clients {
         reader: client.clone(),
         writer: client,
+        checksum_writer: None,
         write_limit: None,
         root: Some(root),
     })
@@ -198,6 +203,14 @@ impl Cloud {
         }
         let writer = (self.build)(bucket, &options)?;
 
+        let mut checksum_writer: Option<Arc<dyn ObjectStore>> = None;
+        if (self.name_of)(CHECKSUM).is_some() && !options.contains_key(CHECKSUM) {
+            let mut options = options.clone();
+            options.insert(CHECKSUM.to_owned(), "sha256".to_owned());
+            let client = (self.build)(bucket, &options)?;
+            checksum_writer = Some(Arc::new(PrefixStore::new(client, prefix.clone())));
+        }
+
         if write_limit.is_some() {
             let silence = format!("{}s", SILENCE_MAX.as_secs());
             options.entry("read_timeout".to_owned()).or_insert(silence);
@@ -207,6 +220,7 @@ impl Cloud {
         Ok(Clients {
             reader: Arc::new(PrefixStore::new(reader, prefix.clone())),
             writer: Arc::new(PrefixStore::new(writer, prefix)),
+            checksum_writer,
             write_limit,
             root: None,
         })

@@ -4,10 +4,25 @@
 
 use std::fs;
 use std::io;
-use std::os::unix::fs::MetadataExt;
+use std::os::unix::fs::{DirBuilderExt, MetadataExt};
 use std::path::Path;
 
 use milena_runtime::ObjectInfo;
+
+/// Creates a missing `root` for its owner alone, since it gets records that ACLs protect.
+pub(super) fn create(root: &Path) -> io::Result<()> {
+    let missing = Vec::from_iter(root.ancestors().take_while(|path| !path.exists()));
+    for path in missing.into_iter().rev() {
+        fs::DirBuilder::new()
+            .recursive(true)
+            .mode(0o700)
+            .create(path)?;
+        if let Some(parent) = path.parent() {
+            fs::File::open(parent)?.sync_all()?;
+        }
+    }
+    Ok(())
+}
 
 /// Deletes the object `key` and its unfinished uploads, and then the directories below `root` that
 /// this leaves empty.

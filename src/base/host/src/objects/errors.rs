@@ -54,9 +54,24 @@ impl ErrorContext {
     }
 }
 
+/// Whether the store has refused a write because it came without a checksum.
+pub(super) fn demands_checksum(error: &StoreError) -> bool {
+    let message = error.message.to_ascii_lowercase();
+    error.kind == StoreErrorKind::Refused
+        && (message.contains("content-md5") || message.contains("x-amz-checksum"))
+}
+
 fn kind_of(error: &Error, status: Option<u16>, code: Option<&str>) -> StoreErrorKind {
     match code {
         Some("NoSuchBucket" | "ContainerNotFound") => return StoreErrorKind::Refused,
+        // The object may not be replaced or deleted. These come with the status of a passing conflict.
+        Some(
+            "BlobImmutableDueToPolicy"
+            | "BlobImmutableDueToLegalHold"
+            | "ObjectLockedByBucketPolicy",
+        ) => {
+            return StoreErrorKind::Refused;
+        }
         Some("NoSuchUpload" | "RequestTimeout" | "IncompleteBody") => {
             return StoreErrorKind::Unavailable;
         }

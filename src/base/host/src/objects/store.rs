@@ -1,8 +1,13 @@
 //! The seam's store on a client of `object_store`.
+//!
+//! It learns from a refusal what its bucket demands of a write, so that tiered storage, backups and
+//! sinks need no option for that.
 
 use std::io;
 use std::ops::Range;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 
 use bytes::Bytes;
 use futures_util::TryStreamExt;
@@ -11,18 +16,27 @@ use milena_runtime::{
     Upload,
 };
 use object_store::path::Path;
-use object_store::{GetOptions, MultipartUpload, ObjectStoreExt};
+use object_store::{GetOptions, MultipartUpload, ObjectStoreExt, PutMode};
 
 use super::body::body_of;
 use super::connect::{Clients, connect};
 use super::directory;
-use super::errors::ErrorContext;
+use super::errors::{ErrorContext, demands_checksum};
 use crate::jobs;
 
 #[derive(Clone)]
 pub(super) struct Store {
     clients: Arc<Clients>,
     errors: Arc<ErrorContext>,
+    demands: Arc<Demands>,
+}
+
+/// What the bucket has demanded of a write. Some relatives of S3 understand neither.
+#[derive(Default)]
+struct Demands {
+    checksum: AtomicBool,
+    /// `If-None-Match`, with which a policy of S3 forbids overwriting.
+    condition: AtomicBool,
 }
 
 impl Store {
@@ -31,7 +45,37 @@ impl Store {
         Ok(Store {
             clients: Arc::new(clients),
             errors: Arc::new(errors),
+            demands: Arc::default(),
         })
+    }
+
+    /// The client for the next write. A directory exists afterwards.
+    async fn writer(&self) -> StoreResult<&Arc<dyn object_store::ObjectStore>> {
+        if let Some(root) = self.clients.root.clone() {
+            self.on_files("creating the directory", move || directory::create(&root))
+                .await?;
+        }
+        match &self.clients.checksum_writer {
+            Some(writer) if self.demands.checksum.load(Relaxed) => Ok(writer),
+            _ => Ok(&self.clients.writer),
+        }
+    }
+
+    async fn put_as(&self, path: &Path, content: &Bytes, is_conditional: bool) -> StoreResult<()> {
+        let attempt = || async {
+            let mode = if is_conditional {
+                PutMode::Create
+            } else {
+                PutMode::Overwrite
+            };
+            let writer = self.writer().await?;
+            let call = writer.put_opts(path, content.clone().into(), mode.into());
+            self.write(content.len(), call).await.map(drop)
+        };
+        match attempt().await {
+            Err(error) if demands_checksum(&error) => attempt().await,
+            other => other,
+        }
     }
 
     /// Runs a `call` of the writing client, which sends so many `bytes`, within its time limit.
@@ -46,7 +90,14 @@ impl Store {
         };
 
         match ended {
-            Ok(result) => result.map_err(|error| self.errors.of_bucket(&error)),
+            Ok(Ok(value)) => Ok(value),
+            Ok(Err(error)) => {
+                let error = self.errors.of_bucket(&error);
+                self.demands
+                    .checksum
+                    .fetch_or(demands_checksum(&error), Relaxed);
+                Err(error)
+            }
             Err(limit) => {
                 let reason = format!("a write timed out after {} s", limit.as_secs());
                 Err(self.errors.error(StoreErrorKind::Unavailable, &reason))
@@ -99,16 +150,24 @@ impl ObjectStore for Store {
     fn put<'a>(&'a self, key: &'a str, content: Bytes) -> BoxFuture<'a, StoreResult<()>> {
         Box::pin(async move {
             let path = self.object(key)?;
-            let bytes = content.len();
-            let call = self.clients.writer.put(&path, content.into());
-            self.write(bytes, Box::pin(call)).await.map(drop)
+            let is_conditional = self.demands.condition.load(Relaxed);
+            let refusal = match self.put_as(&path, &content, is_conditional).await {
+                Err(error) if is_conditional || error.message.contains("AccessDenied") => error,
+                other => return other,
+            };
+
+            match self.put_as(&path, &content, !is_conditional).await {
+                Ok(()) => self.demands.condition.store(!is_conditional, Relaxed),
+                Err(_) => return Err(refusal),
+            }
+            Ok(())
         })
     }
 
     fn upload<'a>(&'a self, key: &'a str) -> BoxFuture<'a, StoreResult<Box<dyn Upload>>> {
         Box::pin(async move {
             let path = self.object(key)?;
-            let call = self.clients.writer.put_multipart(&path);
+            let call = self.writer().await?.put_multipart(&path);
             let parts = Parts {
                 upload: self.write(0, Box::pin(call)).await?,
                 store: self.clone(),

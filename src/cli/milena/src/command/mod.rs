@@ -108,6 +108,9 @@ pub enum Command {
     /// Run the backup of a node, as its child
     #[command(hide = true)]
     BackupServer(milena_services::backup::RunChild),
+    /// Run the node of `milena backup rehearse`, as its child
+    #[command(hide = true)]
+    RehearsalNode,
     /// Say why a topic, a group, a transaction or a broker is in its state
     Explain(diagnose::Explain),
     /// Check a cluster, and say what to do about each problem

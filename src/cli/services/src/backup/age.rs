@@ -1,4 +1,4 @@
-//! The metric for the age of a backup's last checkpoint.
+//! The metrics for the age of a backup's last checkpoint, and of its last good rehearsal.
 
 use std::sync::Arc;
 
@@ -13,12 +13,22 @@ const AGE: Metric = Metric::gauge(
     "The age of the backup's last checkpoint. While none is known, the age of the process.",
 );
 
-/// Clones share the time of the checkpoint.
+const REHEARSAL_AGE: Metric = Metric::gauge(
+    "milena_backup_rehearsal_age_seconds",
+    "The time since a rehearsal of the backup last passed. If none has, the age of the backup.",
+);
+
+/// What a child prints before the time of a rehearsal. The time of a checkpoint stands alone.
+pub(super) const REHEARSED: &str = "rehearsed ";
+
+/// Clones share the times.
 #[derive(Clone)]
 pub struct CheckpointAge {
     runtime: Runtime,
     url: String,
     checkpoint_ms: Gauge,
+    /// 0 while it is unknown.
+    rehearsal_ms: Gauge,
 }
 
 impl CheckpointAge {
@@ -28,6 +38,7 @@ impl CheckpointAge {
             runtime: runtime.clone(),
             url: url.to_owned(),
             checkpoint_ms: Gauge::default(),
+            rehearsal_ms: Gauge::default(),
         };
         age.set(runtime.clock.wall().get());
         age
@@ -36,6 +47,20 @@ impl CheckpointAge {
     /// Notes the time of the last checkpoint.
     pub fn set(&self, checkpoint_ms: i64) {
         self.checkpoint_ms.set(checkpoint_ms);
+    }
+
+    /// Notes the time of the last good rehearsal.
+    pub fn set_rehearsed(&self, time_ms: i64) {
+        self.rehearsal_ms.set(time_ms);
+    }
+
+    /// Notes a line that the child has printed.
+    pub(crate) fn note(&self, line: &str) {
+        match line.trim_start_matches(REHEARSED).parse() {
+            Ok(time_ms) if line.starts_with(REHEARSED) => self.set_rehearsed(time_ms),
+            Ok(time_ms) => self.set(time_ms),
+            Err(_) => {}
+        }
     }
 
     /// Serves `/metrics` at `address`, until the result is dropped.
@@ -47,13 +72,20 @@ impl CheckpointAge {
     }
 
     pub(crate) fn report_metrics(&self, report: &mut Report) {
-        let age_ms = self
-            .runtime
-            .clock
-            .wall()
-            .get()
-            .saturating_sub(self.checkpoint_ms.get());
-        report.add(&AGE, &[("url", &self.url)], age_ms.max(0) as f64 / 1_000.0);
+        let now_ms = self.runtime.clock.wall().get();
+        for (metric, time_ms) in [
+            (&AGE, self.checkpoint_ms.get()),
+            (&REHEARSAL_AGE, self.rehearsal_ms.get()),
+        ] {
+            // A time in the future must not look fresh.
+            if time_ms != 0 {
+                report.add(
+                    metric,
+                    &[("url", &self.url)],
+                    now_ms.abs_diff(time_ms) as f64 / 1_000.0,
+                );
+            }
+        }
     }
 }
 

@@ -1,8 +1,6 @@
 //! The properties file of a backup.
 
-use std::fs::DirBuilder;
-use std::os::unix::fs::DirBuilderExt;
-use std::path::Path;
+use std::path::PathBuf;
 
 use milena_backup::writer::Job;
 use milena_config::{Setting, Settings, resolve_providers};
@@ -29,6 +27,10 @@ pub struct BackupConfig {
     pub location: StoreLocation,
     /// What is saved there.
     pub job: Job,
+    /// The most bytes that a rehearsal restores.
+    pub rehearsal_budget: Option<u64>,
+    /// Where its node keeps them.
+    pub rehearsal_directory: Option<PathBuf>,
 }
 
 impl BackupConfig {
@@ -49,19 +51,6 @@ impl BackupConfig {
         Ok(config)
     }
 
-    /// Creates a missing directory for its owner alone: it gets all records, and connectors' passwords.
-    pub fn create_directory(&self) {
-        if let Some(directory) = self.location.url.strip_prefix("file://")
-            && Path::new(directory).is_absolute()
-        {
-            // The first write reports a failure, and is repeated.
-            let _ = DirBuilder::new()
-                .recursive(true)
-                .mode(0o700)
-                .create(directory);
-        }
-    }
-
     /// The backup that a node with `settings` runs.
     pub(crate) fn of_node(settings: &Settings) -> Result<Option<BackupConfig>, Problem> {
         let file = settings.get(FILE_KEY).filter(|file| !file.is_empty());
@@ -73,6 +62,11 @@ impl BackupConfig {
     pub(crate) fn paths(&self) -> Vec<String> {
         let mut paths =
             Vec::from_iter(self.location.url.strip_prefix("file://").map(str::to_owned));
+        paths.extend(
+            self.rehearsal_directory
+                .iter()
+                .map(|path| path.display().to_string()),
+        );
         for (name, value) in &self.location.options {
             if KEY_FILES.iter().any(|end| name.ends_with(end)) {
                 paths.push(value.clone());
@@ -87,6 +81,11 @@ impl BackupConfig {
             return Ok(());
         }
 
+        if value.starts_with(['"', '\'']) {
+            return Err(format!(
+                "the quotes would be a part of `{key}`: leave them out"
+            ));
+        }
         match key {
             "url" => self.location.url = value,
             "interval" => self.job.interval = parse_duration(&value)?,
@@ -98,6 +97,15 @@ impl BackupConfig {
             "exclude" => self.job.exclude = value,
             "offset.topics" => self.job.offset_topics = value,
             "schema.topics" => self.job.schema_topics = value,
+            "may.lack" => {
+                self.job.may_lack = value
+                    .split_terminator(',')
+                    .map(str::parse)
+                    .collect::<Result<_, _>>()?
+            }
+            "rehearse.interval" => self.job.rehearsal_interval = Some(parse_duration(&value)?),
+            "rehearse.budget" => self.rehearsal_budget = Some(parse_budget(&value)?),
+            "rehearse.directory" => self.rehearsal_directory = Some(parse_directory(&value)?),
             _ if key.starts_with("config.providers") => {}
             _ => {
                 return Err(format!(
@@ -121,6 +129,47 @@ fn as_url(text: &str) -> Result<String, Problem> {
     {
         return Ok(text.to_owned());
     }
-    let path = std::path::absolute(text).map_err(|error| format!("{text}: {error}"))?;
-    Ok(format!("file://{}", path.display()))
+    if ["s3//", "gs//", "az//", "file//"]
+        .iter()
+        .any(|start| text.starts_with(start))
+    {
+        return Err("the URL of the backup lacks the colon before its `//`".to_owned());
+    }
+    Ok(format!("file://{}", parse_directory(text)?.display()))
+}
+
+/// The absolute path of a directory. What only a shell understands would become a part of its name.
+pub fn parse_directory(text: &str) -> Result<PathBuf, Problem> {
+    let is_for_shell = |part: &str| part.starts_with(['$', '%']) || part.contains("${");
+    if text.starts_with(['~', '"', '\'', '“', '‘', '<', ' '])
+        || text.contains(" #")
+        || text.split('/').any(is_for_shell)
+    {
+        return Err(format!(
+            "`{text}` is taken as it is: write the path out, without quotes, ~, variables or a comment"
+        ));
+    }
+    std::path::absolute(text).map_err(|error| format!("{text}: {error}"))
+}
+
+/// Parses a size such as `500MB` or `2GiB`.
+pub fn parse_budget(text: &str) -> Result<u64, Problem> {
+    let wrong = || format!("`{text}` is not a size: expected for example 500MB or 2GiB");
+    let (number, unit) = text.split_at(text.find(char::is_alphabetic).ok_or_else(wrong)?);
+    let unit_bytes: u64 = match unit.to_ascii_lowercase().trim_end_matches('b') {
+        "" => 1,
+        "k" => 1_000,
+        "m" => 1_000_000,
+        "g" => 1_000_000_000,
+        "t" => 1_000_000_000_000,
+        "ki" => 1 << 10,
+        "mi" => 1 << 20,
+        "gi" => 1 << 30,
+        "ti" => 1 << 40,
+        _ => return Err(wrong()),
+    };
+    match number.trim().parse::<f64>() {
+        Ok(number) if number > 0.0 => Ok((number * unit_bytes as f64) as u64),
+        _ => Err(wrong()),
+    }
 }

@@ -5,6 +5,8 @@
 
 mod age;
 mod config;
+mod rehearsals;
+mod scratch;
 
 use clap::Args;
 use milena_access::ClusterLogin;
@@ -13,11 +15,13 @@ use milena_backup::writer::{self, Event, Mode};
 use milena_client::{Client, HostPort, SecuritySettings};
 use milena_host::Host;
 use milena_mirror_client::source::client_config;
-use milena_runtime::BoxFuture;
+use milena_runtime::{BoxFuture, select};
 use milena_terminal::{Problem, output};
 
 pub use self::age::CheckpointAge;
-pub use self::config::BackupConfig;
+pub use self::config::{BackupConfig, parse_budget, parse_directory};
+pub use self::rehearsals::rehearse;
+pub use self::scratch::run_scratch_node;
 use crate::child;
 
 /// The options with which a node starts its child.
@@ -36,7 +40,6 @@ pub async fn run_child(host: &Host, options: RunChild) -> Result<(), Problem> {
     let runtime = &host.runtime();
     let parent = child::attach_to_parent()?;
     let config = BackupConfig::of_node(&parent.settings)?.ok_or("the node has no backup")?;
-    config.create_directory();
     let archive = Archive::open(runtime, &config.location)?;
 
     let login: ClusterLogin = match parent.login {
@@ -59,19 +62,56 @@ pub async fn run_child(host: &Host, options: RunChild) -> Result<(), Problem> {
             output::flush();
         }
     };
-    Ok(writer::run(
+    let rehearsed = |time_ms| {
+        output::line(format_args!("{}{time_ms}", age::REHEARSED));
+        output::flush();
+    };
+    run(
+        host,
         &client,
         &archive,
-        &config.job,
+        &config,
         Mode::Standby,
         &tell,
-        until_signal(host)?,
+        &rehearsed,
     )
-    .await?)
+    .await
+}
+
+/// Runs the writer until `mode` or a signal ends it, and beside it the scheduled rehearsals.
+pub async fn run(
+    host: &Host,
+    client: &Client,
+    archive: &Archive,
+    config: &BackupConfig,
+    mode: Mode,
+    tell: &(dyn Fn(Event<'_>) + Sync),
+    rehearsed: &(dyn Fn(i64) + Sync),
+) -> Result<(), Problem> {
+    let has_written = client.runtime().shared(false);
+    let tell = |event: Event<'_>| {
+        if matches!(event, Event::Saved(_, checkpoint) if !checkpoint.contents.topics.is_empty()) {
+            has_written.with_now(|has_written| *has_written = true);
+        }
+        tell(event);
+    };
+
+    let reader = client.with_own_connections();
+    let schedule = Box::pin(rehearsals::keep_schedule(
+        &reader,
+        archive,
+        config,
+        &has_written,
+        rehearsed,
+    ));
+    select! {
+        ended = writer::run(client, archive, &config.job, mode, &tell, until_signal(host)?) => Ok(ended?),
+        never = schedule, if mode != Mode::Once => match never {},
+    }
 }
 
 /// Ready after SIGINT or SIGTERM.
-pub fn until_signal(host: &Host) -> Result<BoxFuture<'static, ()>, Problem> {
+fn until_signal(host: &Host) -> Result<BoxFuture<'static, ()>, Problem> {
     let mut signals = host
         .shutdown_signal()
         .map_err(|error| format!("cannot wait for signals: {error}"))?;

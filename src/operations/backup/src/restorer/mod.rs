@@ -5,10 +5,14 @@
 //! state there is, so an interrupted restore goes on when it is repeated.
 
 mod groups;
+mod obstacles;
 mod patience;
 mod plan;
 mod records;
+mod schemas;
 mod sender;
+mod surroundings;
+mod survey;
 mod topics;
 
 use milena_client::Client;
@@ -19,24 +23,36 @@ use milena_mirror_client::groups::ranges;
 use milena_runtime::BoxFuture;
 
 use self::patience::patiently;
-pub use self::plan::{Plan, PlannedTopic, Request};
+pub use self::plan::{Plan, PlannedTopic, Purpose, Request};
 pub use self::records::Progress;
 use self::topics::Protection;
 use crate::archive::Archive;
 use crate::error::{Result, refuse, unavailable};
-use crate::policies;
+use crate::settings::{self, Effect};
+use crate::{logins, policies};
 
-/// Fails if the restore would overwrite anything, or the cluster would refuse it. This changes nothing.
+/// Fails if the restore would overwrite anything, lose records, or be refused. This changes nothing.
 pub fn prepare<'a>(
     target: &'a Client,
     archive: &'a Archive,
     request: &'a Request,
 ) -> BoxFuture<'a, Result<Plan>> {
     Box::pin(async move {
-        let plan = Plan::make(target, archive, request).await?;
+        let mut plan = Plan::make(target, archive, request).await?;
+        obstacles::check_permissions(target).await?;
+        surroundings::choose(target, request, &mut plan).await?;
         if needs_records(&plan) {
             patiently(target, &|| Box::pin(topics::validate(target, &plan))).await?;
             groups::check_idle(target, &plan).await?;
+            settings::set(target, None, &plan.cluster_settings, Effect::Validate).await?;
+            surroundings::set_group_settings(target, &plan, Effect::Validate).await?;
+            Box::pin(obstacles::check_records(
+                target, archive, request, &mut plan,
+            ))
+            .await?;
+        }
+        if plan.begun.is_none() && request.purpose != Purpose::Rehearsal {
+            patiently(target, &|| Box::pin(obstacles::check_space(target, &plan))).await?;
         }
         Ok(plan)
     })
@@ -59,6 +75,15 @@ pub fn restore<'a>(
                 Box::pin(policies::create_acls(target, &plan.state.acls))
             })
             .await?;
+            patiently(target, &|| {
+                Box::pin(settings::set(
+                    target,
+                    None,
+                    &plan.cluster_settings,
+                    Effect::Apply,
+                ))
+            })
+            .await?;
             let report = patiently(target, &|| Box::pin(create_topics(target, plan))).await?;
             patiently(target, &|| {
                 Box::pin(topics::configure(target, plan, Protection::Later))
@@ -66,6 +91,7 @@ pub fn restore<'a>(
             .await?;
 
             warnings = Box::pin(records::fill(target, archive, plan, &report, progress)).await?;
+            surroundings::set_group_settings(target, plan, Effect::Apply).await?;
             patiently(target, &|| Box::pin(commit_groups(target, plan))).await?;
             patiently(target, &|| {
                 Box::pin(topics::configure(target, plan, Protection::Now))
@@ -76,6 +102,10 @@ pub fn restore<'a>(
         let outcome = milena_mirroring::failover(target, &plan.mirror, &|_| {}).await?;
         if let Some(shortfall) = first_shortfall(plan, &outcome.report) {
             return refuse(format!("the topics take writes, but {shortfall}"));
+        }
+
+        for login in &plan.state.logins {
+            patiently(target, &|| Box::pin(logins::create(target, login))).await?;
         }
 
         // Quotas come last, or they would slow the restore down.

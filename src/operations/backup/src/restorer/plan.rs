@@ -6,16 +6,20 @@ use std::collections::BTreeMap;
 use milena_batch::crc32c;
 use milena_client::{Client, Cluster, CommittedOffset, CommittedOffsets};
 use milena_config::{RESTORE_FROM, topic_key};
+use milena_mirror::patterns::Matches;
 use milena_mirror::protocol::encode;
 use milena_mirror::{MirrorReport, Options, Selection};
 use milena_mirror_client::control;
-use milena_mirror_client::topics::SEGMENT_BYTES_MIN;
+use milena_mirror_client::topics::{FOLLOWED, SEGMENT_BYTES_MIN};
 
 use milena_types::{Offset, PartitionIndex, TopicName, TopicPartition};
 
+use super::survey::Survey;
 use crate::archive::Archive;
 use crate::error::{Error, Result, refuse};
-use crate::format::{CheckpointId, Run, SavedTopic, Settings, State, TopicSettings};
+use crate::format::{
+    Change, ChangeKind, Checkpoint, CheckpointId, Run, SavedTopic, Settings, State, TopicSettings,
+};
 use crate::policies;
 
 /// These settings name brokers or objects of the old cluster.
@@ -25,9 +29,28 @@ const NOT_RESTORED: [&str; 3] = [
     RESTORE_FROM,
 ];
 
+/// By so much `--at` may lie ahead of this machine's clock.
+const FUTURE_MAX_MS: i64 = 60_000;
+/// A checkpoint that is further from `--at` is pointed out.
+const DISTANCE_MAX_MS: i64 = 600_000;
+
+/// What a plan is made for.
+#[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
+pub enum Purpose {
+    /// It is carried out. Each batch is checked on its way.
+    #[default]
+    Restore,
+    /// It is only shown, so its batches are read and checked now.
+    DryRun,
+    /// It is carried out on a single node that is thrown away.
+    Rehearsal,
+}
+
 /// What a user wants back. Patterns are Java's, for whole names.
 #[derive(Clone, Default, Debug)]
 pub struct Request {
+    /// What the plan is for.
+    pub purpose: Purpose,
     /// The last checkpoint up to this time, in milliseconds since 1970; `None`: the last of all.
     pub at_ms: Option<i64>,
     /// The pattern of the topics. `None`: the whole cluster, with its ACLs and quotas.
@@ -40,7 +63,15 @@ pub struct Request {
     pub groups: Option<String>,
     /// Whether the ACLs are left out.
     pub skips_acls: bool,
-    /// Whether a topic may come back although its retention will delete all its records.
+    /// Whether the settings of the cluster and of groups are left out.
+    pub skips_settings: bool,
+    /// Whether the saved logins are left out.
+    pub skips_logins: bool,
+    /// Whether a topic may come back although the cluster's registry lacks its schemas.
+    pub skips_schemas: bool,
+    /// Whether the restore goes past damaged objects.
+    pub skips_damage: bool,
+    /// Whether a topic may come back although its retention will delete most of its records.
     pub lets_expire: bool,
     /// `None`: as saved.
     pub replication_factor: Option<i16>,
@@ -56,8 +87,12 @@ pub struct Plan {
     pub topics: BTreeMap<TopicName, PlannedTopic>,
     /// The offsets of the groups in them.
     pub groups: BTreeMap<String, CommittedOffsets>,
-    /// The rest of the checkpoint, with only those ACLs and quotas that come back.
+    /// The rest of the checkpoint, with only the ACLs, quotas, logins and group settings that come back.
     pub state: State,
+    /// The settings that the cluster gets.
+    pub cluster_settings: Settings,
+    /// What is lost in damaged objects, as phrases.
+    pub lost: Vec<String>,
     /// What the user should know.
     pub warnings: Vec<String>,
     /// The mirror that keeps the topics read-only meanwhile. The same request gives the same name.
@@ -65,6 +100,10 @@ pub struct Plan {
     /// That mirror, if an interrupted restore has left it.
     pub begun: Option<MirrorReport>,
     pub(super) runs: Vec<Run>,
+    pub(crate) survey: Survey,
+    pub(super) history: Vec<Change>,
+    /// The topics of registries that do not come back.
+    pub(super) other_registries: BTreeMap<String, SavedTopic>,
     pub(super) overrides: Settings,
 }
 
@@ -90,9 +129,9 @@ impl Plan {
 
         // A running backup has newer checkpoints by now, which the restore must not mix in.
         let begun_at = begun.as_ref().and_then(checkpoint_of);
-        let (id, damage) = match (begun_at, request.at_ms) {
-            (Some(id), None) => (id, Vec::new()),
-            (_, at_ms) => archive.find(at_ms).await?,
+        let (id, checkpoint, warnings) = match (begun_at, request.at_ms) {
+            (Some(id), None) => (id, archive.checkpoint(id).await?, Vec::new()),
+            _ => choose_checkpoint(archive, request).await?,
         };
         if begun.is_some() && begun_at != Some(id) {
             return refuse(format!(
@@ -101,7 +140,6 @@ impl Plan {
             ));
         }
 
-        let checkpoint = archive.checkpoint(id).await?;
         if request.at_ms.is_none() && begun.is_none() {
             check_complete(archive, id, &checkpoint.state).await?;
         }
@@ -111,7 +149,12 @@ impl Plan {
             topics: BTreeMap::new(),
             groups: BTreeMap::new(),
             state: checkpoint.state,
-            warnings: damage.iter().map(Error::to_string).collect(),
+            warnings,
+            cluster_settings: Settings::new(),
+            lost: Vec::new(),
+            survey: Survey::default(),
+            history: checkpoint.history,
+            other_registries: BTreeMap::new(),
             mirror,
             begun,
             runs: checkpoint.contents.runs,
@@ -119,13 +162,81 @@ impl Plan {
         };
 
         let selection = request.selection().map_err(Error::Refused)?;
+        plan.check_history(request, &selection, &checkpoint.contents.topics)?;
+        plan.check_patterns(request, &checkpoint.contents.topics)
+            .map_err(Error::Refused)?;
         plan.choose_topics(request, &selection, checkpoint.contents.topics)?;
         plan.choose_groups(&selection)?;
         plan.choose_policies(target, request).await?;
         plan.check_other_restores(&mirrors)?;
         plan.check_room(request, &selection, &cluster)?;
-        plan.check_retention(request, target.runtime().clock.wall().get())?;
         Ok(plan)
+    }
+
+    /// Whoever asks for a topic by its name after an accident wants it as it was before.
+    fn check_history(
+        &mut self,
+        request: &Request,
+        selection: &Selection,
+        all: &BTreeMap<String, SavedTopic>,
+    ) -> Result<()> {
+        let is_named = request.topics.is_some();
+        let must_choose = is_named
+            && request.at_ms.is_none()
+            && self.begun.is_none()
+            && request.purpose != Purpose::Rehearsal;
+        for change in self.history.iter().rev() {
+            if !selection.has_topic(&change.topic).map_err(Error::Refused)? {
+                continue;
+            }
+            let is_grave = match (change.kind, all.get(&change.topic)) {
+                (ChangeKind::Deleted | ChangeKind::Recreated, _) | (_, None) => true,
+                (_, Some(topic)) => change.offsets > topic.offsets(),
+            };
+
+            if is_grave && must_choose {
+                return refuse(format!(
+                    "{change}, and --at {} is the last checkpoint: choose one",
+                    self.id.time()
+                ));
+            }
+            if is_grave || is_named {
+                self.warnings.push(change.to_string());
+            }
+        }
+        Ok(())
+    }
+
+    /// Fails for a name that matches nothing. A restore cannot be repeated with the right one.
+    fn check_patterns(
+        &mut self,
+        request: &Request,
+        all: &BTreeMap<String, SavedTopic>,
+    ) -> std::result::Result<(), String> {
+        let topics = Vec::from_iter(all.keys().map(String::as_str));
+        let groups = self
+            .state
+            .groups
+            .keys()
+            .chain(self.state.group_settings.keys());
+        let groups = Vec::from_iter(groups.map(String::as_str));
+
+        for (flag, noun, pattern, names) in [
+            ("--topics", "saved topic", &request.topics, &topics),
+            ("--groups", "saved group", &request.groups, &groups),
+        ] {
+            let matches = Matches::of(flag, noun, pattern.as_deref().unwrap_or_default(), names)?;
+            if let Some(warning) = matches.warnings().first() {
+                return Err(format!(
+                    "{warning}; `milena backup list` shows what is saved, and until when"
+                ));
+            }
+        }
+
+        // It may name topics of the cluster too.
+        self.warnings
+            .extend(Matches::of("--exclude", "saved topic", &request.exclude, &topics)?.warnings());
+        Ok(())
     }
 
     fn choose_topics(
@@ -136,6 +247,13 @@ impl Plan {
     ) -> Result<()> {
         for (old_name, mut saved) in all {
             if !selection.has_topic(&old_name).map_err(Error::Refused)? {
+                let is_registry = match &self.state.schema_topics {
+                    Some(names) => names.contains(&old_name),
+                    None => old_name.contains("schemas"),
+                };
+                if is_registry {
+                    self.other_registries.insert(old_name, saved);
+                }
                 continue;
             }
             if saved
@@ -147,7 +265,7 @@ impl Plan {
             }
 
             let name = request.new_name.as_ref().unwrap_or(&old_name);
-            if name.starts_with("__") {
+            if name.starts_with("__") && *name != old_name {
                 return refuse("names that begin with __ belong to the cluster itself");
             }
             let name = TopicName::new(name).map_err(|error| Error::Refused(error.to_string()))?;
@@ -189,6 +307,12 @@ impl Plan {
                 .own
                 .insert("segment.bytes".to_owned(), SEGMENT_BYTES_MIN.to_string());
         }
+        // That node has no other replica, object store or registry.
+        if request.purpose == Purpose::Rehearsal {
+            settings
+                .own
+                .retain(|key, _| FOLLOWED.contains(&key.as_str()));
+        }
         settings.own.extend(request.settings.clone());
     }
 
@@ -227,7 +351,7 @@ impl Plan {
             self.state.quotas.clear();
         }
         if !request.skips_acls {
-            if self.state.lacks_acls && !is_partial {
+            if self.state.lacks_acls && !is_partial && request.purpose != Purpose::Rehearsal {
                 return refuse("the backup could not read the ACLs; confirm with --without-acls");
             }
             for (name, PlannedTopic { old_name, .. }) in &self.topics {
@@ -333,37 +457,10 @@ impl Plan {
         }
         Ok(())
     }
-
-    /// Records keep their timestamps, so they have aged in the backup.
-    fn check_retention(&mut self, request: &Request, now_ms: i64) -> Result<()> {
-        let age_ms = now_ms.saturating_sub(self.id.time_ms);
-        for (name, PlannedTopic { saved, .. }) in &self.topics {
-            let policy = saved.settings.get("cleanup.policy");
-            let can_expire = policy.is_some_and(|policy| policy.contains("delete"))
-                && saved.logs.iter().any(|log| log.start < log.end);
-            let Some(retention_ms @ 0..) =
-                saved.settings.number("retention.ms").filter(|_| can_expire)
-            else {
-                continue;
-            };
-
-            let warning = format!(
-                "{name} has retention.ms={retention_ms}, and will delete the records that have expired \
-                 since the checkpoint; --set retention.ms=-1 keeps them"
-            );
-            if age_ms > retention_ms && !request.lets_expire {
-                return refuse(format!("{warning}, and --let-expire does not"));
-            }
-            if age_ms > retention_ms / 10 {
-                self.warnings.push(warning);
-            }
-        }
-        Ok(())
-    }
 }
 
 impl Request {
-    fn selection(&self) -> std::result::Result<Selection, String> {
+    pub(super) fn selection(&self) -> std::result::Result<Selection, String> {
         let usual_groups = if self.new_name.is_some() {
             ""
         } else {
@@ -378,10 +475,57 @@ impl Request {
     }
 }
 
+/// The checkpoint that `request` means, and warnings.
+async fn choose_checkpoint(
+    archive: &Archive,
+    request: &Request,
+) -> Result<(CheckpointId, Checkpoint, Vec<String>)> {
+    let now_ms = archive.runtime.clock.wall().get();
+    let (mut id, damage) = match archive.find(request.at_ms).await {
+        Err(Error::Refused(_)) if request.skips_damage && request.at_ms.is_none() => {
+            archive.find(Some(now_ms + FUTURE_MAX_MS)).await?
+        }
+        found => found?,
+    };
+    let mut warnings = Vec::from_iter(damage.iter().map(Error::to_string));
+
+    if let Some(at_ms) = request.at_ms.filter(|at_ms| *at_ms != id.time_ms) {
+        if at_ms > now_ms + FUTURE_MAX_MS {
+            return refuse(format!(
+                "--at lies {} minutes in the future: a time without a zone is UTC, so add yours, as \
+                 in 2026-11-05T14:30+01:00",
+                (at_ms - now_ms) / 60_000
+            ));
+        }
+        if at_ms - id.time_ms > DISTANCE_MAX_MS {
+            warnings.push(format!(
+                "the checkpoint is {} minutes older than --at",
+                (at_ms - id.time_ms) / 60_000
+            ));
+        }
+    }
+
+    loop {
+        match archive.checkpoint(id).await {
+            Ok(checkpoint) => return Ok((id, checkpoint, warnings)),
+            Err(error) if !error.is_damage() => return Err(error),
+            Err(error) if request.skips_damage => {
+                warnings.push(format!("{error}, so an earlier checkpoint counts"))
+            }
+            Err(error) => {
+                return refuse(format!(
+                    "{error}; --skip-damage takes the checkpoint before it"
+                ));
+            }
+        }
+        (id, _) = archive.find(Some(id.time_ms - 1)).await?;
+    }
+}
+
 /// Groups and other topics may be ahead of a stuck topic. Only the user can weigh that against the
 /// loss of their newer records.
 async fn check_complete(archive: &Archive, id: CheckpointId, state: &State) -> Result<()> {
-    let Some(reason) = state.stuck.values().next() else {
+    let Some(reason) = state.problem() else {
         return Ok(());
     };
     let mut advice = format!("take it with --at @{}", id.time_ms);

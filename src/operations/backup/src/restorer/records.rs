@@ -1,6 +1,6 @@
 //! Fills the partitions of a restore from the packs, beginning where each partition ends.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 
 use futures_util::future::join;
 use futures_util::stream::{BoxStream, StreamExt};
@@ -12,6 +12,7 @@ use milena_types::{Offset, PartitionIndex, Timestamp, TopicId, TopicPartition};
 
 use super::plan::Plan;
 use super::sender::{Load, Piece, Sender};
+use super::survey::Gap;
 use crate::archive::Archive;
 use crate::error::{Error, Result, refuse};
 use crate::format::Extent;
@@ -26,7 +27,7 @@ const LOAD_PACKS: u64 = 1_000;
 pub struct Progress {
     /// The packs that it has gone through.
     pub packs: u64,
-    /// The packs of the checkpoint.
+    /// The packs that it needs.
     pub all_packs: u64,
     /// The size of the batches that it has taken from them.
     pub bytes: u64,
@@ -40,6 +41,8 @@ struct Target {
     /// The end of the batches that were read for it.
     position: i64,
     end: i64,
+    /// The losses ahead that the user has accepted.
+    gaps: VecDeque<Gap>,
 }
 
 struct Reader<'a> {
@@ -67,22 +70,26 @@ pub(super) async fn fill(
             .is_some_and(|position| extent.to > *position)
     };
     let mut reader = Reader {
-        packs: packs::read(archive, plan.id.series, plan.runs.clone(), &is_wanted),
+        packs: packs::read(archive, plan.survey.keys(), &is_wanted),
         targets,
         progress: Progress {
-            all_packs: plan.runs.iter().map(|run| run.packs).sum(),
+            all_packs: plan.survey.packs.len() as u64,
             ..Progress::default()
         },
         damage: Vec::new(),
     };
 
     let sender = Sender::new(target);
+    progress(reader.progress);
     while !load.is_empty() || !reader.targets.is_empty() {
         let (sent, next) = join(sender.send(&load), reader.next_load()).await;
         sent?;
         load = next?;
         progress(reader.progress);
     }
+    reader
+        .damage
+        .retain(|damage| !plan.survey.damage.contains(damage));
     Ok(reader.damage)
 }
 
@@ -108,8 +115,10 @@ fn targets(plan: &Plan, report: &MirrorReport) -> Result<(BTreeMap<u64, Target>,
                 start: log.start,
                 position: filled.map_or(0, |led| led.committed).max(log.start),
                 end: log.end,
+                gaps: plan.survey.logs[&log.id].gaps.iter().cloned().collect(),
             };
 
+            target.cross_gap(&mut fillers);
             if target.position < log.end {
                 targets.insert(log.id, target);
             } else if log.start == log.end && log.end > 0 {
@@ -140,7 +149,6 @@ impl Reader<'_> {
         {
             match self.packs.next().await {
                 Some(Ok(pack)) => self.take(pack, &mut load)?,
-                Some(Err(error)) if error.is_damage() => self.damage.push(error.to_string()),
                 Some(Err(error)) => return Err(error),
                 None => return Err(first.gap(&self.damage)),
             }
@@ -150,8 +158,14 @@ impl Reader<'_> {
     }
 
     fn take(&mut self, pack: Pack, load: &mut Load) -> Result<()> {
-        for (extent, batches) in pack {
-            let Some(target) = self.targets.get_mut(&extent.log) else {
+        self.damage
+            .extend(pack.damage.map(|error| error.to_string()));
+        for (extent, batches) in pack.extents {
+            let target = self
+                .targets
+                .get_mut(&extent.log)
+                .filter(|target| extent.to > target.position);
+            let (Some(target), Some(batches)) = (target, batches) else {
                 continue;
             };
             if extent.from > target.position {
@@ -160,6 +174,7 @@ impl Reader<'_> {
 
             target.add_to(load, batches);
             target.position = extent.to;
+            target.cross_gap(load);
             self.progress.bytes += u64::from(extent.bytes);
             if target.position >= target.end {
                 self.targets.remove(&extent.log);
@@ -170,6 +185,19 @@ impl Reader<'_> {
 }
 
 impl Target {
+    /// Goes past the gap at the position. An earlier attempt may have come further already.
+    fn cross_gap(&mut self, load: &mut Load) {
+        while let Some(gap) = self
+            .gaps
+            .pop_front_if(|gap| gap.offsets.start <= self.position)
+        {
+            if gap.offsets.end > self.position {
+                self.add_to(load, gap.bridge);
+                self.position = gap.offsets.end;
+            }
+        }
+    }
+
     fn add_to(&self, load: &mut Load, batches: Bytes) {
         let piece = load.entry(self.name.clone()).or_insert_with(|| Piece {
             topic_id: self.topic_id,
@@ -184,7 +212,7 @@ impl Target {
 
     fn gap(&self, damage: &[String]) -> Error {
         let gap = format!(
-            "the backup lacks {} from offset {}",
+            "the backup lacks {} from offset {}; --skip-damage restores the rest",
             self.name, self.position
         );
         Error::Refused([damage, &[gap]].concat().join("; "))

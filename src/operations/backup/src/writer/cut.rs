@@ -2,8 +2,8 @@
 //!
 //! The markers of a commit reach its partitions one by one, and its offsets become visible at yet
 //! another time. So the brokers of a Milena hold new commits and finish the decided ones, before
-//! anything is read. Each transaction is then committed everywhere or nowhere, and a restore aborts
-//! the open ones.
+//! they read the ends. Each transaction is then committed everywhere or nowhere, and a restore aborts
+//! the open ones. The groups are read before the hold, and brought up to the cut after it.
 //!
 //! Another Kafka cannot hold. There the groups are read first, and the ends once the commits of that
 //! moment are complete. A program then repeats work after a restore, but skips none.
@@ -13,21 +13,21 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use milena_client::{Client, ClientError, RpcError, TransactionFilter, TransactionState};
-use milena_mirror::backup::Hold;
+use milena_mirror::Phase;
+use milena_mirror::backup::BackupRequest;
+use milena_mirror_client::control;
 use milena_mirror_client::source::{EARLIEST, LATEST, Route, list_offsets};
 use milena_mirror_client::topics::FOLLOWED;
-use milena_mirror_client::{check, incomplete};
 use milena_runtime::BoxFuture;
 use milena_types::{ErrorCode, Instant, NodeId, TopicName, TopicPartition};
 
-use super::groups;
-use super::job::{Patterns, Turn};
-use super::layout::Layout;
-use crate::error::{Error, Result, refuse, unavailable};
-use crate::format::{State, TopicSettings};
-use crate::policies;
+use super::job::{Patterns, TURNS, Turn};
+use super::layout::{Layout, Offsets};
+use super::{groups, hold, ownership};
+use crate::error::{Error, Result, unavailable};
+use crate::format::{Part, State, TopicSettings};
+use crate::{logins, policies, settings};
 
-const TURNS: [Turn; 3] = [Turn::Offsets, Turn::Records, Turn::Schemas];
 const PARTITIONS_PER_REQUEST: usize = 2_000;
 const TOPICS_PER_REQUEST: usize = 200;
 
@@ -37,10 +37,7 @@ const COMMIT_POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// Kafka logs an error for each hold. It is asked again only because it may have been replaced.
 const HOLD_RETRY_DELAY: Duration = Duration::from_secs(3_600);
 
-const NEVER_SAVED: &str =
-    "SCRAM users, delegation tokens, mirrors, and the settings of brokers and groups";
-
-type Offsets = BTreeMap<TopicPartition, i64>;
+const NEVER_SAVED: &str = "delegation tokens, mirrors, and the settings of single brokers";
 
 pub(super) struct Cut {
     pub layout: Layout,
@@ -48,6 +45,8 @@ pub(super) struct Cut {
     pub ends: Offsets,
     pub settings: BTreeMap<String, TopicSettings>,
     pub state: State,
+    /// The parts that the cluster has not given, and why.
+    pub withheld: BTreeMap<Part, String>,
     /// The cut has all that happened before this time,
     pub began_ms: i64,
     /// and nothing that happened after this one.
@@ -67,7 +66,7 @@ impl Cutter<'_> {
             let client = self.client;
             let clock = &client.runtime().clock;
             let began_ms = clock.wall().get();
-            let layout = Layout::survey(client, &self.patterns).await?;
+            let layout = self.survey().await?;
 
             // Streams deletes what it has committed, so a later start could lie beyond its group.
             let starts = offsets(client, &layout, &TURNS, EARLIEST).await?;
@@ -75,20 +74,24 @@ impl Cutter<'_> {
             let ends = self.read_in_hold(&layout, &mut state).await?;
 
             let settings = read_settings(client, &layout).await?;
-            read_policies(client, &mut state).await?;
+            let withheld = Box::pin(read_parts(client, layout.brokers[0], &mut state)).await?;
+            state.metadata_offset = ownership::metadata_offset(client).await?;
             layout
                 .confirm(client, &self.patterns, &layout.brokers)
                 .await?;
 
             state.cluster_id.clone_from(&layout.cluster_id);
+            state.schema_topics = Some(layout.of_turn(Turn::Schemas));
             for name in &layout.others {
-                if let Some(reason) = self.patterns.stuck.get(name.as_str()) {
-                    state.stuck.insert(name.to_string(), reason.clone());
+                if self.patterns.restoring.contains(name.as_str()) {
+                    state.restoring.insert(name.to_string());
                     state
                         .left_out
-                        .push(format!("the newer records of topic {name} ({reason})"));
-                    state.has_whole_transactions = false;
+                        .push(format!("topic {name}, whose restore is unfinished"));
+                } else if let Some(reason) = self.patterns.stuck.get(name.as_str()) {
+                    note_stuck(&mut state, name.as_str(), reason.clone());
                 } else {
+                    state.excluded.insert(name.to_string());
                     state.left_out.push(format!("topic {name}"));
                 }
             }
@@ -99,10 +102,33 @@ impl Cutter<'_> {
                 ends,
                 settings,
                 state,
+                withheld,
                 began_ms,
                 ended_ms: clock.wall().get(),
             })
         })
+    }
+
+    /// Leaves out the topics that a restore is filling. A login that may not ask finds them unreadable.
+    async fn survey(&mut self) -> Result<Layout> {
+        let layout = Layout::survey(self.client, &self.patterns).await?;
+        let mirrors = match control::list_if_used(self.client, layout.brokers[0])
+            .await
+            .map_err(Error::from)
+        {
+            Err(Error::Refused(_)) => BTreeMap::new(),
+            mirrors => mirrors?,
+        };
+
+        let restores = mirrors
+            .into_values()
+            .filter(|report| report.mirror.phase == Phase::Restoring);
+        let restoring = BTreeSet::from_iter(restores.flat_map(|report| report.topics.into_keys()));
+        if restoring == self.patterns.restoring {
+            return Ok(layout);
+        }
+        self.patterns.restoring = restoring;
+        Layout::survey(self.client, &self.patterns).await
     }
 
     async fn read_in_hold(&mut self, layout: &Layout, state: &mut State) -> Result<Offsets> {
@@ -115,17 +141,27 @@ impl Cutter<'_> {
         // With a commit that is stuck, each hold would delay all others for nothing.
         until_commits_complete(client).await?;
 
+        if let Some(bookmarks) = hold::ask_all(client, layout, BackupRequest::Bookmarks).await? {
+            read_groups(client, layout, state).await?;
+            let (ends, changes) = hold::cut(client, layout, bookmarks).await?;
+            groups::update(state, changes);
+            state.has_whole_transactions = true;
+            return Ok(ends);
+        }
+
+        // The brokers of an earlier release only hold, and the reading is left to the backup.
+        let tell_all = |request| hold::ask_all::<()>(client, layout, request);
         let id = client.runtime().entropy.next_u64();
         let held = async {
-            state.has_whole_transactions = tell_all(client, layout, Hold::Begin(id)).await?;
+            state.has_whole_transactions = tell_all(BackupRequest::Begin(id)).await?.is_some();
             read_groups_and_ends(client, layout, state).await
         };
         let ends = held.await;
-        let released = tell_all(client, layout, Hold::End(id)).await;
+        let released = tell_all(BackupRequest::End(id)).await;
 
         let ends = ends?;
-        if released? != state.has_whole_transactions {
-            return unavailable("the brokers are changing");
+        if released?.is_some() != state.has_whole_transactions {
+            return Err(hold::changing());
         }
         if !state.has_whole_transactions {
             self.next_hold = Some(now.after(HOLD_RETRY_DELAY));
@@ -139,7 +175,7 @@ async fn read_groups_and_ends(
     layout: &Layout,
     state: &mut State,
 ) -> Result<Offsets> {
-    groups::read(client, &layout.brokers, state).await?;
+    read_groups(client, layout, state).await?;
 
     let mut ends = Offsets::new();
     for turn in TURNS {
@@ -151,44 +187,22 @@ async fn read_groups_and_ends(
     Ok(ends)
 }
 
-/// Returns false if a broker does not know holds.
-async fn tell_all(client: &Client, layout: &Layout, hold: Hold) -> Result<bool> {
-    let mut is_known = true;
-    for answer in join_all(
-        layout
-            .brokers
-            .iter()
-            .map(|broker| tell(client, *broker, hold)),
-    )
-    .await
-    {
-        is_known &= answer?;
+async fn read_groups(client: &Client, layout: &Layout, state: &mut State) -> Result<()> {
+    groups::read(client, &layout.brokers, state).await?;
+    if !state.share_groups.is_empty() {
+        let ends = offsets(client, layout, &TURNS, LATEST).await?;
+        groups::read_shared(client, &ends, state).await?;
     }
-    Ok(is_known)
+    Ok(())
 }
 
-async fn tell(client: &Client, broker: NodeId, hold: Hold) -> Result<bool> {
-    let what = format!("holding the commits of broker {broker}");
-    let response = client
-        .connection(broker)
-        .await?
-        .call(&hold.to_request())
-        .await?;
-    let code = response
-        .results
-        .first()
-        .ok_or_else(|| incomplete(&what))?
-        .error_code;
-    match ErrorCode::from_wire(code) {
-        Some(ErrorCode::InvalidRequest) => return Ok(false),
-        Some(ErrorCode::ClusterAuthorizationFailed) => {
-            return refuse(format!(
-                "{what} needs AlterConfigs on the cluster; see --no-hold"
-            ));
-        }
-        _ => check(&what, code, None)?,
-    }
-    Ok(true)
+/// Notes that the checkpoint has `topic` only as it was before.
+pub(super) fn note_stuck(state: &mut State, topic: &str, reason: String) {
+    state
+        .left_out
+        .push(format!("the newer records of topic {topic} ({reason})"));
+    state.stuck.insert(topic.to_owned(), reason);
+    state.has_whole_transactions = false;
 }
 
 /// Waits until the commits that are decided now have all their markers.
@@ -307,23 +321,66 @@ async fn first_denied(client: &Client, names: &[TopicName]) -> Option<Error> {
 }
 
 /// Hosted services keep these to themselves, which is no reason to save nothing.
-async fn read_policies(client: &Client, state: &mut State) -> Result<()> {
-    match policies::acls(client).await {
-        Err(Error::Refused(reason)) => {
-            state.lacks_acls = true;
-            state.left_out.push(format!("the ACLs ({reason})"));
-        }
-        acls => state.acls = acls?.unwrap_or_default(),
+async fn read_parts(
+    client: &Client,
+    broker: NodeId,
+    state: &mut State,
+) -> Result<BTreeMap<Part, String>> {
+    let mut withheld = Withheld::default();
+    let acls = withheld.note(Part::Acls, "ACLs", policies::acls(client).await)?;
+    state.lacks_acls = !withheld.0.is_empty();
+    state.quotas = withheld.note(Part::Quotas, "quotas", policies::quotas(client).await)?;
+    state.cluster_settings = withheld.note(
+        Part::ClusterSettings,
+        "settings of the cluster",
+        settings::of_cluster(client).await,
+    )?;
+    state.group_settings = withheld.note(
+        Part::GroupSettings,
+        "settings of groups",
+        settings::of_groups(client).await,
+    )?;
+    state.users = withheld.note(Part::Users, "SCRAM users", logins::users(client).await)?;
+    let mut saved_logins = Some(Vec::new());
+    if !state.users.is_empty() {
+        saved_logins = withheld.note(Part::Logins, "logins", logins::read(client, broker).await)?;
     }
+
+    let Withheld(mut withheld) = withheld;
+    state.left_out.extend(withheld.values().cloned());
+
+    // These two are usual, and count only if the checkpoint before had more.
+    if acls.is_none() {
+        withheld
+            .entry(Part::Acls)
+            .or_insert_with(|| "the ACLs (the cluster has no authorizer)".to_owned());
+    }
+    if saved_logins.is_none() {
+        withheld
+            .entry(Part::Logins)
+            .or_insert_with(|| format!("the logins ({} is off)", logins::SETTING));
+    }
+    state.acls = acls.unwrap_or_default();
+    state.logins = saved_logins.unwrap_or_default();
+
     if state.lacks_acls || !state.acls.is_empty() {
         state
             .left_out
             .push("any topic or group that the login may not describe".to_owned());
     }
+    Ok(withheld)
+}
 
-    match policies::quotas(client).await {
-        Err(Error::Refused(reason)) => state.left_out.push(format!("the quotas ({reason})")),
-        quotas => state.quotas = quotas?,
+#[derive(Default)]
+struct Withheld(BTreeMap<Part, String>);
+
+impl Withheld {
+    /// What was `read`, or nothing if the cluster has refused it.
+    fn note<T: Default>(&mut self, part: Part, noun: &str, read: Result<T>) -> Result<T> {
+        let Err(Error::Refused(reason)) = &read else {
+            return read;
+        };
+        self.0.insert(part, format!("the {noun} ({reason})"));
+        Ok(T::default())
     }
-    Ok(())
 }

@@ -1,16 +1,111 @@
-//! Deletes the series that have expired. No other series refers to their objects.
+//! Decides when series expire, and deletes them. No other series refers to their objects.
+
+use std::time::Duration;
 
 use futures_util::future::join_all;
+use milena_mirror_client::backups::CLOCK_SKEW_MAX_MS;
 use milena_runtime::BoxFuture;
 
 use crate::archive::Archive;
-use crate::error::Result;
-use crate::format::series_directory;
+use crate::error::{Error, Result};
+use crate::format::{
+    CLAIMS, Checkpoint, HEAD, Head, pack_keys, revisions_directory, series_directory,
+};
 
 const DELETIONS_AT_ONCE: usize = 16;
 
-/// Deletes all series before `first`. It may be interrupted at any time, and repeated.
-pub(super) async fn delete_series_before(archive: &Archive, first: u32) -> Result<()> {
+const USUAL_RETENTION_MS: u64 = 7 * 24 * 3_600_000;
+/// So many directories of notes and revisions may be in use.
+const LIVE_DIRECTORIES: usize = 3;
+
+/// Whether the series before that of the `last` checkpoint have expired. The clock has not jumped
+/// ahead for `steady_for`.
+pub(super) fn is_due(head: &Head, last: &Checkpoint, now_ms: i64, steady_for: Duration) -> bool {
+    let retention_ms = head.retention_ms.unwrap_or(USUAL_RETENTION_MS);
+    let oldest_ms = now_ms.saturating_sub_unsigned(retention_ms);
+    let contents = &last.contents;
+
+    // The series looks old too if the clock was behind when it began.
+    let is_recent = |time_ms: i64| oldest_ms < time_ms && time_ms <= now_ms + CLOCK_SKEW_MAX_MS;
+    contents
+        .first_checkpoint_ms
+        .is_some_and(|first_ms| first_ms <= oldest_ms)
+        && !contents.predecessor_ms.is_some_and(is_recent)
+        && steady_for >= Duration::from_millis(retention_ms)
+        && !must_wait(last)
+}
+
+/// Whether the store may have the last copy of something that the cluster did not delete.
+pub(super) fn must_wait(
+    Checkpoint {
+        contents, state, ..
+    }: &Checkpoint,
+) -> bool {
+    let has_saved_records = |name: &String| {
+        contents.damage.is_some()
+            || contents
+                .topics
+                .get(name)
+                .is_some_and(|topic| topic.offsets() > 0)
+    };
+    state.stuck.keys().any(has_saved_records)
+        || !state.stale.is_empty()
+        || !state.restoring.is_empty()
+}
+
+/// Deletes what has expired from a store that is full, and returns whether there was something. It
+/// needs no claim, for which there may be no room: any other writer would delete the same.
+pub(super) async fn make_room(
+    archive: &Archive,
+    retention: Option<Duration>,
+    now_ms: i64,
+    steady_for: Duration,
+) -> Result<bool> {
+    let mut head: Head = archive.read_current(HEAD).await?;
+    let Some(id) = head.last else {
+        return Ok(false);
+    };
+    archive.set_landmark(head.last);
+    head.retention_ms = retention
+        .map(|time| time.as_millis() as u64)
+        .or(head.retention_ms);
+
+    let last = archive.checkpoint(id).await?;
+    if head.first_series < id.series
+        && is_due(&head, &last, now_ms, steady_for)
+        && archive
+            .first_lost(&pack_keys(id.series, &last.contents.runs))
+            .await?
+            .is_none()
+    {
+        head.first_series = id.series;
+    }
+    let oldest = archive.series_from(0).await?.first().copied();
+    if oldest.is_none_or(|oldest| oldest >= head.first_series) {
+        return Ok(false);
+    }
+
+    // Readers learn of it first, unless there is no room even for that.
+    let announced = archive.rewrite(HEAD, &head).await;
+    delete_series_before(archive, head.first_series).await?;
+    if announced.is_err() {
+        archive.rewrite(HEAD, &head).await?;
+    }
+    Ok(true)
+}
+
+/// Deletes all series before `first`, if the store allows it. It may be interrupted, and repeated.
+pub(super) async fn delete_expired(archive: &Archive, first: u32) -> Result<()> {
+    match delete_series_before(archive, first).await {
+        Err(Error::Refused(reason)) => {
+            tracing::warn!("expired objects are left to the rules of the bucket: {reason}");
+            Ok(())
+        }
+        other => other,
+    }
+}
+
+async fn delete_series_before(archive: &Archive, first: u32) -> Result<()> {
     for series in archive.series_from(0).await? {
         if series < first {
             tracing::warn!(
@@ -18,6 +113,18 @@ pub(super) async fn delete_series_before(archive: &Archive, first: u32) -> Resul
                 archive.url
             );
             delete_directory(archive, series_directory(series)).await?;
+        }
+    }
+
+    for parent in [CLAIMS.to_owned(), revisions_directory(HEAD)] {
+        for name in archive
+            .directories(&parent)
+            .await?
+            .iter()
+            .rev()
+            .skip(LIVE_DIRECTORIES)
+        {
+            delete_directory(archive, format!("{parent}/{name}")).await?;
         }
     }
     Ok(())

@@ -1,17 +1,20 @@
-//! How a saved log follows its partition. Pure.
+//! How a saved log follows its partition: by the rule of mirrors, [`Follower`]. Pure.
 //!
 //! Where a mirror would stop and ask, a backup copies the partition anew under another id. Older
 //! checkpoints keep the old copy.
 
 use milena_batch::{Batch, BatchHeader};
+use milena_mirror::follow::{Follower, Local};
+use milena_mirror::{Position, Trouble};
+use milena_types::Offset;
 
 use crate::format::{Fingerprint, SavedLog};
 
 /// What is known about a fetch beside its batches.
 #[derive(Clone, Copy)]
 pub(super) struct Fetch {
-    /// Whether it began at the last saved batch, to see that the partition still has that.
-    pub is_check: bool,
+    /// Where it began.
+    pub follower: Follower,
     /// The end of the partition in the cut.
     pub goal: i64,
     /// Its end in the answer.
@@ -29,7 +32,7 @@ pub(super) enum Step {
         spoils_cut: bool,
     },
     /// The partition does not continue the log, for this reason.
-    CopyAnew(&'static str),
+    CopyAnew(Trouble),
 }
 
 impl SavedLog {
@@ -46,42 +49,59 @@ impl SavedLog {
         }
     }
 
+    pub(super) fn position(&self) -> Position {
+        Position {
+            start: Offset(self.start),
+            committed: Offset(self.end),
+            end: Offset(self.end),
+        }
+    }
+
     /// Takes the answer to `fetch`, which has at least one batch.
     pub(super) fn follow(&mut self, fetch: Fetch, mut batches: Vec<Batch>) -> Step {
-        if fetch.is_check && !self.ends_with(&batches.remove(0).header) {
-            return Step::CopyAnew("it no longer has the last saved batch");
+        // The last batch is in the store, so its fingerprint stands in for it.
+        if fetch.follower == Follower::Checking && !self.ends_with(&batches[0].header) {
+            let is_removed = batches[0].header.base_offset.get() >= self.end;
+            let trouble = if is_removed {
+                Trouble::Compacted
+            } else {
+                Trouble::Differs
+            };
+            return Step::CopyAnew(trouble(self.end - 1));
         }
+        let last = batches
+            .iter()
+            .position(|batch| batch.header.next_offset().get() >= fetch.goal);
+        batches.truncate(last.map_or(batches.len(), |last| last + 1));
 
-        let has_records = self.start < self.end;
+        // A copy that is too slow to get through once would fare no better the next time, so it goes
+        // on in spite of compaction, and checkpoints list it.
+        let is_late = self.start < self.end && self.current_ms < fetch.horizon_ms;
+        let local = Local {
+            position: self.position(),
+            last: None,
+            accepted_below: Offset::ZERO,
+            may_miss_tombstones: is_late && self.was_complete,
+        };
+        let mut follower = fetch.follower;
+        let batches = match follower.fetched(local, batches, Offset(fetch.high_watermark)) {
+            Ok(append) => append.batches,
+            Err(trouble) => return Step::CopyAnew(trouble),
+        };
+
         let mut end = self.end;
         let mut has_gaps = false;
-        let mut count = 0;
         for Batch { header, .. } in &batches {
-            if end >= fetch.goal {
-                break;
+            let next = header.next_offset().get();
+            if next <= end {
+                return Step::CopyAnew(Trouble::Differs(end));
             }
             // A log may start inside its first batch.
-            let next = header.next_offset().get();
-            if next <= end || (header.base_offset.get() < end && end > self.start) {
-                return Step::CopyAnew("it has other batches than were saved");
-            }
-
-            let offsets = next - end.min(header.base_offset.get());
-            has_gaps |= offsets > i64::from(header.records_count);
+            has_gaps |= next - end.min(header.base_offset.get()) > i64::from(header.records_count);
             end = next;
-            count += 1;
-        }
-        batches.truncate(count);
-
-        // What is missing may have deleted a saved key. A copy that is too slow to get through once
-        // would fare no better the next time, so it goes on, and checkpoints list it.
-        if has_gaps && has_records && self.current_ms < fetch.horizon_ms {
-            if self.was_complete {
-                return Step::CopyAnew("the backup was behind for longer than delete.retention.ms");
-            }
-            self.may_lack_tombstones = true;
         }
 
+        self.may_lack_tombstones |= has_gaps && is_late;
         self.end = end;
         self.last = batches
             .last()

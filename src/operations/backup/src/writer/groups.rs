@@ -4,12 +4,15 @@
 use std::collections::BTreeMap;
 
 use futures_util::future::join_all;
-use milena_client::{Client, ErrorCode, NodeId, RpcClient};
+use milena_client::{Client, ErrorCode, NodeId, Offset, RpcClient};
+use milena_mirror::backup::OffsetChange;
+use milena_mirror::offsets::queue_start;
 use milena_mirror_client::{check, incomplete};
 use milena_wire::Str;
 use milena_wire::messages::list_groups_request::ListGroupsRequest;
 use milena_wire::messages::offset_fetch_request::{OffsetFetchRequest, OffsetFetchRequestGroup};
 
+use super::layout::Offsets;
 use crate::error::Result;
 use crate::format::{GroupOffsets, SavedOffset, State};
 
@@ -24,7 +27,7 @@ struct Groups {
     left_out: Vec<String>,
 }
 
-/// Adds the groups of `brokers` to `state`.
+/// Adds the groups of `brokers` to `state`, but not yet the offsets of share groups.
 pub(super) async fn read(client: &Client, brokers: &[NodeId], state: &mut State) -> Result<()> {
     for groups in join_all(brokers.iter().map(|broker| of_broker(client, *broker))).await {
         let groups = groups?;
@@ -33,6 +36,54 @@ pub(super) async fn read(client: &Client, brokers: &[NodeId], state: &mut State)
         state.left_out.extend(groups.left_out);
     }
     Ok(())
+}
+
+/// Adds the offsets of the share groups. The partitions had reached `ends` before this call.
+pub(super) async fn read_shared(client: &Client, ends: &Offsets, state: &mut State) -> Result<()> {
+    let ids = Vec::from_iter(state.share_groups.iter().cloned());
+    let mut groups = Groups::default();
+    for (id, offsets) in client.share_offsets(&ids).await? {
+        if let Err(error) = &offsets
+            && error.is_denied()
+        {
+            state.left_out.push(format!("share group {id:?} ({error})"));
+            continue;
+        }
+        for (at, found) in offsets? {
+            let Some(start) = found.start else { continue };
+            let end = ends.get(&at).copied().map_or(start, Offset);
+            let saved = SavedOffset {
+                offset: queue_start(start, found.lag, end).get(),
+                metadata: String::new(),
+            };
+            groups.add(&id, at.topic.as_str(), at.partition.get(), saved);
+        }
+    }
+    state.groups.extend(groups.offsets);
+    Ok(())
+}
+
+/// Applies what was committed between the reading of the groups and the cut.
+pub(super) fn update(state: &mut State, changes: Vec<OffsetChange>) {
+    for change in changes {
+        let partitions = state
+            .groups
+            .entry(change.group)
+            .or_default()
+            .entry(change.topic)
+            .or_default();
+        match change.committed {
+            Some((offset @ 0.., metadata)) => {
+                partitions.insert(change.partition, SavedOffset { offset, metadata })
+            }
+            _ => partitions.remove(&change.partition),
+        };
+    }
+
+    state.groups.retain(|_, topics| {
+        topics.retain(|_, partitions| !partitions.is_empty());
+        !topics.is_empty()
+    });
 }
 
 async fn of_broker(client: &Client, broker: NodeId) -> Result<Groups> {
@@ -49,10 +100,6 @@ async fn of_broker(client: &Client, broker: NodeId) -> Result<Groups> {
         } else {
             ids.push(id);
         }
-    }
-
-    if !groups.shared.is_empty() {
-        groups.fetch_shared(client).await?;
     }
 
     if connection
@@ -114,25 +161,6 @@ impl Groups {
                     };
                     self.add(id, &topic.name, partition.partition_index, saved);
                 }
-            }
-        }
-        Ok(())
-    }
-
-    async fn fetch_shared(&mut self, client: &Client) -> Result<()> {
-        for (id, offsets) in client.share_offsets(&self.shared).await? {
-            if let Err(error) = &offsets
-                && error.is_denied()
-            {
-                self.left_out.push(format!("share group {id:?} ({error})"));
-                continue;
-            }
-            for (at, found) in offsets? {
-                let saved = SavedOffset {
-                    offset: found.start.map_or(-1, |start| start.get()),
-                    metadata: String::new(),
-                };
-                self.add(&id, at.topic.as_str(), at.partition.get(), saved);
             }
         }
         Ok(())

@@ -1,9 +1,11 @@
 //! What a user has asked a backup to do.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use milena_mirror::{Options, Selection};
+
+use crate::format::Part;
 
 /// What a backup saves, how often, and for how long. Patterns are Java's, for whole names.
 #[derive(Clone, Debug)]
@@ -23,6 +25,12 @@ pub struct Job {
     pub offset_topics: String,
     /// The topics that others refer to, like that of a Schema Registry.
     pub schema_topics: String,
+    /// The parts that the login may have lost the right to read.
+    pub may_lack: BTreeSet<Part>,
+    /// Whether the store may have another backup than the cluster remembers, or none.
+    pub starts_anew: bool,
+    /// The time between rehearsals, which the writer only reports.
+    pub rehearsal_interval: Option<Duration>,
 }
 
 impl Default for Job {
@@ -35,6 +43,9 @@ impl Default for Job {
             exclude: String::new(),
             offset_topics: "(?i).*offset.*".to_owned(),
             schema_topics: "(?i).*schemas.*".to_owned(),
+            may_lack: BTreeSet::new(),
+            starts_anew: false,
+            rehearsal_interval: None,
         }
     }
 }
@@ -48,10 +59,14 @@ pub(super) enum Turn {
     Schemas,
 }
 
+pub(super) const TURNS: [Turn; 3] = [Turn::Offsets, Turn::Records, Turn::Schemas];
+
 /// The compiled patterns of a job.
 pub(super) struct Patterns {
     /// The topics that are left out for now, with the reason why they cannot be read.
     pub stuck: BTreeMap<String, String>,
+    /// The topics that are left out while a restore fills them.
+    pub restoring: BTreeSet<String>,
     saved: Selection,
     offsets: Selection,
     schemas: Selection,
@@ -73,6 +88,7 @@ impl Job {
         };
         Ok(Patterns {
             stuck: BTreeMap::new(),
+            restoring: BTreeSet::new(),
             saved: compile(&self.topics)?,
             offsets: compile(&self.offset_topics)?,
             schemas: compile(&self.schema_topics)?,
@@ -89,10 +105,18 @@ impl Patterns {
         job.patterns().expect("the default patterns are valid")
     }
 
+    /// Whether the user wants the topic saved.
+    pub fn selects(&self, topic: &str) -> Result<bool, String> {
+        self.saved.has_topic(topic)
+    }
+
     /// `None` if the topic is not saved.
     pub fn turn_of(&self, topic: &str) -> Result<Option<Turn>, String> {
         Ok(
-            if self.stuck.contains_key(topic) || !self.saved.has_topic(topic)? {
+            if self.stuck.contains_key(topic)
+                || self.restoring.contains(topic)
+                || !self.selects(topic)?
+            {
                 None
             } else if self.schemas.has_topic(topic)? {
                 Some(Turn::Schemas)

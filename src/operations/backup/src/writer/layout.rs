@@ -19,6 +19,9 @@ use crate::error::{Error, Result, unavailable, unreadable};
 /// Each answer describes every partition, so this bounds the memory.
 const BROKERS_AT_ONCE: usize = 3;
 
+/// An offset in each saved partition.
+pub(super) type Offsets = BTreeMap<TopicPartition, i64>;
+
 pub(super) struct Layout {
     pub cluster_id: String,
     pub brokers: Vec<NodeId>,
@@ -94,6 +97,15 @@ impl Layout {
             .iter()
             .filter(|(_, topic)| topic.turn.is_some())
             .collect()
+    }
+
+    /// The names of the topics whose ends are read in `turn`.
+    pub fn of_turn(&self, turn: Turn) -> BTreeSet<String> {
+        let topics = self
+            .topics
+            .iter()
+            .filter(|(_, topic)| topic.turn == Some(turn));
+        topics.map(|(name, _)| name.to_string()).collect()
     }
 
     pub fn offsets_topic_id(&self) -> Option<String> {

@@ -2,12 +2,16 @@
 //! a checkpoint. The process may end at any moment: the next one goes on from the last checkpoint.
 
 mod claim;
+mod clock;
+mod coverage;
 mod cut;
 mod expiry;
 mod follow;
 mod groups;
+mod hold;
 mod job;
 mod layout;
+mod ownership;
 mod packer;
 mod reporter;
 mod series;
@@ -16,19 +20,23 @@ mod session;
 use std::time::Duration;
 
 use milena_client::Client;
+use milena_mirror::patterns::Matches;
+use milena_mirror_client::backups::{self, BackupStatus};
 use milena_runtime::{BoxFuture, select};
 use milena_types::Instant;
 
 use self::claim::Claim;
-use self::cut::Cutter;
+use self::clock::ClockWatch;
+use self::cut::{Cut, Cutter};
 pub use self::job::Job;
 use self::layout::Layout;
+use self::ownership::{check_owner, check_remembered, create_backup, fence_earlier_quorums};
 pub use self::reporter::Event;
 use self::reporter::Reporter;
-use self::session::{Round, Session, check_owner, create_backup};
+use self::session::{Round, Session};
 use crate::archive::Archive;
 use crate::error::{Error, Result, refuse, unavailable};
-use crate::format::{CheckpointId, HEAD, Head, IDENTITY, Identity};
+use crate::format::{CheckpointId, HEAD, Head, IDENTITY, Identity, State};
 
 /// After failures for so long, a writer gives up its claim. Another one may be in a better place.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -66,6 +74,10 @@ struct Writer<'a> {
     mode: Mode,
     cutter: Cutter<'a>,
     reporter: Reporter<'a>,
+    clock: ClockWatch,
+    has_checked_patterns: bool,
+    /// What the cluster remembers of the backup.
+    known: Option<BackupStatus>,
     /// When it last got further.
     worked_at: Instant,
 }
@@ -91,6 +103,10 @@ pub fn run<'a>(
         let interval = (mode != Mode::Once).then_some(job.interval);
         let mut reporter = Reporter::new(client, &archive.url, interval, tell);
         reporter.is_established = mode == Mode::Standby;
+        reporter.status.rehearsal_interval_ms = job
+            .rehearsal_interval
+            .filter(|_| mode != Mode::Once)
+            .map(|time| time.as_millis() as u64);
 
         let now = archive.runtime.clock.now();
         let cutter = Cutter {
@@ -105,6 +121,9 @@ pub fn run<'a>(
             mode,
             cutter,
             reporter,
+            clock: ClockWatch::default(),
+            known: None,
+            has_checked_patterns: false,
             worked_at: now,
         };
 
@@ -127,7 +146,13 @@ impl<'a> Writer<'a> {
             let Err(error) = Box::pin(self.claim_and_write(claim)).await else {
                 return Ok(());
             };
+            if matches!(error, Error::Full(_)) && Box::pin(self.make_room()).await {
+                continue;
+            }
             if self.may_end() && self.gives_up(&error) {
+                if let Some(known) = self.known.take() {
+                    self.reporter.failed(known, error.to_string()).await;
+                }
                 return Err(error);
             }
 
@@ -139,12 +164,15 @@ impl<'a> Writer<'a> {
 
     async fn claim_and_write(&mut self, claim: &Claim<'_>) -> Result<()> {
         let archive = self.archive;
-        let identity = archive.read_if_there::<Identity>(IDENTITY).await?;
         let probe = self.client.committed_offsets(&[PROBE_GROUP]);
         let _ = archive.runtime.timeout(PROBE_TIMEOUT, probe).await;
         let layout = Layout::survey(self.client, &job::Patterns::without_topics()).await?;
+        self.recall().await?;
+        let identity = archive.read_if_there::<Identity>(IDENTITY).await?;
+        self.check_identity(identity.as_ref())?;
         if let Some(identity) = &identity {
             check_owner(archive, identity, &layout)?;
+            fence_earlier_quorums(self.client, archive).await?;
         }
 
         let valid_until = self.until_claimed(claim).await?;
@@ -158,12 +186,47 @@ impl<'a> Writer<'a> {
         }
     }
 
+    /// Asks the cluster what it remembers of the backup.
+    async fn recall(&mut self) -> Result<()> {
+        match backups::find(self.client, &self.archive.url).await {
+            Ok(known) => self.known = known,
+            // A backup that is there goes on without that topic. A new one waits for the answer.
+            Err(error) if error.is_denied() || self.archive.has(HEAD).await? => {
+                tracing::warn!("a volume that is not mounted may go unnoticed: {error}");
+            }
+            Err(error) => return Err(error.into()),
+        }
+        Ok(())
+    }
+
+    fn check_identity(&self, identity: Option<&Identity>) -> Result<()> {
+        if self.job.starts_anew {
+            return Ok(());
+        }
+        check_remembered(
+            self.known.as_ref().unwrap_or(&self.reporter.status),
+            identity,
+        )
+    }
+
+    /// Returns whether it has deleted something.
+    async fn make_room(&mut self) -> bool {
+        self.has_clock_jumped();
+        let now_ms = self.archive.runtime.clock.wall().get();
+        let steady_for = self.clock.steady_for(self.now());
+        let made = expiry::make_room(self.archive, self.job.retention, now_ms, steady_for).await;
+        made.inspect_err(|error| tracing::warn!("no room can be made: {error}"))
+            .unwrap_or(false)
+    }
+
     async fn until_claimed(&mut self, claim: &Claim<'_>) -> Result<Instant> {
         let url = &self.archive.url;
         let began = self.now();
         let mut last = self.last_checkpoint().await?;
         let mut is_logged = false;
         loop {
+            // The claim checks this reading of the clock.
+            self.has_clock_jumped();
             if let Some(valid_until) = claim.take().await? {
                 return Ok(valid_until);
             }
@@ -201,14 +264,18 @@ impl<'a> Writer<'a> {
     }
 
     async fn open(&mut self, layout: &Layout) -> Result<Session<'a>> {
-        let identity = match self.archive.read_if_there(IDENTITY).await? {
+        let identity = self.archive.read_if_there(IDENTITY).await?;
+        self.check_identity(identity.as_ref())?;
+        let mut identity = match identity {
             Some(identity) => identity,
-            // The backup was here. Its volume may not be mounted.
-            None if self.reporter.knows_checkpoint() => {
-                return Err(Error::Missing(IDENTITY.to_owned()));
-            }
             None => create_backup(self.archive, layout).await?,
         };
+
+        identity
+            .since_ms
+            .get_or_insert(self.archive.runtime.clock.wall().get());
+        self.reporter.status.since_ms = identity.since_ms;
+        self.reporter.status.backup_id = Some(identity.backup_id.clone());
         Session::open(self.client, self.archive, self.job, identity).await
     }
 
@@ -254,7 +321,7 @@ impl<'a> Writer<'a> {
             }
         }
 
-        match self.cutter.patterns.stuck.values().next() {
+        match session.last.as_ref().and_then(|last| last.state.problem()) {
             Some(reason) => refuse(format!("the checkpoint is incomplete: {reason}")),
             None => session.finish_expiry().await,
         }
@@ -263,12 +330,17 @@ impl<'a> Writer<'a> {
     async fn round(&mut self, session: &mut Session<'_>, due: Instant) -> Result<Next> {
         let mut spoiled = String::new();
         for _ in 0..CUTS_IN_A_ROW {
-            let cut = self.cutter.cut().await?;
-            let is_mistyped = self.job.topics != Job::default().topics
-                && cut.settings.is_empty()
-                && cut.state.stuck.is_empty();
-            if is_mistyped && !self.reporter.is_established {
-                return refuse("no topic matches the pattern; for several topics, write 'a|b'");
+            let mut cut = self.cutter.cut().await?;
+            if self.has_clock_jumped() {
+                return refuse("the clock of this machine has jumped");
+            }
+            if let Some(last) = &session.last {
+                coverage::account(self.client, self.job, &self.cutter.patterns, last, &mut cut)
+                    .await?;
+            }
+            if !self.has_checked_patterns {
+                self.check_patterns(&cut).map_err(Error::Refused)?;
+                self.has_checked_patterns = true;
             }
 
             match session.save(&cut).await? {
@@ -286,7 +358,13 @@ impl<'a> Writer<'a> {
             }
 
             // Old records that cannot be read again are no reason to leave out the new ones.
-            let renewed = session.renew(&cut, due).await;
+            let renewed = match session
+                .renew(&cut, due, self.clock.steady_for(self.now()))
+                .await
+            {
+                Err(error @ Error::Full(_)) => return Err(error),
+                other => other,
+            };
             match renewed.or_else(|error| unavailable(format!("the next full copy: {error}")))? {
                 Some(Round::Saved(id, checkpoint)) => self.reporter.saved(id, &checkpoint).await,
                 Some(Round::Behind(_)) => return Ok(Next::Copy),
@@ -301,6 +379,45 @@ impl<'a> Writer<'a> {
         unavailable(format!(
             "{spoiled} deletes or compacts its records before they are read"
         ))
+    }
+
+    /// Points out what the patterns do not match. A backup of nothing would let all else expire.
+    fn check_patterns(&self, cut: &Cut) -> std::result::Result<(), String> {
+        let State {
+            stuck,
+            excluded,
+            restoring,
+            ..
+        } = &cut.state;
+        let names = cut
+            .settings
+            .keys()
+            .chain(stuck.keys())
+            .chain(excluded)
+            .chain(restoring);
+        let names = Vec::from_iter(names.map(String::as_str));
+        let saves_nothing = names.len() == excluded.len();
+        if saves_nothing && self.job.topics != Job::default().topics {
+            return Err("no topic matches the pattern; for several topics, write 'a|b'".to_owned());
+        }
+        if saves_nothing && !self.job.exclude.is_empty() && !names.is_empty() {
+            return Err("every topic is excluded".to_owned());
+        }
+
+        for (flag, pattern) in [
+            ("--topics", &self.job.topics),
+            ("--exclude", &self.job.exclude),
+        ] {
+            for warning in Matches::of(flag, "topic", pattern, &names)?.warnings() {
+                tracing::warn!("{warning}");
+            }
+        }
+        Ok(())
+    }
+
+    fn has_clock_jumped(&mut self) -> bool {
+        let now = self.archive.runtime.now();
+        self.clock.observe(now.monotonic, now.wall)
     }
 
     fn may_end(&self) -> bool {

@@ -2,14 +2,14 @@
 
 use std::collections::VecDeque;
 
-use milena_batch::crc32c;
+use milena_batch::{Batch, crc32c};
 use milena_client::Bytes;
 use milena_runtime::Lane;
 use milena_runtime::sync::oneshot;
 
 use crate::archive::Archive;
 use crate::error::{Result, unavailable};
-use crate::format::{Extent, Run, pack_key, seal};
+use crate::format::{Extent, Run, pack_key, retention_time, seal};
 
 /// A pack is closed once it has so many bytes. With the uploads, this bounds the memory.
 const PACK_BYTES: usize = 4 << 20;
@@ -17,7 +17,6 @@ const UPLOADS_MAX: usize = 4;
 
 pub(super) struct Packer {
     archive: Archive,
-    backup_id: String,
     series: u32,
     /// The closed packs. The store has them after [`Packer::flush`].
     pub run: Run,
@@ -34,10 +33,9 @@ struct Upload {
 }
 
 impl Packer {
-    pub fn new(archive: &Archive, backup_id: &str, series: u32) -> Packer {
+    pub fn new(archive: &Archive, series: u32) -> Packer {
         Packer {
             archive: archive.clone(),
-            backup_id: backup_id.to_owned(),
             series,
             run: Run {
                 id: archive.new_id(),
@@ -51,13 +49,20 @@ impl Packer {
     }
 
     /// Adds the batches that take the log `log` from the end `from` to the end `to`.
-    pub fn add(&mut self, log: u64, from: i64, to: i64, batches: Bytes) {
+    pub fn add(&mut self, log: u64, from: i64, to: i64, batches: &[Batch]) {
+        let times = || batches.iter().filter_map(retention_time);
+        let times_ms = times().min().zip(times().max());
+
+        // A copy, so that a few batches do not keep a whole response in memory.
+        let pieces = Vec::from_iter(batches.iter().map(|batch| &batch.bytes[..]));
+        let batches = Bytes::from(pieces.concat());
         self.extents.push(Extent {
             log,
             from,
             to,
             bytes: u32::try_from(batches.len()).expect("they came in one response"),
             crc: crc32c(&batches),
+            times_ms,
         });
         self.open_bytes += batches.len();
         self.bodies.push(batches);
@@ -100,11 +105,10 @@ impl Packer {
         });
 
         let archive = self.archive.clone();
-        let backup_id = self.backup_id.clone();
         self.archive
             .runtime
             .spawn(Lane::Data, "backup-upload", async move {
-                let _ = sender.send(archive.add(&backup_id, &key, content).await);
+                let _ = sender.send(archive.add(&key, content).await);
             });
     }
 

@@ -25,7 +25,7 @@ pub(super) struct Reporter<'a> {
     runtime: Runtime,
     tell: Tell<'a>,
     publisher: Publisher,
-    status: BackupStatus,
+    pub status: BackupStatus,
     /// Whether somebody relies on this writer. A command with a mistyped URL leaves no finding behind.
     pub is_established: bool,
     /// What the log has said already.
@@ -46,18 +46,13 @@ impl<'a> Reporter<'a> {
             publisher: Publisher::new(&client.with_own_connections()),
             status: BackupStatus {
                 url: url.to_owned(),
-                checkpoint_ms: None,
                 interval_ms: interval.map(|interval| interval.as_millis() as u64),
-                problem: None,
+                ..BackupStatus::default()
             },
             is_established: false,
             left_out: BTreeSet::new(),
             is_unpublished: false,
         }
-    }
-
-    pub fn knows_checkpoint(&self) -> bool {
-        self.status.checkpoint_ms.is_some()
     }
 
     pub fn complete_at(&mut self, time_ms: i64) {
@@ -77,7 +72,8 @@ impl<'a> Reporter<'a> {
         self.is_established = true;
 
         (self.tell)(Event::Saved(id, checkpoint));
-        let problem = checkpoint.state.stuck.values().next().cloned();
+        self.status.damage.clone_from(&checkpoint.contents.damage);
+        let problem = checkpoint.state.problem().cloned();
         if problem.is_none() {
             self.complete_at(id.time_ms);
         }
@@ -96,10 +92,23 @@ impl<'a> Reporter<'a> {
             }
         }
         self.status.problem = problem;
-        if !self.is_established {
-            return;
+        if self.is_established {
+            self.publish().await;
         }
+    }
 
+    /// Tells the cluster that a single run has failed, if `known` shows that it relies on such runs.
+    pub async fn failed(&mut self, known: BackupStatus, reason: String) {
+        if !self.is_established && known.interval_ms.is_none() {
+            self.status = BackupStatus {
+                problem: Some(reason),
+                ..known
+            };
+            self.publish().await;
+        }
+    }
+
+    async fn publish(&mut self) {
         let publishing = self.publisher.publish(&self.status);
         if let Ok(published) = self.runtime.timeout(PUBLISH_TIMEOUT, publishing).await {
             if let Err(error) = &published

@@ -1,11 +1,13 @@
 //! Copies the batches of a cluster into a series, up to a cut.
 
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use milena_client::{Bytes, Client};
+use milena_client::{Client, RpcClient};
 use milena_mirror::Trouble;
+use milena_mirror::follow::Follower;
 use milena_mirror_client::source::{self, Answer, Wanted};
 use milena_runtime::BoxFuture;
 use milena_types::{ErrorCode, Instant, LeaderEpoch, NodeId, Offset};
@@ -27,15 +29,14 @@ const FETCH_WAIT: Duration = Duration::from_millis(500);
 /// The pause after a fetch without batches, as under a quota.
 const EMPTY_FETCH_DELAY: Duration = Duration::from_millis(50);
 
-type Answers = Vec<milena_mirror_client::Result<Answer>>;
-
 pub(super) struct Series {
     pub number: u32,
     /// Its runs lack that of the packer.
     pub contents: Contents,
     packer: Packer,
-    /// For each log, the epoch whose leader has shown that it continues the log.
-    checked: BTreeMap<u64, LeaderEpoch>,
+    /// For each log, the leader that has shown on its present connection that it continues the log.
+    checked: BTreeMap<u64, (NodeId, LeaderEpoch)>,
+    connections: BTreeMap<NodeId, RpcClient>,
     /// A partition that has deleted or compacted records of the current cut before they were read.
     spoiled_by: Option<String>,
 }
@@ -51,12 +52,13 @@ pub(super) enum Reach {
 }
 
 impl Series {
-    pub fn new(archive: &Archive, backup_id: &str, number: u32, contents: Contents) -> Series {
+    pub fn new(archive: &Archive, number: u32, contents: Contents) -> Series {
         Series {
             number,
             contents,
-            packer: Packer::new(archive, backup_id, number),
+            packer: Packer::new(archive, number),
             checked: BTreeMap::new(),
+            connections: BTreeMap::new(),
             spoiled_by: None,
         }
     }
@@ -69,6 +71,7 @@ impl Series {
         deadline: Instant,
     ) -> BoxFuture<'a, Result<Reach>> {
         Box::pin(async move {
+            self.connect(client, cut).await?;
             self.adopt(cut);
             let mut by_leader = BTreeMap::<NodeId, VecDeque<&Led>>::new();
             for (_, topic) in cut.layout.saved() {
@@ -108,6 +111,21 @@ impl Series {
             contents.runs.push(self.packer.run.clone());
         }
         Ok(contents)
+    }
+
+    /// A partition can lose records and write others at their offsets, but only with a new leader or a
+    /// new process. So a check lasts for one epoch and one connection, which all fetches use.
+    async fn connect(&mut self, client: &Client, cut: &Cut) -> Result<()> {
+        self.connections
+            .retain(|_, connection| connection.broken().is_none());
+        self.checked
+            .retain(|_, (leader, _)| self.connections.contains_key(leader));
+        for broker in &cut.layout.brokers {
+            if let Entry::Vacant(entry) = self.connections.entry(*broker) {
+                entry.insert(client.connection(*broker).await?);
+            }
+        }
+        Ok(())
     }
 
     /// Gives the contents the topics, partitions and starts of `cut`.
@@ -185,10 +203,13 @@ impl Series {
                 wanted.push(Wanted {
                     partition: &led.name,
                     route: &led.route,
-                    offset: Offset(self.log(led).end - i64::from(self.needs_check(led))),
+                    offset: self.follower(led).fetch_offset(Offset(self.log(led).end)),
                 });
             }
-            fetches.push(fetch(client, queue[0].leader, wanted, max_bytes));
+            let connection = self.connections[&queue[0].leader].clone();
+            fetches.push(async move {
+                source::fetch(&connection, &wanted, FETCH_WAIT, max_bytes).await
+            });
         }
         let fetched = join_all(fetches).await;
 
@@ -243,7 +264,7 @@ impl Series {
         let now_ms = client.runtime().clock.wall().get();
         let tombstone_ms = cut.settings[led.name.topic.as_str()].number("delete.retention.ms");
         let fetch = Fetch {
-            is_check: self.needs_check(led),
+            follower: self.follower(led),
             goal: cut.ends[&led.name],
             high_watermark: answer.offsets.end.get(),
             horizon_ms: now_ms.saturating_sub(tombstone_ms.unwrap_or(0)),
@@ -263,43 +284,53 @@ impl Series {
                     self.spoiled_by = Some(led.name.to_string());
                 }
                 if !batches.is_empty() {
-                    // A copy, so that a few batches do not keep a whole response in memory.
-                    let pieces = Vec::from_iter(batches.iter().map(|batch| &batch.bytes[..]));
-                    let bytes = Bytes::from(pieces.concat());
-                    self.contents.bytes += bytes.len() as u64;
-                    self.packer.add(log.id, from, log.end, bytes);
+                    self.contents.bytes += batches
+                        .iter()
+                        .map(|batch| batch.bytes.len() as u64)
+                        .sum::<u64>();
+                    self.packer.add(log.id, from, log.end, &batches);
                 }
             }
-            Step::CopyAnew(reason) => {
+            Step::CopyAnew(trouble) => {
+                let has_diverged = matches!(trouble, Trouble::Differs(_));
+                let reason = if has_diverged {
+                    "it has other batches than were saved"
+                } else {
+                    "compaction has overtaken the backup"
+                };
                 tracing::warn!("{} is copied anew: {reason}", led.name);
                 log = SavedLog::begin(
                     &mut self.contents.next_log_id,
                     cut.starts[&led.name],
                     now_ms,
                 );
+                log.has_diverged = has_diverged;
             }
         }
 
-        self.checked.insert(log.id, led.route.epoch);
+        self.checked.insert(log.id, (led.leader, led.route.epoch));
         *self.log_mut(led) = log;
         Ok(true)
     }
 
     /// Returns whether the log of `led` has reached `cut`, and notes that in the log.
     fn finish(&mut self, cut: &Cut, led: &Led) -> bool {
-        let is_done = self.log(led).end >= cut.ends[&led.name] && !self.needs_check(led);
+        let is_done =
+            self.log(led).end >= cut.ends[&led.name] && self.follower(led) == Follower::Following;
         if is_done {
             let log = self.log_mut(led);
-            log.current_ms = log.current_ms.max(cut.began_ms);
+            log.current_ms = log.current_ms.max(cut.began_ms).min(cut.ended_ms);
             log.was_complete = true;
         }
         is_done
     }
 
-    /// A partition can lose records and write others at their offsets, but only in a new epoch.
-    fn needs_check(&self, led: &Led) -> bool {
+    fn follower(&self, led: &Led) -> Follower {
         let log = self.log(led);
-        log.start < log.end && self.checked.get(&log.id) != Some(&led.route.epoch)
+        if self.checked.get(&log.id) == Some(&(led.leader, led.route.epoch)) {
+            return Follower::Following;
+        }
+        Follower::new(log.position())
     }
 
     fn log(&self, led: &Led) -> &SavedLog {
@@ -310,14 +341,4 @@ impl Series {
         let topic = self.contents.topics.get_mut(led.name.topic.as_str());
         &mut topic.expect("the cut was adopted").logs[led.name.partition.get() as usize]
     }
-}
-
-async fn fetch(
-    client: &Client,
-    leader: NodeId,
-    wanted: Vec<Wanted<'_>>,
-    max_bytes: i32,
-) -> Result<Answers> {
-    let connection = client.connection(leader).await?;
-    Ok(source::fetch(&connection, &wanted, FETCH_WAIT, max_bytes).await?)
 }

@@ -6,22 +6,27 @@
 use std::time::Duration;
 
 use milena_client::Client;
+use milena_mirror_client::backups::CLOCK_SKEW_MAX_MS;
+use milena_probe::always;
 use milena_runtime::{Lane, Task};
 use milena_types::Instant;
-use serde::Serialize;
 
 use super::cut::Cut;
-use super::expiry::delete_series_before;
+use super::expiry::{self, delete_expired};
 use super::job::Job;
-use super::layout::Layout;
+use super::ownership::{check_owner, check_quorum};
 use super::series::{Reach, Series};
 use crate::archive::Archive;
-use crate::error::{Error, Result, refuse, unavailable};
+use crate::error::{Error, Result};
 use crate::format::{
-    Checkpoint, CheckpointId, Contents, HEAD, Head, IDENTITY, Identity, progress_key, seal,
+    Checkpoint, CheckpointId, Contents, HEAD, Head, IDENTITY, Identity, pack_key, pack_keys,
+    progress_key, seal,
 };
+use crate::history;
 
-const USUAL_RETENTION_MS: u64 = 7 * 24 * 3_600_000;
+/// How often a writer lists all its packs, and renews the identity before a rule of the bucket
+/// deletes it for its age.
+const AUDIT_INTERVAL: Duration = Duration::from_secs(3_600);
 
 /// After this time, a long copy stores its progress and goes on with a new cut.
 const COPY_TIME: Duration = Duration::from_secs(10);
@@ -34,6 +39,9 @@ pub(super) struct Session<'a> {
     archive: &'a Archive,
     identity: Identity,
     head: Head,
+    /// The checkpoint that the head names.
+    pub last: Option<Checkpoint>,
+    audit_at: Instant,
     current: Series,
     next: Option<Series>,
     /// The task that deletes the series before this number.
@@ -57,7 +65,9 @@ impl<'a> Session<'a> {
         identity: Identity,
     ) -> Result<Session<'a>> {
         // The last writer may have died between a checkpoint and the head.
-        let mut head: Head = archive.read(HEAD).await?;
+        let mut head: Head = archive.read_current(HEAD).await?;
+        archive.set_landmark(head.last);
+        archive.check_mounted().await?;
         let mut known = Vec::from_iter(head.last);
         for series in archive.series_from(head.first_series).await? {
             known.extend(archive.checkpoints_around(series, i64::MAX).await?);
@@ -67,19 +77,22 @@ impl<'a> Session<'a> {
             head.retention_ms = Some(retention.as_millis() as u64);
         }
 
-        let current = match known.into_iter().max_by_key(|id| (id.series, id.time_ms)) {
+        let mut last = None;
+        let current = match head.last {
             Some(id) => {
-                let mut contents = archive.checkpoint(id).await?.contents;
+                let mut contents = last.insert(archive.checkpoint(id).await?).contents.clone();
                 contents.missed.clear();
-                resume(archive, &identity, id.series, contents).await?
+                resume(archive, id.series, contents).await?
             }
-            None => resume(archive, &identity, head.first_series, Contents::default()).await?,
+            None => resume(archive, head.first_series, Contents::default()).await?,
         };
         Ok(Session {
             client,
             archive,
             identity,
             head,
+            last,
+            audit_at: archive.runtime.clock.now(),
             current,
             next: None,
             expiry: None,
@@ -88,47 +101,59 @@ impl<'a> Session<'a> {
 
     /// Brings the current series up to `cut`.
     pub async fn save(&mut self, cut: &Cut) -> Result<Round> {
-        self.check_cluster(&cut.layout).await?;
+        self.check_cluster(cut).await?;
+        self.audit().await?;
+
+        // Times never go back within a series, so this one would stay in the future.
+        let is_ahead =
+            |last: CheckpointId| last.series == self.current.number && is_future(last, cut);
+        if self.head.last.is_some_and(is_ahead) && cut.state.stuck.is_empty() {
+            tracing::warn!("the last checkpoint is dated in the future, so a full copy begins");
+            self.begin_next_series().await?;
+        }
 
         let deadline = self.now().after(COPY_TIME);
         match self.current.copy(self.client, cut, deadline).await? {
             Reach::Cut => self.checkpoint(cut).await,
             Reach::Spoiled(partition) => Ok(Round::Spoiled(partition)),
             Reach::Behind(offsets) => {
-                store_progress(self.archive, &self.identity, &mut self.current).await?;
+                store_progress(self.archive, &mut self.current).await?;
                 Ok(Round::Behind(offsets))
             }
         }
     }
 
     /// Applies the retention, and works on the next series until the next checkpoint is `due`.
-    /// `None` if no full copy is needed.
-    pub async fn renew(&mut self, cut: &Cut, due: Instant) -> Result<Option<Round>> {
+    /// `None` if no full copy is needed. The clock has not jumped ahead for `steady_for`.
+    pub async fn renew(
+        &mut self,
+        cut: &Cut,
+        due: Instant,
+        steady_for: Duration,
+    ) -> Result<Option<Round>> {
         // The next series would lack what this one has of a stuck topic.
-        let contents = &self.current.contents;
-        let mut stuck = cut
-            .state
-            .stuck
-            .keys()
-            .filter_map(|name| contents.topics.get(name));
-        if stuck.any(|topic| topic.logs.iter().any(|log| log.start < log.end)) {
+        let last = self.last.as_ref().expect("it follows a checkpoint");
+        if expiry::must_wait(last) {
             return Ok(None);
         }
 
-        let first_ms = contents.first_checkpoint_ms.unwrap_or(cut.ended_ms);
-        let retention_ms = self.head.retention_ms.unwrap_or(USUAL_RETENTION_MS);
-        if self.next.is_none() && cut.ended_ms >= first_ms.saturating_add_unsigned(retention_ms) {
+        if self.next.is_none() && expiry::is_due(&self.head, last, cut.ended_ms, steady_for) {
+            // The current series is about to be the only one.
+            self.audit_at = self.now();
+            if !self.audit().await? {
+                return self.save(cut).await.map(Some);
+            }
+
             // Readers learn that the series are gone before the first object is.
             let head = Head {
                 first_series: self.current.number,
                 ..self.head
             };
-            self.store(HEAD, &head).await?;
+            self.archive.rewrite(HEAD, &head).await?;
             self.head = head;
 
             let number = self.current.number + 1;
-            self.next =
-                Some(resume(self.archive, &self.identity, number, Contents::default()).await?);
+            self.next = Some(resume(self.archive, number, Contents::default()).await?);
         }
         self.start_expiry();
 
@@ -144,7 +169,7 @@ impl<'a> Session<'a> {
             Reach::Cut => next.contents.missed.clear(),
             Reach::Spoiled(partition) => return Ok(Some(Round::Spoiled(partition))),
             Reach::Behind(offsets) => {
-                store_progress(self.archive, &self.identity, next).await?;
+                store_progress(self.archive, next).await?;
                 return Ok(Some(Round::Behind(offsets)));
             }
         }
@@ -156,47 +181,115 @@ impl<'a> Session<'a> {
     /// Returns when the expired series are deleted.
     pub async fn finish_expiry(&mut self) -> Result<()> {
         self.stop_expiry();
-        delete_series_before(self.archive, self.head.first_series).await
+        delete_expired(self.archive, self.head.first_series).await
     }
 
     async fn checkpoint(&mut self, cut: &Cut) -> Result<Round> {
         // The clock may have gone back, or be another machine's.
-        let earliest_ms = self.head.last.map_or(0, |last| last.time_ms + 1);
+        let earliest_ms = match self.head.last {
+            Some(last) if last.series == self.current.number || !is_future(last, cut) => {
+                last.time_ms + 1
+            }
+            _ => 0,
+        };
         let id = CheckpointId {
             time_ms: cut.ended_ms.max(earliest_ms),
             series: self.current.number,
         };
+        always!(
+            Some(id) > self.head.last,
+            "checkpoints sort as they are written"
+        );
 
         let mut checkpoint = Checkpoint {
             previous: self.head.last,
             contents: self.current.flush().await?,
             state: cut.state.clone(),
+            history: Vec::new(),
         };
-        checkpoint
-            .contents
-            .first_checkpoint_ms
-            .get_or_insert(id.time_ms);
+        if checkpoint.contents.first_checkpoint_ms.is_none() {
+            checkpoint.contents.first_checkpoint_ms = Some(id.time_ms);
+            checkpoint.contents.predecessor_ms = self.head.last.map(|last| last.time_ms);
+        }
+        if let (Some(last_id), Some(last)) = (self.head.last, &self.last) {
+            checkpoint.history = history::continued(last_id, last, &checkpoint);
+            checkpoint
+                .history
+                .retain(|change| change.before.series >= self.head.first_series);
+        }
         checkpoint.state.left_out.extend(losses(&self.current));
-        self.store(&id.key(), &checkpoint).await?;
+        self.archive
+            .add(&id.key(), seal(&id.key(), &checkpoint).into())
+            .await?;
 
+        self.archive.set_landmark(Some(id));
+        self.last = Some(checkpoint.clone());
         self.current.contents.first_checkpoint_ms = checkpoint.contents.first_checkpoint_ms;
+        self.current.contents.predecessor_ms = checkpoint.contents.predecessor_ms;
         self.current.contents.missed.clear();
         self.head.last = Some(id);
-        if cut.state.stuck.is_empty() {
+        if cut.state.problem().is_none() {
             self.head.complete_ms = Some(id.time_ms);
         }
-        self.store(HEAD, &self.head).await?;
+        self.archive.rewrite(HEAD, &self.head).await?;
         Ok(Round::Saved(id, Box::new(checkpoint)))
     }
 
-    async fn check_cluster(&mut self, layout: &Layout) -> Result<()> {
+    async fn check_cluster(&mut self, Cut { layout, state, .. }: &Cut) -> Result<()> {
         check_owner(self.archive, &self.identity, layout)?;
+        let saved = self
+            .last
+            .as_ref()
+            .map_or(0, |last| last.state.metadata_offset);
+        check_quorum(self.archive, saved, state.metadata_offset).await?;
+
         if self.identity.offsets_topic_id != layout.offsets_topic_id() {
-            let mut identity: Identity = self.archive.read(IDENTITY).await?;
-            identity.offsets_topic_id = layout.offsets_topic_id();
-            self.store(IDENTITY, &identity).await?;
+            let identity = Identity {
+                offsets_topic_id: layout.offsets_topic_id(),
+                ..self.identity.clone()
+            };
+            self.archive.check_mounted().await?;
+            self.archive.rewrite(IDENTITY, &identity).await?;
             self.identity = identity;
         }
+        Ok(())
+    }
+
+    /// Returns whether the store still has the packs of the current series. If not, no further
+    /// checkpoint of it could be restored, so the next one begins.
+    async fn audit(&mut self) -> Result<bool> {
+        let series = self.current.number;
+        let runs = match (self.head.last, &self.last) {
+            (Some(id), Some(last)) if id.series == series => &last.contents.runs,
+            _ => return Ok(true),
+        };
+
+        // A rule of the bucket takes the oldest pack first.
+        let has_oldest = match runs.first() {
+            Some(run) => self.archive.has(&pack_key(series, &run.id, 0)).await?,
+            None => true,
+        };
+        if has_oldest && self.now() < self.audit_at {
+            return Ok(true);
+        }
+
+        self.archive.check_mounted().await?;
+        self.archive.rewrite(IDENTITY, &self.identity).await?;
+        let Some(key) = self.archive.first_lost(&pack_keys(series, runs)).await? else {
+            self.audit_at = self.now().after(AUDIT_INTERVAL);
+            return Ok(true);
+        };
+
+        let damage = Error::Missing(key).to_string();
+        tracing::warn!("{damage}, so a full copy begins");
+        self.begin_next_series().await?;
+        self.current.contents.damage = Some(damage);
+        Ok(false)
+    }
+
+    async fn begin_next_series(&mut self) -> Result<()> {
+        self.next = None;
+        self.current = resume(self.archive, self.current.number + 1, Contents::default()).await?;
         Ok(())
     }
 
@@ -216,7 +309,7 @@ impl<'a> Session<'a> {
             .archive
             .runtime
             .spawn(Lane::Data, "backup-expiry", async move {
-                while let Err(error) = delete_series_before(&archive, first).await {
+                while let Err(error) = delete_expired(&archive, first).await {
                     tracing::warn!("expired objects are not deleted yet: {error}");
                     archive.runtime.sleep(EXPIRY_RETRY_DELAY).await;
                 }
@@ -230,12 +323,6 @@ impl<'a> Session<'a> {
         }
     }
 
-    async fn store(&self, key: &str, document: &impl Serialize) -> Result<()> {
-        self.archive
-            .add(&self.identity.backup_id, key, seal(key, document).into())
-            .await
-    }
-
     fn now(&self) -> Instant {
         self.archive.runtime.clock.now()
     }
@@ -247,63 +334,35 @@ impl Drop for Session<'_> {
     }
 }
 
-/// Makes an empty prefix the backup of a cluster.
-pub(super) async fn create_backup(archive: &Archive, layout: &Layout) -> Result<Identity> {
-    if !archive.series_from(0).await?.is_empty() {
-        return Err(Error::Missing(IDENTITY.to_owned()));
-    }
-    let identity = Identity {
-        backup_id: archive.new_id(),
-        cluster_id: layout.cluster_id.clone(),
-        offsets_topic_id: layout.offsets_topic_id(),
-    };
-    archive
-        .put(HEAD, seal(HEAD, &Head::default()).into())
-        .await?;
-    archive
-        .put(IDENTITY, seal(IDENTITY, &identity).into())
-        .await?;
-    tracing::warn!("a new backup begins at {}", archive.url);
-    Ok(identity)
-}
-
-/// Fails unless the backup belongs to the cluster. An empty cluster in the place of a lost one must
-/// not add its checkpoints: a restore would choose them, and the retention would delete the others.
-pub(super) fn check_owner(archive: &Archive, identity: &Identity, layout: &Layout) -> Result<()> {
-    let owner = match (&identity.offsets_topic_id, &layout.offsets_topic_id()) {
-        _ if identity.cluster_id != layout.cluster_id => "another cluster",
-        (Some(saved), Some(shown)) if saved != shown => "an earlier cluster with the same id",
-        // A broker with ZooKeeper answers before it knows its topics.
-        (Some(_), None) => return unavailable("the cluster does not show __consumer_offsets"),
-        _ => return Ok(()),
-    };
-    refuse(format!(
-        "{} is the backup of {owner}, {}: choose another prefix",
-        archive.url, identity.cluster_id
-    ))
-}
-
 /// The series `number` with the `contents` of its last checkpoint, or with what was copied since.
-async fn resume(
-    archive: &Archive,
-    identity: &Identity,
-    number: u32,
-    contents: Contents,
-) -> Result<Series> {
-    let progress = archive
-        .read_if_there::<Contents>(&progress_key(number))
-        .await?;
-    let contents = match progress {
-        Some(progress) if progress.bytes > contents.bytes => progress,
-        _ => contents,
-    };
-    Ok(Series::new(archive, &identity.backup_id, number, contents))
+async fn resume(archive: &Archive, number: u32, mut contents: Contents) -> Result<Series> {
+    match archive
+        .read_current::<Contents>(&progress_key(number))
+        .await
+    {
+        Ok(progress) if progress.bytes > contents.bytes => {
+            if archive
+                .first_lost(&pack_keys(number, &progress.runs))
+                .await?
+                .is_none()
+            {
+                contents = progress;
+            }
+        }
+        Err(error) if !error.is_damage() => return Err(error),
+        _ => {}
+    }
+    Ok(Series::new(archive, number, contents))
 }
 
-async fn store_progress(archive: &Archive, identity: &Identity, series: &mut Series) -> Result<()> {
-    let key = progress_key(series.number);
-    let frame = seal(&key, &series.flush().await?);
-    archive.add(&identity.backup_id, &key, frame.into()).await
+async fn store_progress(archive: &Archive, series: &mut Series) -> Result<()> {
+    archive
+        .rewrite(&progress_key(series.number), &series.flush().await?)
+        .await
+}
+
+fn is_future(id: CheckpointId, cut: &Cut) -> bool {
+    id.time_ms > cut.ended_ms + CLOCK_SKEW_MAX_MS
 }
 
 fn losses(series: &Series) -> Vec<String> {

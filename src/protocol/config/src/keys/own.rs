@@ -52,6 +52,9 @@ pub(super) static KEYS: &[Key] = &[
     ),
     key("milena.backup.config", Kind::Text, Null, Any)
         .supported("The properties file of a continuous backup that this node runs."),
+    key("milena.backup.logins.enable", Kind::Boolean, Text("false"), Any).supported(
+        "Whether a backup with Alter on the cluster gets the hashes of the SCRAM passwords.",
+    ),
     key("milena.connect.allowed.paths", Kind::List, Null, Items).supported(
         "The directories and files that connectors may read and write. If not set: none on a \
          secured node without an authorizer, otherwise all. The node's own configuration, keys and \

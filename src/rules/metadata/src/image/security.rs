@@ -172,7 +172,7 @@ impl Image {
     }
 
     /// The SCRAM credentials by user from `first` on, each with the code of its mechanism.
-    pub(crate) fn scram_credentials_from(
+    pub fn scram_credentials_from(
         &self,
         first: &str,
     ) -> impl Iterator<Item = (&str, i8, &ScramCredential)> + use<'_> {

@@ -75,6 +75,8 @@ pub(crate) struct Coordinators {
     pub(crate) transaction_requests: TransactionRequests,
     /// For the lag of groups. Only a scrape opens them.
     pub(crate) lag_connections: Arc<BrokerConnections>,
+    /// For the cuts of backups.
+    pub(crate) hold_connections: BrokerConnections,
     /// The rebalances of all groups that this process has coordinated.
     pub(crate) rebalances: Counter,
     /// The level of the feature `transaction.version`.
@@ -140,6 +142,7 @@ impl Coordinators {
             marker_writer,
             transaction_requests,
             lag_connections: Arc::new(connections("lag")),
+            hold_connections: connections("hold"),
             rebalances,
             transaction_version,
         }

@@ -13,7 +13,7 @@ use milena_log::{AppendError, Log, LogView, OFFSET_MAX};
 use milena_metadata::Image;
 use milena_mirror::compare::has_same_content;
 use milena_mirror::cut_over::PRODUCER_ID_RANGE;
-use milena_mirror::{Gate, OpenTransaction, Position, Truncation};
+use milena_mirror::{Gate, OpenTransaction, Phase, Position, Truncation};
 use milena_probe::reachable;
 use milena_replica::{Acks, Event};
 use milena_types::{ErrorCode, LeaderEpoch, LogEndOffset, Offset, TopicIdPartition};
@@ -38,6 +38,8 @@ pub(crate) struct CopyRules {
     has_own_retention: bool,
     /// Whether producers of another cluster may come here, also after their mirror is deleted.
     expects_stragglers: bool,
+    /// Whether the restore of a backup is still filling the topic.
+    pub(super) is_half_restored: bool,
 }
 
 impl CopyRules {
@@ -45,7 +47,7 @@ impl CopyRules {
         gate: Gate::ORDINARY,
         truncation: None,
         has_own_retention: false,
-        expects_stragglers: false,
+        expects_stragglers: false, is_half_restored: false,
     };
 
     pub(crate) fn of(image: &Image, id: TopicIdPartition) -> CopyRules {
@@ -55,7 +57,7 @@ impl CopyRules {
             gate: image.gate(id.topic_id, id.partition),
             truncation: state.ok().and_then(|state| state.truncation),
             has_own_retention: mirror.is_some_and(|mirror| mirror.options.overrides_retention()),
-            expects_stragglers: image.supports_mirrors(),
+            expects_stragglers: image.supports_mirrors(), is_half_restored: image.copy_phase(id.topic_id) == Some(Phase::Restoring),
         }
     }
 }

@@ -154,7 +154,7 @@ impl State {
     /// Sends clients away until the restored records are there. A consumer would take the log for
     /// empty, and after a failover it would lose its position.
     fn check_restored(&self) -> Result<(), ErrorCode> {
-        if self.awaits_restore() {
+        if self.awaits_restore() || self.copy.is_half_restored {
             return Err(ErrorCode::NotLeaderOrFollower);
         }
         Ok(())

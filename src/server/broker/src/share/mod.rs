@@ -191,6 +191,7 @@ impl Shares {
         group_id: &Str,
         partition: &Arc<Partition>,
     ) -> Result<Arc<Delivery>, ErrorCode> {
+        partition.check_restored()?;
         let leader_epoch = partition.readable(LeaderEpoch::UNKNOWN).await?.leader_epoch;
 
         let (delivery, is_new) = self

@@ -1,13 +1,19 @@
 //! When a running replica compares its log with a leader's; [`crate::foreign`] says how.
 
+use std::time::Duration;
+
 use milena_quorum::{Endpoint, Peer, Request};
 use milena_runtime::sync::oneshot;
 use milena_runtime::{BoxFuture, Lane};
+use milena_tiering::quorums::recoveries;
 use milena_types::Offset;
 
+use crate::MetaLogError;
 use crate::driver::Driver;
 use crate::foreign::{OwnLog, Verdict};
 use crate::peers::{Peers, Reply, SendError};
+
+const SEARCH_INTERVAL: Duration = Duration::from_secs(5);
 
 impl Driver {
     /// Sends a fetch, after a comparison unless this leader has answered the previous fetch. A
@@ -89,11 +95,52 @@ impl Driver {
         held_reply
     }
 
+    /// Parts that were recovered apart have no voter in common, so they exchange no message when
+    /// the network between them is back. Therefore their leaders ask the bootstrap servers.
+    pub(super) fn search_other_recovery(&mut self) {
+        let must_search =
+            self.quorum.leadership().is_self && recoveries(self.quorum.log_end().end) > 0;
+        let Some(peers) = self.messages.peers.as_ref().filter(|_| must_search) else {
+            self.next_search = None;
+            return;
+        };
+        let now = self.rt.clock.now();
+        if self.next_search.is_some_and(|next| now < next) {
+            return;
+        }
+        self.next_search = Some(now.after(SEARCH_INTERVAL));
+
+        for (server, index) in peers.bootstrap.iter().zip(0..u16::MAX) {
+            if peers.names_only_itself || peers.endpoints.contains(server) {
+                continue;
+            }
+            let own = self.own_log(peers);
+            let inbox = self.inbox.clone();
+            let endpoints = [server.clone()];
+            self.rt.spawn(Lane::Control, "metalog compare", async move {
+                let verdict = own.compare_in_any_epoch(Peer::Bootstrap(index), &endpoints);
+
+                // A leader of the old quorum is foreign too, but it must not stop this one.
+                if let Ok(Verdict::Foreign(error)) = verdict.await
+                    && matches!(
+                        error,
+                        MetaLogError::RecoveredApart { .. } | MetaLogError::Replaced { .. }
+                    )
+                {
+                    inbox.report(|reports| {
+                        reports.failed.get_or_insert(error);
+                    });
+                }
+            });
+        }
+    }
+
     fn own_log(&self, peers: &Peers) -> OwnLog {
         OwnLog {
             port: peers.port.clone(),
             directory: self.directory.clone(),
             epoch: self.quorum.epoch(),
+            end: self.quorum.log_end().end,
             view: Some(self.log.view()),
             snapshot: self.snapshots.newest(),
             is_founder: false,

@@ -66,6 +66,8 @@ pub(crate) struct Driver {
     pub(crate) trash: DeletionQueue,
     pub(crate) snapshots: Snapshots,
     pub(crate) uncommitted: Uncommitted,
+    /// When the leader of a recovered quorum next looks for another one.
+    pub(crate) next_search: Option<Instant>,
 }
 
 /// The appended batches that are not committed: the end offset and size of each.
@@ -155,9 +157,11 @@ impl Driver {
             let has_room = !stopping && (!is_full || !self.quorum.leadership().is_self);
             sometimes!("metalog: appends wait for commits", !has_room && !stopping);
 
+            self.search_other_recovery();
+
             let rt = &self.rt;
             let handover = handover.filter(|until| *until > rt.now().monotonic);
-            let due = [self.quorum.next_deadline(), handover]
+            let due = [self.quorum.next_deadline(), handover, self.next_search]
                 .into_iter()
                 .flatten()
                 .min();

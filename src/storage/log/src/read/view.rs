@@ -134,6 +134,15 @@ impl LogView {
         LastStableOffset(stable)
     }
 
+    /// The first offsets of the transactions without a marker, in order.
+    pub fn open_transactions(&self) -> Vec<Offset> {
+        self.transactions
+            .open()
+            .iter()
+            .map(|(first, _)| *first)
+            .collect()
+    }
+
     /// The size of all batches in bytes.
     pub fn bytes(&self) -> u64 {
         self.rolled.bytes() + u64::from(self.active.size)

@@ -2,15 +2,14 @@
 
 use clap::Args;
 use milena_backup::format::{Checkpoint, CheckpointId};
-use milena_backup::{Verification, verify};
+use milena_backup::{Verification, history, verify};
 use milena_runtime::Runtime;
-use milena_terminal::input::time::parse_time;
 use milena_terminal::{Problem, output};
 use milena_types::Timestamp;
 use serde_json::{Value, json};
 
 use super::show::{self, Pace};
-use super::store::StoreFlags;
+use super::store::{StoreFlags, parse_at};
 
 #[derive(Args)]
 #[command(after_help = "\
@@ -21,8 +20,11 @@ pub struct List {
     #[command(flatten)]
     store: StoreFlags,
     /// Show the last checkpoint up to this time; without a zone it is UTC [default: the last of all]
-    #[arg(long, value_name = "TIME", value_parser = parse_time)]
+    #[arg(long, value_name = "TIME", value_parser = parse_at)]
     at: Option<Timestamp>,
+    /// Read every checkpoint, for the whole history of the topics
+    #[arg(long)]
+    full_history: bool,
     /// Print JSON, with the time of every checkpoint
     #[arg(long)]
     json: bool,
@@ -47,7 +49,10 @@ impl List {
 
         let (id, damage) = archive.find(self.at.map(Timestamp::get)).await?;
         damage.iter().for_each(output::problem);
-        let checkpoint = archive.checkpoint(id).await?;
+        let mut checkpoint = archive.checkpoint(id).await?;
+        if self.full_history {
+            checkpoint.history = history::scan(&archive).await?;
+        }
         if self.json {
             output::line(output::printable_json(
                 &as_json(&all, id, &checkpoint).to_string(),
@@ -57,6 +62,11 @@ impl List {
 
         output::line("");
         show::summary(id, &checkpoint);
+        let settings = checkpoint.state.cluster_settings.iter();
+        show::settings(
+            settings.filter_map(|(key, value)| Some((key, value.as_ref()?))),
+            &checkpoint.state,
+        );
         output::line("");
         show::topics(
             checkpoint
@@ -65,6 +75,12 @@ impl List {
                 .iter()
                 .map(|(name, topic)| (name.as_str(), topic)),
         );
+        if !checkpoint.history.is_empty() {
+            output::line("");
+        }
+        for change in &checkpoint.history {
+            output::line(output::printable(&change.to_string()));
+        }
         Ok(())
     }
 }
@@ -74,8 +90,8 @@ fn print_series(all: &[CheckpointId]) {
     for ids in all.chunk_by(|one, next| one.series == next.series) {
         rows.push(vec![
             ids[0].series.to_string(),
-            show::time(ids[0]),
-            show::time(ids[ids.len() - 1]),
+            ids[0].time(),
+            ids[ids.len() - 1].time(),
             ids.len().to_string(),
         ]);
     }
@@ -104,6 +120,12 @@ fn as_json(all: &[CheckpointId], id: CheckpointId, checkpoint: &Checkpoint) -> V
         "groups": Vec::from_iter(state.groups.keys()),
         "whole_transactions": state.has_whole_transactions,
         "not_saved": state.left_out,
+        "problem": state.problem(),
+        "history": checkpoint.history,
+        "users": state.users,
+        "users_without_login": state.users_without_login(),
+        "cluster_settings": state.cluster_settings,
+        "group_settings": state.group_settings,
     })
 }
 
@@ -127,11 +149,13 @@ impl Verify {
         show::left_out(&found.left_out);
         found.damage.iter().for_each(output::problem);
         if !found.damage.is_empty() {
-            return Err("the backup is damaged; start a new one under another prefix".to_owned());
+            return Err("the backup is damaged; start a new one under another prefix, and see `restore --skip-damage`".to_owned());
         }
-        if found.checkpoints == 0 {
-            return Err("the backup has no checkpoint yet".to_owned());
+        let last = found.last.ok_or("the backup has no checkpoint yet")?;
+        if found.is_incomplete {
+            return Err("no object is damaged, but the last checkpoint is incomplete".to_owned());
         }
+        output::line(format_args!("the last checkpoint is {}", last.time()));
         output::line(format_args!("the backup is sound ({})", counts(&found)));
         Ok(())
     }

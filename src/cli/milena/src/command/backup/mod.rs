@@ -1,6 +1,7 @@
 //! `milena backup`: saves a cluster in an object store, and restores it as of a moment.
 
 mod inspect;
+mod rehearse;
 mod restore;
 mod save;
 mod show;
@@ -13,8 +14,9 @@ use milena_terminal::Problem;
 /// Save a cluster in a bucket or a directory, and restore it as of a moment.
 #[derive(Args)]
 #[command(after_help = "\
-The file of --config may have url, interval, retention, hold, topics, exclude, offset.topics and \
-schema.topics, and option.NAME for the store, such as option.aws_endpoint. A node runs the backup \
+The file of --config may have url, interval, retention, hold, topics, exclude, offset.topics, \
+schema.topics, may.lack, rehearse.interval, rehearse.budget and rehearse.directory, \
+and option.NAME for the store, such as option.aws_endpoint. A node runs the backup \
 of the file that milena.backup.config names.")]
 pub struct Backup {
     #[command(subcommand)]
@@ -29,6 +31,8 @@ enum Action {
     List(inspect::List),
     /// Read a whole backup, and name each object that is missing, cut or changed
     Verify(inspect::Verify),
+    /// Restore into a node that is thrown away, read the result, and estimate the time of a restore
+    Rehearse(rehearse::Rehearse),
     /// Restore a whole cluster into an empty one, or some topics into a live one
     Restore(restore::Restore),
 }
@@ -40,6 +44,7 @@ pub async fn run(host: &Host, backup: Backup) -> Result<(), Problem> {
         Action::Run(save) => save.run(host).await,
         Action::List(list) => list.run(runtime).await,
         Action::Verify(verify) => verify.run(runtime).await,
+        Action::Rehearse(rehearse) => Box::pin(rehearse.run(runtime)).await,
         Action::Restore(restore) => restore.run(runtime).await,
     }
 }

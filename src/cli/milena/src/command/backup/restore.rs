@@ -1,15 +1,14 @@
 //! `milena backup restore`.
 
 use clap::Args;
-use milena_backup::restorer::{Progress, Request, prepare, restore};
+use milena_backup::restorer::{Progress, Purpose, Request, prepare, restore};
 use milena_config::parse_set;
 use milena_runtime::Runtime;
-use milena_terminal::input::time::parse_time;
 use milena_terminal::{Problem, output};
 use milena_types::Timestamp;
 
 use super::show::{self, Pace};
-use super::store::StoreFlags;
+use super::store::{StoreFlags, parse_at};
 use crate::command::Bootstrap;
 
 #[derive(Args)]
@@ -23,7 +22,7 @@ pub struct Restore {
     #[command(flatten)]
     store: StoreFlags,
     /// Take the last checkpoint up to this time; without a zone it is UTC [default: the last of all]
-    #[arg(long, value_name = "TIME", value_parser = parse_time)]
+    #[arg(long, value_name = "TIME", value_parser = parse_at)]
     at: Option<Timestamp>,
     /// Restore only the topics that this regular expression matches as a whole, and no ACLs or quotas
     #[arg(long, value_name = "PATTERN")]
@@ -40,16 +39,28 @@ pub struct Restore {
     /// Leave out the ACLs
     #[arg(long)]
     without_acls: bool,
+    /// Leave out the settings of the cluster and of groups
+    #[arg(long)]
+    without_settings: bool,
+    /// Leave out the saved logins
+    #[arg(long)]
+    without_logins: bool,
+    /// Restore a topic even if the registry of this cluster lacks its schemas
+    #[arg(long)]
+    without_schemas: bool,
+    /// Go past objects that are missing, cut or changed, and name the lost offsets
+    #[arg(long)]
+    skip_damage: bool,
     /// The number of replicas [default: as saved]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(i16).range(1..))]
     replication_factor: Option<i16>,
     /// A setting of the topics, whatever was saved; may be given several times
     #[arg(long = "set", value_name = "KEY=VALUE")]
     settings: Vec<String>,
-    /// Restore a topic even if the checkpoint is older than its retention.ms
+    /// Restore a topic even if its retention will delete most of its records
     #[arg(long)]
     let_expire: bool,
-    /// Only show what would be restored
+    /// Only read and check what would be restored
     #[arg(long)]
     dry_run: bool,
     #[command(flatten)]
@@ -66,6 +77,15 @@ impl Restore {
             groups: self.groups,
             lets_expire: self.let_expire,
             skips_acls: self.without_acls,
+            skips_settings: self.without_settings,
+            skips_logins: self.without_logins,
+            skips_schemas: self.without_schemas,
+            skips_damage: self.skip_damage,
+            purpose: if self.dry_run {
+                Purpose::DryRun
+            } else {
+                Purpose::Restore
+            },
             replication_factor: self.replication_factor,
             ..Request::default()
         };
@@ -82,12 +102,21 @@ impl Restore {
                 .iter()
                 .map(|(name, topic)| (name.as_str(), &topic.saved)),
         );
+        show::settings(plan.cluster_settings.iter(), &plan.state);
         show::limits(&plan.state);
+        for what in &plan.lost {
+            output::line(format_args!("lost: {what}"));
+        }
         output::flush();
         plan.warnings.iter().for_each(output::problem);
 
         let counts = show::counts(plan.topics.len(), plan.groups.len(), &plan.state);
-        let what = format!("checkpoint {} ({counts})", show::time(plan.id));
+        let extent = if plan.lost.is_empty() {
+            ""
+        } else {
+            "what is left of "
+        };
+        let what = format!("{extent}checkpoint {} ({counts})", plan.id.time());
         if self.dry_run {
             output::line(format_args!("would restore {what}"));
             return Ok(());

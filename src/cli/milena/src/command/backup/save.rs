@@ -4,10 +4,11 @@ use std::time::Duration;
 
 use clap::Args;
 use milena_backup::Archive;
-use milena_backup::writer::{self, Event, Job, Mode};
+use milena_backup::format::Part;
+use milena_backup::writer::{Event, Job, Mode};
 use milena_config::Endpoint;
 use milena_host::Host;
-use milena_services::backup::{BackupConfig, CheckpointAge, until_signal};
+use milena_services::backup::{self, BackupConfig, CheckpointAge};
 use milena_terminal::input::time::parse_duration;
 use milena_terminal::{Problem, output};
 
@@ -45,6 +46,13 @@ pub struct Save {
     /// Never delay the commits of a Milena; a transaction may then come back in part
     #[arg(long)]
     no_hold: bool,
+    /// Go on without what can no longer be read: groups, acls, quotas, cluster-settings,
+    /// group-settings, users or logins
+    #[arg(long, value_name = "PARTS", value_delimiter = ',')]
+    may_lack: Vec<Part>,
+    /// Go on although the backup that the cluster remembers at this URL is gone
+    #[arg(long, requires = "once")]
+    start_anew: bool,
     /// Serve /metrics at this address, without a login
     #[arg(long, value_name = "HOST:PORT", value_parser = Endpoint::parse, conflicts_with = "once")]
     metrics: Option<Endpoint>,
@@ -55,10 +63,11 @@ pub struct Save {
 impl Save {
     pub async fn run(self, host: &Host) -> Result<(), Problem> {
         let runtime = &host.runtime();
-        let config = BackupConfig::read(self.config.as_deref(), self.to.as_deref())?;
-        config.create_directory();
-        let BackupConfig { location, job } = config;
-        let job = Job {
+        let mut config = BackupConfig::read(self.config.as_deref(), self.to.as_deref())?;
+        let mut job = config.job;
+        job.may_lack.extend(self.may_lack);
+        config.job = Job {
+            starts_anew: self.start_anew,
             interval: self.interval.unwrap_or(job.interval),
             retention: self.retention.or(job.retention),
             holds_commits: job.holds_commits && !self.no_hold,
@@ -66,10 +75,10 @@ impl Save {
             exclude: self.exclude.unwrap_or(job.exclude),
             ..job
         };
-        let archive = Archive::open(runtime, &location)?;
+        let archive = Archive::open(runtime, &config.location)?;
         let client = self.bootstrap.client(runtime).await?;
 
-        let age = CheckpointAge::new(runtime, &location.url);
+        let age = CheckpointAge::new(runtime, &config.location.url);
         let mut listener = None;
         if let Some(address) = &self.metrics {
             let address = listener.insert(age.serve(address).await?).address();
@@ -92,6 +101,9 @@ impl Save {
         } else {
             Mode::Continuous
         };
-        Ok(writer::run(&client, &archive, &job, mode, &tell, until_signal(host)?).await?)
+        backup::run(host, &client, &archive, &config, mode, &tell, &|time_ms| {
+            age.set_rehearsed(time_ms)
+        })
+        .await
     }
 }

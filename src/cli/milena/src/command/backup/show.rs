@@ -4,15 +4,10 @@ use std::time::Duration;
 
 use milena_backup::format::{Checkpoint, CheckpointId, SavedTopic, State};
 use milena_runtime::{Runtime, Shared};
-use milena_terminal::input::time::show_time;
 use milena_terminal::output;
-use milena_types::{Instant, Timestamp};
+use milena_types::Instant;
 
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
-
-pub fn time(id: CheckpointId) -> String {
-    show_time(Timestamp(id.time_ms))
-}
 
 pub fn size(bytes: u64) -> String {
     format!("{:.1} MB", bytes as f64 / 1e6)
@@ -34,7 +29,7 @@ pub fn summary(id: CheckpointId, checkpoint: &Checkpoint) {
     let counts = counts(contents.topics.len(), state.groups.len(), state);
     output::line(format_args!(
         "checkpoint {} ({counts}; {})",
-        time(id),
+        id.time(),
         size(contents.bytes)
     ));
     limits(state);
@@ -49,6 +44,14 @@ pub fn left_out(phrases: &[String]) {
 /// What a checkpoint does not have.
 pub fn limits(state: &State) {
     left_out(&state.left_out);
+    left_out(&Vec::from_iter(state.stale.values().cloned()));
+    let users = state.users_without_login();
+    if !users.is_empty() {
+        output::line(format_args!(
+            "these users need a new password after a restore: {}",
+            output::printable(&users.join(", "))
+        ));
+    }
     if !state.has_whole_transactions {
         output::line("a transaction may come back in part from this checkpoint");
     }
@@ -57,19 +60,30 @@ pub fn limits(state: &State) {
 pub fn topics<'a>(topics: impl Iterator<Item = (&'a str, &'a SavedTopic)>) {
     let mut rows = Vec::new();
     for (name, topic) in topics {
-        let offsets: i128 = topic
-            .logs
-            .iter()
-            .map(|log| i128::from(log.end) - i128::from(log.start))
-            .sum();
         rows.push(vec![
             name.to_owned(),
             topic.logs.len().to_string(),
             topic.replication_factor.to_string(),
-            offsets.to_string(),
+            topic.offsets().to_string(),
         ]);
     }
     output::table(&["TOPIC", "PARTITIONS", "REPLICAS", "OFFSETS"], &rows);
+}
+
+/// The settings of a cluster, and how many groups have some and users a login.
+pub fn settings<'a>(of_cluster: impl Iterator<Item = (&'a String, &'a String)>, state: &State) {
+    for (key, value) in of_cluster {
+        output::line(output::printable(&format!(
+            "setting of the cluster: {key}={value}"
+        )));
+    }
+    if !state.group_settings.is_empty() || !state.logins.is_empty() {
+        output::line(format_args!(
+            "groups with settings: {}, logins: {}",
+            state.group_settings.len(),
+            state.logins.len()
+        ));
+    }
 }
 
 /// Prints a line of progress now and then.

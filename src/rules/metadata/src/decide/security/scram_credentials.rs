@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use milena_mirror::backup::ScramLogin;
 use milena_security::sasl::{Credentials, ScramCredential, ScramMechanism};
 use milena_types::ErrorCode;
 use milena_wire::Str;
@@ -133,13 +134,23 @@ fn upsert(image: &Image, upsertion: &ScramCredentialUpsertion) -> Result<Metadat
     if *iterations > ScramMechanism::MAX_ITERATIONS {
         return unacceptable("Too many iterations");
     }
-    if salted_password.is_empty() {
+
+    let salt = Bytes::copy_from_slice(salt);
+    let mut credential =
+        ScramCredential::from_salted_password(mechanism, salted_password, salt, *iterations);
+
+    // A backup has only the keys that were derived from the password.
+    let key_bytes = credential.stored_key.len();
+    if let Some(keys) = ScramLogin::keys_in(&upsertion.unknown_tagged_fields) {
+        if keys.len() != 2 * key_bytes {
+            return unacceptable("The keys do not fit the mechanism");
+        }
+        credential.stored_key = Bytes::copy_from_slice(&keys[..key_bytes]);
+        credential.server_key = Bytes::copy_from_slice(&keys[key_bytes..]);
+    } else if salted_password.is_empty() {
         return unacceptable("The salted password must not be empty");
     }
 
-    let salt = Bytes::copy_from_slice(salt);
-    let credential =
-        ScramCredential::from_salted_password(mechanism, salted_password, salt, *iterations);
     Ok(MetadataRecord::UserScramCredential(
         credential.to_record(name, mechanism),
     ))

@@ -3,7 +3,7 @@
 //! lists them.
 
 mod copied_offsets;
-mod hold;
+mod backup;
 mod mirrors;
 mod questions;
 mod restore;
@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 use milena_history::Question;
 use milena_mirror::BrokerReport;
-use milena_mirror::backup::Hold;
+use milena_mirror::backup::BackupRequest;
 use milena_rpc::{Call, Reply, Request};
 use milena_security::acl::Access;
 use milena_wire::messages::describe_configs_request::DescribeConfigsRequest;
@@ -21,7 +21,6 @@ use milena_wire::{ApiKey, DecodeError};
 
 use self::copied_offsets::CopiedOffsets;
 use super::produce::check_size;
-use super::transactions::refusal;
 use crate::broker::Broker;
 use crate::listings::Listing;
 
@@ -44,8 +43,8 @@ pub(crate) enum Extension {
     CopyStatus(DescribeConfigsRequest),
     /// A broker changes the offsets of a group for a mirror.
     CopiedOffsets(CopiedOffsets),
-    /// A backup delays commits.
-    Hold(Hold),
+    /// A backup asks for a cut, or for the logins.
+    Backup(BackupRequest),
     /// A restore appends batches at their own offsets.
     Restore(ProduceRequest),
 }
@@ -80,8 +79,8 @@ pub(crate) fn listing(request: &Request) -> Option<Listing> {
 fn in_describe_configs(body: DescribeConfigsRequest) -> Option<Extension> {
     if let Some(question) = Question::from_request(&body) {
         Some(Extension::Question(question))
-    } else if let Some(step) = Hold::from_request(&body) {
-        Some(Extension::Hold(step))
+    } else if let Some(step) = BackupRequest::from_request(&body) {
+        Some(Extension::Backup(step))
     } else if BrokerReport::is_requested(&body) {
         Some(Extension::MirrorReport)
     } else {
@@ -103,8 +102,8 @@ pub(crate) async fn handle(
         Extension::CopyStatus(body) => {
             Reply::of(&request, &mirrors::status(broker, access, &body)).ready()
         }
-        Extension::Hold(step) => {
-            Reply::of(&request, &hold::handle(broker, access, step).await).ready()
+        Extension::Backup(step) => {
+            Reply::of(&request, &backup::handle(broker, access, step).await).ready()
         }
         Extension::Restore(produce) => {
             Reply::of(&request, &restore::handle(broker, access, &produce).await).ready()
