@@ -7,6 +7,7 @@ use milena_types::{ErrorCode, NodeId};
 
 use crate::role::Role;
 use crate::state::waiting::{Held, Parked};
+use crate::voters::add_listeners;
 use crate::{Action, Body, Endpoint, Quorum, Response};
 
 /// Upper limit for answers that wait for the disk, and for fetches that wait for new records. Each
@@ -24,10 +25,15 @@ impl Quorum {
         actions: &mut Vec<Action>,
     ) {
         let leader = self.role.leader(self.local.id);
-        let endpoints = match leader {
-            Some(leader) => self.endpoints_of(leader).to_vec(),
-            None => Vec::new(),
-        };
+        let mut endpoints = Vec::new();
+        if let Some(leader) = leader {
+            // A response has told this replica only of its own listener. The peer may use another.
+            endpoints.extend_from_slice(self.endpoints_of(leader));
+            if leader != self.local.id {
+                add_listeners(&mut endpoints, self.voters.set.endpoints(leader));
+            }
+        }
+
         let response = Response {
             error,
             epoch: self.epoch(),

@@ -36,6 +36,15 @@ pub struct Endpoint {
     pub port: u16,
 }
 
+/// Adds the endpoints of `more` for whose listeners `known` has none.
+pub(crate) fn add_listeners(known: &mut Vec<Endpoint>, more: &[Endpoint]) {
+    for endpoint in more {
+        if known.iter().all(|other| other.name != endpoint.name) {
+            known.push(endpoint.clone());
+        }
+    }
+}
+
 /// A member of the voter set.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Voter {

@@ -15,7 +15,9 @@ use milena_wire::messages::fetch_request::FetchRequest;
 use milena_wire::messages::fetch_snapshot_request::FetchSnapshotRequest;
 use milena_wire::{ApiKey, DecodeError, Message, Request as WireRequest};
 
-use crate::wire::{begin_epoch, describe_quorum, end_epoch, fetch, fetch_snapshot, vote, voters};
+use crate::wire::{
+    Context, begin_epoch, describe_quorum, end_epoch, fetch, fetch_snapshot, vote, voters,
+};
 use crate::{MetaLog, Reply, RpcPort};
 
 /// The supported versions if `key` is an API of the quorum, otherwise `None`.
@@ -50,7 +52,12 @@ async fn answer(
 ) -> Result<RpcReply, DecodeError> {
     let version = request.version;
     let ticket = request.ticket();
-    let context = port.context();
+
+    // The peer reaches the leader as it has reached this node, which may prefer another listener.
+    let context = Context {
+        listener: &request.connection.listener,
+        ..port.context()
+    };
 
     Ok(match request.key {
         ApiKey::Vote => {

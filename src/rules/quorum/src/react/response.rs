@@ -7,6 +7,7 @@ use milena_types::ErrorCode;
 
 use crate::fetch::Chunk;
 use crate::role::Role;
+use crate::voters::add_listeners;
 use crate::{Action, Body, Peer, Quorum, Response};
 
 impl Quorum {
@@ -56,6 +57,14 @@ impl Quorum {
         } = response;
         if epoch < self.epoch() || error == ErrorCode::UnknownLeaderEpoch {
             return false;
+        }
+
+        // The voter set lacks a listener that the leader has got since it last followed.
+        if epoch == self.epoch()
+            && let Role::Follower(follower) = &mut self.role
+            && leader == Some(follower.leader())
+        {
+            add_listeners(&mut follower.endpoints, &endpoints);
         }
 
         let before = self.needed_state();
