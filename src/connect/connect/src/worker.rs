@@ -105,7 +105,7 @@ impl Worker {
             servers.push(server.map_err(|error| StartError(error.to_string()))?);
         }
 
-        let id = worker_id(&config, servers.first().map(Server::address));
+        let id = worker_id(runtime, &config, servers.first().map(Server::address)).await;
         let topics =
             [&config.configs, &config.offsets, &config.statuses].map(|topic| topic.name.clone());
         let watch = CopyWatch::new(&client(runtime, &login, Lane::Data), topics.into());
@@ -242,9 +242,14 @@ impl Keeper {
 }
 
 /// The advertised `host:port`. Each part is the configured one, or else that of the first listener.
-fn worker_id(config: &WorkerConfig, bound: Option<SocketAddr>) -> String {
+async fn worker_id(runtime: &Runtime, config: &WorkerConfig, bound: Option<SocketAddr>) -> String {
     let host = if let Some(advertised) = config.values.get("rest.advertised.host.name") {
         advertised.to_owned()
+    } else if bound.is_some_and(|address| address.ip().is_unspecified())
+        && let Ok(own_name) = runtime.network.host_name().await
+    {
+        // Otherwise the workers of all machines would be 0.0.0.0.
+        own_name
     } else if let Some(listener) = config.listeners.first()
         && !listener.host.is_empty()
     {
