@@ -4,7 +4,7 @@
     tests/dist/run.py [DIRECTORY]      without a directory of packages, builds them
 
 It runs in a network of its own, so it needs root. It also needs iproute2, util-linux, kcat, skopeo,
-umoci, helm, openssl, docker-compose and PyYAML, but no container engine.
+umoci, helm and docker-compose, but no container engine.
 """
 
 import os
@@ -19,7 +19,6 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-import chart
 import deployments
 import modules
 import stock_client
@@ -171,12 +170,11 @@ def check_all(packages: Path, scratch: Path) -> None:
     deployments.check_one_node(engine)
     deployments.check_three_nodes(engine)
     print("ok: the Compose files")
-    deployments.check_chart(engine, one("*-chart.tgz"))
-    print("ok: the chart")
-    larger = ["--set=nodes=4", "--set=companions={registry,connect,sql}"]
-    deployments.check_chart(engine, one("*-chart.tgz"), *larger)
-    print("ok: the chart with a further broker and all companions")
-    chart.check_all(engine.rootfs / "usr/bin/milena", one("*-chart.tgz"), [])
+
+    # tests/kubernetes runs the chart's sources.
+    sources = run("helm", "template", ROOT / "deploy/helm/milena")
+    assert run("helm", "template", one("*-chart.tgz")) == sources
+    print("ok: the packed chart renders as its sources do")
 
 
 def main() -> None:

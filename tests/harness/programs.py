@@ -108,6 +108,15 @@ def mdbook() -> Path:
     return _from_conda_forge("mdbook", "MDBOOK_BIN", "mdbook=0.5.2")
 
 
+def helm() -> Path:
+    return _from_conda_forge("helm", "HELM_BIN", "kubernetes-helm=4.2.0") / "helm"
+
+
+def kubernetes() -> Path:
+    """The folder of etcd, kubectl and the programs of the control plane."""
+    return _from_conda_forge("kubernetes", "KUBERNETES_BIN", "kubernetes-server=1.34.3", "kubernetes-client=1.34.3", "etcd=3.4.16")
+
+
 def _in_path(program: str, remedy: str) -> str:
     if found := shutil.which(program):
         return found
@@ -132,5 +141,5 @@ def _download(name: str, *command: str | Path) -> Path:
 
 
 if __name__ == "__main__":
-    for find in (chromium, java, kafka_jars, postgres, mysql, minio, mdbook):
+    for find in (chromium, java, kafka_jars, postgres, mysql, minio, mdbook, helm):
         print(f"{find.__name__}: {find()}")

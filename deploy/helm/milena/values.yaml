@@ -10,8 +10,17 @@ image:
 nodes: 3
 # The first so many nodes are controllers, too. The default is 3, or 1 with fewer nodes.
 controllers: null
-# Whether pod 0 may found a quorum if its volume is empty and no other controller knows one. The
-# default is true for `helm install`, and false for `helm upgrade`.
+# Gives the controllers pods of their own, 3 by default, with the ids from 1000. Choose it at the install.
+separateControllers:
+  enabled: false
+  # The default requests 100m and 128Mi.
+  resources: {}
+  storage:
+    size: 2Gi
+    # The default is that of the brokers.
+    className: ""
+# Whether pod 0 may found a quorum if its volume is empty and no other controller knows one. By
+# default it may until the cluster has run.
 newCluster: null
 # The default follows from the name and the namespace of the release.
 clusterId: ""
@@ -32,6 +41,24 @@ tls:
   # Listeners with TLS admit only clients with a certificate from ca.crt.
   requireClientCertificate: false
 
+logins:
+  # A Secret with the key `password`, with which the nodes log in. It puts logins on every listener.
+  secretName: ""
+  # A running release goes through offer, use and require, with one upgrade for each.
+  stage: require
+  # Accepts `settings` that demand a login only of clients outside Kubernetes.
+  allowAnonymousInside: false
+# Denies users all that no ACL allows.
+authorizer: false
+
+# Such as { name: orders, partitions: 6, replicationFactor: 3, settings: { retention.ms: "86400000" } }.
+topics: []
+# Users for SCRAM, such as { name: ann, secretName: ann-login, key: password }.
+users: []
+# Such as { principal: ann, consumer: true, topic: orders, group: billing }. The other keys are
+# producer, operations, transactionalId, cluster, prefixed, host and deny, as in `milena acl`.
+acls: []
+
 external:
   # LoadBalancer or NodePort: a Service for each node, for clients outside Kubernetes.
   type: ""
@@ -47,7 +74,8 @@ external:
 
 # Further keys of server.properties, which override those of the chart. Quote large numbers.
 settings: {}
-# Client properties with which the `milena` command logs in, in the pods and before an upgrade.
+# Client properties with which the `milena` command logs in, in the pods and in the Jobs. With
+# `logins`, it needs none.
 clientSettings: {}
 # Further variables, volumes and mounts of the container, such as for passwords and key stores.
 env: []
@@ -55,6 +83,7 @@ volumes: []
 volumeMounts: []
 
 storage:
+  # It can grow if the class allows that.
   size: 10Gi
   # Empty: the cluster's default class.
   className: ""
@@ -68,8 +97,53 @@ resources:
   requests:
     cpu: 100m
     memory: 256Mi
+# Of all objects and pods.
+labels: {}
+podLabels: {}
 podAnnotations: {}
+# Each key replaces the chart's, and "" removes it. The defaults meet the standard `restricted`, with
+# the user and group 1000; OpenShift chooses these itself.
+podSecurityContext: {}
+containerSecurityContext: {}
 nodeSelector: {}
 tolerations: []
 # The default prefers another machine for each node.
 affinity: {}
+
+# That of the nodes, as for a role in a cloud. They get no access to Kubernetes.
+serviceAccount:
+  create: true
+  name: ""
+  annotations: {}
+
+jobs:
+  # An account with the rules of templates/accounts.yaml. Empty: the chart creates accounts and Roles.
+  serviceAccountName: ""
+  # They override podAnnotations.
+  podAnnotations: {}
+
+networkPolicy:
+  enabled: false
+  # Who reaches the ports for clients and of the companions, as in `from` of a NetworkPolicy. The
+  # default is the pods of the namespace.
+  clients: []
+  # Who reaches the metrics. The default is all pods.
+  monitoring: []
+
+# For the Prometheus Operator.
+serviceMonitor:
+  enabled: false
+  labels: {}
+  # Further keys of the endpoint, such as interval, basicAuth, scheme and tlsConfig.
+  endpoint: {}
+
+# Stops all nodes, and recovers a lost quorum. Read the manual first.
+recovery:
+  enabled: false
+  # The ids of the nodes that take no part, since their volumes are gone.
+  lost: []
+  # Empty: only show the plan. Its id applies it.
+  plan: ""
+  # As the options of `milena cluster recover`.
+  metadataOf: null
+  holdRetention: false

@@ -1,16 +1,36 @@
-{{/* What the pods of the nodes and the pod that prepares an upgrade have in common. */}}
+{{/* The labels of a pod. Takes a list of the context and the name of its application. */}}
+{{- define "milena.podLabels" -}}
+{{- $values := (first .).Values -}}
+{{ merge (include "milena.selector" . | fromYaml) ($values.podLabels | default dict) ($values.labels | default dict) | toYaml }}
+{{- end -}}
+
+{{/* Takes a list of a map and of keys that replace its own. An empty text removes a key. */}}
+{{- define "milena.overridden" -}}
+{{- $result := first . }}
+{{- range $key, $value := last . }}
+{{- $_ := set $result $key $value }}
+{{- if has (toJson $value) (list "null" `""`) }}
+{{- $_ := unset $result $key }}
+{{- end }}
+{{- end }}
+{{- toYaml $result }}
+{{- end -}}
+
+{{/*
+What all pods have in common. This and the next template take a list of the context, and whether the
+pod is a Job's. A Job may run before the Secrets and ConfigMaps of its release exist, so it starts
+without them.
+*/}}
 {{- define "milena.pod" -}}
-automountServiceAccountToken: false
+{{- $isJob := last . }}
+{{- with first . }}
+{{- $security := dict "runAsNonRoot" true "fsGroupChangePolicy" "OnRootMismatch" "seccompProfile" (dict "type" "RuntimeDefault") }}
+{{- if not (.Capabilities.APIVersions.Has "security.openshift.io/v1") }}
+{{- $security = merge $security (dict "runAsUser" 1000 "runAsGroup" 1000 "fsGroup" 1000) }}
+{{- end -}}
 # A Service named kafka would set variables that look like settings.
 enableServiceLinks: false
-securityContext:
-  runAsNonRoot: true
-  runAsUser: 1000
-  runAsGroup: 1000
-  fsGroup: 1000
-  fsGroupChangePolicy: OnRootMismatch
-  seccompProfile:
-    type: RuntimeDefault
+securityContext: {{- include "milena.overridden" (list $security .Values.podSecurityContext) | nindent 2 }}
 {{- with .Values.image.pullSecrets }}
 imagePullSecrets: {{- toYaml . | nindent 2 }}
 {{- end }}
@@ -21,36 +41,70 @@ nodeSelector: {{- toYaml . | nindent 2 }}
 tolerations: {{- toYaml . | nindent 2 }}
 {{- end }}
 volumes:
-  # Optional, since tools that only render the chart also run its hook before the first install.
-  - { name: settings, configMap: { name: {{ include "milena.name" . }}, optional: true } }
+  - { name: own-settings, emptyDir: {} }
   - { name: tmp, emptyDir: {} }
   {{- with (.Values.tls).secretName }}
-  - { name: tls-secret, secret: { secretName: {{ quote . }} } }
+  - { name: tls-secret, secret: { secretName: {{ quote . }}, optional: {{ $isJob }} } }
   {{- end }}
-  {{- with .Values.volumes }}
-  {{- toYaml . | nindent 2 }}
+  {{- range .Values.volumes | default list | deepCopy }}
+  {{- with and $isJob (or .secret .configMap) }}
+  {{- $_ := set . "optional" true }}
   {{- end }}
+  - {{ toJson . }}
+  {{- end }}
+{{- end }}
+{{- end -}}
+
+{{/*
+The settings are part of the pod. In a ConfigMap, a wrong one would reach every container that
+restarts. Kubernetes reads `$$` as `$`.
+*/}}
+{{- define "milena.variables" -}}
+{{- $isJob := last . }}
+{{- with first . -}}
+- { name: POD_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
+- { name: HOST_IP, valueFrom: { fieldRef: { fieldPath: status.hostIP } } }
+- { name: CLUSTER_ID, value: {{ include "milena.clusterId" . | quote }} }
+- { name: MILENA_COMMAND_CONFIG, value: /etc/milena/client.properties }
+- name: CHART_SERVER_PROPERTIES
+  value: | {{- include "milena.serverProperties" . | trim | replace "$" "$$" | nindent 4 }}
+- name: CHART_CLIENT_PROPERTIES
+  value: | {{- include "milena.clientProperties" . | trim | replace "$" "$$" | nindent 4 }}
+{{- with (.Values.logins).secretName }}
+- name: NODES_PASSWORD
+  valueFrom: { secretKeyRef: { name: {{ quote . }}, key: password, optional: {{ $isJob }} } }
+{{- end }}
+{{- range .Values.env | default list | deepCopy }}
+{{- with and $isJob (or (.valueFrom).secretKeyRef (.valueFrom).configMapKeyRef) }}
+{{- $_ := set . "optional" true }}
+{{- end }}
+- {{ toJson . }}
+{{- end }}
+{{- end }}
 {{- end -}}
 
 {{- define "milena.container" -}}
+{{- $security := dict "allowPrivilegeEscalation" false "readOnlyRootFilesystem" true "capabilities" (dict "drop" (list "ALL")) -}}
 image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
 imagePullPolicy: {{ .Values.image.pullPolicy }}
-securityContext:
-  allowPrivilegeEscalation: false
-  readOnlyRootFilesystem: true
-  capabilities:
-    drop: [ALL]
+terminationMessagePolicy: FallbackToLogsOnError
+securityContext: {{- include "milena.overridden" (list $security .Values.containerSecurityContext) | nindent 2 }}
 {{- end -}}
 
-{{/* The mounts of both containers. Only a node has the volume `data`. */}}
+{{/* Takes a list of the context, and whether the pod has the volume `data`. */}}
 {{- define "milena.mounts" -}}
-- { name: settings, mountPath: /etc/milena, readOnly: true }
+{{- $values := (first .).Values }}
+{{- $hasData := last . -}}
+- { name: own-settings, mountPath: /etc/milena }
 - { name: tmp, mountPath: /tmp }
-{{- if (.Values.tls).secretName }}
+{{- if $hasData }}
+- { name: data, mountPath: /var/lib/kafka }
+{{- end }}
+{{- if ($values.tls).secretName }}
 - { name: tls-secret, mountPath: /etc/tls, readOnly: true }
 {{- end }}
-{{- range .Values.volumeMounts }}
-{{- if ne .name "data" }}
+{{- range $values.volumeMounts }}
+{{- if or $hasData (ne .name "data") }}
 - {{ toJson . }}
 {{- end }}
 {{- end }}
@@ -65,7 +119,7 @@ show, and the chart cannot see the value of every variable: `milena probe` asks 
 {{- $settings := $values.settings | default dict }}
 {{- $hasVariables := regexMatch "MILENA_HTTP_SSL_|HTTP_LISTENERS" (toJson $values.env) }}
 {{- if or $hasVariables (get $settings "milena.http.ssl.client.auth") -}}
-exec: { command: [bash, /etc/milena/probe, {{ last . }}] }
+exec: { command: [milena, probe, {{ last . }}, --config, /etc/milena/server.properties] }
 {{- else if or (get $settings "milena.http.ssl.keystore.location") (get $settings "milena.http.ssl.keystore.key") -}}
 httpGet: { path: /{{ last . }}, port: metrics, scheme: HTTPS }
 {{- else -}}

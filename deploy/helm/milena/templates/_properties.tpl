@@ -6,14 +6,24 @@
 {{- fail (printf "settings has %s, which the chart sets for each pod: use controllers, external or env" .) }}
 {{- end }}
 {{- end }}
+{{- $listeners := include "milena.listeners" . | fromYamlArray }}
+{{- $stage := include "milena.stage" . }}
+{{- $protocols := include "milena.protocols" . | fromYaml }}
+{{- $ofControllers := list }}
+{{- range $listeners }}
+{{- if .isOfController }}
+{{- $ofControllers = append $ofControllers . }}
+{{- end }}
+{{- end }}
+{{- $voters := include "milena.groups" . | fromYamlArray | first }}
 {{- $replicas := min 3 (int .Values.nodes) }}
 {{- $inSync := ternary 2 1 (eq $replicas 3) }}
 log.dirs=/var/lib/kafka/data
-controller.quorum.bootstrap.servers={{ include "milena.controllerAddresses" (list . 9093) }}
+controller.quorum.bootstrap.servers={{ include "milena.addresses" (list $voters $voters.controllers (first $ofControllers).port) }}
 controller.quorum.auto.join.enable=true
-controller.listener.names=CONTROLLER
-inter.broker.listener.name=CLIENTS
-listener.security.protocol.map={{ include "milena.protocols" . }}
+controller.listener.names={{ range $index, $listener := $ofControllers }}{{ if $index }},{{ end }}{{ $listener.name }}{{ end }}
+inter.broker.listener.name={{ ternary "LOGINS" "CLIENTS" (has $stage (list "use" "require")) }}
+listener.security.protocol.map={{ range $index, $name := keys $protocols | sortAlpha }}{{ if $index }},{{ end }}{{ $name }}:{{ get $protocols $name }}{{ end }}
 http.listeners={{ include "milena.httpListeners" . }}
 default.replication.factor={{ $replicas }}
 min.insync.replicas={{ $inSync }}
@@ -32,75 +42,62 @@ ssl.allow.san.changes=true
 {{- if or (not .Values.tls.externalOnly) .Values.tls.requireClientCertificate }}
 ssl.truststore.location=/etc/tls/ca.crt
 {{- end }}
-{{- if .Values.tls.requireClientCertificate }}
-{{- if (.Values.external).type }}
-listener.name.external.ssl.client.auth=required
-{{- end }}
-{{- if not .Values.tls.externalOnly }}
-listener.name.clients.ssl.client.auth=required
-listener.name.controller.ssl.client.auth=required
+{{- range $listeners }}
+{{- if and $.Values.tls.requireClientCertificate (or (eq .name "EXTERNAL") (not $.Values.tls.externalOnly)) }}
+listener.name.{{ lower .name }}.ssl.client.auth=required
 {{- end }}
 {{- end }}
 {{- else if (.Values.tls).requireClientCertificate }}
 {{- fail "tls.requireClientCertificate needs tls.secretName" }}
 {{- end }}
-{{- range $key, $value := omit $settings "http.listeners" "listener.security.protocol.map" }}
+{{- if .Values.authorizer }}
+authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
+{{- end }}
+{{- $merged := dict }}
+{{- if $stage }}
+{{- $merged = include "milena.loginProperties" . | fromYaml }}
+{{- end }}
+{{- range $key, $value := $merged }}
 {{ $key }}={{ include "milena.property" $value }}
+{{- end }}
+{{- range $key, $value := omit $settings "http.listeners" "listener.security.protocol.map" }}
+{{- if not (hasKey $merged $key) }}
+{{ $key }}={{ include "milena.property" $value }}
+{{- end }}
 {{- end }}
 {{- end -}}
 
-{{/* How the `milena` command reaches the cluster, in a node's pod and before an upgrade. */}}
+{{/* How the `milena` command reaches the cluster, in a node's pod and in the Jobs. */}}
 {{- define "milena.clientProperties" -}}
-bootstrap.servers={{ include "milena.controllerAddresses" (list . 9092) }}
+{{- $given := .Values.clientSettings | default dict }}
+{{- $brokers := include "milena.groups" . | fromYamlArray | last }}
+{{- $logsInAsNode := and (ne (include "milena.stage" .) "") (not (hasKey $given "sasl.mechanism")) }}
+bootstrap.servers={{ include "milena.addresses" (list $brokers (min 3 $brokers.count) (ternary 9096 9092 $logsInAsNode)) }}
+security.protocol={{ get (include "milena.protocols" . | fromYaml) (ternary "LOGINS" "CLIENTS" $logsInAsNode) }}
 {{- if and (.Values.tls).secretName (not (.Values.tls).externalOnly) }}
-security.protocol=SSL
 ssl.keystore.location=/etc/tls
 ssl.truststore.location=/etc/tls/ca.crt
 {{- end }}
-{{- range $key, $value := .Values.clientSettings }}
+{{- if $logsInAsNode }}
+config.providers={{ list "chart" (get $given "config.providers") | compact | join "," }}
+config.providers.chart.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider
+sasl.mechanism=PLAIN
+sasl.jaas.config={{ include "milena.nodeLogin" . }};
+{{- $given = omit $given "config.providers" "security.protocol" }}
+{{- end }}
+{{- range $key, $value := $given }}
 {{ $key }}={{ include "milena.property" $value }}
 {{- end }}
 {{- end -}}
 
-{{/* The pods that are controllers. Takes a list of the context and a port. */}}
-{{- define "milena.controllerAddresses" -}}
-{{- $context := first . }}
-{{- $name := include "milena.name" $context }}
-{{- $domain := include "milena.domain" $context }}
+{{/* The addresses of the first pods of a group. Takes a list of the group, their number and a port. */}}
+{{- define "milena.addresses" -}}
+{{- $group := first . }}
 {{- $addresses := list }}
-{{- range $id := until (include "milena.controllers" $context | int) }}
-{{- $addresses = append $addresses (printf "%s-%d.%s:%d" $name $id $domain (last $)) }}
+{{- range until (index . 1 | int) }}
+{{- $addresses = append $addresses (printf "%s-%d.%s:%v" $group.name . $group.domain (last $)) }}
 {{- end }}
 {{- join "," $addresses }}
-{{- end -}}
-
-{{/* The protocol of each listener. `settings` can override single entries. */}}
-{{- define "milena.protocols" -}}
-{{- $outside := ternary "PLAINTEXT" "SSL" (empty (.Values.tls).secretName) }}
-{{- $inside := ternary $outside "PLAINTEXT" (empty (.Values.tls).externalOnly) }}
-{{- $protocols := dict "CLIENTS" $inside "CONTROLLER" $inside }}
-{{- if (.Values.external).type }}
-{{- $_ := set $protocols "EXTERNAL" $outside }}
-{{- end }}
-
-{{- $given := get (.Values.settings | default dict) "listener.security.protocol.map" }}
-{{- range $given | upper | nospace | splitList "," | compact }}
-{{- $entry := splitList ":" . }}
-{{- $_ := set $protocols (first $entry) (last $entry) }}
-{{- end }}
-
-{{- if (.Values.external).type }}
-{{- $hasLogin := or (hasPrefix "SASL" $protocols.EXTERNAL) (.Values.tls).requireClientCertificate }}
-{{- if not (or $hasLogin .Values.external.allowAnonymous) }}
-{{- fail "everyone outside could read and write: set tls.requireClientCertificate, SASL for the listener EXTERNAL, or external.allowAnonymous" }}
-{{- end }}
-{{- end }}
-
-{{- $entries := list }}
-{{- range $listener, $protocol := $protocols }}
-{{- $entries = append $entries (printf "%s:%s" $listener $protocol) }}
-{{- end }}
-{{- join "," $entries }}
 {{- end -}}
 
 {{/* The HTTP listeners of `settings`, and those that the probes and the Service need. */}}

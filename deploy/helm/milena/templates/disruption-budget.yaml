@@ -1,9 +1,13 @@
+{{- range include "milena.groups" . | fromYamlArray }}
+---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: {{ include "milena.name" . }}
-  labels: {{- include "milena.labels" . | nindent 4 }}
+  {{- include "milena.metadata" (list $ .name) | nindent 2 }}
 spec:
   maxUnavailable: 1
+  # A pod that crashes must not keep its machine from being drained.
+  unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
-    matchLabels: {{- include "milena.labels" . | nindent 6 }}
+    matchLabels: {{- include "milena.selector" (list $ .app) | nindent 6 }}
+{{- end }}

@@ -10,8 +10,7 @@
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ $pod }}
-  labels: {{- include "milena.labels" $ | nindent 4 }}
+  {{- include "milena.metadata" (list $ $pod) | nindent 2 }}
   {{- with $external.annotations }}
   annotations: {{- toYaml . | replace "{id}" (toString $id) | nindent 4 }}
   {{- end }}

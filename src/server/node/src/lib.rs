@@ -31,6 +31,7 @@ pub use format::{
 pub use founding::IfEmpty;
 pub use monitor::{Monitor, ProcessMetrics};
 pub use node::Node;
+pub use security::check_security;
 pub use stopped::StoppedNode;
 
 /// The supported levels of `kraft.version`.

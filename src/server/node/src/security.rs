@@ -9,7 +9,7 @@ use std::time::Duration;
 use milena_broker::Broker;
 use milena_config::{ClientSecuritySettings, ListenerSecuritySettings, SaslSettings, ServerConfig};
 use milena_rpc::{ClientSecurity, ListenerSecurity, SaslListener};
-use milena_runtime::{Runtime, SecurityProtocol, Shared};
+use milena_runtime::{BoxFuture, Runtime, SecurityProtocol, Shared};
 use milena_security::sasl::{
     Credentials, DelegationToken, SaslClient, SaslServer, ScramCredential, ScramMechanism,
 };
@@ -43,6 +43,14 @@ struct Logins {
     server: SaslServer,
     /// The longest session, by the name of the mechanism.
     max_reauth: BTreeMap<String, Duration>,
+}
+
+/// Fails as a start would if the key stores or the logins of `config` cannot be used.
+pub fn check_security<'a>(
+    runtime: &'a Runtime,
+    config: &'a ServerConfig,
+) -> BoxFuture<'a, Result<(), StartError>> {
+    Box::pin(async move { NodeSecurity::load(runtime, config, None).await.map(drop) })
 }
 
 impl NodeSecurity {

@@ -14,6 +14,7 @@ mod dry_run;
 pub mod format;
 pub mod group;
 pub mod kafka;
+pub mod kubernetes;
 mod loggers;
 pub mod migrate;
 pub mod mirror;
@@ -91,6 +92,9 @@ pub enum Command {
     Format(format::FormatNode),
     /// Ask the node on this machine whether it is alive, ready, or safe to stop
     Probe(probe::Probe),
+    /// Run a pod of the Helm chart
+    #[command(hide = true, subcommand)]
+    Kubernetes(kubernetes::Task),
     /// Print a random id for a cluster or a directory
     RandomUuid,
     /// Create, list, describe and change topics; add partitions, show offsets, delete records

@@ -30,6 +30,14 @@ pub struct Pace {
     throttle: Option<u64>,
 }
 
+impl Pace {
+    /// Without a throttle, and until the moves have ended.
+    pub const WAIT: Pace = Pace {
+        wait: true,
+        throttle: None,
+    };
+}
+
 /// Moves all partitions of a topic, or one of them, to `brokers`. The order of the brokers differs
 /// between partitions, so that the leaders are spread.
 pub async fn send(

@@ -1,6 +1,6 @@
 //! `milena acl`: adds, lists, explains and removes ACLs.
 
-mod selection;
+pub(super) mod selection;
 
 use clap::{Args, Subcommand};
 use milena_admin::acls::to_json;

@@ -4,10 +4,10 @@
 mod addresses;
 mod balance;
 mod brokers;
-mod cordon;
-mod drain;
+pub(super) mod cordon;
+pub(super) mod drain;
 pub(super) mod quorum;
-mod recover;
+pub(super) mod recover;
 mod roll;
 
 use clap::{Args, Subcommand};
@@ -334,7 +334,11 @@ fn heard(now: i64, last_fetch: i64) -> String {
     }
 }
 
-async fn add(runtime: &Runtime, bootstrap: &Bootstrap, controller: &str) -> Result<(), Problem> {
+pub(super) async fn add(
+    runtime: &Runtime,
+    bootstrap: &Bootstrap,
+    controller: &str,
+) -> Result<(), Problem> {
     let wrong = || format!("{controller}: expected ID@HOST:PORT");
     let (id, address) = controller.split_once('@').ok_or_else(wrong)?;
     let voter_id: i32 = id.parse().map_err(|_| wrong())?;
@@ -418,7 +422,7 @@ fn find_voter(quorum: &Quorum, id: i32) -> Option<&ReplicaState> {
         .find(|voter| voter.replica_id == id)
 }
 
-async fn remove(
+pub(super) async fn remove(
     runtime: &Runtime,
     bootstrap: &Bootstrap,
     voter_id: i32,
@@ -449,7 +453,7 @@ async fn remove(
 
 /// Unregisters the node as broker and as controller. A registered controller limits the features of
 /// the cluster, even if it no longer runs (KIP-1312).
-async fn forget(
+pub(super) async fn forget(
     runtime: &Runtime,
     bootstrap: &Bootstrap,
     id: i32,

@@ -199,7 +199,8 @@ fn show_surveys(surveys: &[Survey]) {
     }
 }
 
-fn show_plan(plan: &Plan) {
+/// Prints the new quorum, and what may be lost.
+pub fn show_plan(plan: &Plan) {
     show_surveys(&plan.surveys);
     output::line(format_args!(
         "\nPlan {} uses the metadata of node {}. Later changes of topics, settings, users and ACLs \

@@ -1,6 +1,7 @@
 //! `milena topic add-partitions`.
 
 use clap::{Args, value_parser};
+use milena_client::Client;
 use milena_runtime::Runtime;
 use milena_terminal::{Problem, output};
 use milena_types::TopicName;
@@ -49,6 +50,16 @@ pub async fn run(runtime: &Runtime, options: AddPartitions) -> Result<(), Proble
     let existing = i32::try_from(existing).unwrap_or(i32::MAX);
     let added = options.count.unwrap_or_default();
     let total = options.total.unwrap_or(existing.saturating_add(added));
+    grow(&client, &topic, existing, total).await
+}
+
+/// Takes `topic` from its `existing` partitions to `total`.
+pub async fn grow(
+    client: &Client,
+    topic: &TopicName,
+    existing: i32,
+    total: i32,
+) -> Result<(), Problem> {
     if total < existing {
         return Err(format!(
             "{topic} has {existing} partitions, and none can be removed; for fewer, copy its \
@@ -59,7 +70,7 @@ pub async fn run(runtime: &Runtime, options: AddPartitions) -> Result<(), Proble
     if total > existing {
         let request = CreatePartitionsRequest {
             topics: vec![CreatePartitionsTopic {
-                name: Str::from(&topic),
+                name: Str::from(topic),
                 count: total,
                 assignments: None,
                 ..Default::default()
@@ -68,7 +79,7 @@ pub async fn run(runtime: &Runtime, options: AddPartitions) -> Result<(), Proble
             ..Default::default()
         };
 
-        let response = ask_any(&client, &request).await?;
+        let response = ask_any(client, &request).await?;
         let result = response.results.first().ok_or("the response is empty")?;
         check(result.error_code, result.error_message.as_ref())
             .map_err(|problem| format!("{topic}: {problem}"))?;

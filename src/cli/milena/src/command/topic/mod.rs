@@ -1,7 +1,7 @@
 //! `milena topic`: creates, deletes, lists, describes, changes and moves topics, and elects
 //! leaders.
 
-mod grow;
+pub(super) mod grow;
 mod offsets;
 mod send_back;
 mod tiered;
@@ -272,7 +272,7 @@ pub async fn run(host: &Host, topic: Topic) -> Result<(), Problem> {
     }
 }
 
-async fn create(client: &Client, topic: NewTopic) -> Result<(), Problem> {
+pub(super) async fn create(client: &Client, topic: NewTopic) -> Result<(), Problem> {
     let results = client
         .create_topics(&[topic])
         .await

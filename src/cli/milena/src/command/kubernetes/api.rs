@@ -1,0 +1,203 @@
+//! Kubernetes' API, with the account and the namespace of this pod.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use bytes::Bytes;
+use milena_config::Endpoint;
+use milena_http::{HttpClient, Method, StatusCode, Url, encode};
+use milena_runtime::Runtime;
+use milena_terminal::Problem;
+use milena_terminal::input::sources;
+use serde_json::{Value, json};
+
+use super::release::variable;
+
+const ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
+const TIMEOUT: Duration = Duration::from_secs(30);
+/// How often a request is sent while the server is away or overloaded.
+const ATTEMPTS: u32 = 60;
+/// The time between two looks at something that is awaited.
+pub const POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// A kind of object: the path of its API group, and its plural.
+#[derive(Clone, Copy)]
+pub struct Kind(&'static str, &'static str);
+
+pub const CLAIM: Kind = Kind("api/v1", "persistentvolumeclaims");
+pub const CONFIG_MAP: Kind = Kind("api/v1", "configmaps");
+pub const JOB: Kind = Kind("apis/batch/v1", "jobs");
+pub const POD: Kind = Kind("api/v1", "pods");
+pub const SECRET: Kind = Kind("api/v1", "secrets");
+pub const SERVICE: Kind = Kind("api/v1", "services");
+pub const STATEFUL_SET: Kind = Kind("apis/apps/v1", "statefulsets");
+
+pub struct Api {
+    pub runtime: Runtime,
+    url: Url,
+    namespace: String,
+}
+
+impl Api {
+    pub fn new(runtime: &Runtime) -> Result<Api, Problem> {
+        let port = variable("KUBERNETES_SERVICE_PORT")?;
+        let server = Endpoint {
+            host: variable("KUBERNETES_SERVICE_HOST")?,
+            port: port.parse().map_err(|_| format!("{port} is no port"))?,
+        };
+        let url = format!("https://{server}").parse::<Url>();
+        let url = url.map_err(|error| error.to_string())?;
+        let trust = (
+            "ssl.truststore.location".to_owned(),
+            format!("{ACCOUNT}/ca.crt"),
+        );
+
+        Ok(Api {
+            runtime: runtime.clone(),
+            url: url.with_settings(&BTreeMap::from([trust]))?,
+            namespace: account_file("namespace")?,
+        })
+    }
+
+    pub async fn get(&self, kind: Kind, name: &str) -> Result<Option<Value>, Problem> {
+        self.send(Method::GET, kind, &format!("/{name}"), None)
+            .await
+    }
+
+    /// Like [`Api::get`], for an object that must exist.
+    pub async fn require(&self, kind: Kind, name: &str) -> Result<Value, Problem> {
+        self.get(kind, name)
+            .await?
+            .ok_or_else(|| missing(kind, name))
+    }
+
+    pub async fn list(&self, kind: Kind, selector: &str) -> Result<Vec<Value>, Problem> {
+        let query = format!("?labelSelector={}", encode(selector));
+        let list = self.send(Method::GET, kind, &query, None).await?;
+        let list = list.ok_or_else(|| missing(kind, selector))?;
+        Ok(items(&list["items"]).to_vec())
+    }
+
+    pub async fn create(&self, kind: Kind, object: Value) -> Result<(), Problem> {
+        self.write(Method::POST, kind, "?fieldManager=milena", object)
+            .await
+    }
+
+    /// Merges `change` into an object (RFC 7386).
+    pub async fn patch(&self, kind: Kind, name: &str, change: Value) -> Result<(), Problem> {
+        let target = format!("/{name}?fieldManager=milena");
+        self.write(Method::PATCH, kind, &target, change).await
+    }
+
+    /// Fails if [`Api::patch`] would, and changes nothing.
+    pub async fn check_patch(&self, kind: Kind, name: &str, change: Value) -> Result<(), Problem> {
+        let target = format!("/{name}?dryRun=All");
+        self.write(Method::PATCH, kind, &target, change).await
+    }
+
+    /// Begins to delete an object, if it exists.
+    pub async fn delete(&self, kind: Kind, name: &str) -> Result<(), Problem> {
+        self.send(Method::DELETE, kind, &format!("/{name}"), None)
+            .await?;
+        Ok(())
+    }
+
+    /// Deletes an object, and waits until it and its pods are gone.
+    pub async fn delete_with_pods(&self, kind: Kind, name: &str) -> Result<(), Problem> {
+        self.delete_and_wait(kind, name, "Foreground").await
+    }
+
+    /// Deletes an object, and waits until it is gone. Its pods go on running.
+    pub async fn delete_without_pods(&self, kind: Kind, name: &str) -> Result<(), Problem> {
+        self.delete_and_wait(kind, name, "Orphan").await
+    }
+
+    async fn delete_and_wait(&self, kind: Kind, name: &str, policy: &str) -> Result<(), Problem> {
+        let options = json!({ "propagationPolicy": policy });
+        self.send(Method::DELETE, kind, &format!("/{name}"), Some(options))
+            .await?;
+
+        while self.get(kind, name).await?.is_some() {
+            self.runtime.sleep(POLL_INTERVAL).await;
+        }
+        Ok(())
+    }
+
+    async fn write(
+        &self,
+        method: Method,
+        kind: Kind,
+        rest: &str,
+        body: Value,
+    ) -> Result<(), Problem> {
+        let written = self.send(method, kind, rest, Some(body)).await?;
+        written.map(drop).ok_or_else(|| missing(kind, rest))
+    }
+
+    /// `None`: there is no such object.
+    async fn send(
+        &self,
+        method: Method,
+        Kind(group, plural): Kind,
+        rest: &str,
+        body: Option<Value>,
+    ) -> Result<Option<Value>, Problem> {
+        let target = format!("/{group}/namespaces/{}/{plural}{rest}", self.namespace);
+        let media_type = if method == Method::PATCH {
+            "application/merge-patch+json"
+        } else {
+            "application/json"
+        };
+        let body = body.map(|body| (media_type, Bytes::from(body.to_string())));
+
+        let mut reason = String::new();
+        for _ in 0..ATTEMPTS {
+            // The kubelet renews the token during a long drain.
+            let url = self.url.clone().with_token(&account_file("token")?);
+            let client = HttpClient::new(&self.runtime, url, TIMEOUT);
+
+            match client.send(method.clone(), &target, body.clone()).await {
+                Ok(response) => {
+                    let status = response.status();
+                    let answer = serde_json::from_slice::<Value>(response.body());
+                    if status.is_success() {
+                        return answer
+                            .map(Some)
+                            .map_err(|error| format!("{target}: {error}"));
+                    }
+                    if status == StatusCode::NOT_FOUND {
+                        return Ok(None);
+                    }
+
+                    reason = format!("{status}: {}", text(&answer.unwrap_or_default()["message"]));
+                    if status.is_client_error() && status != StatusCode::TOO_MANY_REQUESTS {
+                        break;
+                    }
+                }
+                Err(error) => reason = error.to_string(),
+            }
+            self.runtime.sleep(POLL_INTERVAL).await;
+        }
+        Err(format!("Kubernetes, {method} {plural}: {reason}"))
+    }
+}
+
+/// Kubernetes leaves out an empty string.
+pub fn text(value: &Value) -> String {
+    value.as_str().unwrap_or_default().to_owned()
+}
+
+/// Kubernetes leaves out an empty list.
+pub fn items(value: &Value) -> &[Value] {
+    value.as_array().map_or(&[], Vec::as_slice)
+}
+
+fn missing(Kind(_, plural): Kind, name: &str) -> Problem {
+    format!("Kubernetes has no {plural} {name}")
+}
+
+fn account_file(name: &str) -> Result<String, Problem> {
+    let path = format!("{ACCOUNT}/{name}");
+    let bytes = sources::read(&path).map_err(|error| format!("{path}: {error}"))?;
+    Ok(String::from_utf8_lossy(&bytes).trim().to_owned())
+}

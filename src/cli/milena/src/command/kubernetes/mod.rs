@@ -1,0 +1,48 @@
+//! `milena kubernetes`: what the pods of the Helm chart run. The chart passes its values in
+//! variables, and is the only caller.
+//!
+//! Helm knows what a release should be. What it is now, these commands ask of Kubernetes and of the
+//! cluster, so a rollback or a failed upgrade cannot mislead them. Each can be repeated.
+
+mod api;
+mod cluster;
+mod declared;
+mod finish;
+mod live;
+mod members;
+mod node;
+mod prepare;
+mod protocols;
+mod recover;
+mod release;
+mod rollout;
+mod state;
+mod volumes;
+
+use clap::Subcommand;
+use milena_host::Host;
+use milena_terminal::Problem;
+
+/// The work of one pod.
+#[derive(Subcommand)]
+pub enum Task {
+    /// Write the settings of this pod's node, and run it
+    Node,
+    /// Check the next release, and make room for it
+    Prepare,
+    /// Replace one pod after the other; then create topics, users and ACLs
+    Finish,
+    /// Recover a lost quorum
+    #[command(subcommand)]
+    Recover(recover::Step),
+}
+
+/// Runs `task`.
+pub async fn run(host: &Host, task: Task) -> Result<(), Problem> {
+    match task {
+        Task::Node => node::run(),
+        Task::Prepare => prepare::run(host).await,
+        Task::Finish => finish::run(&host.runtime()).await,
+        Task::Recover(step) => recover::run(&host.runtime(), step).await,
+    }
+}

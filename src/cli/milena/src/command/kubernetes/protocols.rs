@@ -1,0 +1,106 @@
+//! Whether nodes with two versions of the properties can be one cluster, as they must be while the
+//! pods are replaced. Pure.
+
+use std::collections::BTreeMap;
+
+use milena_config::read_properties;
+use milena_terminal::Problem;
+
+const FIXED_VOTERS: &str = "controller.quorum.voters";
+
+/// The properties that all nodes of one revision share.
+pub struct Shared(BTreeMap<String, String>);
+
+impl Shared {
+    pub fn parse(text: &str) -> Result<Shared, Problem> {
+        let settings =
+            read_properties(text.as_bytes(), "settings").map_err(|error| error.to_string())?;
+        let pairs = settings
+            .into_iter()
+            .map(|setting| (setting.key, setting.value));
+        Ok(Shared(pairs.collect()))
+    }
+
+    pub fn has_fixed_voters(&self) -> bool {
+        self.0.contains_key(FIXED_VOTERS)
+    }
+
+    /// The hosts of the controllers.
+    pub fn controllers(&self) -> Vec<&str> {
+        let addresses = self
+            .list(FIXED_VOTERS)
+            .chain(self.list("controller.quorum.bootstrap.servers"));
+        addresses
+            .filter_map(|address| address.rsplit([':', '@']).nth(1))
+            .collect()
+    }
+
+    /// Fails unless each side has the listeners at which the other connects to it.
+    pub fn check_reaches(&self, next: &Shared) -> Result<(), Problem> {
+        for side in [self, next] {
+            for key in ["controller.listener.names", "inter.broker.listener.name"] {
+                let listener = side.list(key).next().unwrap_or_default();
+                let before = self.protocol(listener);
+                let after = next.protocol(listener);
+                if before != after {
+                    return Err(format!(
+                        "old and new pods could not reach each other: the listener {listener} is \
+                         {before} now, and would be {after}. Take logins.stage through offer, use \
+                         and require, one upgrade for each. For another change of protocols, delete \
+                         the StatefulSets first, which stops the cluster and keeps its volumes"
+                    ));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn protocol(&self, listener: &str) -> &str {
+        self.list("listener.security.protocol.map")
+            .filter_map(|entry| entry.split_once(':'))
+            .find(|(name, _)| name.eq_ignore_ascii_case(listener))
+            .map_or("absent", |(_, protocol)| protocol)
+    }
+
+    fn list(&self, key: &str) -> impl Iterator<Item = &str> + use<'_> {
+        self.0
+            .get(key)
+            .into_iter()
+            .flat_map(|value| value.split(','))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Shared;
+
+    #[test]
+    fn only_neighbouring_stages_of_logins_reach_each_other() {
+        let open = "CLIENTS:PLAINTEXT,CONTROLLER:PLAINTEXT";
+        let closed = "LOGINS:SASL_PLAINTEXT,QUORUM:SASL_PLAINTEXT";
+        let stages = [
+            ("CLIENTS", "CONTROLLER", open.to_owned()),
+            ("CLIENTS", "CONTROLLER,QUORUM", format!("{open},{closed}")),
+            ("LOGINS", "QUORUM,CONTROLLER", format!("{open},{closed}")),
+            (
+                "LOGINS",
+                "QUORUM",
+                format!("CLIENTS:SASL_PLAINTEXT,{closed}"),
+            ),
+        ];
+        let stages = stages.map(|(brokers, controllers, map)| {
+            let text = format!(
+                "inter.broker.listener.name={brokers}\ncontroller.listener.names={controllers}\n\
+                 listener.security.protocol.map={map}"
+            );
+            Shared::parse(&text).unwrap()
+        });
+
+        for (from, running) in stages.iter().enumerate() {
+            for (to, next) in stages.iter().enumerate() {
+                let is_allowed = running.check_reaches(next).is_ok();
+                assert_eq!(is_allowed, from.abs_diff(to) <= 1, "from {from} to {to}");
+            }
+        }
+    }
+}

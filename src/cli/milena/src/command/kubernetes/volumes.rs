@@ -1,0 +1,162 @@
+//! Changes the size and the class of volumes, which Kubernetes forbids in a StatefulSet.
+
+use milena_terminal::{Problem, output};
+use serde_json::{Value, json};
+
+use super::api::{Api, CLAIM, STATEFUL_SET};
+use super::live::{Claim, Live};
+use super::release::Group;
+
+/// What the storage of one group needs.
+pub struct Change<'a> {
+    group: &'a Group,
+    too_small: Vec<&'a Claim>,
+    /// Claims of the earlier template that never got a volume, and so hold nothing.
+    pub unbound: Vec<&'a Claim>,
+    pub has_new_template: bool,
+}
+
+impl<'a> Change<'a> {
+    /// Fails if the change is impossible, and changes nothing.
+    pub async fn plan(api: &Api, group: &'a Group, live: &'a Live) -> Result<Change<'a>, Problem> {
+        let wanted = bytes(&group.size)?;
+        let (has_new_size, has_new_class) = match live.set(group) {
+            Some(set) => (
+                bytes(&set.size)? != wanted,
+                set.class_name != group.class_name,
+            ),
+            None => (false, false),
+        };
+        let mut change = Change {
+            group,
+            too_small: Vec::new(),
+            unbound: Vec::new(),
+            has_new_template: has_new_size || has_new_class,
+        };
+
+        for claim in &live.claims {
+            let Claim {
+                name,
+                size,
+                class_name,
+                ..
+            } = claim;
+            if group
+                .number_of(&claim.pod)
+                .is_none_or(|number| number >= group.replicas)
+            {
+                continue;
+            }
+            if !claim.has_volume {
+                change
+                    .unbound
+                    .extend(change.has_new_template.then_some(claim));
+                continue;
+            }
+
+            if has_new_class && !group.class_name.is_empty() && *class_name != group.class_name {
+                return Err(format!(
+                    "storage.className cannot change: {name} has a volume of the class `{class_name}`"
+                ));
+            }
+            if bytes(size)? < wanted {
+                let checked = api.check_patch(CLAIM, name, request(group)).await;
+                checked
+                    .map_err(|problem| format!("storage.size must stay at {size}: {problem}"))?;
+                change.too_small.push(claim);
+            } else if bytes(size)? > wanted {
+                output::problem(format_args!(
+                    "{name} keeps {size}, since no volume can shrink"
+                ));
+            }
+        }
+        Ok(change)
+    }
+
+    pub async fn grow(&self, api: &Api) -> Result<(), Problem> {
+        for claim in &self.too_small {
+            api.patch(CLAIM, &claim.name, request(self.group)).await?;
+            output::line(format_args!("{} grows to {}", claim.name, self.group.size));
+        }
+        Ok(())
+    }
+
+    /// Replaces the StatefulSet by one with the new template of claims, which adopts the pods. Helm
+    /// could create it too, but without the partition, and not at all if the upgrade fails.
+    pub async fn replace_template(&self, api: &Api) -> Result<(), Problem> {
+        let Group {
+            name,
+            size,
+            class_name,
+            ..
+        } = self.group;
+        let old = api.require(STATEFUL_SET, name).await?;
+        let metadata = &old["metadata"];
+
+        let mut spec = old["spec"].clone();
+        let claim = &mut spec["volumeClaimTemplates"][0]["spec"];
+        claim["resources"]["requests"]["storage"] = json!(size);
+        claim["storageClassName"] = json!((!class_name.is_empty()).then_some(class_name));
+        let new = json!({
+            "metadata": {
+                "name": name,
+                "labels": metadata["labels"],
+                "annotations": metadata["annotations"],
+            },
+            "spec": spec,
+        });
+
+        api.delete_without_pods(STATEFUL_SET, name).await?;
+        api.create(STATEFUL_SET, new).await?;
+
+        // Helm may only change the fields that it owns.
+        let owners = json!({ "metadata": { "managedFields": metadata["managedFields"] } });
+        api.patch(STATEFUL_SET, name, owners).await
+    }
+}
+
+fn request(group: &Group) -> Value {
+    json!({ "spec": { "resources": { "requests": { "storage": group.size } } } })
+}
+
+/// The value of a quantity. Kubernetes rewrites `1.5Gi` as `1536Mi`, so texts cannot be compared.
+fn bytes(quantity: &str) -> Result<f64, Problem> {
+    let wrong = || format!("storage.size: `{quantity}` is not a size such as 10Gi");
+    let digits = quantity.trim_end_matches(char::is_alphabetic);
+    let unit = &quantity[digits.len()..];
+
+    let power_in = |units: &[&str]| {
+        (0..)
+            .zip(units)
+            .find(|(_, known)| **known == unit)
+            .map(|(power, _)| power)
+    };
+    let factor = if let Some(power) = power_in(&["", "Ki", "Mi", "Gi", "Ti", "Pi", "Ei"]) {
+        1024_f64.powi(power)
+    } else {
+        let power = power_in(&["m", "", "k", "M", "G", "T", "P", "E"]).ok_or_else(wrong)?;
+        1000_f64.powi(power - 1)
+    };
+
+    let number = digits.parse::<f64>().ok().filter(|number| *number > 0.0);
+    Ok((number.ok_or_else(wrong)? * factor).round())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::bytes;
+
+    #[test]
+    fn sizes_are_compared_by_value() {
+        for (one, other) in [
+            ("1.5Gi", "1536Mi"),
+            ("1G", "1e9"),
+            ("1.1Gi", "1181116006400m"),
+        ] {
+            assert_eq!(bytes(one).unwrap(), bytes(other).unwrap());
+        }
+        for wrong in ["10GB", "Gi", "0", "-1Gi"] {
+            assert!(bytes(wrong).is_err(), "{wrong}");
+        }
+    }
+}
