@@ -131,7 +131,8 @@ impl Entry {
         let lineage = self.lineage.after_read(leader_epoch, log_epochs);
         let has_no_epochs = lineage.known_epochs.is_empty();
 
-        let has_no_news = lost.is_none() && (has_no_epochs || lineage == self.lineage);
+        let has_no_news =
+            lost.is_none() && (has_no_epochs || !self.lineage.known_epochs.is_empty());
         if leader_epoch == self.state.leader_epoch && has_no_news {
             return Ok(Effect::answering(self.state.clone()));
         }

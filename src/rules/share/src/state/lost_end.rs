@@ -30,7 +30,7 @@ const PROGRESS_EPOCH_TAG: u32 = 10_000;
 const KNOWN_EPOCHS_TAG: u32 = 10_001;
 
 /// How many epochs of a log a state keeps. If the next log has none of them, the group goes back to
-/// that log's start.
+/// the oldest.
 const KNOWN_EPOCHS_MAX: usize = 32;
 
 /// Tells which records the offsets of a state mean. Snapshots of Kafka do not have it.
@@ -58,29 +58,27 @@ impl Lineage {
             .progress_epoch
             .and_then(|epoch| log_epochs.iter().find(|start| start.epoch > epoch))
             .map_or(end, |start| start.offset);
-        let agreed_end = self.agreed_end(log_epochs, end).unwrap_or(end);
+        let agreed_end = self.agreed_end(log_epochs).unwrap_or(end);
 
         let first_lost = later_start.min(agreed_end);
         (0..end).contains(&first_lost).then_some(first_lost..end)
     }
 
-    /// Up to where the two logs have the same records below `end`, if that can be told. Logs with
+    /// Up to where the two logs have the same records, if that can be told. Logs with
     /// the same epoch at one offset are equal up to that offset, so the highest such offset counts.
-    fn agreed_end(&self, log_epochs: &[EpochStart], end: i64) -> Option<i64> {
+    fn agreed_end(&self, log_epochs: &[EpochStart]) -> Option<i64> {
         let log_start = log_epochs.first()?.offset;
-        if self.known_epochs.first()?.offset >= end {
-            return None;
-        }
+        let known_start = self.known_epochs.first()?.offset;
 
         for EpochStart { epoch, .. } in self.known_epochs.iter().rev() {
             let known = offsets_of(&self.known_epochs, *epoch);
             let present = offsets_of(log_epochs, *epoch);
-            let common = known.start.max(present.start)..known.end.min(present.end).min(end);
+            let common = known.start.max(present.start)..known.end.min(present.end);
             if !common.is_empty() {
                 return Some(common.end);
             }
         }
-        Some(log_start)
+        Some(log_start.max(known_start))
     }
 
     /// The lineage after the leader of `leader_epoch` has shown the epochs of its log.

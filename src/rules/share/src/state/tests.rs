@@ -323,6 +323,32 @@ fn a_state_keeps_the_offsets_on_which_two_logs_agree() {
 }
 
 #[test]
+fn logs_that_differ_without_a_loss_take_nothing_back() {
+    let first = read(2, &[(0, 0), (1, 10), (2, 30)]);
+    let compacted = read(4, &[(0, 0), (1, 20), (4, 30)]);
+    let of_kafka = read(3, &[]);
+    let after_kafka = read(4, &[(0, 0), (4, 30)]);
+
+    for (before, leader_epoch, next) in [
+        (vec![first.clone()], 2, compacted),
+        (vec![first, of_kafka], 3, after_kafka),
+    ] {
+        let mut world = World::initialized();
+        for reading in before {
+            world.ask(0, reading).unwrap();
+        }
+        let progress = StateWrite {
+            leader_epoch,
+            ..write(15, &[])
+        };
+        world.write(progress).unwrap();
+
+        assert_eq!(world.ask(0, next).unwrap().start_offset, 15);
+        assert_eq!(world.losses, []);
+    }
+}
+
+#[test]
 fn a_complete_log_and_a_fenced_leader_take_nothing_back() {
     let mut world = World::initialized();
     world.write(write(30, &[])).unwrap();
