@@ -2,6 +2,7 @@
 
 import json
 import urllib.request
+from pathlib import Path
 
 import pytest
 from harness import programs
@@ -88,6 +89,28 @@ def test_a_mirror_logs_in_copies_acls_and_keeps_its_secret(lab: Lab) -> None:
         run([*as_copier, "--from", target.bootstrap, "--topics", "none"])
 
 
+def test_a_login_in_a_file_of_the_node_goes_only_to_its_brokers(lab: Lab) -> None:
+    source, reach = secured_source(lab.enter_context(Lab()))
+    source.milena("produce", "orders", stdin="a\n")
+    source.milena("acl", "allow", "copier", "--topic", "orders", "-o", "read,describe-configs")
+    target = Cluster(lab, settings={"milena.mirror.logins.dir": lab.folder})
+    login = Path(reach[3]).read_text()
+
+    (lab.folder / "other.properties").write_text(f"{login}milena.mirror.brokers={source.bootstrap}\n")
+    with pytest.raises(AssertionError, match="this login is not meant for"):
+        target.milena("mirror", "create", "old", "--topics", "orders", "--node-login", "other", *reach)
+
+    (lab.folder / "right.properties").write_text(f"{login}milena.mirror.brokers={reach[1]}\n")
+    target.milena("mirror", "alter", "old", "--node-login", "right", *reach)
+    until("the record is copied", lambda: target.records("orders"))
+    stored = b"".join(log.read_bytes() for log in lab.folder.glob("node1/__cluster_metadata-0/*.log"))
+    assert b"milena.node.login" in stored
+    assert PASSWORD.encode() not in stored
+
+    with pytest.raises(AssertionError, match="only the source has an authorizer"):
+        target.milena("mirror", "promote", "old", "--dry-run", *reach)
+
+
 def test_operators_see_a_copy_that_has_stopped(lab: Lab) -> None:
     source = Cluster(lab.enter_context(Lab()), cluster_id=SOURCE_ID)
     target = Cluster(lab, services=("console", "metrics"))
@@ -104,3 +127,7 @@ def test_operators_see_a_copy_that_has_stopped(lab: Lab) -> None:
     until("the doctor reports it", lambda: "mirror-stopped" in run(doctor, check=False))
     [mirror] = until("the console shows it", lambda: json.loads(get(f"{console}/api/cluster"))["mirrors"])
     assert mirror["problems"] > 0
+
+    target.milena("mirror", "pause", "old")
+    until("the pause shows", lambda: 'milena_mirror_paused{mirror="old"} 1' in get(target.url("metrics") + "/metrics"))
+    assert 'milena_mirror_lag_seconds{mirror="old",topic="orders"}' in get(target.url("metrics") + "/metrics")

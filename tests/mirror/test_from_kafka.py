@@ -1,40 +1,17 @@
 """Stock clients move from Apache Kafka to Milena, after brokers on both sides were killed under load."""
 
 import json
-from pathlib import Path
+import os
 
 import pytest
 from aged_cluster import NEWEST, OLDEST
 from harness import programs
 from harness.cluster import Cluster
-from harness.java import LOGGING, QUICK_START
-from harness.lab import Lab, Process, run
-from harness.waiting import PATIENCE_SECONDS, until
+from harness.lab import Lab, run
+from harness.waiting import until
 
+from .applications import KEYS, Tally
 from .source import Kafka
-
-KEYS = range(10)
-
-
-class Tally(Process):
-    def __init__(self, lab: Lab, name: str, brokers: str) -> None:
-        self.folder = lab.folder / name
-        self.folder.mkdir()
-        jars = run([programs.ROOT / "tests/peer-kafka/fetch", "extras"]).strip()
-        java = [programs.java(), *QUICK_START, LOGGING, "-cp", f"{jars}/*"]
-        super().__init__(lab, name, [*java, Path(__file__).with_name("Tally.java"), brokers, self.folder])
-
-    def printed(self, verb: str) -> list[str]:
-        return [line.removeprefix(f"{verb} ") for line in self.output().splitlines() if line.startswith(f"{verb} ")]
-
-    def goes_on(self) -> None:
-        goal = len(self.printed("wrote")) + 20
-        self.until("writes", lambda: len(self.printed("wrote")) >= goal)
-
-    def stop(self) -> None:
-        (self.folder / "stop").touch()
-        (self.folder / "enough").touch()
-        assert self.process.wait(PATIENCE_SECONDS) == 0
 
 
 @pytest.mark.parametrize("release", [NEWEST, OLDEST])
@@ -60,6 +37,9 @@ def test_a_group_and_a_streams_application_go_on(release: str) -> None:
         before.goes_on()
         until("all partitions follow", lambda: not json.loads(target.milena("mirror", "describe", "old", "--json"))["problems"])
         target.milena("mirror", "verify", "old")
+        if release == OLDEST:
+            limit = [line for line in target.milena("topic", "settings", "orders").splitlines() if "timestamp.after" in line]
+            assert str(2**63 - 1) in limit[0], "Kafka 2.8 takes records of any time"
 
         before.stop()
         target.milena("mirror", "promote", "old")
@@ -104,3 +84,24 @@ def test_after_a_failover_the_group_skips_nothing_and_new_writes_arrive() -> Non
         written = {f"{label}-{key}" for label in after.printed("wrote") for key in KEYS}
         after.until("reads all", lambda: copied | written <= set(before.printed("read") + after.printed("read")))
         assert "before-0-0" not in after.printed("read"), "the group has started from the beginning"
+
+
+def test_a_mirror_adapts_to_the_rest_of_a_quota() -> None:
+    with Lab() as lab:
+        kafka = Kafka(lab, NEWEST)
+        target = Cluster(lab)
+        at_source = ["-b", kafka.bootstrap]
+        run([programs.milena(), "topic", "create", "large", "--partitions", "1", *at_source])
+        for _ in range(30):
+            run([programs.milena(), "produce", "large", *at_source], stdin=os.urandom(25_000).hex() + "\n")
+        run([programs.milena(), "quota", "set", "consumer_byte_rate=80000", "--user", "ANONYMOUS", *at_source])
+
+        # This reader uses a part of the quota, so that no response of the largest size fits any more.
+        run([programs.milena(), "produce", "side", *at_source], stdin=os.urandom(5_000).hex() + "\n")
+        target.milena("mirror", "create", "old", "--from", kafka.bootstrap, "--topics", "large")
+
+        def is_copied() -> bool:
+            run([programs.milena(), "consume", "side", "--from", "beginning", "--exit", *at_source])
+            return len(target.records("large")) == 30
+
+        until("all is copied", is_copied)

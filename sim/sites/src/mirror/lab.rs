@@ -19,6 +19,15 @@ pub const TERMS: Terms<'static> = Terms {
     accepted: &[],
 };
 
+/// Retention acts within a drill, and there are ACLs and queues.
+const SETTINGS: &str = "log.retention.check.interval.ms=1000
+    log.initial.task.delay.ms=0
+    authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
+    super.users=User:ANONYMOUS
+    share.coordinator.state.topic.num.partitions=1
+    share.coordinator.state.topic.replication.factor=1
+    share.coordinator.state.topic.min.isr=1";
+
 pub struct Lab {
     pub stage: Stage,
     pub east: Site,
@@ -50,8 +59,14 @@ pub fn everything() -> Options {
 
 impl Lab {
     pub fn start(stage: Stage, west_nodes: usize) -> Lab {
-        let east = Site::start(&stage.world, &stage.users, "east", stage.plan.nodes.into());
-        let west = Site::start(&stage.world, &stage.users, "west", west_nodes);
+        let east = Site::start_with(
+            &stage.world,
+            &stage.users,
+            "east",
+            stage.plan.nodes.into(),
+            SETTINGS,
+        );
+        let west = Site::start_with(&stage.world, &stage.users, "west", west_nodes, SETTINGS);
         Lab { stage, east, west }
     }
 

@@ -1,17 +1,23 @@
 //! The drill `mirror`. Under faults, the west mirrors the east and takes over. Then the east becomes
-//! the copy, and takes over again. Commands are interrupted and repeated.
+//! the copy, and takes over again. Commands are interrupted and repeated. With `waves=1` the
+//! story is that of [`waves`].
 
+mod admin;
+#[cfg(test)]
+mod audits;
 mod checks;
+mod claims;
 mod lab;
 #[cfg(test)]
 mod stops;
 mod users;
+mod waves;
 
 use std::cell::Cell;
 use std::time::Duration;
 
 use futures_util::future::join5;
-use milena_client::Record;
+use milena_client::{OffsetSpec, Record};
 use milena_mirror::Login;
 use milena_mirroring::{Outcome, failover, promote, reverse};
 use milena_sim_cluster::plan::Args;
@@ -25,15 +31,20 @@ use crate::site::partition;
 use crate::stage::{CLAIMS, Stage};
 use crate::{Drill, Kind};
 
+const KIND: Kind = Kind::taking::<Mirror>(
+    "mirror",
+    "a drill: a second cluster mirrors the first, takes over after `us`, and hands back",
+);
+
 pub(crate) const DRILL: Drill = Drill {
-    kind: Kind::taking::<Mirror>(
-        "mirror",
-        "a drill: a second cluster mirrors the first, takes over after `us`, and hands back",
-    ),
+    kind: Kind {
+        check: |args| (KIND.check)(&completed(args)),
+        ..KIND
+    },
     checks: &[EQUAL, GROUPS, WRITES, TAIL, CLAIMS],
     rounds: 3,
     draw,
-    story: |stage, args| Box::pin(story(stage, Mirror::of(&args))),
+    story: |stage, args| Box::pin(story(stage, Mirror::of(&completed(&args)))),
 };
 
 const COMPACTED: [(&str, &str); 3] = [
@@ -50,6 +61,17 @@ arguments! {
         planned: bool,
         /// For how long the east is in use.
         us: Duration,
+        /// Whether an operator changes things meanwhile, and promotes in waves.
+        waves: bool,
+    }
+}
+
+/// Older plans have no `waves=`.
+fn completed(args: &Args) -> Args {
+    if args.has("waves") {
+        args.clone()
+    } else {
+        args.clone().with("waves", 0)
     }
 }
 
@@ -58,11 +80,16 @@ fn draw(random: &mut Stream) -> Args {
         replicated: random.below(3) > 0,
         planned: random.below(2) == 0,
         us: Duration::from_micros(random.below(20_000_000)),
+        waves: random.below(2) == 0,
     })
 }
 
 async fn story(stage: Stage, args: Mirror) {
     let lab = &Lab::start(stage, if args.replicated { 3 } else { 1 });
+    if args.waves {
+        return Box::pin(waves::story(lab, args.us)).await;
+    }
+
     let Lab { stage, east, west } = lab;
     set_up(lab).await;
 
@@ -144,6 +171,14 @@ async fn go_back(lab: &Lab, is_planned: bool) {
         before.push(lab.east.values(at).await);
     }
 
+    // The group has moved to the west, and has read everything there.
+    let plain = partition("plain", 0);
+    let end = lab
+        .west
+        .offset(&plain, OffsetSpec::Latest, ReadUncommitted)
+        .await;
+    lab.west.commit(&plain, end).await;
+
     let servers = &lab.west.servers;
     let turn = async || reverse(lab.reversed(), servers.clone(), Login::default(), &say).await;
     let take_over = async || promote(lab.reversed(), TERMS, &say).await;
@@ -153,6 +188,13 @@ async fn go_back(lab: &Lab, is_planned: bool) {
     })
     .await;
     lab.stage.did("mirror: went back");
+
+    let back = lab.east.committed(&plain).await;
+    lab.stage.require(
+        GROUPS,
+        back == Some(end),
+        format!("the group comes back at {back:?} instead of {end}"),
+    );
 
     for (at, before) in logs().iter().zip(&before) {
         checks::after_way_back(lab, at, before, is_planned).await;

@@ -18,7 +18,11 @@ use super::lab::{Lab, NAME, TERMS, everything, say};
 use crate::site::{GROUP, Site, partition};
 use crate::testing;
 
-fn on_nodes<Story: Future<Output = ()> + 'static>(east: u16, west: usize, story: fn(Lab) -> Story) {
+pub(super) fn on_nodes<Story: Future<Output = ()> + 'static>(
+    east: u16,
+    west: usize,
+    story: fn(Lab) -> Story,
+) {
     let plan = Plan {
         seed: 1,
         nodes: east,
@@ -27,12 +31,12 @@ fn on_nodes<Story: Future<Output = ()> + 'static>(east: u16, west: usize, story:
     testing::run(plan, move |stage| story(Lab::start(stage, west))).expect();
 }
 
-fn on_single_nodes<Story: Future<Output = ()> + 'static>(story: fn(Lab) -> Story) {
+pub(super) fn on_single_nodes<Story: Future<Output = ()> + 'static>(story: fn(Lab) -> Story) {
     on_nodes(1, 1, story);
 }
 
 /// A topic with the records `a` and `b`, and its complete copy.
-async fn mirrored(lab: &Lab, settings: &[(&str, &str)]) -> TopicPartition {
+pub(super) async fn mirrored(lab: &Lab, settings: &[(&str, &str)]) -> TopicPartition {
     let at = partition("t", 0);
     lab.east.create("t", 1, settings).await;
     lab.east.produce(&at, None, &["a", "b"]).await.unwrap();
@@ -41,20 +45,23 @@ async fn mirrored(lab: &Lab, settings: &[(&str, &str)]) -> TopicPartition {
     at
 }
 
-async fn pause(lab: &Lab) {
+pub(super) async fn pause(lab: &Lab) {
     control::enter(&lab.west.client, NAME, Phase::Paused)
         .await
         .unwrap();
     lab.stage.world.sleep(Duration::from_secs(1)).await;
 }
 
-async fn stops_with(lab: &Lab, trouble: Trouble) {
+pub(super) async fn stops_with(lab: &Lab, trouble: Trouble) {
     lab.until("t", |led| led.progress.trouble.as_ref() == Some(&trouble))
         .await;
 }
 
 #[track_caller]
-fn assert_refused<T: std::fmt::Debug>(result: milena_mirror_client::Result<T>, words: &str) {
+pub(super) fn assert_refused<T: std::fmt::Debug>(
+    result: milena_mirror_client::Result<T>,
+    words: &str,
+) {
     let error = result.unwrap_err().to_string();
     assert!(error.contains(words), "{error}");
 }
@@ -245,7 +252,11 @@ fn a_truncated_source_stops_its_copy_even_when_the_evidence_is_gone() {
         lab.until("t", |led| led.state.differs_at == Some(2)).await;
         assert_eq!(
             lab.findings(lab.pair()).await,
-            ["t-0: the batches at offset 2 differ"]
+            [
+                "t-0: the batches at offset 2 differ",
+                "t-0: offsets 3 to 3 are not copied yet",
+                "t-0: the source was truncated, and has other records at offset 2"
+            ]
         );
 
         east.delete_records(&at, 3).await.unwrap();

@@ -125,3 +125,51 @@ fn sha256(text: &str) -> String {
 fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The values are from aws-msk-iam-sasl-signer-python 1.0.2, with the same keys and time.
+    #[test]
+    fn the_signature_is_that_of_the_signer_of_aws() {
+        for (token, signature) in [
+            (
+                None,
+                "00d96ecc90558209a679910f78c89f8f65581a30246a729f33f3162b3421f3b0",
+            ),
+            (
+                Some("a+b/c="),
+                "b4d69829a8658e83f6b342571d88d009e6f5d124dc072884353c5737d1809abc",
+            ),
+        ] {
+            let keys = AwsKeys {
+                id: "DUMMY".to_owned(),
+                secret: "dummy/secret".to_owned(),
+                session_token: token.map(str::to_owned),
+            };
+            let url = signed_url(&keys, "eu-west-1", Timestamp(1_700_000_000_000));
+            assert!(
+                url.contains(&format!("&X-Amz-Signature={signature}&")),
+                "{url}"
+            );
+        }
+    }
+
+    #[test]
+    fn the_name_of_a_broker_has_its_region() {
+        for (host, region) in [
+            (
+                "b-1.shop.abc.c2.kafka.eu-west-1.amazonaws.com",
+                Some("eu-west-1"),
+            ),
+            (
+                "boot-abc.c1.kafka-serverless.us-east-2.amazonaws.com",
+                Some("us-east-2"),
+            ),
+            ("kafka.example.com", None),
+        ] {
+            assert_eq!(region_of(host), region);
+        }
+    }
+}

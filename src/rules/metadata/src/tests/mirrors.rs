@@ -1,7 +1,9 @@
 //! A cluster never has both a mirror and a node that would not respect it.
 
 use milena_mirror::protocol::{Command, FEATURE, decode, encode};
-use milena_mirror::{Login, Mirror, Options, Origin, PartitionState, Phase, Source};
+use milena_mirror::{Gate, Login, Mirror, Options, Origin, PartitionState, Phase, Source};
+
+use milena_wire::messages::config_record::ConfigRecord;
 
 use super::*;
 
@@ -100,4 +102,50 @@ fn the_stored_values_keep_their_format() {
     assert_eq!(encode(&decode::<Mirror>(mirror)), mirror);
     assert_eq!(encode(&decode::<Origin>(origin)), origin);
     assert_eq!(encode(&decode::<PartitionState>(state)), state);
+}
+
+#[test]
+fn unreadable_state_is_an_error_and_repeats_no_cut_over() {
+    let mut world = World::new();
+    for command in [
+        creation(),
+        Command::Enter(Phase::Promoting),
+        Command::Enter(Phase::CutOver),
+    ] {
+        assert_eq!(refusal(&mut world, command), None);
+    }
+    let stored = |resource_type, resource: &str, key: &str, value: &str| {
+        MetadataRecord::Config(ConfigRecord {
+            resource_type,
+            resource_name: Str::copy_from(resource),
+            name: Str::copy_from(key),
+            value: Some(Str::copy_from(value)),
+            ..Default::default()
+        })
+    };
+
+    let id = Uuid::from_entropy(1, 2);
+    let origin = r#"{"mirror":"m","source_id":"id","since_ms":1,"is_adopted":false}"#;
+    let mut image = world.controller.image().clone();
+    for (key, value, gate) in [
+        ("origin", origin, Gate::Opening),
+        ("0", r#"{"cut":1}"#, Gate::Copying),
+    ] {
+        image.apply(
+            &stored(78, &id.to_string(), key, value),
+            image.next_offset(),
+        );
+        assert_eq!(image.gate(id, PartitionIndex(0)), gate);
+    }
+    assert_eq!(
+        image.copy_state(id, PartitionIndex(0)),
+        Err(crate::Unreadable)
+    );
+
+    world.commit(vec![stored(77, "m", "definition", "{}")]);
+    assert!(
+        refusal(&mut world, creation())
+            .unwrap()
+            .contains("cannot read")
+    );
 }

@@ -1,0 +1,475 @@
+//! What follows a source, what the audit names, and what a cut-over keeps.
+
+use std::time::Duration;
+
+use milena_client::{AclBinding, AclFilter, Operation, Permission, ResourceType};
+use milena_mirror::cut_over::first_producer_id;
+use milena_mirror::{Login, Options, Trouble};
+use milena_mirror_client::control;
+use milena_mirroring::{
+    Kind, Terms, audit_promotion, delete, failover, patterns, promote, reverse,
+};
+use milena_types::{ErrorCode, Offset};
+use milena_wire::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
+use milena_wire::messages::metadata_request::{MetadataRequest, MetadataRequestTopic};
+
+use super::COMPACTED;
+use super::admin::{self, QUEUE, reading};
+use super::lab::{Lab, NAME, TERMS, everything, say};
+use super::stops::{assert_refused, mirrored, on_nodes, on_single_nodes, pause, stops_with};
+use crate::site::{GROUP, Site, partition};
+
+async fn wait(lab: &Lab, seconds: u64) {
+    lab.stage.world.sleep(Duration::from_secs(seconds)).await;
+}
+
+async fn restart(site: &Site) {
+    for node in &site.nodes {
+        node.power_loss();
+        node.restart();
+    }
+    site.world.sleep(Duration::from_secs(10)).await;
+}
+
+#[test]
+fn retention_deletes_in_a_copy_only_what_its_source_has_deleted() {
+    on_nodes(1, 3, |lab| async move {
+        let at = mirrored(&lab, &[("retention.ms", "20000")]).await;
+        pause(&lab).await;
+        admin::set(&lab.east, "t", "retention.ms", "-1").await;
+        wait(&lab, 30).await;
+        assert_eq!(lab.west.values(&at).await, ["a", "b"]);
+
+        admin::set(&lab.east, "t", "retention.ms", "1000").await;
+        admin::resume(&lab, false).await;
+        lab.until("t", |led| led.start == 2).await;
+    });
+}
+
+#[test]
+fn lost_history_fails_verify_and_must_be_accepted() {
+    on_single_nodes(|lab| async move {
+        mirrored(&lab, &[]).await;
+        let settings = [("retention.ms".to_owned(), "1000".to_owned())].into();
+        admin::alter(
+            &lab,
+            Options {
+                settings,
+                ..everything()
+            },
+        )
+        .await;
+        lab.until("t", |led| led.start == 2).await;
+
+        let loss = "t-0: offsets 0 to 1 are only in the source: the copy has deleted them";
+        assert_eq!(lab.findings(lab.pair()).await, [loss]);
+        assert_eq!(
+            audit_promotion(lab.pair(), TERMS, &say)
+                .await
+                .unwrap()
+                .differences(),
+            [loss]
+        );
+        assert_refused(promote(lab.pair(), TERMS, &say).await, loss);
+
+        promote(
+            lab.pair(),
+            Terms {
+                accepted: &[Kind::Loss],
+                ..TERMS
+            },
+            &say,
+        )
+        .await
+        .unwrap();
+        assert_eq!(lab.findings(lab.pair()).await, [loss]);
+    });
+}
+
+#[test]
+fn a_limit_for_tombstones_that_was_lowered_during_a_pause_counts() {
+    on_single_nodes(|lab| async move {
+        let at = mirrored(&lab, &COMPACTED).await;
+        pause(&lab).await;
+        admin::set(&lab.east, "t", "delete.retention.ms", "500").await;
+        admin::write(&lab.east, &at, "a", None).await;
+        for _ in 0..10 {
+            wait(&lab, 2).await;
+            lab.east.produce(&at, None, &["c"]).await.unwrap();
+        }
+        admin::resume(&lab, false).await;
+        stops_with(&lab, Trouble::Compacted(2)).await;
+
+        // A new copy is the cure, and a reader cannot take its name meanwhile.
+        pause(&lab).await;
+        lab.west
+            .client
+            .delete_topics(std::slice::from_ref(&at.topic))
+            .await
+            .unwrap();
+        let topic = MetadataRequestTopic {
+            name: Some("t".into()),
+            ..Default::default()
+        };
+        let request = MetadataRequest {
+            topics: Some(vec![topic]),
+            allow_auto_topic_creation: true,
+            ..Default::default()
+        };
+        lab.west
+            .client
+            .any_connection()
+            .await
+            .unwrap()
+            .call(&request)
+            .await
+            .unwrap();
+        admin::resume(&lab, false).await;
+        lab.until("t", |led| led.committed == 13).await;
+        assert_eq!(lab.findings(lab.pair()).await, [""; 0]);
+    });
+}
+
+#[test]
+fn offsets_go_back_or_away_only_if_the_mirror_has_written_them() {
+    on_single_nodes(|lab| async move {
+        let at = &mirrored(&lab, &[]).await;
+        for group in ["deleted", "moved", "rewound", QUEUE] {
+            admin::commit(&lab.east, group, at, Offset(1)).await;
+        }
+        wait(&lab, 10).await;
+        assert_eq!(
+            admin::committed(&lab.west, "deleted", at).await,
+            Some(Offset(1))
+        );
+
+        admin::delete_group(&lab.east, "deleted").await;
+        admin::commit(&lab.west, "moved", at, Offset(2)).await;
+        admin::commit(&lab.east, "rewound", at, Offset(0)).await;
+        wait(&lab, 10).await;
+        assert_refused(
+            promote(lab.pair(), TERMS, &say).await,
+            "group moved has offset 1",
+        );
+
+        promote(
+            lab.pair(),
+            Terms {
+                accepted: &[Kind::InUse],
+                ..TERMS
+            },
+            &say,
+        )
+        .await
+        .unwrap();
+        for (group, offset) in [
+            ("deleted", None),
+            ("moved", Some(2)),
+            ("rewound", Some(0)),
+            (QUEUE, Some(1)),
+        ] {
+            assert_eq!(
+                admin::committed(&lab.west, group, at).await,
+                offset.map(Offset),
+                "{group}"
+            );
+        }
+    });
+}
+
+#[test]
+fn a_grant_brings_its_denials_and_a_fence_stays_behind() {
+    on_single_nodes(|lab| async move {
+        mirrored(&lab, &[]).await;
+        let grant = reading(Permission::Allow, "ann", "t");
+        let denial = reading(Permission::Deny, "ann", "t-secret");
+        let fence = AclBinding {
+            resource_type: ResourceType::TransactionalId,
+            operation: Operation::Write,
+            ..reading(Permission::Deny, "*", "t")
+        };
+        lab.east
+            .client
+            .create_acls(&[grant.clone(), denial.clone(), fence])
+            .await
+            .unwrap();
+        admin::create_acl(&lab.west, grant.clone()).await;
+        assert_refused(
+            promote(lab.pair(), TERMS, &say).await,
+            "--accept-wider-rights",
+        );
+
+        admin::alter(
+            &lab,
+            Options {
+                acls: true,
+                ..everything()
+            },
+        )
+        .await;
+        promote(lab.pair(), TERMS, &say).await.unwrap();
+        let mut here = lab
+            .west
+            .client
+            .describe_acls(&AclFilter::ANY)
+            .await
+            .unwrap();
+        here.sort();
+        assert_eq!(here, [grant, denial]);
+    });
+}
+
+#[test]
+fn patterns_say_what_they_leave_out() {
+    on_single_nodes(|lab| async move {
+        let at = mirrored(&lab, &[]).await;
+        lab.east.create("__state", 1, &[]).await;
+        lab.east.commit(&at, Offset(1)).await;
+        admin::alter(
+            &lab,
+            Options {
+                exclude: "t".to_owned(),
+                groups: "readers,audit".to_owned(),
+                ..everything()
+            },
+        )
+        .await;
+
+        let report = control::describe(&lab.west.client, NAME).await.unwrap();
+        let warnings = patterns(&lab.east.client, &report)
+            .await
+            .unwrap()
+            .warnings
+            .join("\n");
+        for words in [
+            "`readers,audit` in --groups matches no group",
+            "__state",
+            "milena topic delete t",
+        ] {
+            assert!(warnings.contains(words), "{warnings}");
+        }
+        assert_refused(
+            promote(lab.pair(), TERMS, &say).await,
+            "--groups leaves out",
+        );
+
+        admin::alter(
+            &lab,
+            Options {
+                topics: ".*|__.*".to_owned(),
+                exclude: "t".to_owned(),
+                ..everything()
+            },
+        )
+        .await;
+        lab.west.client.delete_topics(&[at.topic]).await.unwrap();
+        let outcome = promote(lab.pair(), TERMS, &say).await.unwrap();
+        assert_eq!(
+            Vec::from_iter(outcome.report.topics.into_keys()),
+            ["__state"]
+        );
+    });
+}
+
+#[test]
+fn lag_and_problems_survive_a_restart_without_the_source() {
+    on_single_nodes(|lab| async move {
+        mirrored(&lab, &[]).await;
+        lab.west.create("taken", 1, &[]).await;
+        lab.east.create("taken", 1, &[]).await;
+        wait(&lab, 100).await;
+        let lag_ms = async || {
+            control::describe(&lab.west.client, NAME)
+                .await
+                .unwrap()
+                .lag_ms()
+                .unwrap()
+        };
+        assert!(lag_ms().await < 2_000);
+
+        lab.east.nodes[0].kill();
+        wait(&lab, 60).await;
+        restart(&lab.west).await;
+        assert!((70_000..75_000).contains(&lag_ms().await));
+
+        let audit = failover(&lab.west.client, NAME, &say).await.unwrap().audit;
+        assert!(
+            audit
+                .findings
+                .iter()
+                .any(|finding| finding.text.starts_with("topic taken already exists")),
+            "{audit:?}"
+        );
+    });
+}
+
+#[test]
+fn a_wave_takes_writes_while_the_rest_follows() {
+    on_single_nodes(|lab| async move {
+        let rest = partition("rest", 0);
+        lab.east.create("rest", 1, &[]).await;
+        let at = mirrored(&lab, &[]).await;
+        lab.east.commit(&at, Offset(1)).await;
+        lab.east.commit(&rest, Offset(0)).await;
+
+        let wave = Terms {
+            topics: Some("t"),
+            ..TERMS
+        };
+        assert_refused(
+            promote(
+                lab.pair(),
+                Terms {
+                    topics: Some("t|typo"),
+                    ..wave
+                },
+                &say,
+            )
+            .await,
+            "`typo`",
+        );
+        assert_refused(
+            promote(lab.pair(), wave, &say).await,
+            "reads t in this wave, and rest outside",
+        );
+        promote(
+            lab.pair(),
+            Terms {
+                accepted: &[Kind::Split],
+                ..wave
+            },
+            &say,
+        )
+        .await
+        .unwrap();
+
+        assert_eq!(lab.west.produce(&at, None, &["c"]).await, Ok(Offset(3)));
+        assert_eq!(
+            lab.west.produce(&rest, None, &["c"]).await,
+            Err(ErrorCode::PolicyViolation)
+        );
+        assert_refused(
+            delete(&lab.west.client, NAME, true).await,
+            "records of their own",
+        );
+
+        lab.east
+            .client
+            .delete_topics(std::slice::from_ref(&at.topic))
+            .await
+            .unwrap();
+        lab.east.produce(&rest, None, &["x"]).await.unwrap();
+        promote(lab.pair(), TERMS, &say).await.unwrap();
+        assert_eq!(lab.west.values(&rest).await, ["x"]);
+        assert_eq!(lab.west.committed(&at).await, Some(Offset(1)));
+    });
+}
+
+#[test]
+fn a_straggler_causes_no_write_to_be_dropped() {
+    on_single_nodes(|lab| async move {
+        lab.west.create("own", 1, &[]).await;
+        admin::write(&lab.west, &partition("own", 0), "k", Some("early")).await;
+        let early = lab.west.producers(&partition("own", 0)).await.pop();
+        let at = mirrored(&lab, &[]).await;
+        promote(lab.pair(), TERMS, &say).await.unwrap();
+        delete(&lab.west.client, NAME, false).await.unwrap();
+
+        admin::write(&lab.west, &at, "k", Some("new")).await;
+        assert_eq!(
+            lab.west.producers(&at).await[0].id.get(),
+            first_producer_id(&format!("{:A<22}", "west"))
+        );
+
+        for (value, answer) in [
+            ("one", Ok(Offset(4))),
+            ("one", Ok(Offset(4))),
+            ("other", Err(ErrorCode::OutOfOrderSequenceNumber)),
+        ] {
+            assert_eq!(
+                lab.west.produce(&at, early.as_ref(), &[value]).await,
+                answer
+            );
+        }
+    });
+}
+
+/// The first offsets of the batches that a Fetch of `version` gets from the topic `t`.
+async fn fetched(
+    site: &Site,
+    version: i16,
+    fetch_offset: i64,
+    partition_max_bytes: i32,
+) -> Vec<i64> {
+    let partitions = vec![FetchPartition {
+        fetch_offset,
+        partition_max_bytes,
+        ..Default::default()
+    }];
+    let request = FetchRequest {
+        topics: vec![FetchTopic {
+            topic: "t".into(),
+            partitions,
+            ..Default::default()
+        }],
+        ..Default::default()
+    };
+    let mut response = site
+        .client
+        .any_connection()
+        .await
+        .unwrap()
+        .call_at(version, &request)
+        .await
+        .unwrap();
+
+    let records = response.responses[0].partitions[0].records.take();
+    let mut bytes = records.unwrap().into_bytes().unwrap();
+    let batches = std::iter::from_fn(|| milena_batch::Batch::split_first(&mut bytes).unwrap());
+    batches
+        .map(|batch| batch.header.base_offset.get())
+        .collect()
+}
+
+#[test]
+fn old_consumers_do_not_get_the_reset() {
+    on_single_nodes(|lab| async move {
+        let at = mirrored(&lab, &[]).await;
+        failover(&lab.west.client, NAME, &say).await.unwrap();
+        assert_eq!(fetched(&lab.west, 4, 2, 1_000).await, [0; 0]);
+
+        lab.west.produce(&at, None, &["c"]).await.unwrap();
+        assert_eq!(fetched(&lab.west, 10, 0, 1_000).await, [0, 3]);
+        assert_eq!(fetched(&lab.west, 4, 2, 1).await, [3]);
+        assert_eq!(fetched(&lab.west, 12, 0, 1_000).await, [0, 2, 3]);
+    });
+}
+
+#[test]
+fn a_reversal_cuts_the_tail_once_and_takes_its_readers_back() {
+    on_nodes(3, 1, |lab| async move {
+        let Lab { east, west, .. } = &lab;
+        let at = mirrored(&lab, &[]).await;
+        failover(&west.client, NAME, &say).await.unwrap();
+        east.produce(&at, None, &["tail", "more"]).await.unwrap();
+        east.commit(&at, Offset(4)).await;
+        west.produce(&at, None, &["c"]).await.unwrap();
+        let id = east.client.list_topics().await.unwrap().topics["t"].id;
+
+        let tails = reverse(lab.reversed(), west.servers.clone(), Login::default(), &say)
+            .await
+            .unwrap()
+            .tails;
+        assert_eq!(
+            east.values(&partition(tails[0].saved_in.as_str(), 0)).await,
+            ["tail", "more"]
+        );
+        assert_eq!(east.client.list_topics().await.unwrap().topics["t"].id, id);
+        assert_eq!(admin::committed(east, GROUP, &at).await, Some(Offset(2)));
+
+        promote(lab.reversed(), TERMS, &say).await.unwrap();
+        east.produce(&at, None, &["d"]).await.unwrap();
+        restart(east).await;
+        assert_eq!(east.values(&at).await, ["a", "b", "c", "d"]);
+    });
+}
