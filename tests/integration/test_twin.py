@@ -5,13 +5,12 @@ import copy
 from harness.lab import Lab
 from harness.programs import ROOT
 from twin import recording
-from twin.history import History, draw, parse, play
+from twin.compare import Comparison, Difference
+from twin.history import History, draw, parse
 from twin.known import LISTED
-from twin.pair import GRACES, shrink
+from twin.pair import GRACES, are_steady, confirmed, shrink
 from twin.servers import Server
 from twin.themes import THEMES
-
-OUT_OF_ORDER_SEQUENCE_NUMBER = 45
 
 
 def test_milena_gives_the_recorded_answers(lab: Lab) -> None:
@@ -19,6 +18,7 @@ def test_milena_gives_the_recorded_answers(lab: Lab) -> None:
 
     differences = [str(result) for result in results if result.unlisted]
     assert not differences, "\n".join(differences)
+    assert are_steady(results), [str(result.fleeting) for result in results if result.fleeting]
     assert {result.history.theme for result in results} == set(THEMES)
 
 
@@ -31,13 +31,17 @@ def test_another_answer_fails_the_replay(lab: Lab) -> None:
     assert str(result.unlisted) == "delete_group DeleteGroups.Results[g].ErrorCode: kafka 69, milena 0"
 
 
-def test_no_batch_overtakes_the_first_of_a_partition(lab: Lab) -> None:
-    """The recorded Kafka lacks this rule."""
-    history = parse("log: begin; produce producer=plain sequence=gap; produce producer=plain")
-    _, *answers = play(Server(lab), history, GRACES[0])
+def test_only_a_repeat_that_reaches_the_step_clears_a_difference() -> None:
+    history = parse("log: begin; append; fetch")
 
-    codes = [facts["Produce.Responses[id0].PartitionResponses[0].ErrorCode"] for facts in answers]
-    assert codes == [OUT_OF_ORDER_SEQUENCE_NUMBER, 0]
+    def is_cleared(step: str, steps_of_repeat: int) -> bool:
+        failure = Comparison(history, agreed=[{}, {}], unlisted=Difference(step, "ErrorCode", 0, 48))
+        repeat = Comparison(history, agreed=[{}] * steps_of_repeat)
+        return confirmed(lambda grace: failure if grace == GRACES[0] else repeat).unlisted is None
+
+    assert is_cleared("fetch", 3)
+    assert not is_cleared("fetch", 1)
+    assert not is_cleared("burst", 3)
 
 
 def test_each_written_history_is_recorded_to_its_end() -> None:

@@ -12,7 +12,7 @@ from . import recording
 from .compare import Comparison
 from .history import History, draw, for_each, parse
 from .known import FREE, LISTED
-from .pair import Pair
+from .pair import Pair, are_steady
 from .servers import Kafka, Server
 from .themes import THEMES
 
@@ -40,14 +40,16 @@ def main() -> int:
             results.append(result)
             if result.unlisted:
                 print(result, flush=True)
-        _summarize(results, pair.repeats)
+            if result.fleeting:
+                print(f"not again: {result.fleeting}", flush=True)
+        _summarize(results)
 
         by_kind = {result.unlisted.kind(): result for result in results if result.unlisted}
         if not options.whole:
             for result in by_kind.values():
                 print(f"shrunk: {pair.shrink(result)}", flush=True)
 
-    if by_kind:
+    if by_kind or not are_steady(results):
         return 1
     if options.command == "record":
         recording.save(results)
@@ -87,7 +89,7 @@ def _histories(options: argparse.Namespace) -> list[History]:
     return [draw(theme, seed) for theme in options.theme or THEMES for seed in seeds]
 
 
-def _summarize(results: list[Comparison], repeats: int) -> None:
+def _summarize(results: list[Comparison]) -> None:
     met = Counter(what for result in results for what in {known.what for known in result.listed})
     for what, count in met.most_common():
         print(f"{count:6} {what}")
@@ -95,8 +97,9 @@ def _summarize(results: list[Comparison], repeats: int) -> None:
     steps = sum(len(result.history.steps) for result in results)
     compared = sum(len(result.reached().steps) for result in results)
     failed = sum(result.unlisted is not None for result in results)
+    fleeting = sum(result.fleeting is not None for result in results)
     print(f"{len(results)} histories, {compared} of their {steps} steps compared")
-    print(f"{failed} differ in a way that is not listed; {repeats - failed} more did so only until they were repeated")
+    print(f"{failed} differ in a way that is not listed; {fleeting} more did so only until they were repeated")
 
 
 if __name__ == "__main__":

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 
 from .facts import Facts
 from .history import History
-from .known import Known
+from .known import Known, Scene
 
 
 @dataclass
@@ -34,6 +34,8 @@ class Comparison:
     agreed: list[Facts] = field(default_factory=list)
     listed: set[Known] = field(default_factory=set)
     unlisted: Difference | None = None
+    # A difference of an earlier attempt, which did not come again.
+    fleeting: Difference | None = None
 
     def reached(self) -> History:
         return self.history.first(len(self.agreed) + 1)
@@ -46,8 +48,8 @@ def compare(history: History, kafka: Iterable[Facts], milena: Iterable[Facts], a
     result = Comparison(history)
     for step, expected, actual in zip(history.steps, kafka, milena, strict=True):
         for difference in differences(step.name, expected, actual):
-            past = str(result.reached())
-            known = next((known for known in allowed if known.explains(str(difference), past)), None)
+            scene = Scene(str(difference), str(result.reached()), difference.path, expected, actual)
+            known = next((known for known in allowed if known.explains(scene)), None)
             if known is None:
                 result.unlisted = difference
                 return result

@@ -1,7 +1,21 @@
 """How the intended differences from Kafka show in a history."""
 
 import re
+from collections.abc import Callable
 from dataclasses import dataclass
+
+from .facts import Facts
+
+
+@dataclass
+class Scene:
+    """A difference and its history as they are printed, and all facts of its step."""
+
+    difference: str
+    history: str
+    path: str
+    kafka: Facts
+    milena: Facts
 
 
 @dataclass(frozen=True)
@@ -12,13 +26,52 @@ class Known:
     shows: str
     # A pattern for the history up to that step. It keeps other causes of the same symptom visible.
     after: str = ""
+    # What the other facts must show.
+    only_if: Callable[[Scene], bool] = lambda _: True
     # Whether the states differ afterwards, so that the comparison ends.
     parts: bool = False
     # Whether Milena may give either answer, so that a replay must allow it, too.
     is_race: bool = False
 
-    def explains(self, difference: str, history: str) -> bool:
-        return bool(re.search(self.shows, difference) and re.search(self.after, history))
+    def explains(self, scene: Scene) -> bool:
+        return bool(
+            re.search(self.shows, scene.difference) and re.search(self.after, scene.history) and self.only_if(scene)
+        )
+
+
+def _is_raised_to_log_start(scene: Scene) -> bool:
+    log_start = scene.milena[scene.path.replace("Stable", "Start")]
+    return bool(scene.kafka[scene.path] < scene.milena[scene.path] == log_start)
+
+
+def _is_rebalancing(scene: Scene) -> bool:
+    return scene.kafka.get("state.Classic.Groups[g].GroupState") == "PreparingRebalance"
+
+
+def _is_holder_of_instance(scene: Scene) -> bool:
+    """Whether Kafka knows the member that Milena has answered."""
+    members = scene.kafka.get("state.Consumer.Groups[g].Members", [])
+    return scene.milena["ConsumerGroupHeartbeat.MemberId"] in members
+
+
+def _offsets_in_batches(scene: Scene) -> set[int]:
+    """The offsets in Milena's batches for the partition that differs."""
+    records = scene.path.rpartition(".")[0] + ".Records"
+    offsets: set[int] = set()
+    for first in map(int, scene.milena[records] or []):
+        offsets.update(range(first, first + scene.milena[f"{records}[{first}].Count"]))
+    return offsets
+
+
+def _has_all_acquired_records(scene: Scene) -> bool:
+    acquired = {int(delivery.partition("x")[0]) for delivery in scene.milena["ShareFetch.Deliveries"].split()}
+    return acquired <= _offsets_in_batches(scene)
+
+
+def _has_all_needed_aborts(scene: Scene) -> bool:
+    last = max(_offsets_in_batches(scene), default=-1)
+    needed = [first for first in scene.kafka[scene.path] if int(first) <= last]
+    return needed == (scene.milena[scene.path] or [])
 
 
 # Kafka differs from itself in these, since it follows random ids.
@@ -57,20 +110,19 @@ LISTED = [
     ),
     Known("a KIP-848 heartbeat with a member epoch", r"ConsumerGroupHeartbeat.ErrorCode: kafka 69, milena 25"),
     Known(
-        "a KIP-848 heartbeat with a member epoch", r"ConsumerGroupHeartbeat.ErrorCode: kafka 111, milena 0", parts=True
-    ),
-    Known("a commit that arrives after the coordinator aborted", r"EndTxn.*ErrorCode: kafka 48, milena 90"),
-    Known(
-        "from Produce 13 on, the first batch of a partition that never had a record",
-        r"Produce.*\[id\d+\].*ErrorCode: kafka 0, milena 45 at offset 0",
+        "a KIP-848 heartbeat with a member epoch",
+        r"ConsumerGroupHeartbeat.ErrorCode: kafka 111, milena 0",
+        only_if=_is_holder_of_instance,
         parts=True,
     ),
+    Known("a commit that arrives after the coordinator aborted", r"EndTxn.*ErrorCode: kafka 48, milena 90"),
     Known(
         "the retry of a batch gets a LogAppendTimeMs only if its topic uses", r"LogAppendTimeMs: kafka 'dawn.*milena -1"
     ),
     Known(
         "no answer names a deleted offset: the last stable offset is at least the",
-        r"state.Stable.*Offset|LastStableOffset",
+        r"state.Stable.*Offset",
+        only_if=_is_raised_to_log_start,
         after=r"delete_records[^;]*$",
         parts=True,
     ),
@@ -86,7 +138,7 @@ LISTED = [
     Known(
         "a fetch lists only the aborted transactions that begin before its last",
         r"AbortedTransactions: kafka \['",
-        after=r"(each|total)=\d+[^;]*$",
+        only_if=_has_all_needed_aborts,
     ),
     Known("DescribeConfigs shows the defaults of log.retention.hours and", r"(retention|segment).ms\].Synonyms.*hours"),
     Known(
@@ -118,7 +170,7 @@ LISTED = [
     Known(
         "EndTxn with the epoch before the current one counts as a retry only if the",
         r"EndTxn.*ErrorCode: kafka 0, milena 90",
-        after=r"(end|burst) producer=old",
+        after=r"(end|burst) producer=old.*; (end|burst)(?! producer=old)[^;]*$",
         parts=True,
     ),
     Known(
@@ -133,7 +185,7 @@ LISTED = [
     Known(
         "OffsetDelete follows the subscriptions of classic members at once, also",
         r"OffsetDelete.*ErrorCode: kafka (0, milena 86|86, milena 0)",
-        after=r"join",
+        only_if=_is_rebalancing,
         parts=True,
     ),
     Known(
@@ -169,8 +221,12 @@ LISTED = [
         r"ShareAcknowledge.Responses: kafka \[\]",
     ),
     Known(
+        "a share reply may name partitions without news, and split the same records", r"ShareFetch.*\.AcquiredRecords"
+    ),
+    Known(
         "a share reply may name partitions without news, and split the same records",
-        r"ShareFetch.*\.(AcquiredRecords|Records:)",
+        r"ShareFetch.*\.Records:",
+        only_if=_has_all_acquired_records,
     ),
     Known(
         "a share reply may name partitions without news, and split the same records",
@@ -203,8 +259,14 @@ LISTED = [
     ),
     Known(
         "a KIP-848 heartbeat in the member's previous epoch is answered with the",
-        r"ConsumerGroupHeartbeat.ErrorCode: kafka (0, milena 110|110, milena 0)",
-        after=r"unheard=true|epoch=(earlier|less)[^;]*$",
+        r"ConsumerGroupHeartbeat.ErrorCode: kafka 0, milena 110",
+        after=r"epoch=(earlier|less)[^;]*$|epoch=0[^;]*unheard=true",
+        parts=True,
+    ),
+    Known(
+        "a KIP-848 heartbeat in the member's previous epoch is answered with the",
+        r"ConsumerGroupHeartbeat.ErrorCode: kafka 110, milena 0",
+        after=r"beat[^;]*(unheard=true|epoch=(0|earlier|less)).*beat[^;]*(unheard=true|epoch=(earlier|less))",
         parts=True,
     ),
     Known(

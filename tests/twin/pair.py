@@ -4,22 +4,49 @@ from collections.abc import Callable
 from contextlib import closing
 from dataclasses import dataclass
 
-from .compare import Comparison, compare
+from .client import NOT_YET
+from .compare import Comparison, Difference, compare
 from .history import History, Step, play
 from .known import Known
 from .servers import Server
 
-# Even Kafka differs from itself when a step looks too early. So a difference counts only if the history also fails
-# with each longer grace, in seconds.
-GRACES = (0.002, 0.015, 0.06)
+# Even Kafka differs from itself when a step looks too early. So a history that differs is repeated with longer
+# graces, in seconds.
+GRACES = (0.002, 0.015, 0.06, 0.06, 0.06, 0.06)
+FAILURES_THAT_CONFIRM = 3
+HISTORIES_PER_FLEETING_DIFFERENCE = 20
 
 
 def confirmed(attempt: Callable[[float], Comparison]) -> Comparison:
+    failures: list[Comparison] = []
     for grace in GRACES:
         result = attempt(grace)
-        if not result.unlisted:
-            break
-    return result
+        if result.unlisted:
+            failures.append(result)
+            if len(failures) == FAILURES_THAT_CONFIRM or _is_out_of_order(result.unlisted):
+                break
+        elif not failures:
+            return result
+        elif len(result.agreed) >= len(failures[-1].agreed):
+            # A repeat that a random choice has ended before that step would prove nothing.
+            result.fleeting = failures[-1].unlisted
+            return result
+    return failures[-1]
+
+
+def are_steady(results: list[Comparison]) -> bool:
+    """Whether few enough differences went away in a repeat."""
+    return (
+        sum(result.fleeting is not None for result in results) <= 1 + len(results) // HISTORIES_PER_FLEETING_DIFFERENCE
+    )
+
+
+def _is_out_of_order(difference: Difference) -> bool:
+    """Pipelined requests that overtake each other do so only at times, and no grace explains their errors."""
+    is_pipelined = difference.step.endswith("burst") and not difference.path.startswith("state")
+    return (
+        is_pipelined and difference.path.endswith("ErrorCode") and not NOT_YET & {difference.kafka, difference.milena}
+    )
 
 
 @dataclass
@@ -27,7 +54,6 @@ class Pair:
     kafka: Server
     milena: Server
     allowed: list[Known]
-    repeats: int = 0
 
     def judge(self, history: History) -> Comparison:
         return confirmed(lambda grace: self._compare(history, grace))
@@ -43,8 +69,6 @@ class Pair:
         return smaller if is_same(smaller) else found
 
     def _compare(self, history: History, grace: float) -> Comparison:
-        if grace == GRACES[1]:
-            self.repeats += 1
         with closing(play(self.kafka, history, grace)) as kafka, closing(play(self.milena, history, grace)) as milena:
             return compare(history, kafka, milena, self.allowed)
 

@@ -154,7 +154,7 @@ THEMES = {
             offsets.txn_commit: 2,
             groups.beat: 2,
         },
-        views=[acls.view, logs.view],
+        views=[acls.view, logs.view, producers.view, groups.view],
         opening=[topics.begin, acls.become_guest, acls.grant, acls.grant, acls.grant],
         needs_whole_server=True,
     ),

@@ -109,7 +109,7 @@ impl Consumer {
             client_id: &metadata.client_id,
             host: &metadata.client_host,
         };
-        if known.is_none() {
+        if known.is_none() && is_changed {
             decision.record(EventKind::RebalanceCause, format_args!("{member} joined"));
         } else if is_changed {
             let what = format_args!("{member} changed its subscription");

@@ -13,10 +13,8 @@ use milena_replica::{AckWait, Acknowledgement, Acks, Event};
 use milena_rpc::Request;
 use milena_tiering::METADATA_TOPIC;
 use milena_types::{
-    ErrorCode, Instant, LeaderEpoch, LogEndOffset, LogStartOffset, Offset, Sequence, Timestamp,
-    TopicName,
+    ErrorCode, Instant, LeaderEpoch, LogEndOffset, LogStartOffset, Offset, Timestamp, TopicName,
 };
-use milena_wire::TOPIC_IDS_SINCE;
 
 use crate::fetch::purgatory::Expired;
 use crate::partition::Partition;
@@ -156,10 +154,6 @@ impl Partition {
                 request,
             } => {
                 self.check_transactions(log, &batches, verification.as_ref(), leader_epoch)?;
-                if let Some(request) = &request {
-                    check_first_of_log(log, &batches[0], request.version)?;
-                }
-
                 let memory = &self.services.producer_memory;
                 let new_owner = match &request {
                     Some(request) => {
@@ -307,26 +301,4 @@ impl Partition {
         }
         Refused::because(error.code(), error.to_string())
     }
-}
-
-/// A log takes any sequence from a producer that it does not know, since it may have forgotten the
-/// producer. A log that never had a record has forgotten nobody: there, such a batch has overtaken
-/// the producer's first one, which could never be appended after it (KAFKA-15591).
-fn check_first_of_log(log: &Log, batch: &Batch, version: i16) -> Result<(), Refused> {
-    // Without topic ids, a producer keeps counting in a topic that was deleted and created again.
-    // librdkafka takes the refusal for a fatal error.
-    if version < TOPIC_IDS_SINCE {
-        return Ok(());
-    }
-
-    let header = &batch.header;
-    let is_unwritten = log.log_end_offset().offset() == Offset::ZERO;
-    if is_unwritten && header.producer_id.is_idempotent() && header.base_sequence != Sequence(0) {
-        let message = "The first batch of a partition must have sequence 0.";
-        return Err(Refused::because(
-            ErrorCode::OutOfOrderSequenceNumber,
-            message,
-        ));
-    }
-    Ok(())
 }

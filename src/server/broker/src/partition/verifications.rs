@@ -59,7 +59,8 @@ struct Pending {
     until: Instant,
 }
 
-/// The verifications of a partition. They change only while its log is locked for writing.
+/// The verifications of a partition. They begin, and markers end them, only while its log is locked
+/// for writing.
 #[derive(Default)]
 pub(crate) struct Verifications {
     pending: BTreeMap<(ProducerId, ProducerEpoch), Pending>,
@@ -94,6 +95,15 @@ impl Verifications {
             epoch,
             first_sequence,
         } = batch;
+
+        // The offsets of a confirmed epoch may still be on their way into the log.
+        let mut later = self
+            .pending
+            .range(producer..=(producer_id, ProducerEpoch(i16::MAX)));
+        if later.any(|(other, pending)| *other != producer && pending.is_confirmed) {
+            return Err(ErrorCode::InvalidProducerEpoch);
+        }
+
         let until = now.after(RETENTION);
 
         let known = self
@@ -175,17 +185,18 @@ impl Verifications {
     }
 
     /// Notes that the coordinator has confirmed the transaction. It stays confirmed until a marker
-    /// is written.
+    /// is written, and fences earlier epochs.
     pub(crate) fn confirm(&mut self, verification: &Verification) {
         let pending = self.pending.get_mut(&verification.producer());
         if let Some(pending) = pending.filter(|pending| pending.number == verification.number) {
             pending.is_confirmed = true;
+            self.end_before(verification.producer_id, verification.epoch);
         }
     }
 
     /// Notes that the coordinator has answered a request with `code`. If it knows no such producer,
-    /// the request leaves nothing behind. After other errors the producer sends its batch again,
-    /// and later batches must still wait for it.
+    /// the verification ends, unless other requests share it. Otherwise the batch's sequence still
+    /// counts, as in Kafka: the batch may come again, and later ones must not overtake it.
     pub(crate) fn note_answer(&mut self, verification: &Verification, code: ErrorCode) {
         use ErrorCode::{InvalidProducerEpoch, InvalidProducerIdMapping, ProducerFenced};
 
@@ -245,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn a_marker_ends_the_verification_of_earlier_batches() {
+    fn a_verification_that_has_ended_permits_nothing() {
         let mut all = Verifications::default();
         let first = batch(1, 0, 0);
         assert_eq!(
@@ -324,7 +335,7 @@ mod tests {
     }
 
     #[test]
-    fn a_newer_epoch_fences_only_once_it_is_in_the_log() {
+    fn a_newer_epoch_fences_only_once_it_is_confirmed() {
         let mut all = Verifications::default();
         let real = batch(1, 1, 0);
         let old = all.begin(&real, EPOCH, NOW).unwrap();
@@ -332,7 +343,11 @@ mod tests {
         assert_eq!(all.begin(&real, EPOCH, NOW), Ok(old));
         assert_eq!(all.check(Some(&old), &real, EPOCH), Ok(()));
 
-        all.end(&new);
+        all.confirm(&new);
+        assert_eq!(
+            all.begin(&real, EPOCH, NOW),
+            Err(ErrorCode::InvalidProducerEpoch)
+        );
         assert_eq!(
             all.check(Some(&old), &real, EPOCH),
             Err(ErrorCode::InvalidTxnState)
