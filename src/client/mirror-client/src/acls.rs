@@ -31,20 +31,9 @@ pub fn follow<'a>(
         let mut coming = topics.clone();
         coming.retain(|name, _| !taken.contains_key(name));
 
-        let there = copied(
-            &source.describe_acls(&AclFilter::ANY).await?,
-            report,
-            &coming,
-        );
-        let here = BTreeSet::from_iter(target.describe_acls(&AclFilter::ANY).await?);
-
-        // Denials come first and go last, so that no step allows more than either side does.
-        let mut new = Vec::from_iter(&there - &here);
-        new.retain(|acl| !has_moved(acl, report));
-        new.sort_by_key(|acl| acl.permission != Permission::Deny);
-        let mut revoked = Vec::from_iter(&here - &there);
-        revoked.retain(|acl| is_owned(acl, report) && !has_moved(acl, report));
-        revoked.sort_by_key(|acl| acl.permission == Permission::Deny);
+        let there = source.describe_acls(&AclFilter::ANY).await?;
+        let here = target.describe_acls(&AclFilter::ANY).await?;
+        let Changes { new, revoked } = changes(&there, &here, report, &coming);
 
         for acls in new.chunks(ACLS_PER_REQUEST) {
             let keys = Vec::from_iter(acls.iter().map(key));
@@ -59,6 +48,58 @@ pub fn follow<'a>(
         }
         Ok(())
     })
+}
+
+/// What a mirror does to the ACLs of its cluster, in order.
+#[derive(Debug, Default)]
+pub struct Changes {
+    /// Those that it creates.
+    pub new: Vec<AclBinding>,
+    /// Those that it deletes afterwards.
+    pub revoked: Vec<AclBinding>,
+}
+
+/// Decides from all ACLs of both sides. `topics` will become copies.
+pub fn changes(
+    there: &[AclBinding],
+    here: &[AclBinding],
+    report: &MirrorReport,
+    topics: &Topics,
+) -> Changes {
+    let there = copied(there, report, topics);
+    let here = BTreeSet::from_iter(here.iter().cloned());
+
+    // After a wave, operators tidy up or fence the source, which must not lock out the applications
+    // that run here. An ACL of a group or a transactional id does not tell which wave it belongs to.
+    let has_waves = !report.retired.is_empty()
+        || report
+            .topics
+            .values()
+            .any(|copy| copy.origin.wave == Some(Phase::CutOver));
+    let may_be_in_use = |acl: &AclBinding| match acl.resource_type {
+        ResourceType::Topic => has_moved(acl, report),
+        _ => has_waves,
+    };
+
+    let mut new = Vec::from_iter(&there - &here);
+    new.retain(|acl| !has_moved(acl, report));
+    let grants = new.clone();
+    new.retain(|acl| {
+        !is_denial(acl) || !may_be_in_use(acl) || grants.iter().any(|grant| limits(acl, grant))
+    });
+
+    let gone = here.difference(&there).filter(|acl| is_owned(acl, report));
+    let (kept, mut revoked): (Vec<_>, Vec<_>) = gone.cloned().partition(may_be_in_use);
+    revoked.retain(|acl| !is_denial(acl) || !kept.iter().any(|grant| limits(acl, grant)));
+
+    // Denials come first and go last, so that no step allows more than either side does.
+    new.sort_by_key(|acl| !is_denial(acl));
+    revoked.sort_by_key(is_denial);
+    Changes { new, revoked }
+}
+
+fn is_denial(acl: &AclBinding) -> bool {
+    acl.permission == Permission::Deny
 }
 
 /// Those ACLs of the source that belong to the copies, and to the `topics` that will become copies.
@@ -104,17 +145,14 @@ pub fn is_fence(acl: &AclBinding) -> bool {
         && acl.host == "*"
 }
 
-/// Whether all copies that `acl` applies to are cut over. To tidy up the source after a wave must
-/// not take their rights away.
+/// Whether `acl` applies to topics of the mirror, and all of them are cut over.
 pub fn has_moved(acl: &AclBinding, report: &MirrorReport) -> bool {
-    let mut copies = report
-        .topics
-        .keys()
-        .filter(|topic| acl.applies_to(topic))
-        .peekable();
+    let all = report.topics.keys().chain(&report.retired);
+    let mut topics = all.filter(|topic| acl.applies_to(topic)).peekable();
     acl.resource_type == ResourceType::Topic
-        && copies.peek().is_some()
-        && copies.all(|topic| report.phase_of(topic) == Phase::CutOver)
+        && topics.peek().is_some()
+        && topics
+            .all(|topic| report.retired.contains(topic) || report.phase_of(topic) == Phase::CutOver)
 }
 
 /// Whether the mirror has created `acl`.
@@ -123,7 +161,7 @@ pub fn is_owned(acl: &AclBinding, report: &MirrorReport) -> bool {
 }
 
 /// The text under which the metadata log stores that the mirror owns `acl`.
-fn key(acl: &AclBinding) -> String {
+pub fn key(acl: &AclBinding) -> String {
     let codes = [
         acl.resource_type.code(),
         acl.pattern_type.code(),

@@ -35,7 +35,8 @@ pub async fn of_source(source: &Client, report: &MirrorReport) -> Result<Topics>
     let selection = Selection::of(&report.mirror.options).map_err(Error::Refused)?;
     let mut topics = Topics::new();
     for (name, topic) in cluster.topics {
-        let is_selected = selection.has_topic(name.as_str()).map_err(Error::Refused)?;
+        let is_selected = selection.has_topic(name.as_str()).map_err(Error::Refused)?
+            && !report.retired.contains(name.as_str());
         if (is_selected && !topic.is_internal) || report.topics.contains_key(name.as_str()) {
             topics.insert(name, topic);
         }

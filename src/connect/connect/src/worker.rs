@@ -195,15 +195,24 @@ impl Keeper {
                 "a mirror has taken the topics of Connect over, so its tasks have stopped"
             );
             self.api.0.with_now(|worker| *worker = None);
-            let loaded = select! {
+            inner = select! {
                 _ = &mut stopped => return,
-                loaded = self.until_loaded() => loaded,
+                loaded = self.until_loaded_again() => loaded,
             };
-            match loaded {
-                Ok(loaded) => inner = loaded,
-                Err(error) => {
-                    return tracing::error!("Connect cannot load its topics again: {error}");
-                }
+        }
+    }
+
+    /// An error would end a first start. A worker that runs waits until the operator has mended it.
+    async fn until_loaded_again(&mut self) -> Arc<Inner> {
+        let mut retry = LoadRetry::new(
+            &self.runtime,
+            "Connect cannot load its topics again",
+            RETRY_INTERVAL,
+        );
+        loop {
+            match self.until_loaded().await {
+                Ok(inner) => return inner,
+                Err(error) => retry.after(error.to_string()).await,
             }
         }
     }

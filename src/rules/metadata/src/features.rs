@@ -62,7 +62,10 @@ static SUPPORTED: &[(&str, RangeInclusive<i16>)] = &[
 ];
 
 /// Milena's feature for mirrors. Only the first mirror of a cluster turns it on.
-static MIRRORS: (&str, RangeInclusive<i16>) = (milena_mirror::protocol::FEATURE, 0..=1);
+static MIRRORS: (&str, RangeInclusive<i16>) = (
+    milena_mirror::protocol::FEATURE,
+    0..=milena_mirror::protocol::WAVES_LEVEL,
+);
 
 /// The features that every node names when it registers.
 pub fn registered_features<'a>() -> impl Iterator<Item = &'a (&'static str, RangeInclusive<i16>)> {

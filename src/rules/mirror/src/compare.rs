@@ -60,13 +60,13 @@ pub fn likeness(one: &Batch, other: &Batch) -> Result<Likeness, BatchError> {
     Ok(Likeness::Compacted)
 }
 
-/// Whether two batches have the same keys and values, wherever and whenever they were written.
+/// Whether two batches have the same keys, values and headers, whenever they were written.
 pub fn has_same_content(one: &Batch, other: &Batch) -> Result<bool, BatchError> {
     let limits = Limits::default();
     for (one, other) in one.records(&limits)?.zip(other.records(&limits)?) {
         let one = one?;
         let other = other?;
-        if one.key != other.key || one.value != other.value {
+        if one.key != other.key || one.value != other.value || one.headers != other.headers {
             return Ok(false);
         }
     }

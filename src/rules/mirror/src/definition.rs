@@ -7,6 +7,8 @@ use milena_text::pattern::Pattern;
 use milena_types::internal_topics::{CLUSTER_METADATA, is_internal};
 use serde::{Deserialize, Serialize};
 
+use crate::patterns::alternatives;
+
 /// A mirror, without its secrets.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Mirror {
@@ -50,11 +52,11 @@ pub struct Options {
 }
 
 impl Options {
-    /// Whether the user has given the copies a retention of their own.
+    /// Whether the user has given the copies a limited retention of their own.
     pub fn overrides_retention(&self) -> bool {
         self.settings
-            .keys()
-            .any(|key| key.starts_with("retention."))
+            .iter()
+            .any(|(key, limit)| key.starts_with("retention.") && !limit.trim().starts_with('-'))
     }
 }
 
@@ -106,8 +108,8 @@ impl Phase {
 /// The compiled patterns of a mirror. Errors are sentences.
 #[derive(Clone, Debug)]
 pub struct Selection {
-    /// Whether the pattern of the topics has two underscores in a row.
-    asks_for_hidden: bool,
+    /// The alternatives of `topics` that spell `__`.
+    hidden: Pattern,
     topics: Pattern,
     exclude: Pattern,
     groups: Pattern,
@@ -120,9 +122,12 @@ impl Selection {
             Pattern::new(text)
                 .map_err(|error| format!("`{text}` is not a regular expression: {error}"))
         };
+        let mut hidden = alternatives(&options.topics);
+        hidden.retain(|alternative| alternative.contains("__"));
+
         Ok(Selection {
-            asks_for_hidden: options.topics.contains("__"),
             topics: compile(&options.topics)?,
+            hidden: compile(&hidden.join("|"))?,
             exclude: compile(&options.exclude)?,
             groups: compile(&options.groups)?,
         })
@@ -131,7 +136,7 @@ impl Selection {
     /// Whether the topic is to be copied. Names that begin with `__` usually belong to a cluster or
     /// its provider, so `.*` does not select them.
     pub fn has_topic(&self, name: &str) -> Result<bool, String> {
-        let is_hidden = name.starts_with("__") && !self.asks_for_hidden;
+        let is_hidden = name.starts_with("__") && !matches(&self.hidden, name)?;
         Ok(!is_hidden && self.matches_topic(name)?)
     }
 

@@ -90,7 +90,7 @@ fn matching<'a>(text: &str, names: &[&'a str]) -> Result<Vec<&'a str>, String> {
 }
 
 /// A pattern in which `|` may be nested or quoted counts as one alternative.
-fn alternatives(pattern: &str) -> Vec<&str> {
+pub(crate) fn alternatives(pattern: &str) -> Vec<&str> {
     if ["(", "[", r"\|", r"\Q"]
         .iter()
         .any(|mark| pattern.contains(mark))

@@ -23,6 +23,10 @@ use crate::state::{LastKnown, Origin, PartitionState};
 /// The feature that the first mirror turns on. Nodes without mirrors can then no longer register.
 pub const FEATURE: &str = "milena.mirror.version";
 
+/// The level of [`FEATURE`] that the first wave or truncation turns on. A node with level 1 would
+/// take a promoted topic for a copy, and keep a tail.
+pub const WAVES_LEVEL: i16 = 2;
+
 /// The resource type of mirrors. Kafka's own types are powers of two.
 pub const RESOURCE: i8 = 77;
 

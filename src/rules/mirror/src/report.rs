@@ -35,6 +35,9 @@ pub struct MirrorReport {
     /// What is stored about its lag and its problems.
     #[serde(default)]
     pub last_known: LastKnown,
+    /// The topics that were deleted here after their wave. They are not copied again.
+    #[serde(default)]
+    pub retired: BTreeSet<String>,
 }
 
 /// A copy.
@@ -174,6 +177,7 @@ impl MirrorReport {
             acls: BTreeSet::new(),
             topics: BTreeMap::new(),
             last_known: LastKnown::default(),
+            retired: BTreeSet::new(),
         }
     }
 

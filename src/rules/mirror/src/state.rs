@@ -16,7 +16,8 @@ pub struct Origin {
     pub source_id: String,
     /// When the copying began, in milliseconds since 1970.
     pub since_ms: i64,
-    /// Whether the topic had records of its own then, as the old source of a reversed mirror.
+    /// Whether the topic has records of its own before its mirror is cut over: as the old source of
+    /// a reversed mirror, or after its wave.
     pub is_adopted: bool,
     /// Its own phase, if it is promoted before the rest of its mirror.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -172,6 +172,7 @@ impl Board {
             mirror: mirror.clone(),
             problems,
             last_known: (*last_known).clone(),
+            retired: snapshot.image.retired_copies(name).into_iter().collect(),
             acls: snapshot.image.mirror_acls(name).into_iter().collect(),
             topics,
         }
@@ -184,7 +185,10 @@ impl Board {
             progress.trouble = Some(Trouble::Differs(offset));
         }
 
-        progress.complete_at_ms = progress.complete_at_ms.max(stored_ms);
+        // The stored time may be from before this copy existed.
+        if stored_ms >= led.origin.since_ms {
+            progress.complete_at_ms = progress.complete_at_ms.max(stored_ms);
+        }
         if led.state.cut.is_none() {
             let since = progress.complete_at_ms.max(led.origin.since_ms);
             progress.lag_ms = Some(self.runtime.clock.wall().get().saturating_sub(since).max(0));

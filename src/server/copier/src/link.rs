@@ -53,7 +53,7 @@ impl Link {
             .complete_at(&led.partition.id.topic_id.to_string());
         run.board.entry(led, |entry| {
             entry.progress.is_checked = false;
-            entry.progress.complete_at_ms = entry.progress.complete_at_ms.max(stored_ms);
+            entry.has_tombstones_at_ms = entry.has_tombstones_at_ms.max(stored_ms);
             entry.tombstone_ms = shorter(entry.tombstone_ms, tombstone_ms);
         });
 

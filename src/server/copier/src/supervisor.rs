@@ -7,7 +7,7 @@ use std::time::Duration;
 use milena_broker::Broker;
 use milena_client::Client;
 use milena_config::ServerConfig;
-use milena_mirror::{FetchSize, Phase};
+use milena_mirror::{FetchSize, Login, Phase, Trouble};
 use milena_runtime::{BoxFuture, Lane, Runtime, Shared};
 
 use crate::board::Board;
@@ -115,10 +115,14 @@ async fn work(run: Arc<Run>) {
                 run.runtime.spawn(Lane::Data, "mirror-steward", steward);
                 return router::work(run, source).await;
             }
-            Err(error) => run.set_problems(vec![format!(
-                "broker {} cannot use the login: {error}",
-                run.board.node
-            )]),
+            Err(error) => {
+                let problem = format!("{} by broker {}: {error}", Login::UNUSABLE, run.board.node);
+                for led in run.led(Phase::Following).values() {
+                    run.board
+                        .trouble(led, &Trouble::Unavailable(problem.clone()));
+                }
+                run.set_problems(vec![problem]);
+            }
         }
         run.runtime.sleep(LOGIN_RETRY_DELAY).await;
     }

@@ -2,7 +2,7 @@
 //! any other way than by its cut-over.
 
 use milena_mirror::cut_over::first_producer_id;
-use milena_mirror::protocol::{Command, FEATURE, Update, decode, encode};
+use milena_mirror::protocol::{Command, FEATURE, Update, WAVES_LEVEL, decode, encode};
 use milena_mirror::{
     Login, Mirror, Options, Origin, PartitionState, Phase, Selection, Truncation,
     belongs_to_cluster,
@@ -18,7 +18,7 @@ use milena_wire::messages::producer_ids_record::ProducerIdsRecord;
 use milena_wire::metadata_record::MetadataRecord;
 
 use crate::api_error::ApiError;
-use crate::image::mirrors::{ACL, DEFINITION, LAST_KNOWN, LOGIN, ORIGIN};
+use crate::image::mirrors::{ACL, DEFINITION, LAST_KNOWN, LOGIN, ORIGIN, RESERVED, RETIRED};
 use crate::image::{ConfigResource, Image, Topic};
 use crate::permissions::denied;
 use crate::settings::Settings;
@@ -140,6 +140,25 @@ pub(super) fn new_copy(
     record(&ConfigResource::copy(id), ORIGIN, Some(&encode(&origin)))
 }
 
+/// The records with which a mirror remembers that the topic `id` is deleted, if it is a copy.
+pub(super) fn note_deletion(image: &Image, id: TopicId) -> Vec<MetadataRecord> {
+    let (Some(topic), Some(origin)) = (image.topic_by_id(id), image.origin(id)) else {
+        return Vec::new();
+    };
+
+    let is_retired = origin.wave == Some(Phase::CutOver);
+    let resource = ConfigResource::mirror(&origin.mirror);
+    let records = [(RESERVED, !is_retired), (RETIRED, is_retired)].map(|(prefix, is_set)| {
+        record(
+            &resource,
+            &format!("{prefix}{}", topic.name),
+            is_set.then_some(""),
+        )
+        .expect("the name of a topic is short")
+    });
+    records.into()
+}
+
 fn create(
     image: &Image,
     settings: &Settings,
@@ -165,16 +184,16 @@ fn create(
     check_options(settings, &mirror.options)?;
 
     Ok([
-        enable(image)?,
+        enable(image, 1, "mirrors")?,
         define(name, mirror)?,
         replace_login(image, name, login)?,
     ]
     .concat())
 }
 
-/// Turns the feature on. A broker without it would let clients write to a copy.
-fn enable(image: &Image) -> Records {
-    if image.supports_mirrors() {
+/// Raises the feature to `level`. A broker without it would let clients write to a copy.
+fn enable(image: &Image, level: i16, what: &str) -> Records {
+    if image.feature(FEATURE) >= level {
         return Ok(Vec::new());
     }
 
@@ -185,16 +204,16 @@ fn enable(image: &Image) -> Records {
     let brokers = image.brokers().map(|node| (node.id, &node.features));
     let controllers = image.controllers().map(|node| (node.id, &node.features));
     for (id, features) in brokers.chain(controllers) {
-        if !features.contains_key(FEATURE) {
+        if features.get(FEATURE).is_none_or(|known| known.max < level) {
             return Err(refused(format!(
-                "node {id} does not support mirrors: upgrade it, or unregister it if it is gone"
+                "node {id} does not support {what}: upgrade it, or unregister it if it is gone"
             )));
         }
     }
 
     Ok(vec![MetadataRecord::FeatureLevel(FeatureLevelRecord {
         name: Str::from(FEATURE),
-        feature_level: 1,
+        feature_level: level,
         ..Default::default()
     })])
 }
@@ -265,7 +284,7 @@ fn enter_wave(image: &Image, name: &str, topic_ids: &[String], phase: Phase) -> 
         return Err(wrong_phase(name, &mirror));
     }
 
-    let mut records = Vec::new();
+    let mut records = enable(image, WAVES_LEVEL, "waves")?;
     for id in topic_ids {
         let (topic, origin) = copy_of(image, name, id)?;
         let before = origin.phase(mirror.phase);
@@ -279,6 +298,7 @@ fn enter_wave(image: &Image, name: &str, topic_ids: &[String], phase: Phase) -> 
 
         let origin = Origin {
             wave: (phase != Phase::Following).then_some(phase),
+            is_adopted: origin.is_adopted || phase == Phase::CutOver,
             ..origin.clone()
         };
         records.push(record(
@@ -304,7 +324,7 @@ fn truncate(image: &Image, name: &str, topic_id: &str, ends: &[(i32, i64)]) -> R
         )));
     }
 
-    let mut records = Vec::new();
+    let mut records = enable(image, WAVES_LEVEL, "the cut of a tail")?;
     for &(index, from) in ends {
         let no_leader = || refused(format!("{}-{index} has no leader", topic.name));
         let partition = topic

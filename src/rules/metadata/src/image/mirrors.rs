@@ -20,6 +20,11 @@ pub(crate) const LAST_KNOWN: &str = "last-known";
 pub(crate) const LOGIN: &str = "login:";
 pub(crate) const ACL: &str = "acl:";
 
+/// The prefixes for the names of deleted copies: those that will be copied anew, and those that
+/// their wave had made writable.
+pub(crate) const RESERVED: &str = "reserved:";
+pub(crate) const RETIRED: &str = "retired:";
+
 /// The key of a copy's origin. Its other keys are the indexes of partitions.
 pub(crate) const ORIGIN: &str = "origin";
 
@@ -149,12 +154,23 @@ impl Image {
         topics
     }
 
-    /// Whether a mirror would copy a topic of this name.
+    /// Whether a copy of this name was deleted, and its mirror will make it again.
     pub fn is_reserved_for_copy(&self, topic: &str) -> bool {
-        let mut mirrors = self.mirrors.definitions.values().flatten();
-        mirrors.any(|(mirror, selection)| {
-            mirror.phase != Phase::CutOver && selection.has_topic(topic) == Ok(true)
+        self.mirrors.definitions.iter().any(|(name, stored)| {
+            let Ok((mirror, selection)) = stored else {
+                return false;
+            };
+            mirror.phase != Phase::CutOver
+                && self
+                    .overrides(&ConfigResource::mirror(name))
+                    .contains_key(&format!("{RESERVED}{topic}"))
+                && selection.has_topic(topic) == Ok(true)
         })
+    }
+
+    /// The topics of a mirror that were deleted after their wave.
+    pub fn retired_copies(&self, mirror: &str) -> Vec<String> {
+        self.keys_after(mirror, RETIRED)
     }
 
     /// What is stored about the lag and the problems of a mirror.
@@ -179,8 +195,12 @@ impl Image {
 
     /// The ACLs that a mirror has created, as text.
     pub fn mirror_acls(&self, name: &str) -> Vec<String> {
+        self.keys_after(name, ACL)
+    }
+
+    fn keys_after(&self, name: &str, prefix: &str) -> Vec<String> {
         let keys = self.overrides(&ConfigResource::mirror(name)).keys();
-        keys.filter_map(|key| Some(key.strip_prefix(ACL)?.to_owned()))
+        keys.filter_map(|key| Some(key.strip_prefix(prefix)?.to_owned()))
             .collect()
     }
 

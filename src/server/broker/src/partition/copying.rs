@@ -47,7 +47,8 @@ impl CopyRules {
         gate: Gate::ORDINARY,
         truncation: None,
         has_own_retention: false,
-        expects_stragglers: false, is_half_restored: false,
+        expects_stragglers: false,
+        is_half_restored: false,
     };
 
     pub(crate) fn of(image: &Image, id: TopicIdPartition) -> CopyRules {
@@ -57,7 +58,8 @@ impl CopyRules {
             gate: image.gate(id.topic_id, id.partition),
             truncation: state.ok().and_then(|state| state.truncation),
             has_own_retention: mirror.is_some_and(|mirror| mirror.options.overrides_retention()),
-            expects_stragglers: image.supports_mirrors(), is_half_restored: image.copy_phase(id.topic_id) == Some(Phase::Restoring),
+            expects_stragglers: image.supports_mirrors(),
+            is_half_restored: image.copy_phase(id.topic_id) == Some(Phase::Restoring),
         }
     }
 }
@@ -77,12 +79,12 @@ impl State {
     /// The offset below which retention may delete. A copy keeps what its source may still have:
     /// its settings can be out of date, and it would never fetch those records again. Followers
     /// learn the log start from their leader.
-    pub(super) fn retention_bound(&self, high_watermark: Offset) -> Offset {
+    pub(crate) fn retention_bound(&self, at_most: Offset) -> Offset {
         if self.check_gate().is_ok() || self.copy.has_own_retention {
-            return high_watermark;
+            return at_most;
         }
         let gone_below = self.source_start.max(self.view.log_start_offset.offset());
-        high_watermark.min(gone_below)
+        at_most.min(gone_below)
     }
 
     /// Fails unless clients and coordinators may change the log.

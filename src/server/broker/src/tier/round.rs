@@ -138,9 +138,14 @@ impl Round<'_> {
         let replica = replica_of(catalogue, &readable);
 
         // The log start offset is durable before anything below it is deleted.
-        let start = replica.retained_start(retention, now);
+        let retained = replica.retained_start(retention, now);
+        let bound = self
+            .partition
+            .state
+            .with_now(|state| state.retention_bound(retained));
+        let start = bound.max(replica.history.start);
         always!(
-            start >= replica.history.start,
+            retained >= replica.history.start,
             "retention begins at the log start, and only moves on"
         );
         let has_risen = start > replica.history.start;
@@ -149,7 +154,7 @@ impl Round<'_> {
                 bytes: retention.bytes,
                 ..Retention::NONE
             };
-            let expired = replica.retained_start(by_size, now)..start;
+            let expired = replica.retained_start(by_size, now).min(start)..start;
             if !self.partition.confirm_ages(expired).await? {
                 return Ok(Next::Now);
             }
@@ -159,6 +164,12 @@ impl Round<'_> {
             return Ok(Next::Now);
         }
 
+        // A copy keeps expired records while its source has them.
+        let retention = if start < retained {
+            Retention::NONE
+        } else {
+            retention
+        };
         let removals = replica.removals(self.metadata_offset(), retention, now);
         expensive!(
             replica.keeps_its_records(&removals),

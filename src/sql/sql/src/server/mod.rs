@@ -109,10 +109,7 @@ impl Server {
                     () = server.follow() => return,
                     () = watch.until_taken_over() => {}
                 }
-                if let Err(error) = server.load_again(&mut watch).await {
-                    tracing::error!("the SQL server cannot load its statements again: {error}");
-                    return;
-                }
+                server.load_again(&mut watch).await;
             }
         });
         Ok(())
@@ -152,7 +149,7 @@ impl Server {
         }
     }
 
-    async fn load_again(&self, watch: &mut CopyWatch) -> Result<(), Error> {
+    async fn load_again(&self, watch: &mut CopyWatch) {
         tracing::warn!("a mirror has taken the command topic over, so all queries stop");
         self.phase.with_now(|phase| {
             if *phase == Phase::Ready {
@@ -163,7 +160,15 @@ impl Server {
 
         self.log.start_over().await;
         self.tables.clear();
-        self.until_loaded(watch).await
+
+        let mut retry = LoadRetry::new(
+            &self.runtime,
+            "the SQL server cannot load again",
+            FOLLOW_INTERVAL,
+        );
+        while let Err(error) = self.until_loaded(watch).await {
+            retry.after(error.to_string()).await;
+        }
     }
 
     async fn load_catalogue(&self, watch: &mut CopyWatch) -> Result<(), Error> {

@@ -14,6 +14,7 @@ use milena_wire::metadata_record::MetadataRecord;
 
 use crate::api_error::ApiError;
 use crate::decide::Decision;
+use crate::decide::mirrors::note_deletion;
 use crate::image::{Image, Topic};
 use crate::mutation_quota::MutationQuota;
 use crate::permissions::denied;
@@ -83,6 +84,7 @@ pub(crate) fn delete_topics(
 
     let mut records = Vec::new();
     for topic_id in deletion.removed {
+        records.extend(note_deletion(image, topic_id));
         let record = RemoveTopicRecord {
             topic_id,
             ..Default::default()
