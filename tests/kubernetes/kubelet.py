@@ -67,6 +67,7 @@ class Kubelet:
                 self._pods[uid] = Pod(self.plane, self._network, self._images, described)
                 self._spawn(self._pods[uid].live)
             if change == "DELETED" or "deletionTimestamp" in described["metadata"]:
+                self._pods[uid].metadata = described["metadata"]
                 self._pods[uid].is_deleted.set()
 
     def _make_volumes(self) -> None:

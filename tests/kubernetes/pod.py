@@ -75,9 +75,9 @@ class Pod:
             return self.sandbox.execute(probe["exec"]["command"], probe["timeoutSeconds"]).returncode == 0
 
         request = probe["httpGet"]
-        return self.answers(request["port"], request["path"], request["scheme"])
+        return self.status(request["port"], request["path"], request["scheme"]) == 200
 
-    def answers(self, port_name: str, path: str, scheme: str = "HTTP") -> bool:
+    def status(self, port_name: str, path: str, scheme: str = "HTTP") -> int | None:
         [port] = [port["containerPort"] for port in self._container["ports"] if port["name"] == port_name]
         connection = http.client.HTTPConnection(self.sandbox.address, port, timeout=5)
         if scheme == "HTTPS":
@@ -85,8 +85,8 @@ class Pod:
 
         with suppress(OSError, http.client.HTTPException), closing(connection):
             connection.request("GET", path)
-            return connection.getresponse().status < 400
-        return False
+            return connection.getresponse().status
+        return None
 
     def _run_until_done(self) -> int:
         code = 137
@@ -142,7 +142,7 @@ class Pod:
         return abs(process.returncode)
 
     def _stop(self, process: subprocess.Popen[bytes]) -> None:
-        seconds = self._spec["terminationGracePeriodSeconds"]
+        seconds = self.metadata.get("deletionGracePeriodSeconds") or 1
         deadline = time.monotonic() + seconds
         if lifecycle := self._container.get("lifecycle"):
             self.sandbox.execute(lifecycle["preStop"]["exec"]["command"], seconds)

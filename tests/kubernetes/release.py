@@ -18,6 +18,7 @@ from .kubelet import Kubelet
 from .pod import Pod
 
 CHART = programs.ROOT / "deploy/helm/milena"
+PROBATION = "--set=probationSeconds=2"
 LOG_LINES_SHOWN = 12
 
 
@@ -56,10 +57,10 @@ class Release:
         return ended.stdout
 
     def install(self, *options: str, **values: Any) -> str:
-        return self.helm("install", CHART, "--values=-", *options, stdin=json.dumps(values))
+        return self.helm("install", CHART, PROBATION, "--values=-", *options, stdin=json.dumps(values))
 
     def upgrade(self, *options: str, **values: Any) -> str:
-        return self.helm("upgrade", CHART, "--reuse-values", "--values=-", *options, stdin=json.dumps(values))
+        return self.helm("upgrade", CHART, "--reuse-values", PROBATION, "--values=-", *options, stdin=json.dumps(values))
 
     def install_last_release(self, *options: str, **values: Any) -> None:
         archive = self.folder / "last.tgz"

@@ -6,7 +6,7 @@ from pathlib import Path
 from .load import login, under_load
 from .release import CHART, Release, refused
 from .test_logins import open_ports
-from .test_mistakes import UNUSABLE
+from .test_mistakes import MISSING_LABEL
 
 PLAIN = 'org.apache.kafka.common.security.plain.PlainLoginModule required username="a" password="b"'
 
@@ -34,7 +34,7 @@ def test_last_release_is_upgraded(release: Release) -> None:
 
     with under_load(release):
         with refused("milena-2 does not start"):
-            release.upgrade(image={"tag": ""}, settings=UNUSABLE)
+            release.upgrade(image={"tag": ""}, rackLabel=MISSING_LABEL)
         assert release.pod(0).sandbox.execute(["test", "-s", "/etc/milena/start"], 60).returncode == 0
         release.helm("rollback", "1", "--wait")
 

@@ -88,13 +88,13 @@ def test_topics_users_and_acls(release: Release) -> None:
         logins={"secretName": "nodes"},
         external={"type": "LoadBalancer", "host": "kafka-{id}.test"},
         authorizer=True,
-        topics=[{"name": "orders", "partitions": 2, "settings": {"retention.ms": 86400000}}, {"name": "audit"}],
+        topics=[{"name": "orders", "partitions": 2, "settings": {"retention.ms": 86400000, "max.message.bytes": 4711}}, {"name": "audit"}],
         users=[ANN],
         acls=[may_write],
     )
     pod = release.pod(0)
     assert open_ports(release) == []
-    assert "86400000" in release.milena("topic", "settings", "orders")
+    assert "4711" in release.milena("topic", "settings", "orders")
     write_as_ann("orders", "first")
     with refused("AUTHORIZATION"):
         write_as_ann("audit", "first")
@@ -106,9 +106,11 @@ def test_topics_users_and_acls(release: Release) -> None:
 
     release.set_secret("ann", {"password": "second"})
     release.milena("acl", "allow", "by-hand", "--producer", "--topic=audit")
-    release.upgrade(topics=[{"name": "orders", "partitions": 3}], acls=[may_write, {**may_write, "deny": True}])
+    adopted = {"principal": "by-hand", "producer": True, "topic": "audit"}
+    release.upgrade(topics=[{"name": "orders", "partitions": 3}], acls=[adopted, may_write, {**may_write, "deny": True}])
     release.write("orders", "third", "--partition=2")
-    assert "86400000" not in release.milena("topic", "settings", "orders")
+    settings = release.milena("topic", "settings", "orders")
+    assert "86400000" in settings and "4711" not in settings
     with refused("AUTHORIZATION"):
         write_as_ann("orders", "second")
 
@@ -158,4 +160,4 @@ def test_logins_with_tls(release: Release) -> None:
     release.install(nodes=2, tls={"secretName": "tls"}, logins={"secretName": "nodes"}, companions=["console"], settings=https)
 
     release.helm("test")
-    until("the console", lambda: release.pod(1).answers("console", "/", "HTTPS"))
+    until("the console demands a login", lambda: release.pod(1).status("console", "/", "HTTPS") == 401)

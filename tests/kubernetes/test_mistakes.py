@@ -1,12 +1,14 @@
 """A wrong value harms at most one pod, and the next upgrade or a rollback mends it."""
 
+import signal
+
 from harness.waiting import until
 
 from .load import under_load
 from .release import Release, refused
 
-# Only a node finds out that it cannot write there.
-UNUSABLE = {"log.dirs": "/usr/data"}
+# Only a node finds out that its pod lacks this label.
+MISSING_LABEL = "typo"
 
 
 def test_wrong_installs_are_mended(release: Release) -> None:
@@ -43,7 +45,11 @@ def test_refused_values_harm_no_pod(release: Release) -> None:
         release.upgrade(storage={"size": "20Gi"})
     with refused("the controllers cannot move"):
         release.upgrade(separateControllers={"enabled": True})
-    with refused("the quorum has a leader"):
+    with refused("the data cannot move"):
+        release.upgrade(settings={"log.dirs": "/var/lib/kafka/other"})
+    with refused("clusterId must stay"):
+        release.upgrade(clusterId="c2hvcC1vZi10aGUtZG9jcw")
+    with refused("most controllers are ready"):
         release.upgrade(recovery={"enabled": True})
     with refused("pre-upgrade"):
         release.upgrade("--timeout=10s", image={"tag": "typo"})
@@ -54,12 +60,12 @@ def test_refused_values_harm_no_pod(release: Release) -> None:
     assert release.pods() == pods
 
 
-def test_bad_setting_harms_one_pod(release: Release) -> None:
+def test_wrong_value_harms_one_pod(release: Release) -> None:
     release.install()
     first = release.pod(0)
 
     with under_load(release), refused("milena-2 does not start"):
-        release.upgrade(settings=UNUSABLE)
+        release.upgrade(rackLabel=MISSING_LABEL)
 
     release.crash(1)
     release.until_ready(1)
@@ -78,6 +84,21 @@ def test_bad_setting_harms_one_pod(release: Release) -> None:
 
     release.upgrade("--wait", resources={"requests": {"memory": "1Gi"}})
     assert release.get("statefulset/milena")["status"]["updatedReplicas"] == 3
+
+
+def test_wrong_value_while_pod_0_is_down(release: Release) -> None:
+    release.install()
+    first, *others = release.pods()
+
+    first.sandbox.signal(signal.SIGSTOP)
+    until("pod 0 is not ready", lambda: not first.is_ready)
+    with refused("milena-0 does not start"):
+        release.upgrade(rackLabel=MISSING_LABEL)
+    assert others[0].sandbox.execute(["milena", "produce", "orders"], 60, "two nodes\n").returncode == 0
+
+    release.helm("rollback", "1", "--wait")
+    assert release.read("orders") == ["two", "nodes"]
+    assert release.pods()[1:] == others
 
 
 def test_failed_shrink_is_undone(release: Release) -> None:
@@ -111,4 +132,5 @@ def test_reinstall_over_kept_volumes(release: Release) -> None:
     with refused("has partitions or a vote"):
         release.install(nodes=1)
     release.upgrade(nodes=3)
+    assert "this pod waits for its cluster" in release.pod(0).log()
     assert release.read("orders") == ["kept"]

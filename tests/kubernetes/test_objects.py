@@ -27,7 +27,7 @@ SERVICE_MONITORS = {
 
 def test_companions(release: Release) -> None:
     release.install(nodes=2, companions=list(COMPANIONS), settings={"http.listeners": "registry://0.0.0.0:8081"})
-    until("the companions", lambda: all(pod.answers(*service) for pod in release.pods(2) for service in COMPANIONS.items()))
+    until("the companions", lambda: all(pod.status(*service) == 200 for pod in release.pods(2) for service in COMPANIONS.items()))
 
     config = {"connector.class": "DatagenConnector", "kafka.topic": "users", "quickstart": "users", "tasks.max": "2"}
     release.milena("connector", "create", "-", stdin=json.dumps({"name": "users", "config": config}))

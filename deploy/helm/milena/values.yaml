@@ -91,6 +91,9 @@ storage:
 # How long a node that is told to stop waits for the others to catch up. Kubernetes restarts the
 # next node as soon as one is ready, which is before that one has copied what it missed.
 catchUpSeconds: 300
+# How long a new pod must stay ready before an upgrade stops the next one. Too little memory, for
+# example, ends a node only when its clients return.
+probationSeconds: 20
 
 # A memory limit lowers the node's default budgets.
 resources:

@@ -11,6 +11,7 @@ groups:
     className: {{ quote .className }}
     layout: {{ include "milena.layout" (list $ .) }}
   {{- end }}
+probationSeconds: {{ .Values.probationSeconds | default 20 | int }}
 declared: {{ include "milena.declared" . }}
 {{- if (.Values.recovery).enabled }}
 recovery: {{ toJson .Values.recovery }}

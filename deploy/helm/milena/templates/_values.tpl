@@ -1,6 +1,6 @@
 {{/* The names of all values. Below `any`, the keys are the user's. */}}
 {{- define "milena.knownValues" -}}
-{{- range list "nodes" "controllers" "newCluster" "clusterId" "clusterDomain" "companions" "rackLabel" "catchUpSeconds" }}
+{{- range list "nodes" "controllers" "newCluster" "clusterId" "clusterDomain" "companions" "rackLabel" "catchUpSeconds" "probationSeconds" }}
 {{ . }}: any
 {{- end }}
 {{- range list "authorizer" "topics" "users" "acls" "settings" "clientSettings" "env" "volumes" "volumeMounts" "recovery" }}
@@ -42,9 +42,9 @@ name for them. The first match counts.
 - ['tiered', 'the remote.log.* keys of settings']
 - ['storageclass|storage\.class', 'storage.className']
 - ['extravolume', 'volumes and volumeMounts']
-- ['persist|storage|volume|claim|\bpvc|disk', 'storage.size and storage.className']
+- ['persist|storage|volume|claim|\bpvc|disk|logs?dirs', 'storage.size and storage.className']
 - ['controlleronly', 'separateControllers.enabled']
-- ['config|overrid.*propert|replicationfactor|retention|partitions|logs?dirs', 'settings']
+- ['config|overrid.*propert|replicationfactor|retention|partitions', 'settings']
 - ['extraenv|envfrom|envoverrides|customenv', 'env']
 - ['topics', 'topics']
 - ['replica|(broker|node)s?(count)?$|autoscaling|size$', 'nodes and controllers']
@@ -67,8 +67,10 @@ name for them. The first match counts.
 {{- define "milena.unknownValues" -}}
 {{- $found := dict }}
 {{- include "milena.findUnknown" (dict "value" .Values "known" (include "milena.knownValues" . | fromYaml) "path" list "found" $found) }}
-{{- range $key, $value := pick (.Values.global | default dict) "storageClass" "defaultStorageClass" }}
-{{- if not $.Values.storage.className }}
+{{- $image := .Values.image }}
+{{- $isCovered := dict "storageClass" .Values.storage.className "defaultStorageClass" .Values.storage.className "imagePullSecrets" $image.pullSecrets "imageRegistry" (contains "/" $image.repository) }}
+{{- range $key, $value := .Values.global }}
+{{- if and (hasKey $isCovered $key) (not (get $isCovered $key)) $value }}
 {{- $_ := set $found (print "global." $key) $value }}
 {{- end }}
 {{- end }}
@@ -96,4 +98,27 @@ name for them. The first match counts.
 {{- fail (printf "this chart does not have these values:\n  %s" (join "\n  " $refused)) }}
 {{- end }}
 {{- keys $found | sortAlpha | toJson }}
+{{- end -}}
+
+{{/* Fails if a node would keep data where it ends with the pod, as in /tmp. */}}
+{{- define "milena.checkDirectories" -}}
+{{- $given := pick (.Values.settings | default dict) "log.dirs" "metadata.log.dir" }}
+{{- range .Values.env }}
+{{- if regexMatch "^KAFKA_(CFG_)?(LOG_DIRS|METADATA_LOG_DIR)$" .name }}
+{{- $_ := set $given .name (.value | default "") }}
+{{- end }}
+{{- end }}
+
+{{- $mounts := list "/var/lib/kafka" }}
+{{- range .Values.volumeMounts }}
+{{- $mounts = append $mounts (clean .mountPath | regexQuoteMeta) }}
+{{- end }}
+
+{{- range $key, $directories := $given }}
+{{- range toString $directories | splitList "," | compact }}
+{{- if not (regexMatch (printf "^(%s)(/|$)" (join "|" $mounts)) (trim . | clean)) }}
+{{- fail (printf "%s has %s, which is on no volume: leave it out, or use a directory in /var/lib/kafka" $key .) }}
+{{- end }}
+{{- end }}
+{{- end }}
 {{- end -}}

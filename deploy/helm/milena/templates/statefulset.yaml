@@ -1,5 +1,6 @@
 {{- $unknown := include "milena.unknownValues" . | fromJsonArray }}
 {{- include "milena.checkProtection" . }}
+{{- include "milena.checkDirectories" . }}
 {{- range include "milena.groups" . | fromYamlArray }}
 ---
 {{- range $unknown }}

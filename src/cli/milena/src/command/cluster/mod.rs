@@ -3,7 +3,7 @@
 
 mod addresses;
 mod balance;
-mod brokers;
+pub(super) mod brokers;
 pub(super) mod cordon;
 pub(super) mod drain;
 pub(super) mod quorum;

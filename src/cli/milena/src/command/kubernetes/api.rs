@@ -95,9 +95,11 @@ impl Api {
         self.write(Method::PATCH, kind, &target, change).await
     }
 
-    /// Begins to delete an object, if it exists.
+    /// Begins to delete an object, if it exists. Only pods that are down are deleted, and these need
+    /// not wait for the other nodes.
     pub async fn delete(&self, kind: Kind, name: &str) -> Result<(), Problem> {
-        self.send(Method::DELETE, kind, &format!("/{name}"), None)
+        let options = json!({ "gracePeriodSeconds": 30 });
+        self.send(Method::DELETE, kind, &format!("/{name}"), Some(options))
             .await?;
         Ok(())
     }

@@ -34,6 +34,19 @@ impl Cluster {
         Err(problems.join("; "))
     }
 
+    /// Running nodes only warn of another id, but a new volume would get it, and could not join.
+    pub async fn check_id(&self, wanted: &str) -> Result<(), Problem> {
+        let described = self
+            .client
+            .describe_cluster()
+            .await
+            .map_err(|error| error.to_string())?;
+        match described.cluster_id {
+            Some(id) if id != wanted => Err(format!("clusterId must stay {id}")),
+            _ => Ok(()),
+        }
+    }
+
     pub async fn voters(&self) -> Result<Vec<i32>, Problem> {
         let (_, quorum) = quorum::describe(&self.client).await?;
         Ok(quorum

@@ -1,16 +1,20 @@
-//! The topics, users and ACLs of the values. What leaves the values leaves the cluster, except for
-//! topics: no wrong value may delete one. What was never in the values is left alone.
+//! The topics, users and ACLs of the values. What the chart has created leaves the cluster when it
+//! leaves the values, unless that could delete records. What was there before stays.
+
+use std::collections::BTreeSet;
 
 use clap::Args;
 use milena_admin::users;
 use milena_client::{
-    AclBinding, AclFilter, Client, ConfigChange, Configured, NewTopic, Permission, ScramMechanism,
-    ScramUser,
+    AclBinding, AclFilter, Client, ClientError, ConfigChange, Configured, NewTopic, Permission,
+    ScramMechanism, ScramUser,
 };
 use milena_terminal::{Problem, output};
 use milena_types::{ErrorCode, TopicName};
 
-use super::release::{Declared, Topic, options, variable};
+use super::api::Api;
+use super::release::{Declared, Release, Topic, options, variable};
+use super::state::{self, Item};
 use crate::command::acl::selection::Selection;
 use crate::command::topic;
 
@@ -34,76 +38,119 @@ pub fn check(declared: &Declared) -> Result<(), Problem> {
     acls(declared).map(drop)
 }
 
-/// Removes what only `earlier` has.
-pub async fn withdraw(
-    client: &Client,
-    earlier: &Declared,
-    wanted: &Declared,
-) -> Result<(), Problem> {
-    let kept = acls(wanted)?;
-    let dropped = acls(earlier)?.into_iter().filter(|acl| !kept.contains(acl));
-    let filters = Vec::from_iter(dropped.map(only));
-    if !filters.is_empty() {
-        match client.delete_acls(&filters).await {
-            Ok(removed) => {
-                output::line(format_args!("removed {} ACLs", removed.len()));
+/// Creates before it removes: between a rule and its replacement, clients would be denied, or let in.
+pub async fn apply(api: &Api, release: &Release, client: &Client) -> Result<(), Problem> {
+    let declared = &release.declared;
+    let wanted = items(declared)?;
+    let mut created = state::created(api, release).await?;
+
+    // The note comes first, so that a later Job can take back what a failed one has created.
+    if !wanted.is_subset(&created) {
+        let existing = existing(client, declared)
+            .await
+            .map_err(|error| error.to_string())?;
+        created.extend(wanted.difference(&existing).cloned());
+        state::set_created(api, release, &created).await?;
+    }
+    create(client, declared).await?;
+
+    for item in &created - &wanted {
+        match withdraw(client, declared, &item).await {
+            Ok(()) => {
+                created.remove(&item);
             }
             Err(error) if error.code() == Some(ErrorCode::SecurityDisabled) => {
-                output::problem(
-                    "the earlier ACLs stay stored, since only an authorizer can remove them",
-                );
+                output::problem("an earlier ACL stays stored until there is an authorizer again");
             }
             Err(error) => return Err(error.to_string()),
         }
     }
+    state::set_created(api, release, &created).await
+}
 
-    for name in earlier
-        .users
-        .iter()
-        .filter(|name| !wanted.users.contains(name))
-    {
-        let existing = client
-            .scram_users()
-            .await
-            .map_err(|error| error.to_string())?;
-        if let Some(user) = existing.get(name) {
-            users::delete(client, name, user)
-                .await
-                .map_err(|error| error.to_string())?;
-            output::line(format_args!("deleted user {name}"));
-        }
+fn items(declared: &Declared) -> Result<BTreeSet<Item>, Problem> {
+    let mut items = BTreeSet::from_iter(acls(declared)?.iter().map(acl_item));
+    items.extend(declared.users.iter().cloned().map(Item::User));
+    for topic in &declared.topics {
+        items.extend(
+            topic
+                .settings
+                .keys()
+                .map(|key| setting_item(&topic.name, key)),
+        );
+    }
+    Ok(items)
+}
+
+/// What the cluster has of the kinds and topics that are declared.
+async fn existing(client: &Client, declared: &Declared) -> Result<BTreeSet<Item>, ClientError> {
+    let mut items = BTreeSet::new();
+    if !declared.acls.is_empty() {
+        items.extend(
+            client
+                .describe_acls(&AclFilter::ANY)
+                .await?
+                .iter()
+                .map(acl_item),
+        );
+    }
+    if !declared.users.is_empty() {
+        items.extend(client.scram_users().await?.into_keys().map(Item::User));
     }
 
-    // A topic that has left the values keeps its settings, or it might lose a long retention.
-    let existing = client
-        .list_topics()
-        .await
-        .map_err(|error| error.to_string())?;
-    for topic in &wanted.topics {
-        if let Some(before) = earlier
-            .topics
-            .iter()
-            .find(|before| before.name == topic.name)
-            && before != topic
-            && existing.topics.contains_key(&name_of(topic)?)
-        {
-            let settings = client.settings(Configured::Topic(&topic.name)).await;
-            let mut changes = Vec::new();
-            for setting in settings.map_err(|error| error.to_string())? {
-                if before.settings.contains_key(&setting.name)
-                    && !topic.settings.contains_key(&setting.name)
-                {
-                    changes.push(ConfigChange::Unset(setting.name));
-                }
+    for name in client.list_topics().await?.topics.keys() {
+        if is_declared(declared, name.as_str()) {
+            items.extend(own_settings(client, name.as_str()).await?);
+        }
+    }
+    Ok(items)
+}
+
+async fn own_settings(client: &Client, topic: &str) -> Result<Vec<Item>, ClientError> {
+    let settings = client.settings(Configured::Topic(topic)).await?;
+    let own = settings.iter().filter(|setting| setting.is_own);
+    Ok(own
+        .map(|setting| setting_item(topic, &setting.name))
+        .collect())
+}
+
+async fn withdraw(client: &Client, declared: &Declared, item: &Item) -> Result<(), ClientError> {
+    match item {
+        Item::Acl(fields) => {
+            let stored = client.describe_acls(&AclFilter::ANY).await?;
+            if let Some(acl) = stored.into_iter().find(|acl| acl_item(acl) == *item) {
+                client.delete_acls(&[only(acl)]).await?;
+                output::line(format_args!("removed the ACL {}", fields.join(" ")));
             }
-            alter(client, topic, changes).await?;
+        }
+        Item::User(name) => {
+            if let Some(user) = client.scram_users().await?.get(name) {
+                users::delete(client, name, user).await?;
+                output::line(format_args!("deleted user {name}"));
+            }
+        }
+        Item::Setting { topic, key } => {
+            let guards_records = ["retention", "cleanup", "compaction", "remote"]
+                .iter()
+                .any(|word| key.contains(word));
+            if guards_records || !is_declared(declared, topic) {
+                output::problem(format_args!("{topic} keeps its {key}"));
+            } else if own_settings(client, topic).await?.contains(item) {
+                client
+                    .alter(
+                        Configured::Topic(topic),
+                        &[ConfigChange::Unset(key.clone())],
+                    )
+                    .await?;
+                output::line(format_args!("removed {key} of {topic}"));
+            }
         }
     }
     Ok(())
 }
 
 /// Creates or updates all that is declared.
-pub async fn create(client: &Client, declared: &Declared) -> Result<(), Problem> {
+async fn create(client: &Client, declared: &Declared) -> Result<(), Problem> {
     let acls = acls(declared)?;
     if !acls.is_empty() {
         client
@@ -138,7 +185,7 @@ pub async fn create(client: &Client, declared: &Declared) -> Result<(), Problem>
             continue;
         };
 
-        alter(client, topic, Vec::new()).await?;
+        alter(client, topic).await?;
 
         // Failing for what cannot be undone would make every rollback fail.
         let count = i32::try_from(info.partitions.len()).unwrap_or(i32::MAX);
@@ -163,12 +210,8 @@ pub async fn create(client: &Client, declared: &Declared) -> Result<(), Problem>
     Ok(())
 }
 
-/// Sets the declared settings of `topic`, in one step with `changes`.
-async fn alter(
-    client: &Client,
-    topic: &Topic,
-    mut changes: Vec<ConfigChange>,
-) -> Result<(), Problem> {
+async fn alter(client: &Client, topic: &Topic) -> Result<(), Problem> {
+    let mut changes = Vec::new();
     for (key, value) in topic.settings.clone() {
         changes.push(ConfigChange::Set(key, value));
     }
@@ -178,6 +221,30 @@ async fn alter(
 
     let altered = client.alter(Configured::Topic(&topic.name), &changes).await;
     altered.map_err(|error| format!("topic {}: {error}", topic.name))
+}
+
+fn is_declared(declared: &Declared, name: &str) -> bool {
+    declared.topics.iter().any(|topic| topic.name == name)
+}
+
+fn setting_item(topic: &str, key: &str) -> Item {
+    Item::Setting {
+        topic: topic.to_owned(),
+        key: key.to_owned(),
+    }
+}
+
+fn acl_item(acl: &AclBinding) -> Item {
+    let fields: [&str; 7] = [
+        &acl.principal,
+        acl.permission.name(),
+        acl.operation.name(),
+        acl.resource_type.name(),
+        acl.pattern_type.name(),
+        &acl.name,
+        &acl.host,
+    ];
+    Item::Acl(fields.map(str::to_owned).into())
 }
 
 fn name_of(topic: &Topic) -> Result<TopicName, Problem> {

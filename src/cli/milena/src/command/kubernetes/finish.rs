@@ -15,9 +15,8 @@ use super::release::{CLIENT_PROPERTIES, Release, variable};
 use super::rollout::{self, Step};
 use super::{declared, state};
 
-/// A new pod must stay ready so long before the next one stops. Too little memory, for example,
-/// ends a node only when its clients return.
-const PROBATION: Duration = Duration::from_secs(5);
+/// No further pod stops so long after a container has restarted, since it may keep crashing.
+const PROBATION_AFTER_CRASH: Duration = Duration::from_secs(60);
 
 pub async fn run(runtime: &Runtime) -> Result<(), Problem> {
     let release = &Release::read()?;
@@ -48,17 +47,9 @@ pub async fn run(runtime: &Runtime) -> Result<(), Problem> {
     let members = Members { api, release, live };
     patiently(runtime, async || members.settle(&cluster).await).await?;
 
-    // Whatever is created has been noted before, so a later Job can take it back.
-    let wanted = &release.declared;
-    declared::check(wanted)?;
-    let earlier = state::declared(api, release).await?;
+    declared::check(&release.declared)?;
     patiently(runtime, async || {
-        declared::withdraw(&cluster.client, &earlier, wanted).await
-    })
-    .await?;
-    state::set_declared(api, release).await?;
-    patiently(runtime, async || {
-        declared::create(&cluster.client, wanted).await
+        declared::apply(api, release, &cluster.client).await
     })
     .await
 }
@@ -79,6 +70,8 @@ async fn roll_out(api: &Api, release: &Release) -> Result<Live, Problem> {
     let mut is_founded = false;
     let mut last_reason = String::new();
     let mut probation_end = clock.now();
+    let mut has_released = false;
+    let mut known_restarts = None;
 
     loop {
         let live = Live::read(api, release).await?;
@@ -87,7 +80,17 @@ async fn roll_out(api: &Api, release: &Release) -> Result<Live, Problem> {
             is_founded = true;
         }
 
+        let now = clock.now();
+        let restarts: i32 = live.pods.iter().map(|pod| pod.restarts).sum();
+        if known_restarts
+            .replace(restarts)
+            .is_some_and(|known| restarts > known)
+        {
+            probation_end = probation_end.max(now.after(PROBATION_AFTER_CRASH));
+        }
+
         match rollout::next(&release.groups, &live) {
+            Step::Done if has_released && now < probation_end => {}
             Step::Done => return Ok(live),
             Step::Fail(reason) => {
                 return Err(format!(
@@ -95,13 +98,14 @@ async fn roll_out(api: &Api, release: &Release) -> Result<Live, Problem> {
                 ));
             }
             Step::Delete(pod) => api.delete(POD, &pod).await?,
+            Step::Release(..) if now < probation_end => {}
             Step::Release(set, partition) => {
-                if clock.now() >= probation_end {
-                    set_partition(api, &set, partition).await?;
-                }
+                set_partition(api, &set, partition).await?;
+                has_released = true;
             }
             Step::Wait(reason) => {
-                probation_end = clock.now().after(PROBATION);
+                probation_end =
+                    probation_end.max(now.after(Duration::from_secs(release.probation_seconds)));
                 if reason != last_reason {
                     output::line(format_args!("waiting: {reason}"));
                     output::flush();

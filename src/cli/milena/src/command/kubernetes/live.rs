@@ -23,8 +23,9 @@ pub struct Live {
 pub struct Set {
     pub name: String,
     pub replicas: i32,
-    /// Pods with lower numbers keep their revision, also if they are deleted.
-    pub partition: i32,
+    /// Pods with lower numbers keep their revision, also if they are deleted. `None` during a
+    /// repair: Kubernetes stops no pod, and each deleted one gets the new template.
+    pub partition: Option<i32>,
     /// That of its template; `None` until its controller has seen the last change.
     pub revision: Option<String>,
     pub checksum: String,
@@ -93,12 +94,14 @@ impl Set {
         let spec = &object["spec"];
         let status = &object["status"];
         let claim = &spec["volumeClaimTemplates"][0]["spec"];
+        let strategy = &spec["updateStrategy"];
         let is_observed = status["observedGeneration"] == object["metadata"]["generation"];
 
         Set {
             name: text(&object["metadata"]["name"]),
             replicas: number(&spec["replicas"]),
-            partition: number(&spec["updateStrategy"]["rollingUpdate"]["partition"]),
+            partition: (strategy["type"] != "OnDelete")
+                .then(|| number(&strategy["rollingUpdate"]["partition"])),
             revision: is_observed.then(|| text(&status["updateRevision"])),
             checksum: text(&spec["template"]["metadata"]["annotations"][CHECKSUM]),
             size: text(&claim["resources"]["requests"]["storage"]),

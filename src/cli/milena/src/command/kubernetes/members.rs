@@ -12,7 +12,7 @@ use super::api::{Api, CLAIM};
 use super::cluster::{Cluster, patiently};
 use super::live::{Claim, Live, ROLE};
 use super::release::{Member, Release};
-use crate::command::cluster::{add, cordon, drain, forget, remove};
+use crate::command::cluster::{add, brokers, cordon, drain, forget, remove};
 use crate::command::dry_run::DryRun;
 use crate::command::moves::{Pace, all_partitions, reassignments, settled};
 
@@ -31,6 +31,13 @@ pub struct Members<'a> {
 }
 
 impl Members<'_> {
+    pub fn has_used_volume(&self) -> bool {
+        self.live
+            .claims
+            .iter()
+            .any(|claim| [VOTER, BROKER, DRAINING].contains(&claim.role.as_str()))
+    }
+
     /// A claim whose partitions or vote the release has no place for.
     pub fn needed_claim(&self) -> Option<&Claim> {
         self.live.claims.iter().find(|claim| {
@@ -86,8 +93,17 @@ impl Members<'_> {
         }
 
         let vacate = async {
+            // All cordons come first, or partitions would move from one leaving broker to the next.
             for &(id, claim) in &leaving {
                 self.note(claim, DRAINING).await?;
+                patiently(runtime, async || {
+                    let registered = brokers::survey(&cluster.client).await?;
+                    cordon::set(&cluster.client, &registered, NodeId(id)).await
+                })
+                .await?;
+            }
+
+            for &(id, _) in &leaving {
                 patiently(runtime, async || {
                     drain::run(host, &cluster.client, id, Pace::WAIT).await
                 })

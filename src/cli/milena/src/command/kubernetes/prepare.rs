@@ -7,9 +7,9 @@ use milena_host::Host;
 use milena_runtime::Runtime;
 use milena_services::supervisor::Companions;
 use milena_terminal::{Problem, output};
-use serde_json::json;
+use serde_json::{Value, json};
 
-use super::api::{Api, CLAIM, CONFIG_MAP, JOB, POD, POLL_INTERVAL, STATEFUL_SET, text};
+use super::api::{Api, CONFIG_MAP, JOB, POLL_INTERVAL, STATEFUL_SET, text};
 use super::cluster::{Cluster, patiently};
 use super::finish::set_partition;
 use super::live::{Live, Properties};
@@ -31,14 +31,27 @@ pub async fn run(host: &Host) -> Result<(), Problem> {
     let live = &after_restarts(api, release).await?;
     let members = Members { api, release, live };
 
+    let mounted = mounted_files(api, release, live).await?;
+    let has_run = live.has_ready_pod()
+        || members.has_used_volume()
+        || mounted
+            .as_ref()
+            .is_some_and(|files| text(&files["release"]).contains("is_new_cluster=false"))
+        || state::is_founded(api, release).await?;
+
     // At an install, the Secrets that the settings need may not exist yet.
-    let has_run = live.has_ready_pod() || state::is_founded(api, release).await?;
-    if has_run {
+    if has_run && !live.sets.is_empty() {
         check_settings(runtime, release).await?;
         declared::check(&release.declared)?;
     }
+    if release.recovery.is_some() {
+        check_majority_is_down(release, live)?;
+    }
 
-    let mounted = mounted_properties(api, release, live).await?;
+    let mounted = mounted.map(|files| Properties {
+        server: text(&files["server.properties"]),
+        client: text(&files["client.properties"]),
+    });
     let mut running = Vec::new();
     for pod in live.pods.iter().filter(|pod| pod.is_ready) {
         running.extend(pod.properties.as_ref().or(mounted.as_ref()));
@@ -67,7 +80,10 @@ pub async fn run(host: &Host) -> Result<(), Problem> {
                 "recovery.enabled would stop all nodes, but the quorum has a leader".to_owned(),
             );
         }
-        Ok(cluster) => members.check_shrink(cluster).await?,
+        Ok(cluster) => {
+            cluster.check_id(&variable("CLUSTER_ID")?).await?;
+            members.check_shrink(cluster).await?;
+        }
         Err(problem) if has_fixed_voters => {
             return Err(format!(
                 "this release has fixed voters, and all must run to convert them: {problem}"
@@ -97,7 +113,7 @@ pub async fn run(host: &Host) -> Result<(), Problem> {
         state::set_founded(api, release).await?;
     }
     if mounted.is_some() {
-        keep_mounted_properties(api, release).await?;
+        keep_mounted_files(api, release).await?;
     }
 
     // The Job of the last upgrade may still be waiting, and would work against this one.
@@ -120,8 +136,8 @@ pub async fn run(host: &Host) -> Result<(), Problem> {
     // A drain can take hours.
     let live = &Live::read(api, release).await?;
     for (group, storage) in release.groups.iter().zip(&storage) {
-        storage.grow(api).await?;
-        prepare_set(api, group, live, storage).await?;
+        hold_pods(api, group, live).await?;
+        storage.apply(api).await?;
     }
     Ok(())
 }
@@ -131,7 +147,7 @@ async fn after_restarts(api: &Api, release: &Release) -> Result<Live, Problem> {
     let deadline = api.runtime.clock.now().after(RESTART_MAX);
     loop {
         let live = Live::read(api, release).await?;
-        let needs_repair = |group| matches!(rollout::start(group, &live), Start::Repair(_));
+        let needs_repair = |group| matches!(rollout::start(group, &live), Start::Repair);
         let is_in_doubt = live.has_ready_pod() && release.groups.iter().any(needs_repair);
         if !is_in_doubt || api.runtime.clock.now() >= deadline {
             return Ok(live);
@@ -152,6 +168,20 @@ async fn check_settings(runtime: &Runtime, release: &Release) -> Result<(), Prob
     Ok(())
 }
 
+/// A cluster that refuses this Job's login looks like one without a quorum, but its pods do not.
+fn check_majority_is_down(release: &Release, live: &Live) -> Result<(), Problem> {
+    let voters = Vec::from_iter(release.members().filter(|member| member.is_voter));
+    let ready = voters
+        .iter()
+        .filter(|voter| live.pod(&voter.pod).is_some_and(|pod| pod.is_ready));
+    if 2 * ready.count() > voters.len() {
+        return Err(
+            "recovery.enabled would stop all nodes, but most controllers are ready".to_owned(),
+        );
+    }
+    Ok(())
+}
+
 fn check_same_cluster(release: &Release, running: &Shared, next: &Shared) -> Result<(), Problem> {
     if running.controllers().first() != next.controllers().first() {
         return Err(
@@ -159,6 +189,11 @@ fn check_same_cluster(release: &Release, running: &Shared, next: &Shared) -> Res
                     stay as they were at the install"
                 .to_owned(),
         );
+    }
+
+    // Each node would start empty, as after a loss, and the update would go on.
+    if running.main_directories() != next.main_directories() {
+        return Err("the data cannot move: metadata.log.dir and the first of log.dirs must stay as they are".to_owned());
     }
 
     // A single node stops for every upgrade anyway.
@@ -186,25 +221,23 @@ async fn connect(runtime: &Runtime, running: &[&Properties]) -> Result<Cluster, 
     .await
 }
 
-/// The ConfigMap that the pods of an earlier chart mount, if there are such pods.
-async fn mounted_properties(
+/// The content of the ConfigMap that the pods of an earlier chart mount, if there may be such pods.
+async fn mounted_files(
     api: &Api,
     release: &Release,
     live: &Live,
-) -> Result<Option<Properties>, Problem> {
-    if live.pods.iter().all(|pod| pod.properties.is_some()) {
+) -> Result<Option<Value>, Problem> {
+    let has_earlier_set = live.sets.iter().any(|set| set.checksum.is_empty());
+    if !has_earlier_set && live.pods.iter().all(|pod| pod.properties.is_some()) {
         return Ok(None);
     }
 
     let object = api.get(CONFIG_MAP, &release.name).await?;
-    Ok(object.map(|object| Properties {
-        server: text(&object["data"]["server.properties"]),
-        client: text(&object["data"]["client.properties"]),
-    }))
+    Ok(object.map(|object| object["data"].clone()))
 }
 
 /// Those pods need their ConfigMap to stop and to restart. The Job after the upgrade deletes it.
-async fn keep_mounted_properties(api: &Api, release: &Release) -> Result<(), Problem> {
+async fn keep_mounted_files(api: &Api, release: &Release) -> Result<(), Problem> {
     let annotations = json!({
         "helm.sh/resource-policy": "keep",
         "argocd.argoproj.io/sync-options": "Prune=false",
@@ -213,44 +246,26 @@ async fn keep_mounted_properties(api: &Api, release: &Release) -> Result<(), Pro
     api.patch(CONFIG_MAP, &release.name, change).await
 }
 
-async fn prepare_set(
-    api: &Api,
-    group: &Group,
-    live: &Live,
-    storage: &Change<'_>,
-) -> Result<(), Problem> {
-    let mut down = Vec::from_iter(storage.unbound.iter().map(|claim| claim.pod.clone()));
-    match rollout::start(group, live) {
-        Start::Repair(pods) => down.extend(pods),
-        Start::Hold(partition) => {
-            if live
-                .set(group)
-                .is_some_and(|set| set.checksum != group.checksum)
-            {
-                set_partition(api, &group.name, partition).await?;
-            }
-        }
-    }
-
-    if down.is_empty() {
-        if storage.has_new_template {
-            storage.replace_template(api).await?;
-        }
+async fn hold_pods(api: &Api, group: &Group, live: &Live) -> Result<(), Problem> {
+    let Some(set) = live.set(group) else {
         return Ok(());
-    }
+    };
 
-    // The StatefulSet would bring these pods back as they are. Helm creates it again.
-    api.delete_without_pods(STATEFUL_SET, &group.name).await?;
-    for pod in &down {
-        output::line(format_args!("{pod} is down, and is replaced at once"));
-        api.delete(POD, pod).await?;
-    }
-    for claim in &storage.unbound {
-        // It may have got a volume in the meantime.
-        let now = api.require(CLAIM, &claim.name).await?;
-        if now["spec"]["volumeName"].is_null() {
-            api.delete(CLAIM, &claim.name).await?;
+    match rollout::start(group, live) {
+        Start::Hold(_) if set.checksum == group.checksum => Ok(()),
+        Start::Hold(partition) => set_partition(api, &set.name, partition).await,
+        Start::Repair => {
+            output::line(format_args!(
+                "the pods of {} that are down are replaced first",
+                set.name
+            ));
+            let strategy = json!({ "type": "OnDelete", "rollingUpdate": null });
+            api.patch(
+                STATEFUL_SET,
+                &set.name,
+                json!({ "spec": { "updateStrategy": strategy } }),
+            )
+            .await
         }
     }
-    Ok(())
 }

@@ -35,6 +35,12 @@ impl Shared {
             .collect()
     }
 
+    /// The first directory for records, and that of the metadata log.
+    pub fn main_directories(&self) -> [Option<&str>; 2] {
+        let first = self.list("log.dirs").next();
+        [first, self.list("metadata.log.dir").next().or(first)]
+    }
+
     /// Fails unless each side has the listeners at which the other connects to it.
     pub fn check_reaches(&self, next: &Shared) -> Result<(), Problem> {
         for side in [self, next] {

@@ -6,8 +6,8 @@ use clap::{Args, Command};
 use milena_config::ConfigSources;
 use milena_terminal::Problem;
 use milena_terminal::input::sources::LocalSources;
+use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
 
 /// The variable with the settings that all nodes share.
 pub const SERVER_PROPERTIES: &str = "CHART_SERVER_PROPERTIES";
@@ -24,6 +24,8 @@ pub struct Release {
     pub selector: String,
     /// In the order in which they are updated.
     pub groups: Vec<Group>,
+    /// How long all pods must have been ready before the next one stops.
+    pub probation_seconds: u64,
     pub declared: Declared,
     pub recovery: Option<Recovery>,
 }
@@ -70,7 +72,7 @@ pub struct Listener {
 }
 
 /// The topics, users and ACLs of the values.
-#[derive(Deserialize, Serialize, Default, PartialEq)]
+#[derive(Deserialize)]
 pub struct Declared {
     pub topics: Vec<Topic>,
     pub users: Vec<String>,
@@ -78,7 +80,7 @@ pub struct Declared {
     pub acls: Vec<Vec<String>>,
 }
 
-#[derive(Deserialize, Serialize, PartialEq)]
+#[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Topic {
     pub name: String,

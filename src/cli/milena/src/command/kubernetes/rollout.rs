@@ -15,9 +15,9 @@ const RESTARTS_MAX: i32 = 3;
 pub enum Start {
     /// The pods below this number keep their template.
     Hold(i32),
-    /// These pods are down, and must get the new template together. Kubernetes would replace only
-    /// the last pod, which may then wait for the others forever.
-    Repair(Vec<String>),
+    /// The pods that are down must get the new template first, and together. Kubernetes would stop
+    /// the last pod, whether the cluster can spare it or not.
+    Repair,
 }
 
 /// What happens next, after Helm has changed the templates.
@@ -54,7 +54,7 @@ pub fn start(group: &Group, live: &Live) -> Start {
         [] if kept == 0 || live.pod(&last).is_some() => Start::Hold(kept),
         [] => Start::Hold(kept - 1),
         [only] if *only == last => Start::Hold(kept - 1),
-        _ => Start::Repair(down),
+        _ => Start::Repair,
     }
 }
 
@@ -83,20 +83,20 @@ pub fn next(groups: &[Group], live: &Live) -> Step {
             if is_down(pod) && is_current && is_crashing(pod) {
                 return Step::Fail(format!("{name} does not start: {}", pod.trouble));
             }
-            if is_down(pod) && !is_current && number >= set.partition {
+            if is_down(pod) && !is_current && set.partition.is_none_or(|first| number >= first) {
                 return Step::Delete(name);
             }
 
             if !pod.is_ready {
                 obstacle = Some(format!("{name} is not ready. {}", pod.trouble));
-            } else if !is_current && number >= set.partition {
+            } else if !is_current && set.partition.is_some_and(|first| number >= first) {
                 obstacle = Some(format!("{name} is about to be replaced"));
             } else if !is_current {
                 last_outdated = Some(number);
             }
         }
 
-        if set.partition > 0 && release.is_none() {
+        if set.partition != Some(0) && release.is_none() {
             release = Some(Step::Release(
                 group.name.clone(),
                 last_outdated.unwrap_or(0),
@@ -133,7 +133,7 @@ mod tests {
     }
 
     /// A letter for each pod: `o` has the old template, and `n` the new one. Capitals are ready.
-    fn live(pods: &str, partition: i32) -> Live {
+    fn live(pods: &str, partition: Option<i32>) -> Live {
         let pods = pods.char_indices().map(|(number, letter)| Pod {
             name: format!("m-{number}"),
             revision: letter.to_lowercase().to_string(),
@@ -157,20 +157,26 @@ mod tests {
 
     #[test]
     fn only_pods_that_are_down_take_a_template_at_once() {
-        let start = |pods| start(&group(), &live(pods, 0));
+        let start = |pods| start(&group(), &live(pods, Some(0)));
 
         assert_eq!(start("OOO"), Start::Hold(3));
         assert_eq!(start("OOo"), Start::Hold(2));
         assert_eq!(start("nNN"), Start::Hold(3));
-        assert_eq!(
-            start("ooO"),
-            Start::Repair(vec!["m-0".into(), "m-1".into()])
-        );
+        assert_eq!(start("ooO"), Start::Repair);
+    }
+
+    #[test]
+    fn a_repair_stops_no_working_pod_before_the_others_are_back() {
+        let next = |pods| next(&[group()], &live(pods, None));
+
+        assert_eq!(next("noO"), Step::Delete("m-1".into()));
+        assert!(matches!(next("nOO"), Step::Wait(_)));
+        assert_eq!(next("NOO"), Step::Release("m".into(), 2));
     }
 
     #[test]
     fn a_pod_is_released_only_while_all_are_ready() {
-        let next = |pods, partition| next(&[group()], &live(pods, partition));
+        let next = |pods, partition| next(&[group()], &live(pods, Some(partition)));
 
         assert_eq!(next("OOO", 3), Step::Release("m".into(), 2));
         assert_eq!(next("OON", 2), Step::Release("m".into(), 1));

@@ -3,7 +3,7 @@
 use milena_terminal::{Problem, output};
 use serde_json::{Value, json};
 
-use super::api::{Api, CLAIM, STATEFUL_SET};
+use super::api::{Api, CLAIM, POD, STATEFUL_SET};
 use super::live::{Claim, Live};
 use super::release::Group;
 
@@ -12,8 +12,8 @@ pub struct Change<'a> {
     group: &'a Group,
     too_small: Vec<&'a Claim>,
     /// Claims of the earlier template that never got a volume, and so hold nothing.
-    pub unbound: Vec<&'a Claim>,
-    pub has_new_template: bool,
+    unbound: Vec<&'a Claim>,
+    has_new_template: bool,
 }
 
 impl<'a> Change<'a> {
@@ -73,17 +73,30 @@ impl<'a> Change<'a> {
         Ok(change)
     }
 
-    pub async fn grow(&self, api: &Api) -> Result<(), Problem> {
+    pub async fn apply(&self, api: &Api) -> Result<(), Problem> {
         for claim in &self.too_small {
             api.patch(CLAIM, &claim.name, request(self.group)).await?;
             output::line(format_args!("{} grows to {}", claim.name, self.group.size));
+        }
+
+        if self.has_new_template {
+            self.replace_template(api).await?;
+        }
+
+        for claim in &self.unbound {
+            // It may have got a volume in the meantime.
+            let now = api.require(CLAIM, &claim.name).await?;
+            if now["spec"]["volumeName"].is_null() {
+                api.delete(CLAIM, &claim.name).await?;
+                api.delete(POD, &claim.pod).await?;
+            }
         }
         Ok(())
     }
 
     /// Replaces the StatefulSet by one with the new template of claims, which adopts the pods. Helm
     /// could create it too, but without the partition, and not at all if the upgrade fails.
-    pub async fn replace_template(&self, api: &Api) -> Result<(), Problem> {
+    async fn replace_template(&self, api: &Api) -> Result<(), Problem> {
         let Group {
             name,
             size,
