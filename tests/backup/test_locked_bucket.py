@@ -48,6 +48,7 @@ def test_clients_go_on_with_their_logins() -> None:
         written_ms = time.time() * 1000
 
         listing = [programs.milena(), "backup", "list", "--json", f"--config={config}"]
+        until("there is a checkpoint", lambda: run(listing, check=False))
         until("earlier checkpoints expire", lambda: json.loads(run(listing))["checkpoints_ms"][0] > written_ms)
         assert b"COMPLIANCE" in minio.call("GET", f"/{BUCKET}/cluster/identity", "retention=")
         erase(cluster)

@@ -98,10 +98,10 @@ def test_a_recovered_cluster_fences_the_old_quorum_and_another_half() -> None:
         cluster = Cluster(lab, nodes=3, settings={"min.insync.replicas": 1})
 
         def start(*nodes: int) -> None:
-            starts = {node: cluster.nodes[node].output().count(cluster.READY) for node in nodes}
             for node in nodes:
                 cluster.nodes[node].start()
-            until("they serve", lambda: all(cluster.nodes[node].output().count(cluster.READY) > starts[node] for node in nodes))
+            for node in nodes:
+                cluster.nodes[node].until_printed(cluster.READY)
 
         def save_and_kill(node: int) -> None:
             try:
@@ -130,4 +130,6 @@ def test_a_recovered_cluster_fences_the_old_quorum_and_another_half() -> None:
         halves[0].process.send_signal(signal.SIGSTOP)
         start(2)
         halves[0].process.send_signal(signal.SIGCONT)
-        until("a half stops", lambda: any(half.process.poll() and "recovered apart" in half.output() for half in halves))
+        until("the half with the lower offsets stops", lambda: halves[0].process.poll())
+        assert "recovered apart" in halves[0].output()
+        assert halves[1].process.poll() is None

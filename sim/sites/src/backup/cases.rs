@@ -1,5 +1,6 @@
 //! What seeds draw seldom or never: damaged objects, histories that change, and misuse.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures_util::future::join;
@@ -8,10 +9,11 @@ use milena_backup::restorer::Request;
 use milena_backup::writer::{self, Job, Mode};
 use milena_backup::{Error, verify};
 use milena_client::{
-    Client, ClientConfig, NewTopic, NodeId, Producer, ProducerConfig, ProducerRecord,
-    TransactionConfig, TransactionalProducer,
+    Client, ClientConfig, CommittedOffset, CommittedOffsets, GroupMetadata, Isolation, NewTopic,
+    NodeId, OffsetSpec, Producer, ProducerConfig, ProducerRecord, TransactionConfig,
+    TransactionalProducer,
 };
-use milena_mirror::backup::{BackupRequest, Placement};
+use milena_mirror::backup::{BackupRequest, Bookmark, OffsetChange, Placement, from_result};
 use milena_mirror_client::{backups, control};
 use milena_runtime::{Runtime, select};
 use milena_sim_cluster::plan::Plan;
@@ -24,7 +26,9 @@ use super::lab::{Lab, PREFIX, archive};
 use super::policy::Policy;
 use super::users::{COMPACTED, Users};
 use super::{checks, mishaps};
-use crate::site::partition;
+use crate::site::{GROUP, partition};
+
+const YEAR_MS: i64 = 365 * 24 * 3_600_000;
 
 /// Runs `story` on one node with the topic `log`, which has the record `a`.
 fn run(story: impl AsyncFnOnce(&Lab) + Send + 'static) {
@@ -464,6 +468,16 @@ fn a_full_store_gets_room_from_what_has_expired() {
             write_from(lab, users, full, 3_600, Mode::Once).await,
             Err(Error::Full(_))
         ));
+
+        // Without a claim, nothing has checked this clock.
+        let machine = lab.stage.world.node(&Plan::client_name(0));
+        machine.jump_wall(YEAR_MS);
+        write_from(lab, users, full, 7 * 24 * 3_600, Mode::Once)
+            .await
+            .unwrap_err();
+        machine.jump_wall(-YEAR_MS);
+        assert_eq!(lab.archive.checkpoints().await.unwrap()[0].series, 0);
+
         write_from(lab, users, full, 3, Mode::Once).await.unwrap();
         checks::is_sound(lab).await;
     });
@@ -503,7 +517,6 @@ fn a_store_that_only_takes_new_objects_has_one_writer_after_the_other() {
 
 #[test]
 fn a_clock_that_jumps_dates_no_checkpoint_and_expires_none() {
-    const YEAR_MS: i64 = 365 * 24 * 3_600_000;
     run(async |lab| {
         let users = &lab.stage.users;
         let machine = lab.stage.world.node(&Plan::client_name(0));
@@ -659,5 +672,100 @@ fn no_commit_waits_for_a_distant_backup() {
                 .state
                 .has_whole_transactions
         );
+    });
+}
+
+#[test]
+fn a_writer_without_its_volume_does_not_make_the_cluster_forget_the_backup() {
+    run(async |lab| {
+        let saved = save(lab).await;
+        lab.bucket().set_faults(|faults| faults.is_unmounted = true);
+        let users = &lab.stage.users;
+        let _ = users
+            .timeout(
+                Duration::from_secs(10),
+                write_from(lab, users, Policy::default(), 60, Mode::Standby),
+            )
+            .await;
+
+        // Compaction keeps only this record.
+        let last = lab
+            .east
+            .values(&partition(backups::TOPIC, 0))
+            .await
+            .pop()
+            .unwrap();
+        assert!(
+            last.contains("mounted") && last.contains(&saved.time_ms.to_string()),
+            "{last}"
+        );
+    });
+}
+
+#[test]
+fn offsets_that_change_between_the_bookmark_and_the_cut_count_as_in_the_coordinator() {
+    run(async |lab| {
+        let client = &lab.east.client;
+        let at = partition("log", 0);
+        lab.east.commit(&at, Offset(0)).await;
+        let broker = client.connection(NodeId(1)).await.unwrap();
+        let ask = async |request: BackupRequest| {
+            broker
+                .call(&request.to_request())
+                .await
+                .unwrap()
+                .results
+                .remove(0)
+        };
+        let mut producer = TransactionalProducer::init(client, TransactionConfig::new("one"))
+            .await
+            .unwrap();
+        let group = GroupMetadata {
+            group: GROUP.to_owned(),
+            member_id: String::new(),
+            generation: -1,
+            instance: None,
+        };
+
+        for (plain, commits, expected) in [
+            (None, true, Some(7)),
+            (None, false, None),
+            (Some(8), true, Some(8)),
+        ] {
+            let mut transaction = producer.begin().await.unwrap();
+            let offsets = CommittedOffsets::from([(at.clone(), CommittedOffset::new(Offset(7)))]);
+            transaction.send_offsets(&group, &offsets).await.unwrap();
+            let bookmarks: BTreeMap<i32, Bookmark> =
+                from_result(&ask(BackupRequest::Bookmarks).await).unwrap();
+
+            if let Some(offset) = plain {
+                lab.east.commit(&at, Offset(offset)).await;
+            }
+            if commits {
+                transaction.commit().await.unwrap();
+            } else {
+                transaction.abort().await.unwrap();
+            }
+            lab.stage.world.sleep(Duration::from_secs(1)).await;
+
+            let end = lab
+                .east
+                .offset(
+                    &partition("__consumer_offsets", 0),
+                    OffsetSpec::Latest,
+                    Isolation::ReadUncommitted,
+                )
+                .await;
+            let stretches = BTreeMap::from([(0, (bookmarks[&0].clone(), end.get()))]);
+            let mut changes: Vec<OffsetChange> =
+                from_result(&ask(BackupRequest::OffsetChanges(stretches)).await).unwrap();
+            assert_eq!(
+                changes
+                    .pop()
+                    .and_then(|change| change.committed)
+                    .map(|(offset, _)| offset),
+                expected
+            );
+        }
     });
 }

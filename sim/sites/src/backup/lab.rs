@@ -18,9 +18,17 @@ use crate::stage::Stage;
 const BUCKET: &str = "backups";
 pub const PREFIX: &str = "east/";
 
+/// Controllers serve only super users until they have their ACLs, so the nodes log in there.
 const AUTHORIZER: &str =
     "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
      allow.everyone.if.no.acl.found=true
+     super.users=User:node
+     listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:SASL_PLAINTEXT
+     sasl.enabled.mechanisms=PLAIN
+     sasl.mechanism.controller.protocol=PLAIN
+     listener.name.controller.plain.sasl.jaas.config=\
+     org.apache.kafka.common.security.plain.PlainLoginModule required \
+     username=\"node\" password=\"secret\" user_node=\"secret\";
      milena.backup.logins.enable=true";
 
 pub struct Lab {

@@ -222,8 +222,20 @@ impl Archive {
     }
 
     pub(crate) async fn put(&self, key: &str, content: Bytes) -> Result<()> {
-        self.call(key, &|| self.store.put(key, content.clone()))
+        let Err(error) = self
+            .call(key, &|| self.store.put(key, content.clone()))
             .await
+        else {
+            return Ok(());
+        };
+
+        // The name of the bucket may have such a word too.
+        let place = self.url.rsplit("://").next().unwrap_or_default();
+        let words = error.to_string().replace(place, "").to_ascii_lowercase();
+        if FULL.iter().any(|word| words.contains(word)) {
+            return Err(Error::Full(error.to_string()));
+        }
+        Err(error)
     }
 
     /// Writes an object that never changes. A store that overwrites nothing refuses a second attempt
@@ -356,15 +368,8 @@ impl Archive {
                 Ok(value) => return Ok(value),
                 Err(error) => error,
             };
-            let words = error
-                .message
-                .replace(self.url.rsplit("://").next().unwrap_or_default(), "")
-                .to_ascii_lowercase();
             match error.kind {
                 StoreErrorKind::NotFound => return Err(Error::Missing(key.to_owned())),
-                _ if FULL.iter().any(|word| words.contains(word)) => {
-                    return Err(Error::Full(format!("{key}: {error}")));
-                }
                 StoreErrorKind::Unavailable if attempts < ATTEMPTS => attempts += 1,
                 StoreErrorKind::Unavailable => {
                     return Err(Error::Unavailable(format!("{key}: {error}")));

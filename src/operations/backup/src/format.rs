@@ -142,6 +142,9 @@ pub struct Contents {
     pub(crate) first_checkpoint_ms: Option<i64>,
     /// The time of the checkpoint before that one.
     pub(crate) predecessor_ms: Option<i64>,
+    /// The part of its age that may be a jump of the clock between two runs.
+    #[serde(default)]
+    pub(crate) doubtful_ms: i64,
     /// What the series before has lost, if this one began for that reason.
     pub damage: Option<String>,
     /// The packs, oldest first.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use milena_client::{Client, Configured};
+use milena_client::{Client, Configured, ErrorCode};
 use milena_mirror_client::{check, incomplete};
 use milena_wire::Str;
 use milena_wire::messages::describe_configs_request::{
@@ -39,8 +39,10 @@ pub(crate) async fn of_cluster(client: &Client) -> Result<BTreeMap<String, Optio
     Ok(own.map(|setting| (setting.name, setting.value)).collect())
 }
 
-/// The settings of each group that has some. Such a group need not exist.
-pub(crate) async fn of_groups(client: &Client) -> Result<BTreeMap<String, Settings>> {
+/// The settings of each group that has some, and the groups whose settings the login may not read.
+pub(crate) async fn of_groups(
+    client: &Client,
+) -> Result<(BTreeMap<String, Settings>, Vec<String>)> {
     let connection = client.any_connection().await?;
     let version = connection
         .versions()
@@ -56,6 +58,7 @@ pub(crate) async fn of_groups(client: &Client) -> Result<BTreeMap<String, Settin
     check("listing the settings of groups", listed.error_code, None)?;
 
     let mut all = BTreeMap::<String, Settings>::new();
+    let mut denied = Vec::new();
     for groups in listed.config_resources.chunks(GROUPS_PER_REQUEST) {
         let mut request = DescribeConfigsRequest::default();
         for group in groups {
@@ -69,6 +72,10 @@ pub(crate) async fn of_groups(client: &Client) -> Result<BTreeMap<String, Settin
 
         for result in connection.call(&request).await?.results {
             let group = result.resource_name.as_str();
+            if result.error_code == ErrorCode::GroupAuthorizationFailed.code() {
+                denied.push(group.to_owned());
+                continue;
+            }
             check(
                 &format!("describing the settings of group {group:?}"),
                 result.error_code,
@@ -83,7 +90,7 @@ pub(crate) async fn of_groups(client: &Client) -> Result<BTreeMap<String, Settin
             }
         }
     }
-    Ok(all)
+    Ok((all, denied))
 }
 
 /// Sets all of `settings` for `group`, or without one for all brokers.

@@ -64,7 +64,7 @@ impl Plan {
         }
 
         let log = WholeLog {
-            id: first_position(&surveys, best.node, checksum)?,
+            id: first_position(&source, choices, checksum)?,
             newest: Timestamp(best.metadata.time_ms),
             voters: (!are_fixed).then(|| voters.clone()),
             records: rewrite.records()?,
@@ -84,7 +84,8 @@ impl Plan {
 
     /// A name that is the same wherever the surveys and the choices are the same.
     pub fn id(&self) -> String {
-        format!("{:08x}", self.log.id.end.get() as u32)
+        let offset = self.log.id.end.get();
+        format!("{:08x}", (offset ^ (offset >> 32)) as u32)
     }
 }
 
@@ -93,19 +94,31 @@ impl Plan {
 /// Replicas take logs that end at the same position for equal. The `checksum` keeps two nodes that
 /// were given different plans from that mistake.
 fn first_position(
-    surveys: &[Survey],
-    source: i32,
+    source: &Source<'_>,
+    choices: &Choices,
     checksum: u32,
 ) -> Result<SnapshotId, RecoveryError> {
     let mut end = 0;
     let mut epoch = 0;
-    for Survey { metadata, .. } in surveys {
+    for Survey { metadata, .. } in source.surveys {
         end = metadata.end.max(end);
         epoch = metadata.epoch.max(epoch);
     }
 
+    // A node that was formatted for this recovery has no metadata.
+    let survivors = source
+        .images
+        .iter()
+        .filter(|image| !image.is_empty())
+        .count();
+    let has_most_nodes = 2 * survivors > source.surveys.len() + choices.lost.len();
     Ok(SnapshotId {
-        end: unless_used_up(recovered_offset(Offset(end), source, checksum))?,
+        end: unless_used_up(recovered_offset(
+            Offset(end),
+            source.survey().node,
+            has_most_nodes,
+            checksum,
+        ))?,
         epoch: unless_used_up(recovered_epoch(LeaderEpoch(epoch)))?,
     })
 }

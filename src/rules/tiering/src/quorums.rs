@@ -8,7 +8,8 @@ pub const OFFSETS_PER_QUORUM: i64 = 1 << 40;
 
 /// Within that range, the node whose metadata counts chooses a lane, and the checksum of the plan a
 /// place in its first half. Two parts of a cluster share no node, so they begin half a lane apart or
-/// more, unless the ids of those two nodes differ by a multiple of [`LANES`].
+/// more, unless the ids of those two nodes differ by a multiple of [`LANES`]. A part with most of the
+/// nodes has the highest lane to itself, because the lower of two running parts stops.
 const LANE_OFFSETS: i64 = 1 << 33;
 const LANES: i64 = OFFSETS_PER_QUORUM / LANE_OFFSETS - 1;
 
@@ -19,10 +20,19 @@ pub fn recoveries(offset: Offset) -> i64 {
 
 /// Where the log of a quorum begins that replaces one which has reached `old`. `None` if no offsets
 /// are left.
-pub fn recovered_offset(old: Offset, node: i32, checksum: u32) -> Option<Offset> {
+pub fn recovered_offset(
+    old: Offset,
+    node: i32,
+    has_most_nodes: bool,
+    checksum: u32,
+) -> Option<Offset> {
     let range = (recoveries(old) + 1).checked_mul(OFFSETS_PER_QUORUM)?;
-    let lane = i64::from(node).rem_euclid(LANES) * LANE_OFFSETS;
-    Some(Offset(range + lane + i64::from(checksum)))
+    let lane = if has_most_nodes {
+        LANES
+    } else {
+        i64::from(node).rem_euclid(LANES)
+    };
+    Some(Offset(range + lane * LANE_OFFSETS + i64::from(checksum)))
 }
 
 /// Whether two offsets come from parts of a cluster that were recovered apart. No replica or backup

@@ -71,6 +71,8 @@ pub enum MetaLogError {
          nodes of the other join it with empty directories"
     )]
     RecoveredApart {
+        /// Whether this part has the higher offsets.
+        is_ahead: bool,
         /// The log directory.
         directory: String,
         /// The leader's address.

@@ -166,8 +166,11 @@ impl OwnLog {
         let leader = address.unwrap_or_default();
 
         // Rule 4. The leader's snapshot would replace this log, and its epochs the records.
-        if offset_in(&reply).is_some_and(|other| are_recovered_apart(self.end, other)) {
+        if let Some(other) = offset_in(&reply)
+            && are_recovered_apart(self.end, other)
+        {
             return Ok(Verdict::Foreign(MetaLogError::RecoveredApart {
+                is_ahead: self.end > other,
                 directory,
                 leader,
             }));

@@ -1,7 +1,8 @@
 //! The seam's store on a client of `object_store`.
 //!
 //! It learns from a refusal what its bucket demands of a write, so that tiered storage, backups and
-//! sinks need no option for that.
+//! sinks need no option for that. An upload in parts fails once before it has checksums, and is never
+//! conditional.
 
 use std::io;
 use std::ops::Range;

@@ -45,7 +45,9 @@ pub async fn rehearse(
     if let Some(live) = live.filter(|_| rehearsal.at_ms.is_none() && rehearsal.topics.is_none()) {
         match rehearsal::publish(live, archive, result.as_ref().err().cloned()).await {
             Ok(true) => {}
-            Ok(false) => tracing::warn!("the cluster knows no backup at {}", archive.url()),
+            Ok(false) => {
+                tracing::warn!("the cluster does not know the backup at {}", archive.url())
+            }
             Err(error) => {
                 tracing::warn!("`milena doctor` will not know of this rehearsal: {error}")
             }
@@ -66,6 +68,7 @@ pub(super) async fn keep_schedule(
     let runtime = live.runtime();
     let schedule = config.job.rehearsal_interval;
     let mut passed_ms = None;
+    let mut logged = Vec::<String>::new();
     let mut retry_at = runtime.clock.now();
     loop {
         // Only the writer reports an unreachable cluster.
@@ -95,6 +98,10 @@ pub(super) async fn keep_schedule(
             {
                 Ok(report) => {
                     tracing::info!(report.records, report.compared, ?report.estimate, "a rehearsal has passed");
+                    for note in report.notes.iter().filter(|note| !logged.contains(*note)) {
+                        tracing::warn!("rehearsal: {note}");
+                    }
+                    logged = report.notes;
                     passed_ms = Some(runtime.clock.wall().get());
                 }
                 Err(problem) => tracing::warn!("a rehearsal has failed: {problem}"),

@@ -13,7 +13,7 @@ use milena_runtime::BoxFuture;
 use self::reading::Comparison;
 use crate::archive::Archive;
 use crate::error::Result;
-use crate::format::CheckpointId;
+use crate::format::{CheckpointId, IDENTITY, Identity};
 use crate::restorer::{Purpose, Request, prepare, restore};
 
 /// What is rehearsed.
@@ -146,6 +146,19 @@ pub fn publish<'a>(
         let Some(known) = backups::find(live, archive.url()).await? else {
             return Ok(false);
         };
+        // Another cluster may have its backup at the same path of another machine.
+        let identity = archive.read_current::<Identity>(IDENTITY).await;
+        let is_known = match (identity, &known.backup_id) {
+            (Ok(identity), Some(id)) => identity.backup_id == *id,
+            (Ok(identity), None) => {
+                Some(identity.cluster_id) == live.describe_cluster().await?.cluster_id
+            }
+            (Err(_), _) => problem.is_some(),
+        };
+        if !is_known {
+            return Ok(false);
+        }
+
         let status = RehearsalStatus {
             passed_ms: match problem {
                 Some(_) => known.rehearsed_ms(),

@@ -31,6 +31,9 @@ use crate::error::{Result, refuse, unavailable};
 use crate::settings::{self, Effect};
 use crate::{logins, policies};
 
+/// They must fit into one metadata record.
+const NOTED_LOSSES_MAX: usize = 40;
+
 /// Fails if the restore would overwrite anything, lose records, or be refused. This changes nothing.
 pub fn prepare<'a>(
     target: &'a Client,
@@ -54,6 +57,7 @@ pub fn prepare<'a>(
         if plan.begun.is_none() && request.purpose != Purpose::Rehearsal {
             patiently(target, &|| Box::pin(obstacles::check_space(target, &plan))).await?;
         }
+        recall_losses(&mut plan);
         Ok(plan)
     })
 }
@@ -68,7 +72,12 @@ pub fn restore<'a>(
     Box::pin(async move {
         let mut warnings = Vec::new();
         if needs_records(plan) {
-            control::send(target, &plan.mirror, creation_of_mirror(plan)).await?;
+            if plan.begun.is_none() {
+                control::send(target, &plan.mirror, creation_of_mirror(plan)).await?;
+            }
+            if !plan.lost.is_empty() {
+                control::send(target, &plan.mirror, note_of_losses(plan)).await?;
+            }
 
             // A topic must not be readable before its denials are here.
             patiently(target, &|| {
@@ -133,6 +142,30 @@ fn creation_of_mirror(plan: &Plan) -> Command {
         phase: Phase::Restoring,
     };
     Command::Create(Box::new(mirror), Login::default())
+}
+
+/// The mirror keeps the losses beside the key of its checkpoint. A later attempt may not meet the
+/// damage again, and must still name it.
+fn note_of_losses(plan: &Plan) -> Command {
+    let mut notes = vec![plan.id.key()];
+    notes.extend(plan.lost.iter().take(NOTED_LOSSES_MAX).cloned());
+    if plan.lost.len() > NOTED_LOSSES_MAX {
+        notes.push("further offsets, which an earlier attempt has named".to_owned());
+    }
+    Command::Connect(notes, Login::default())
+}
+
+fn recall_losses(plan: &mut Plan) {
+    for loss in plan
+        .begun
+        .iter()
+        .flat_map(|report| report.mirror.source.servers.iter().skip(1))
+    {
+        if !plan.lost.contains(loss) {
+            plan.lost.push(loss.clone());
+        }
+        plan.state.has_whole_transactions = false;
+    }
 }
 
 async fn create_topics(target: &Client, plan: &Plan) -> Result<MirrorReport> {

@@ -56,7 +56,7 @@ pub(super) async fn check_records(
     plan.survey = Survey::take(archive, pack_keys(plan.id.series, &plan.runs), logs, depth).await?;
 
     check_gaps(request, plan)?;
-    check_retention(request, plan)?;
+    check_retention(request, plan, now_ms)?;
     if depth.finds_schemas {
         schemas::check(target, archive, plan).await?;
     }
@@ -73,7 +73,9 @@ fn check_gaps(request: &Request, plan: &mut Plan) -> Result<()> {
                     gap.offsets.end - 1
                 ));
                 for first in &gap.aborted {
-                    plan.lost.push(format!("the end of the transaction at offset {first} of {name}-{index}, which is aborted"));
+                    plan.lost.push(format!(
+                        "the transaction at offset {first} of {name}-{index}, up to the gap"
+                    ));
                 }
             }
         }
@@ -100,8 +102,8 @@ fn check_gaps(request: &Request, plan: &mut Plan) -> Result<()> {
 }
 
 /// Records keep their timestamps, so they have aged in the backup. Any topic has some that have expired
-/// and wait for the rest of their segment, so only a larger loss stops the restore.
-fn check_retention(request: &Request, plan: &mut Plan) -> Result<()> {
+/// and wait for the rest of their segment, so a smaller loss passes if the live topic faced about the same.
+fn check_retention(request: &Request, plan: &mut Plan, now_ms: i64) -> Result<()> {
     const CURE: &str = "--set retention.ms=-1 --set retention.bytes=-1 keeps them";
 
     let mut obstacles = Vec::new();
@@ -117,7 +119,11 @@ fn check_retention(request: &Request, plan: &mut Plan) -> Result<()> {
             .iter()
             .any(|change| change.topic == *old_name && change.kind == ChangeKind::RetentionLowered);
         let loss = format!("{expired} of {all} offsets of {name}");
-        if (expired > all / 2 || was_lowered) && !request.lets_expire {
+        let has_aged = saved
+            .settings
+            .retention("retention.ms")
+            .is_some_and(|kept_ms| now_ms - plan.id.time_ms > kept_ms / 10);
+        if (expired > all / 2 || was_lowered || has_aged) && !request.lets_expire {
             obstacles.push(loss);
         } else {
             plan.warnings.push(format!(

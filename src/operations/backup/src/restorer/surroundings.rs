@@ -1,12 +1,11 @@
 //! Chooses the settings and logins that come back with the topics, and names the others.
 
-use milena_client::Client;
+use milena_client::{Client, ScramMechanism};
 use milena_config::broker_key;
 
 use super::patience::patiently;
 use super::plan::{Plan, Purpose, Request};
 use crate::error::{Error, Result};
-use crate::logins;
 use crate::settings::{self, Effect};
 
 /// The beginnings of settings that belong to the old machines, and could lock clients out of the new.
@@ -46,7 +45,7 @@ async fn choose_group_settings(target: &Client, request: &Request, plan: &mut Pl
         return Ok(());
     }
     let selection = request.selection().map_err(Error::Refused)?;
-    let existing = settings::of_groups(target).await?;
+    let (existing, _) = settings::of_groups(target).await?;
 
     for (group, saved) in std::mem::take(&mut plan.state.group_settings) {
         let is_concerned = request.topics.is_none()
@@ -113,17 +112,37 @@ async fn choose_logins(target: &Client, request: &Request, plan: &mut Plan) -> R
         return Ok(());
     }
 
-    let existing = logins::users(target).await?;
-    let kept = Vec::from_iter(state.users.intersection(&existing).cloned());
+    let existing = target.scram_users().await?;
+    for login in &state.logins {
+        if let (Some(own), Some(mechanism)) = (
+            existing.get(&login.user),
+            ScramMechanism::from_code(login.mechanism),
+        ) && !own.contains_key(&mechanism)
+        {
+            plan.warnings.push(format!(
+                "user {} needs a new password for {}",
+                login.user,
+                mechanism.name()
+            ));
+        }
+    }
+
+    let kept = Vec::from_iter(
+        state
+            .users
+            .iter()
+            .filter(|user| existing.contains_key(*user))
+            .cloned(),
+    );
     if !kept.is_empty() {
         plan.warnings.push(format!(
             "these users exist, and keep their passwords: {}",
             kept.join(", ")
         ));
     }
-    state.users.retain(|user| !existing.contains(user));
+    state.users.retain(|user| !existing.contains_key(user));
     state
         .logins
-        .retain(|login| !request.skips_logins && !existing.contains(&login.user));
+        .retain(|login| !request.skips_logins && !existing.contains_key(&login.user));
     Ok(())
 }

@@ -27,6 +27,20 @@ pub(super) async fn account(
         account_for_groups(client, &last.state, &mut cut.state).await?;
     }
 
+    for group in &cut.hidden_settings {
+        if let Some(saved) = last.state.group_settings.get(group)
+            && !job.may_lack.contains(&Part::GroupSettings)
+        {
+            cut.state
+                .group_settings
+                .insert(group.clone(), saved.clone());
+            note_stale(
+                &mut cut.state,
+                Part::GroupSettings,
+                &format!("the settings of group {group:?}"),
+            );
+        }
+    }
     for (part, what) in &cut.withheld {
         if !job.may_lack.contains(part) && keep(*part, &last.state, &mut cut.state) {
             note_stale(&mut cut.state, *part, what);
@@ -161,7 +175,10 @@ fn keep(part: Part, last: &State, state: &mut State) -> bool {
         }
         Part::Logins => {
             state.logins.clone_from(&last.logins);
-            !last.logins.is_empty()
+            state
+                .logins
+                .retain(|login| state.users.contains(&login.user));
+            !state.logins.is_empty()
         }
     }
 }

@@ -15,6 +15,7 @@ use futures_util::future::join_all;
 use milena_client::{Client, ClientError, RpcError, TransactionFilter, TransactionState};
 use milena_mirror::Phase;
 use milena_mirror::backup::BackupRequest;
+use milena_mirror::patterns::listed;
 use milena_mirror_client::control;
 use milena_mirror_client::source::{EARLIEST, LATEST, Route, list_offsets};
 use milena_mirror_client::topics::FOLLOWED;
@@ -47,6 +48,8 @@ pub(super) struct Cut {
     pub state: State,
     /// The parts that the cluster has not given, and why.
     pub withheld: BTreeMap<Part, String>,
+    /// The groups whose settings the login may not read.
+    pub hidden_settings: Vec<String>,
     /// The cut has all that happened before this time,
     pub began_ms: i64,
     /// and nothing that happened after this one.
@@ -74,7 +77,8 @@ impl Cutter<'_> {
             let ends = self.read_in_hold(&layout, &mut state).await?;
 
             let settings = read_settings(client, &layout).await?;
-            let withheld = Box::pin(read_parts(client, layout.brokers[0], &mut state)).await?;
+            let (withheld, hidden_settings) =
+                Box::pin(read_parts(client, layout.brokers[0], &mut state)).await?;
             state.metadata_offset = ownership::metadata_offset(client).await?;
             layout
                 .confirm(client, &self.patterns, &layout.brokers)
@@ -103,6 +107,7 @@ impl Cutter<'_> {
                 settings,
                 state,
                 withheld,
+                hidden_settings,
                 began_ms,
                 ended_ms: clock.wall().get(),
             })
@@ -325,7 +330,7 @@ async fn read_parts(
     client: &Client,
     broker: NodeId,
     state: &mut State,
-) -> Result<BTreeMap<Part, String>> {
+) -> Result<(BTreeMap<Part, String>, Vec<String>)> {
     let mut withheld = Withheld::default();
     let acls = withheld.note(Part::Acls, "ACLs", policies::acls(client).await)?;
     state.lacks_acls = !withheld.0.is_empty();
@@ -335,11 +340,18 @@ async fn read_parts(
         "settings of the cluster",
         settings::of_cluster(client).await,
     )?;
-    state.group_settings = withheld.note(
+    let (group_settings, hidden) = withheld.note(
         Part::GroupSettings,
         "settings of groups",
         settings::of_groups(client).await,
     )?;
+    state.group_settings = group_settings;
+    if !hidden.is_empty() {
+        state.left_out.push(format!(
+            "the settings of the groups {}, which need DescribeConfigs",
+            listed(&hidden)
+        ));
+    }
     state.users = withheld.note(Part::Users, "SCRAM users", logins::users(client).await)?;
     let mut saved_logins = Some(Vec::new());
     if !state.users.is_empty() {
@@ -368,7 +380,7 @@ async fn read_parts(
             .left_out
             .push("any topic or group that the login may not describe".to_owned());
     }
-    Ok(withheld)
+    Ok((withheld, hidden))
 }
 
 #[derive(Default)]

@@ -18,6 +18,14 @@ const USUAL_RETENTION_MS: u64 = 7 * 24 * 3_600_000;
 /// So many directories of notes and revisions may be in use.
 const LIVE_DIRECTORIES: usize = 3;
 
+/// A longer pause between checkpoints looks like a jump of the clock.
+const PAUSE_MAX_MS: i64 = 26 * 3_600_000;
+
+/// How much of the time since the checkpoint at `last_ms` does not count towards the retention.
+pub(super) fn doubtful_ms(last_ms: i64, now_ms: i64) -> i64 {
+    (now_ms - last_ms - PAUSE_MAX_MS).max(0)
+}
+
 /// Whether the series before that of the `last` checkpoint have expired. The clock has not jumped
 /// ahead for `steady_for`.
 pub(super) fn is_due(head: &Head, last: &Checkpoint, now_ms: i64, steady_for: Duration) -> bool {
@@ -29,7 +37,7 @@ pub(super) fn is_due(head: &Head, last: &Checkpoint, now_ms: i64, steady_for: Du
     let is_recent = |time_ms: i64| oldest_ms < time_ms && time_ms <= now_ms + CLOCK_SKEW_MAX_MS;
     contents
         .first_checkpoint_ms
-        .is_some_and(|first_ms| first_ms <= oldest_ms)
+        .is_some_and(|first_ms| first_ms + contents.doubtful_ms <= oldest_ms)
         && !contents.predecessor_ms.is_some_and(is_recent)
         && steady_for >= Duration::from_millis(retention_ms)
         && !must_wait(last)
@@ -38,7 +46,10 @@ pub(super) fn is_due(head: &Head, last: &Checkpoint, now_ms: i64, steady_for: Du
 /// Whether the store may have the last copy of something that the cluster did not delete.
 pub(super) fn must_wait(
     Checkpoint {
-        contents, state, ..
+        contents,
+        state,
+        history,
+        ..
     }: &Checkpoint,
 ) -> bool {
     let has_saved_records = |name: &String| {
@@ -50,7 +61,9 @@ pub(super) fn must_wait(
     };
     state.stuck.keys().any(has_saved_records)
         || !state.stale.is_empty()
-        || !state.restoring.is_empty()
+        || history
+            .iter()
+            .any(|change| state.restoring.contains(&change.topic))
 }
 
 /// Deletes what has expired from a store that is full, and returns whether there was something. It
@@ -72,7 +85,12 @@ pub(super) async fn make_room(
 
     let last = archive.checkpoint(id).await?;
     if head.first_series < id.series
-        && is_due(&head, &last, now_ms, steady_for)
+        && is_due(
+            &head,
+            &last,
+            now_ms - doubtful_ms(id.time_ms, now_ms),
+            steady_for,
+        )
         && archive
             .first_lost(&pack_keys(id.series, &last.contents.runs))
             .await?

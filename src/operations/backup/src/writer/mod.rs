@@ -189,10 +189,16 @@ impl<'a> Writer<'a> {
     /// Asks the cluster what it remembers of the backup.
     async fn recall(&mut self) -> Result<()> {
         match backups::find(self.client, &self.archive.url).await {
-            Ok(known) => self.known = known,
+            Ok(known) => {
+                self.reporter.recall(known.as_ref());
+                self.known = known;
+            }
             // A backup that is there goes on without that topic. A new one waits for the answer.
             Err(error) if error.is_denied() || self.archive.has(HEAD).await? => {
                 tracing::warn!("a volume that is not mounted may go unnoticed: {error}");
+                if error.is_denied() {
+                    self.reporter.recall(None);
+                }
             }
             Err(error) => return Err(error.into()),
         }
@@ -203,10 +209,7 @@ impl<'a> Writer<'a> {
         if self.job.starts_anew {
             return Ok(());
         }
-        check_remembered(
-            self.known.as_ref().unwrap_or(&self.reporter.status),
-            identity,
-        )
+        check_remembered(&self.reporter.status, identity)
     }
 
     /// Returns whether it has deleted something.

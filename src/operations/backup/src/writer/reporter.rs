@@ -31,6 +31,7 @@ pub(super) struct Reporter<'a> {
     /// What the log has said already.
     left_out: BTreeSet<String>,
     is_unpublished: bool,
+    has_recalled: bool,
 }
 
 impl<'a> Reporter<'a> {
@@ -52,6 +53,19 @@ impl<'a> Reporter<'a> {
             is_established: false,
             left_out: BTreeSet::new(),
             is_unpublished: false,
+            has_recalled: false,
+        }
+    }
+
+    /// Takes over what the cluster remembers. Compaction keeps only the last status, so one without
+    /// these facts would make the cluster forget its backup.
+    pub fn recall(&mut self, known: Option<&BackupStatus>) {
+        self.has_recalled = true;
+        if let Some(known) = known.filter(|known| known.checkpoint_ms.is_some()) {
+            self.status.checkpoint_ms = known.checkpoint_ms;
+            self.status.since_ms = known.since_ms;
+            self.status.backup_id.clone_from(&known.backup_id);
+            self.status.damage.clone_from(&known.damage);
         }
     }
 
@@ -92,7 +106,7 @@ impl<'a> Reporter<'a> {
             }
         }
         self.status.problem = problem;
-        if self.is_established {
+        if self.is_established && (self.has_recalled || self.status.backup_id.is_some()) {
             self.publish().await;
         }
     }

@@ -210,6 +210,8 @@ impl<'a> Session<'a> {
         if checkpoint.contents.first_checkpoint_ms.is_none() {
             checkpoint.contents.first_checkpoint_ms = Some(id.time_ms);
             checkpoint.contents.predecessor_ms = self.head.last.map(|last| last.time_ms);
+        } else if let Some(last) = self.head.last {
+            checkpoint.contents.doubtful_ms += expiry::doubtful_ms(last.time_ms, id.time_ms);
         }
         if let (Some(last_id), Some(last)) = (self.head.last, &self.last) {
             checkpoint.history = history::continued(last_id, last, &checkpoint);
@@ -226,6 +228,7 @@ impl<'a> Session<'a> {
         self.last = Some(checkpoint.clone());
         self.current.contents.first_checkpoint_ms = checkpoint.contents.first_checkpoint_ms;
         self.current.contents.predecessor_ms = checkpoint.contents.predecessor_ms;
+        self.current.contents.doubtful_ms = checkpoint.contents.doubtful_ms;
         self.current.contents.missed.clear();
         self.head.last = Some(id);
         if cut.state.problem().is_none() {

@@ -120,16 +120,26 @@ impl Driver {
             self.rt.spawn(Lane::Control, "metalog compare", async move {
                 let verdict = own.compare_in_any_epoch(Peer::Bootstrap(index), &endpoints);
 
-                // A leader of the old quorum is foreign too, but it must not stop this one.
-                if let Ok(Verdict::Foreign(error)) = verdict.await
-                    && matches!(
-                        error,
-                        MetaLogError::RecoveredApart { .. } | MetaLogError::Replaced { .. }
-                    )
-                {
-                    inbox.report(|reports| {
-                        reports.failed.get_or_insert(error);
-                    });
+                let Ok(Verdict::Foreign(error)) = verdict.await else {
+                    return;
+                };
+                match error {
+                    // Both parts compare the same offsets, so only one of them stops.
+                    MetaLogError::RecoveredApart {
+                        is_ahead: true,
+                        leader,
+                        ..
+                    } => tracing::error!(
+                        "the controller at {leader} leads a part of this cluster that was \
+                         recovered apart, and may take writes: stop its nodes"
+                    ),
+                    MetaLogError::RecoveredApart { .. } | MetaLogError::Replaced { .. } => {
+                        inbox.report(|reports| {
+                            reports.failed.get_or_insert(error);
+                        });
+                    }
+                    // A leader of the old quorum must not stop this one.
+                    _ => {}
                 }
             });
         }

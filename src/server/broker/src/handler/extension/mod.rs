@@ -2,8 +2,8 @@
 //! dispatch, so that the handlers of Kafka's APIs know none of them. `docs/internals/extensions.md`
 //! lists them.
 
-mod copied_offsets;
 mod backup;
+mod copied_offsets;
 mod mirrors;
 mod questions;
 mod restore;
