@@ -47,8 +47,8 @@ VERDICTS = {
         1,
         ["\nskipped-input: "],
     ),
-    "an alert is no dead letter": (
-        [*RECEIPTS, "--strike", "refused-write:mails", "--", *app("receipts", "alert")],
+    "an alert is no dead letter, and a topic counts beside a script": (
+        [*RECEIPTS, "--check", "true", "--strike", "refused-write:mails", "--", *app("receipts", "alert")],
         1,
         ["\nfailed-write: thanks for order"],
     ),
@@ -62,10 +62,10 @@ VERDICTS = {
         1,
         ["\nfailed-write: ", "like 5 more", "MESSAGE_TOO_LARGE"],
     ),
-    "a pass tells of doubles and of what it has left out": (
-        [*ROWS, "--only", "kill-before-commit", "--", *app("jobs")],
-        0,
-        ["\ndoubled: ", "\nnever struck: scaling"],
+    "doubles pass, and a fault that cannot strike does not": (
+        [*ROWS, "--only", "kill-before-commit,scaling", "--", *app("jobs")],
+        2,
+        ["1 round passed", "\ndoubled: ", "\nnever struck: scaling"],
     ),
     "an accepted call must have its result": (
         [*SHOP, "--only", "kill-before-produce", "--", *app("shop", "reply-first")],

@@ -91,7 +91,9 @@ impl Cause {
             Cause::ResetToLatest => {
                 "The consumer had no valid committed offset, and began at the end of the log."
             }
-            Cause::SkippedInput => "The consumer moved past records that it had not fetched.",
+            Cause::SkippedInput => {
+                "The consumer moved past records that it had not fetched, or not finished before a restart."
+            }
             Cause::BehindRetention => {
                 "Records were deleted before the consumer came to them, and it went on without them."
             }

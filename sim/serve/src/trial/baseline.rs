@@ -1,6 +1,6 @@
 //! What a quiet run has shown of the program, and how another run differs from it.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use milena_types::TopicPartition;
@@ -18,10 +18,14 @@ pub(super) struct Baseline {
     /// The end of the run.
     pub look: Look,
     pub origins: Origins,
-    /// Whether each result has an origin, and enough inputs have results to follow the work by them.
+    /// Whether there are results, and each has an origin.
+    pub has_origins: bool,
+    /// Whether also enough inputs have results to follow the work by them.
     pub is_traced: bool,
     /// The topics whose records are results.
     pub outputs: Vec<String>,
+    /// Further topics, in which only a loss counts: an input must have some record there.
+    pub followed: Vec<String>,
     /// The interval of its commits, if they may come from a timer.
     pub timer: Option<Duration>,
     /// The longest silence after which a result still came.
@@ -50,6 +54,8 @@ impl Baseline {
             .map(|item| origins.of(item))
             .collect();
         Baseline {
+            has_origins: traced.as_ref().is_some_and(|traced| !traced.is_empty()),
+            followed: Vec::new(),
             is_traced: traced.is_some_and(|traced| 4 * traced.len() > origins.inputs.len()),
             timer: timer_of(&look.transcript),
             longest_pause: Duration::ZERO,
@@ -85,15 +91,48 @@ impl Baseline {
 
     /// The inputs that have neither a result nor a dead letter in this run.
     pub fn unanswered(&self) -> Vec<usize> {
-        let mut letters = self.possible_letters(&self.look);
-        letters.retain(|letter| letter.source != QUERY);
-        self.origins.without_result(&letters)
+        // A record that the program reads again is only a step on the way.
+        let look = &self.look;
+        let mut answers = Vec::from_iter(
+            look.results
+                .items
+                .iter()
+                .filter(|item| !look.reads(&item.source)),
+        );
+        if answers.is_empty() {
+            answers = look.all_items();
+        }
+
+        let inputs = &self.origins.inputs;
+        let origins = answers.into_iter().filter_map(|item| self.origins.of(item));
+        let answered: BTreeSet<&Item> = origins.map(|origin| &inputs[origin]).collect();
+        let mut open: BTreeSet<usize> = (0..inputs.len())
+            .filter(|origin| !answered.contains(&inputs[*origin]))
+            .collect();
+
+        for letter in self.possible_letters(look) {
+            let named = match self.origins.of(letter) {
+                Some(origin) => vec![origin],
+                None => self.origins.named_by(letter, &open),
+            };
+            for origin in named {
+                open.remove(&origin);
+            }
+        }
+        Vec::from_iter(open)
     }
 
     /// How the results of `look` differ from those that are due.
     pub fn compare(&self, look: &Look) -> Difference {
-        // A call that was not accepted may have its results or not.
         let mut expected = self.look.results.clone();
+        for topic in &self.followed {
+            let present = self.by_origin(look, topic);
+            let mut due = self.by_origin(&self.look, topic);
+            due.retain(|origin, _| !present.contains_key(origin));
+            expected.items.extend(due.into_values().cloned());
+        }
+
+        // A call that was not accepted may have its results or not.
         if let Some(accepted) = &look.accepted {
             let accepted = BTreeSet::from_iter(accepted);
             let has_all = self
@@ -116,9 +155,10 @@ impl Baseline {
 
         let mut excused = Vec::new();
         let mut used = BTreeSet::new();
-        for item in &difference.missing {
-            if let Some(letter) = self.letter_for(item, &letters) {
-                excused.push(item.clone());
+        for letter in letters {
+            let results = self.origins.excuse(letter, &mut difference.missing);
+            if !results.is_empty() {
+                excused.extend(results);
                 used.insert(letter);
             }
         }
@@ -142,12 +182,24 @@ impl Baseline {
         items
     }
 
-    pub fn letter_for<'l>(&self, result: &Item, letters: &[&'l Item]) -> Option<&'l Item> {
-        let mut elsewhere = letters
+    /// A record of `topic` for each input that has some there.
+    pub fn by_origin<'l>(&self, look: &'l Look, topic: &str) -> BTreeMap<usize, &'l Item> {
+        let items = look
+            .stored
             .iter()
-            .copied()
-            .filter(|letter| letter.source != result.source);
-        elsewhere.find(|letter| self.origins.is_dead_letter(letter, result))
+            .map(|stored| &stored.item)
+            .filter(|item| item.source == topic);
+        items
+            .filter_map(|item| Some((self.origins.of(item)?, item)))
+            .collect()
+    }
+
+    /// Whether a loss in this topic would show.
+    pub fn compares(&self, topic: &str) -> bool {
+        self.outputs
+            .iter()
+            .chain(&self.followed)
+            .any(|name| name == topic)
     }
 
     /// The partition and offset of the record that `result` is to come from. That is its input,

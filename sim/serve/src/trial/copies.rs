@@ -156,7 +156,11 @@ impl Round {
 
     async fn handle_exit(&self, copy: u16, status: ExitStatus) -> Result<(), String> {
         let peer = self.kill(copy);
-        self.endings.borrow_mut().insert(peer, Ending::Exited);
+        if status.success() {
+            self.endings.borrow_mut().remove(&peer);
+        } else {
+            self.endings.borrow_mut().insert(peer, Ending::Failed);
+        }
         self.served
             .note(format!("{peer} ends by itself ({status})"));
         self.mark_progress();

@@ -91,7 +91,10 @@ impl<'i> Inquiry<'i> {
         if let Some((log, entry)) = self.entry_of(item) {
             let is_its_successor = |new: &Item| {
                 new.source == item.source
-                    && origins.of(new).is_none_or(|other| Some(other) == origin)
+                    && match origins.of(new) {
+                        None => new.key.is_some() && new.key == item.key,
+                        other => other == origin,
+                    }
             };
             let is_changed =
                 self.difference.new.iter().any(is_its_successor) || self.has_substitute(item);
@@ -160,14 +163,28 @@ impl<'i> Inquiry<'i> {
             fetches[0].sender.peer != peer || write.is_some_and(|write| write.at < fetch.at);
         let own_loss =
             lost.filter(|(_, write)| write.at >= fetch.at && !self.has_died_with_process(write));
-        let is_rebalanced =
-            look.transcript.joined_at > fetch.at || self.fault == Some(Fault::Scaling);
+        let is_rebalanced = self.fault.is_some() && look.transcript.joined_at > fetch.at;
+
+        // Nothing says which of two groups was to give the result, unless both have died with it.
+        let groups = look
+            .transcript
+            .commits
+            .keys()
+            .filter(|(_, place)| *place == log.place);
+        let has_several_groups = groups.count() > 1
+            && entry
+                .fetches
+                .iter()
+                .any(|other| !look.endings.contains_key(&other.sender.peer));
 
         let cause = match (own_loss, commit, ending) {
             (Some((_, write)), Some(commit), Some(_)) if commit.at < write.at => Cause::EarlyCommit,
             (Some((cause, _)), _, _) => cause,
-            (_, _, None) if look.registry_refused_at >= Some(fetch.at) => Cause::DroppedAtError,
-            (_, _, None | Some(Ending::Exited)) if came_again => Cause::IgnoredRedelivery,
+            _ if has_several_groups => Cause::Unknown,
+            (_, _, None | Some(Ending::Failed)) if look.registry_refused_at >= Some(fetch.at) => {
+                Cause::DroppedAtError
+            }
+            (_, _, None | Some(Ending::Failed)) if came_again => Cause::IgnoredRedelivery,
             (_, Some(commit), Some(Ending::Terminated(at))) if commit.at >= at => {
                 Cause::CommitAtShutdown
             }
@@ -265,7 +282,7 @@ impl<'i> Inquiry<'i> {
             Breach::FailedCheck if self.fault == Some(Fault::KillBeforeCommit) => {
                 self.misread_input().or(repeated)
             }
-            Breach::FailedCheck => self.misread_input().or(early),
+            Breach::FailedCheck => self.misread_input(),
         };
         found.unwrap_or_else(|| self.finding(Cause::Unknown, &[]))
     }
@@ -352,7 +369,7 @@ impl<'i> Inquiry<'i> {
     fn has_died_with_process(&self, event: &Event) -> bool {
         let ending = self.look.endings.get(&event.sender.peer);
         let is_refused = event.write().is_some_and(|write| write.answer.is_refused());
-        !is_refused && ending.is_some_and(|ending| *ending != Ending::Exited)
+        !is_refused && ending.is_some_and(|ending| *ending != Ending::Failed)
     }
 
     fn aborted_read(&self) -> Option<Finding> {

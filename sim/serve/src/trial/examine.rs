@@ -33,11 +33,22 @@ const COMMITS_MAX: usize = 200;
 impl Round {
     pub async fn examine_commits(&self, baseline: &Baseline, wave: usize) -> Result<(), String> {
         self.start_all().await?;
+        self.feed_until(wave).await?;
 
+        // A suspect may turn out harmless, and a later commit may not.
+        loop {
+            self.examine_until_kill(baseline).await?;
+            if self.fed_waves.get() == WAVES || !self.catch_up(baseline).await? {
+                return Ok(());
+            }
+        }
+    }
+
+    async fn examine_until_kill(&self, baseline: &Baseline) -> Result<(), String> {
         let first_commit = Cell::new(None);
         let suspect = select! {
             suspect = self.find_suspect(baseline, &first_commit) => Some(suspect?),
-            fed = self.feed_bursts(baseline, wave, &first_commit) => fed.map(|()| None)?,
+            fed = self.feed_bursts(baseline, &first_commit) => fed.map(|()| None)?,
         };
 
         // Without a suspect, the kill still shows where the program goes on after a commit.
@@ -74,9 +85,13 @@ impl Round {
 
             // Where results cannot be traced, a commit in the middle of a burst is the best guess.
             let is_blind = !baseline.is_traced || self.options().check.is_some();
-            if (is_blind && self.fed_waves.get() > 2 * BURST)
-                || self.tally.borrow().examined_commits == COMMITS_MAX
-            {
+            if is_blind && self.fed_waves.get() > 2 * BURST {
+                return Ok((commit, pause));
+            }
+            if self.tally.borrow().examined_commits == COMMITS_MAX {
+                self.remark(format!(
+                    "only the first {COMMITS_MAX} commits were examined"
+                ));
                 return Ok((commit, pause));
             }
 
@@ -85,13 +100,9 @@ impl Round {
                 self.sleep(IN_FLIGHT).await;
                 if let Some(item) = self.absent_result(baseline, &commit).await? {
                     self.served.note(format!(
-                        "a commit of {} is held: {} lacks {item}",
+                        "a commit of {} is held: {} does not show {item}",
                         commit.peer, item.source
                     ));
-                    self.remark(
-                        "one commit came before its results, and later ones were not examined"
-                            .to_owned(),
-                    );
                     return Ok((commit, pause));
                 }
             }
@@ -126,10 +137,8 @@ impl Round {
     async fn feed_bursts(
         &self,
         baseline: &Baseline,
-        wave: usize,
         first_commit: &Cell<Option<Duration>>,
     ) -> Result<(), String> {
-        self.feed_until(wave).await?;
         let limit = baseline.timer.unwrap_or_default() + BATCHING;
         let next_commit = async || {
             self.wait(limit, || first_commit.get().is_some()).await;
@@ -153,6 +162,9 @@ impl Round {
         }
 
         for lead in LEADS {
+            if self.fed_waves.get() == WAVES {
+                break;
+            }
             let (Some(fired), Some(interval)) = (next_commit().await, baseline.timer) else {
                 self.feed_at_once(BURST).await?;
                 continue;

@@ -268,8 +268,14 @@ impl Strike {
             KillAfterFetch => (time * 5) % (WAVES - 2),
             _ => (3 + time * 5) % (WAVES - 2),
         };
+
+        // A short input has empty waves, and `--strike` names a record.
+        let first = input
+            .records
+            .get(input.count_before(wave))
+            .or(input.records.last());
         Strike {
-            wave,
+            wave: first.map_or(wave, |record| record.wave),
             ..self.clone()
         }
     }
@@ -293,8 +299,8 @@ impl Strike {
 
 fn wave_at(place: &str, input: &Input) -> Result<usize, String> {
     let wave = match place.strip_prefix('@') {
-        Some(count) => count.parse::<u16>().ok().map(usize::from),
-        None => input
+        Some(count) if input.records.is_empty() => count.parse().ok(),
+        _ => input
             .records
             .iter()
             .find(|record| record.place() == place)

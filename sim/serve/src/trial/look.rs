@@ -52,13 +52,13 @@ pub(super) struct Sent {
     pub event: usize,
 }
 
-/// How a process has ended.
+/// How a process was cut short.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Ending {
     Killed,
     /// It got SIGTERM at this time.
     Terminated(Duration),
-    Exited,
+    Failed,
 }
 
 impl Look {

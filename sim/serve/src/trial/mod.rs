@@ -43,7 +43,7 @@ pub use options::{Promise, SchemaOption, TestOptions};
 
 use crate::judge::{Finding, counted};
 use baseline::Baseline;
-use fault::Strike;
+use fault::{Fault, Strike};
 use folder::Folder;
 use input::Input;
 use quiet::QuietRun;
@@ -80,6 +80,7 @@ enum Verdict {
 /// A round that is over.
 struct Outcome {
     name: String,
+    fault: Option<Fault>,
     verdict: Verdict,
     took: Duration,
     tally: Tally,
@@ -118,6 +119,7 @@ pub fn test(mut options: TestOptions, say: fn(&str)) -> Result<TestResult, Strin
             verdict: Verdict::Unjudged(problem.clone()),
             took: began.elapsed(),
             tally: Tally::default(),
+            fault: None,
         });
     }
     let junit = trial.folder.write_junit(&junit::xml(&test.outcomes))?;
@@ -217,7 +219,8 @@ impl Test {
 
     fn run_round(&mut self, number: usize, count: usize, baseline: &Arc<Baseline>, strike: Strike) {
         let name = format!("round-{number}");
-        let fault = strike.name();
+        let fault = strike.fault;
+        let title = strike.name();
         let again = strike.to_option(&self.trial.input);
 
         // The seed chooses the leaders. It follows from the strike, so that `--strike` repeats them.
@@ -240,7 +243,7 @@ impl Test {
         };
         (self.say)(&line(
             &format!("round {number}/{count}"),
-            &fault,
+            &title,
             took,
             &word,
         ));
@@ -248,7 +251,8 @@ impl Test {
             self.tell_details(&name, &details, Some(again));
         }
         self.outcomes.push(Outcome {
-            name: format!("{name} {fault}"),
+            name: format!("{name} {title}"),
+            fault: Some(fault),
             verdict,
             took,
             tally,
@@ -273,6 +277,7 @@ impl Test {
                 verdict: Verdict::Found(Box::new(finding)),
                 took,
                 tally: Tally::default(),
+                fault: None,
             });
         }
     }

@@ -138,8 +138,9 @@ impl Round {
                 .keys()
                 .any(|(_, sender)| sender.peer.copy == extra)
         };
-        self.wait(HEARTBEAT_WAIT, has_partitions).await;
-        self.mark_struck();
+        if self.wait(HEARTBEAT_WAIT, has_partitions).await {
+            self.mark_struck();
+        }
         if !self.catch_up(baseline).await? {
             return Ok(());
         }

@@ -83,40 +83,59 @@ impl Origins {
         best.first().copied().filter(|_| best.len() == 1)
     }
 
-    /// The inputs that nothing in the quiet run was traced to, and that none of `letters` names.
-    pub fn without_result(&self, letters: &[&Item]) -> Vec<usize> {
-        let used: BTreeSet<&Item> = self
-            .known
-            .values()
-            .map(|origin| &self.inputs[*origin])
-            .collect();
-        let mut origins = Vec::from_iter(0..self.inputs.len());
-        origins.retain(|origin| !used.contains(&self.inputs[*origin]));
-        for letter in letters.iter().filter(|letter| self.of(letter).is_none()) {
-            let letter = Letter::of(letter);
-            origins.retain(|origin| !self.names(&letter, *origin));
+    /// Those of the `wanted` origins that a dead letter stands for.
+    ///
+    /// It may hold whole inputs, or ids under their usual name. Any other number may be a count or an
+    /// error code that equals an id by chance, so such a letter stands for one input at most.
+    pub fn named_by(&self, letter: &Item, wanted: &BTreeSet<usize>) -> Vec<usize> {
+        let said = value_words(letter);
+        let mut whole = BTreeSet::new();
+        let mut by_name = BTreeSet::new();
+        let mut by_word = BTreeSet::new();
+        for ((column, of_input), origin) in self.matches(letter) {
+            if value_words(&self.inputs[origin]).is_subset(&said) {
+                whole.insert(origin);
+            }
+            for (of_result, _) in self.links.keys().filter(|(_, linked)| *linked == of_input) {
+                by_word.insert(origin);
+                if !column.field.contains('@')
+                    && [&of_result.field, &of_input.field].contains(&&column.field)
+                {
+                    by_name.insert(origin);
+                }
+            }
         }
-        origins
+
+        match [by_name, whole].into_iter().find(|named| !named.is_empty()) {
+            Some(named) => named.intersection(wanted).copied().collect(),
+            None => by_word.intersection(wanted).copied().take(1).collect(),
+        }
     }
 
-    /// Whether `letter` holds `result`, or its input, or the id of that input.
-    pub fn is_dead_letter(&self, letter: &Item, result: &Item) -> bool {
-        let letter = Letter::of(letter);
-        letter.holds(result)
-            || self
-                .of(result)
-                .is_some_and(|origin| self.names(&letter, origin))
-    }
+    /// Takes the results that `letter` stands for out of `missing`.
+    pub fn excuse(&self, letter: &Item, missing: &mut Vec<Item>) -> Vec<Item> {
+        let is_elsewhere = |item: &Item| item.source != letter.source;
+        let origin_of = |item: &Item| self.of(item).filter(|_| is_elsewhere(item));
+        let named = self.named_by(letter, &missing.iter().filter_map(origin_of).collect());
+        if !named.is_empty() {
+            return missing
+                .extract_if(.., |item| {
+                    origin_of(item).is_some_and(|origin| named.contains(&origin))
+                })
+                .collect();
+        }
 
-    fn names(&self, letter: &Letter, origin: usize) -> bool {
-        let input = &self.inputs[origin];
-        let has_id = words(input).iter().any(|(column, word)| {
-            let is_linked = self.links.keys().any(|(_, of_input)| of_input == column);
-            is_linked && letter.0.contains(word) && self.owners[word][column] == Some(origin)
-        });
-
-        // A letter with the whole of another record may have this one's id as its amount.
-        letter.holds(input) || (has_id && !self.inputs.iter().any(|other| letter.holds(other)))
+        // A result without an id is known only by its content.
+        let said = value_words(letter);
+        let is_held = |item: &Item| {
+            let has_id = self
+                .matches(item)
+                .iter()
+                .any(|(link, _)| self.links.contains_key(link));
+            is_elsewhere(item) && !has_id && value_words(item).is_subset(&said)
+        };
+        let index = missing.iter().position(is_held);
+        Vec::from_iter(index.map(|index| missing.remove(index)))
     }
 
     /// Each pair of columns in which `result` shares a word with just one input, and that input.
@@ -181,19 +200,9 @@ impl Origins {
     }
 }
 
-/// The words of a possible dead letter.
-struct Letter(BTreeSet<String>);
-
-impl Letter {
-    fn of(item: &Item) -> Letter {
-        Letter(words(item).into_iter().map(|(_, word)| word).collect())
-    }
-
-    /// Whether it has all words of the value of `item`.
-    fn holds(&self, item: &Item) -> bool {
-        let words = split(item, item.value_fields());
-        !words.is_empty() && words.iter().all(|(_, word)| self.0.contains(word))
-    }
+fn value_words(item: &Item) -> BTreeSet<String> {
+    let words = split(item, item.value_fields());
+    words.into_iter().map(|(_, word)| word).collect()
 }
 
 /// All words of an item. Those of its value also count together, for inputs that no single field
@@ -270,7 +279,6 @@ mod tests {
         let origins = learn(|id| line(&format!("INV{id:04} has 3 parts")));
         assert_eq!(origins.of(&line("INV0010 has 3 parts")), Some(9));
         assert_eq!(origins.of(&line("INV0020 has 4 parts")), Some(19));
-        assert!(origins.without_result(&[]).is_empty());
     }
 
     #[test]
@@ -288,13 +296,21 @@ mod tests {
 
     #[test]
     fn a_dead_letter_excuses_only_its_own_record() {
-        let invoice = |id| line(&format!("invoice {id}"));
+        let invoice = |id| line(&format!(r#"{{"order":{id},"total":{id}0}}"#));
         let origins = learn(invoice);
-        let excuses = |letter| origins.is_dead_letter(&letter, &invoice(10));
+        let excused = |mut letter: Item| {
+            letter.source = "failures".to_owned();
+            origins.excuse(&letter, &mut [1, 3, 4, 10].map(invoice).to_vec())
+        };
 
-        assert!(excuses(order(10)));
-        assert!(excuses(line("order 10 has failed")));
-        assert!(!excuses(order(1)));
-        assert!(!excuses(line("failed")));
+        assert_eq!(excused(order(10)), [invoice(10)]);
+        assert_eq!(excused(order(1)), [invoice(1)]);
+        assert_eq!(
+            excused(line("c4\t{\"order\":10,\"attempts\":3,\"partition\":1}")),
+            [invoice(10)]
+        );
+        assert_eq!(excused(line("order 3 has failed 4 times")), [invoice(3)]);
+        assert_eq!(excused(line(r#"{"order":20,"attempts":3}"#)), []);
+        assert_eq!(excused(line("failed")), []);
     }
 }

@@ -7,7 +7,7 @@ use super::Promise;
 use super::baseline::Baseline;
 use super::input::WAVES;
 use super::look::Look;
-use super::results::{Breach, Difference, Item};
+use super::results::{Breach, Difference, Item, QUERY};
 use super::round::{Round, WAVE_INTERVAL};
 use super::strike::UNTIL_AUTO_COMMIT;
 use crate::judge::{self, Cause, Event, Finding};
@@ -52,6 +52,16 @@ impl Round {
 
         self.write_ledger(&baseline, &baseline.look)?;
         let mut warnings = self.warnings(&baseline);
+        if let Some(item) = first_double(&baseline) {
+            let what = format!("{item} is doubled in {} even without a fault", item.source);
+            if self.options().promises.contains(&Promise::ExactlyOnce) {
+                return Err(format!(
+                    "{what}; if that is meant, exactly-once needs results that differ"
+                ));
+            }
+            warnings.push(what);
+        }
+
         let finding = match self.refused_result(&baseline, &mut warnings) {
             None => self
                 .skipped_input(&baseline.look)
@@ -80,6 +90,13 @@ impl Round {
         let promises = [&self.options().promises[..], &[Promise::ExactlyOnce]].concat();
         let look = self.settle(first, &promises).await?;
         self.check_accepted(first, &look)?;
+        if look.accepted.as_ref().map(Vec::len) != first.look.accepted.as_ref().map(Vec::len) {
+            return Err(self.about(
+                0,
+                "two runs without faults differ in the calls that were accepted",
+            ));
+        }
+
         self.write_ledger(first, &look)?;
         let difference = first.compare(&look);
         let Some(breach) = difference.breach(&promises) else {
@@ -178,12 +195,19 @@ impl Round {
         }
 
         let outputs = self.outputs(&look);
-        let uses_registry = self.served.lock().registry_port.is_used;
-        Ok(Baseline {
-            longest_pause,
-            uses_registry,
-            ..Baseline::new(look, &self.trial.input, outputs)
-        })
+        let mut baseline = Baseline::new(look, &self.trial.input, outputs);
+        baseline.longest_pause = longest_pause;
+        baseline.uses_registry = self.served.lock().registry_port.is_used;
+
+        // Beside a script, a topic counts too if most inputs lead to it.
+        for topic in self.own_topics(&baseline.look) {
+            let is_usual = 2 * baseline.by_origin(&baseline.look, &topic).len()
+                > baseline.origins.inputs.len();
+            if options.outputs.is_empty() && is_usual && !baseline.compares(&topic) {
+                baseline.followed.push(topic);
+            }
+        }
+        Ok(baseline)
     }
 
     fn warnings(&self, baseline: &Baseline) -> Vec<String> {
@@ -207,14 +231,14 @@ impl Round {
             }
         }
         for topic in self.own_topics(look) {
-            if !baseline.outputs.contains(&topic) {
+            if !baseline.compares(&topic) {
                 warnings.push(format!(
                     "{topic} is not compared, since no --output names it"
                 ));
             }
         }
 
-        if baseline.is_traced
+        if baseline.has_origins
             && let without_result @ [first, ..] = &baseline.unanswered()[..]
         {
             let input = &baseline.origins.inputs[*first];
@@ -225,19 +249,6 @@ impl Round {
                 baseline.origins.inputs.len()
             ));
         }
-
-        let mut seen = BTreeSet::new();
-        let has_equal_inputs =
-            BTreeSet::from_iter(&baseline.origins.inputs).len() < baseline.origins.inputs.len();
-        if let Some(item) = look.results.items.iter().find(|item| !seen.insert(*item))
-            && baseline.is_traced
-            && !has_equal_inputs
-        {
-            warnings.push(format!(
-                "{item} is doubled in {} even without a fault",
-                item.source
-            ));
-        }
         warnings
     }
 
@@ -245,7 +256,6 @@ impl Round {
     fn refused_result(&self, baseline: &Baseline, warnings: &mut Vec<String>) -> Option<Finding> {
         let look = &baseline.look;
         let origins = &baseline.origins;
-        let letters = baseline.possible_letters(look);
         let stored = BTreeSet::from_iter(look.all_items());
 
         let mut refused = BTreeSet::new();
@@ -263,12 +273,18 @@ impl Round {
             let origin = origins.of(item);
             let is_substitute =
                 |other: &&Item| other.source == item.source && origins.of(other) == origin;
-            let is_handled =
-                stored.iter().any(is_substitute) || baseline.letter_for(item, &letters).is_some();
-            if is_handled || !baseline.outputs.contains(&item.source) {
+            if stored.iter().any(is_substitute) || !baseline.compares(&item.source) {
                 difference.excused.push(item.clone());
             } else {
                 difference.missing.push(item.clone());
+            }
+        }
+        for letter in baseline.possible_letters(look) {
+            // Without a run to compare with, a row of the query may be an ordinary result.
+            if letter.source != QUERY || !baseline.has_origins {
+                difference
+                    .excused
+                    .extend(origins.excuse(letter, &mut difference.missing));
             }
         }
 
@@ -297,7 +313,7 @@ impl Round {
         let inputs = &baseline.origins.inputs;
         let unanswered = baseline.unanswered();
         let are_all_equal = inputs.len() > 1 && inputs.iter().all(|input| *input == inputs[0]);
-        if inputs.is_empty() || are_all_equal || !(baseline.is_traced || unanswered.is_empty()) {
+        if inputs.is_empty() || are_all_equal || !(baseline.has_origins || unanswered.is_empty()) {
             return Err(demand.to_owned());
         }
 
@@ -345,4 +361,20 @@ impl Round {
         let passes = self.options().check.is_some() && results.failed_check.is_none();
         Ok(passes.then(|| format!("--check passes {consequence}")))
     }
+}
+
+/// A result that occurs twice, though its input does not.
+fn first_double(baseline: &Baseline) -> Option<&Item> {
+    let inputs = &baseline.origins.inputs;
+    if !baseline.is_traced || BTreeSet::from_iter(inputs).len() < inputs.len() {
+        return None;
+    }
+
+    let mut seen = BTreeSet::new();
+    baseline
+        .look
+        .results
+        .items
+        .iter()
+        .find(|item| !seen.insert(*item))
 }

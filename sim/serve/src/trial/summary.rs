@@ -4,7 +4,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use super::baseline::Baseline;
-use super::{Outcome, TestOptions, TestResult, Verdict};
+use super::fault::Fault;
+use super::{Outcome, Promise, TestOptions, TestResult, Verdict};
 use crate::judge::counted;
 
 /// What the rounds have covered. `left_out` has the faults that got no round.
@@ -35,9 +36,24 @@ pub(super) fn coverage(
     if !baseline.is_traced && baseline.reads() {
         lines.push(
             "not seen:     whether each commit follows its results; that takes an id of the input \
-             in each result"
+             in each result, and results for a quarter of the inputs"
                 .to_owned(),
         );
+    }
+
+    let unanswered = baseline.unanswered().len();
+    if baseline.has_origins && unanswered > 0 {
+        lines.push(format!(
+            "not seen:     a result for {}, even without a fault",
+            counted(unanswered, "input")
+        ));
+    }
+    for topic in baseline.look.written_topics() {
+        if !baseline.compares(topic) && !baseline.look.reads(topic) {
+            lines.push(format!(
+                "not seen:     losses in {topic}, which no --output names"
+            ));
+        }
     }
 
     let doubling = outcomes
@@ -102,11 +118,28 @@ pub(super) fn conclude(
     }
     summary += &format!(", in {}s; see {}", took.as_secs(), junit.display());
 
-    // Whoever names a fault wants to know about that fault.
-    let has_named_faults = options.strike.is_some() || !options.only.is_empty();
+    // Whoever names a fault wants to know about that fault, and only one fault tests no-gaps.
+    let mut demanded = Vec::from_iter(options.only.iter().map(String::as_str));
+    if demanded.is_empty() && options.promises.contains(&Promise::NoGaps) {
+        demanded.push(Fault::Retention.name());
+    }
+    demanded.retain(|name| options.skipped.iter().all(|skipped| skipped != name));
+    let has_passed = |name: &str| {
+        let mut rounds = outcomes
+            .iter()
+            .filter(|outcome| outcome.fault.map(Fault::name) == Some(name))
+            .peekable();
+        rounds.peek().is_some()
+            && rounds.all(|outcome| matches!(outcome.verdict, Verdict::Passed(_)))
+    };
+    let lacks_fault = match options.strike.is_some() || options.round.is_some() {
+        true => missed > 0,
+        false => !demanded.into_iter().all(has_passed),
+    };
+
     let result = if found > 0 {
         TestResult::Found
-    } else if unjudged > 0 || passed == 0 || (missed > 0 && has_named_faults) {
+    } else if unjudged > 0 || passed == 0 || lacks_fault {
         TestResult::Unjudged
     } else {
         TestResult::Passed

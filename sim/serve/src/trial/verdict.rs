@@ -149,11 +149,22 @@ impl Round {
     /// The verdict if no promise is broken, with all that has happened nonetheless.
     fn pass(&self, baseline: &Baseline, look: &Look, difference: &Difference) -> Verdict {
         self.tally.borrow_mut().doubled_results = difference.doubled.len();
-        if !self.has_struck.get() {
+        if !self.has_struck.get() || look.accepted.as_ref().is_some_and(Vec::is_empty) {
             return Verdict::Missed;
         }
 
         let mut remarks = Vec::from_iter(self.remarks.take());
+        let calls = baseline.origins.inputs.len();
+        if let Some(accepted) = look
+            .accepted
+            .as_ref()
+            .filter(|accepted| accepted.len() < calls)
+        {
+            remarks.push(format!(
+                "only {} of {calls} calls were accepted",
+                accepted.len()
+            ));
+        }
         for breach in [Breach::Doubled, Breach::New] {
             if !difference.items(breach).is_empty() {
                 remarks.push(difference.describe(breach, None));
@@ -161,7 +172,7 @@ impl Round {
         }
         if !difference.excused.is_empty() {
             remarks.push(format!(
-                "dead letters stand for {}",
+                "dead letters stand for {}, and no fault struck them",
                 counted(difference.excused.len(), "result")
             ));
         }
@@ -173,7 +184,7 @@ impl Round {
                     .count()
             };
             let fewer = count(&baseline.look).saturating_sub(count(look));
-            if fewer > 0 && !baseline.outputs.contains(&topic) {
+            if fewer > 0 && !baseline.compares(&topic) {
                 remarks.push(format!(
                     "{topic}, which no --output names, lacks {}",
                     counted(fewer, "record")
