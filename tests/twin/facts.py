@@ -68,6 +68,9 @@ class Notebook:
                     self.note(f"{path}.{name}", inner, name)
         elif isinstance(value, list) and value and isinstance(value[0], dict) and field not in SETS:
             key = next((key for key in KEYS if key in value[0]), "")
+            if key:
+                # Several items may have one name, or none: an unknown topic id beside a forbidden one.
+                value = sorted(value, key=lambda item: item.get("ErrorCode", 0))
             labels = [str(self.neutral(key, item.get(key, index))) for index, item in enumerate(value)]
             self.facts[path] = sorted(labels)
             for index, label in sorted(enumerate(labels), key=lambda entry: entry[1]):

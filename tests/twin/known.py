@@ -44,6 +44,14 @@ def _is_raised_to_log_start(scene: Scene) -> bool:
     return bool(scene.kafka[scene.path] < scene.milena[scene.path] == log_start)
 
 
+def _is_below_open_transaction(scene: Scene) -> bool:
+    offset = scene.path.removeprefix("ListOffsets").rpartition(".")[0] + ".Offset"
+    found, stable, end = (
+        scene.milena.get(source + offset, -1) for source in ("ListOffsets", "state.Stable", "state.End")
+    )
+    return bool(found < stable < end)
+
+
 def _is_rebalancing(scene: Scene) -> bool:
     return scene.kafka.get("state.Classic.Groups[g].GroupState") == "PreparingRebalance"
 
@@ -327,5 +335,17 @@ LISTED = [
         "before version 4, TxnOffsetCommit outside of a transaction gets",
         r"TxnOffsetCommit.*ErrorCode: kafka 120, milena 48",
         after=r"producer=old age=[1-46-8][^;]*$",
+    ),
+    Known(
+        "with read_committed, MAX_TIMESTAMP finds",
+        r"^list_offsets ListOffsets.*: kafka -1,",
+        after=r"when=-3 isolation=1[^;]*$",
+        only_if=_is_below_open_transaction,
+    ),
+    Known(
+        "a classic group can become a KIP-848 group while",
+        r"ConsumerGroupHeartbeat.ErrorCode: kafka -1, milena 0",
+        after=r"join[^;]*sticky.*join",
+        parts=True,
     ),
 ]
