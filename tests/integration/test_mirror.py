@@ -111,6 +111,39 @@ def test_a_login_in_a_file_of_the_node_goes_only_to_its_brokers(lab: Lab) -> Non
         target.milena("mirror", "promote", "old", "--dry-run", *reach)
 
 
+def test_a_topic_that_would_be_open_to_all_is_not_promoted(lab: Lab) -> None:
+    source = Cluster(lab.enter_context(Lab()), settings=ACLS, cluster_id=SOURCE_ID)
+    target = Cluster(lab, settings=ACLS | {"allow.everyone.if.no.acl.found": "true"})
+    source.milena("produce", "orders", stdin="a\n")
+    source.milena("acl", "allow", "ann", "--topic", "orders", "-o", "read")
+    target.milena("mirror", "create", "old", "--topics", "orders", "--from", source.bootstrap)
+
+    with pytest.raises(AssertionError, match="everybody may use orders here"):
+        target.milena("mirror", "promote", "old")
+    target.milena("mirror", "promote", "old", "--still-for", "100ms", "--accept-wider-rights")
+
+
+def test_a_tiered_copy_keeps_what_its_source_has(lab: Lab) -> None:
+    source = Cluster(lab.enter_context(Lab()), settings={"log.initial.task.delay.ms": 3_600_000}, cluster_id=SOURCE_ID)
+    store = lab.folder / "store"
+    store.mkdir()
+    tiering = {
+        "remote.log.storage.system.enable": "true",
+        "milena.remote.storage.url": f"file://{store}",
+        "remote.log.manager.task.interval.ms": 100,
+    }
+    target = Cluster(lab, settings=tiering)
+    source.milena("topic", "create", "orders", "--partitions", "1", "--set=retention.ms=1", "--set=segment.ms=1")
+    target.milena("mirror", "create", "old", "--topics", "orders", "--from", source.bootstrap, "--set=remote.storage.enable=true")
+
+    def has_expired_segments() -> bool:
+        source.milena("produce", "orders", stdin="a\n")
+        return len(list(store.rglob("*.log"))) >= 3
+
+    until("the store has segments", has_expired_segments)
+    assert target.records("orders")[0]["offset"] == 0
+
+
 def test_operators_see_a_copy_that_has_stopped(lab: Lab) -> None:
     source = Cluster(lab.enter_context(Lab()), cluster_id=SOURCE_ID)
     target = Cluster(lab, services=("console", "metrics"))

@@ -47,10 +47,6 @@ pub struct Site {
 
 impl Site {
     /// Starts the nodes `{name}1` and so on. `runtime` is that of the users' machine.
-    pub fn start(world: &World, runtime: &Runtime, name: &str, size: usize) -> Site {
-        Site::start_with(world, runtime, name, size, "")
-    }
-
     pub fn start_with(
         world: &World,
         runtime: &Runtime,

@@ -7,7 +7,7 @@ use milena_mirror::cut_over::first_producer_id;
 use milena_mirror::{Login, Options, Trouble};
 use milena_mirror_client::control;
 use milena_mirroring::{
-    Kind, Terms, audit_promotion, delete, failover, patterns, promote, reverse,
+    Kind, Patterns, Terms, audit_promotion, delete, failover, patterns, promote, reverse,
 };
 use milena_types::{ErrorCode, Offset};
 use milena_wire::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
@@ -155,7 +155,7 @@ fn offsets_go_back_or_away_only_if_the_mirror_has_written_them() {
         promote(
             lab.pair(),
             Terms {
-                accepted: &[Kind::InUse],
+                accepted: &[Kind::Loss],
                 ..TERMS
             },
             &say,
@@ -224,6 +224,7 @@ fn patterns_say_what_they_leave_out() {
     on_single_nodes(|lab| async move {
         let at = mirrored(&lab, &[]).await;
         lab.east.create("__state", 1, &[]).await;
+        lab.east.create("__canary", 1, &[]).await;
         lab.east.commit(&at, Offset(1)).await;
         admin::alter(
             &lab,
@@ -236,16 +237,13 @@ fn patterns_say_what_they_leave_out() {
         .await;
 
         let report = control::describe(&lab.west.client, NAME).await.unwrap();
+        assert!(Patterns::unselected_copies(&report).unwrap()[0].contains("milena topic delete t"));
         let warnings = patterns(&lab.east.client, &report)
             .await
             .unwrap()
             .warnings
             .join("\n");
-        for words in [
-            "`readers,audit` in --groups matches no group",
-            "__state",
-            "milena topic delete t",
-        ] {
+        for words in ["`readers,audit` in --groups matches no group", "__state"] {
             assert!(warnings.contains(words), "{warnings}");
         }
         assert_refused(
@@ -256,7 +254,7 @@ fn patterns_say_what_they_leave_out() {
         admin::alter(
             &lab,
             Options {
-                topics: ".*|__.*".to_owned(),
+                topics: ".*|__state".to_owned(),
                 exclude: "t".to_owned(),
                 ..everything()
             },
@@ -347,10 +345,6 @@ fn a_wave_takes_writes_while_the_rest_follows() {
         assert_eq!(
             lab.west.produce(&rest, None, &["c"]).await,
             Err(ErrorCode::PolicyViolation)
-        );
-        assert_refused(
-            delete(&lab.west.client, NAME, true).await,
-            "records of their own",
         );
 
         lab.east
@@ -471,5 +465,159 @@ fn a_reversal_cuts_the_tail_once_and_takes_its_readers_back() {
         east.produce(&at, None, &["d"]).await.unwrap();
         restart(east).await;
         assert_eq!(east.values(&at).await, ["a", "b", "c", "d"]);
+    });
+}
+
+#[test]
+fn what_happens_to_the_source_after_a_wave_stays_there() {
+    on_single_nodes(|lab| async move {
+        lab.east.create("rest", 1, &[]).await;
+        let at = mirrored(&lab, &[]).await;
+        admin::alter(
+            &lab,
+            Options {
+                acls: true,
+                ..everything()
+            },
+        )
+        .await;
+        let grant = reading(Permission::Allow, "ann", "t");
+        let acls = [
+            grant.clone(),
+            reading(Permission::Deny, "ann", "t-secret"),
+            AclBinding {
+                resource_type: ResourceType::Group,
+                ..grant
+            },
+        ];
+        lab.east.client.create_acls(&acls).await.unwrap();
+        promote(
+            lab.pair(),
+            Terms {
+                topics: Some("t"),
+                ..TERMS
+            },
+            &say,
+        )
+        .await
+        .unwrap();
+
+        admin::delete_acls(&lab.east).await;
+        lab.west.client.delete_topics(&[at.topic]).await.unwrap();
+        wait(&lab, 10).await;
+        let mut here = lab
+            .west
+            .client
+            .describe_acls(&AclFilter::ANY)
+            .await
+            .unwrap();
+        here.sort();
+        assert_eq!(here, acls);
+
+        let outcome = promote(lab.pair(), TERMS, &say).await.unwrap();
+        assert_eq!(Vec::from_iter(outcome.report.topics.into_keys()), ["rest"]);
+    });
+}
+
+#[test]
+fn a_copy_that_does_not_move_fails_verify() {
+    on_single_nodes(|lab| async move {
+        let at = mirrored(&lab, &[]).await;
+        admin::alter(
+            &lab,
+            Options {
+                throttle: std::num::NonZeroU64::new(1),
+                ..everything()
+            },
+        )
+        .await;
+        wait(&lab, 2).await;
+        lab.east.produce(&at, None, &["c"]).await.unwrap();
+        assert_eq!(
+            lab.findings(lab.pair()).await,
+            ["t-0 is behind its source, and does not move"]
+        );
+    });
+}
+
+#[test]
+fn a_reversal_brings_no_broad_grant_home() {
+    for (name, follows) in [("t", true), ("*", false)] {
+        let plan = milena_sim_cluster::plan::Plan {
+            seed: 1,
+            nodes: 1,
+            ..Default::default()
+        };
+        crate::testing::run(plan, move |stage| async move {
+            let lab = Lab::start(stage, 1);
+            mirrored(&lab, &[]).await;
+            admin::alter(
+                &lab,
+                Options {
+                    acls: true,
+                    ..everything()
+                },
+            )
+            .await;
+            promote(lab.pair(), TERMS, &say).await.unwrap();
+            let grant = AclBinding {
+                pattern_type: milena_client::PatternType::Literal,
+                ..reading(Permission::Allow, "ann", name)
+            };
+            admin::create_acl(&lab.west, grant).await;
+
+            reverse(
+                lab.reversed(),
+                lab.west.servers.clone(),
+                Login::default(),
+                &say,
+            )
+            .await
+            .unwrap();
+            wait(&lab, 10).await;
+            assert_eq!(admin::may_read(&lab.east, "ann", "t").await, follows);
+        })
+        .expect();
+    }
+}
+
+#[test]
+fn a_mirror_is_deleted_without_the_topics_of_its_waves() {
+    on_single_nodes(|lab| async move {
+        lab.east.create("rest", 1, &[]).await;
+        let at = mirrored(&lab, &[]).await;
+        promote(
+            lab.pair(),
+            Terms {
+                topics: Some("t"),
+                ..TERMS
+            },
+            &say,
+        )
+        .await
+        .unwrap();
+
+        lab.east
+            .client
+            .delete_topics(std::slice::from_ref(&at.topic))
+            .await
+            .unwrap();
+        lab.east.create("t", 1, &[]).await;
+        assert_refused(
+            promote(lab.pair(), TERMS, &say).await,
+            "its records are only there",
+        );
+
+        delete(&lab.west.client, NAME, true).await.unwrap();
+        assert!(
+            !lab.west
+                .client
+                .list_topics()
+                .await
+                .unwrap()
+                .topics
+                .contains_key("rest")
+        );
+        assert_eq!(lab.west.values(&at).await, ["a", "b"]);
     });
 }

@@ -82,7 +82,7 @@ impl Claim<'_> {
         let kinds: &[Kind] = match there {
             _ if here == there => return,
             None => &[Kind::Note],
-            Some(_) if here > there => &[Kind::InUse],
+            Some(_) if here > there => &[Kind::Loss],
             Some(_) => &[Kind::Pending],
         };
         self.require_named(

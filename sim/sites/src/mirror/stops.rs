@@ -254,7 +254,6 @@ fn a_truncated_source_stops_its_copy_even_when_the_evidence_is_gone() {
             lab.findings(lab.pair()).await,
             [
                 "t-0: the batches at offset 2 differ",
-                "t-0: offsets 3 to 3 are not copied yet",
                 "t-0: the source was truncated, and has other records at offset 2"
             ]
         );

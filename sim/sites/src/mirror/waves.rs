@@ -70,7 +70,10 @@ pub async fn story(lab: &Lab, span: Duration) {
     claim.confirm("table").await;
     stage.confirm(
         "promote",
-        !is_late || claim.accepted.contains(&Kind::Loss),
+        !is_late
+            || claim.findings.iter().any(|finding| {
+                finding.text.starts_with("first-0") && finding.text.ends_with("only in the source")
+            }),
         "the first wave has a late write",
     );
 

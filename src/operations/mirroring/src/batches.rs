@@ -5,9 +5,10 @@ use std::ops::Range;
 use std::time::Duration;
 
 use milena_client::{Batch, Client, ClientError, Configured, OffsetSpec};
-use milena_mirror::FetchSize;
 use milena_mirror::compare::{Likeness, likeness};
+use milena_mirror::{FetchSize, settings};
 use milena_mirror_client::source::{self, Route, Wanted};
+use milena_mirror_client::topics::values;
 use milena_mirror_client::{Error, Result};
 use milena_types::{ErrorCode, Isolation, NodeId, Offset, TopicName, TopicPartition};
 
@@ -101,14 +102,9 @@ pub(crate) async fn readable(
 /// Whether one of the clusters compacts the topic.
 pub(crate) async fn is_compacted(clusters: [&Client; 2], topic: &TopicName) -> Result<bool> {
     for client in clusters {
-        for setting in client.settings(Configured::Topic(topic.as_str())).await? {
-            if setting.name == "cleanup.policy"
-                && setting
-                    .value
-                    .is_some_and(|policy| policy.contains("compact"))
-            {
-                return Ok(true);
-            }
+        let found = client.settings(Configured::Topic(topic.as_str())).await?;
+        if settings::is_compacted(&values(found)) {
+            return Ok(true);
         }
     }
     Ok(false)

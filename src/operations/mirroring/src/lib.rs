@@ -12,7 +12,7 @@ mod promotion;
 mod reversal;
 
 pub use audit::{Audit, Compared, Covered, Finding, Kind, Patterns, patterns, verify};
-pub use lifecycle::{create, delete, resume, until_created};
+pub use lifecycle::{check_login, create, deletable_copies, delete, resume, until_created};
 pub use pair::{Pair, Say};
 pub use promotion::{
     Outcome, Terms, audit_failover, audit_promotion, failover, failover_wave, promote,

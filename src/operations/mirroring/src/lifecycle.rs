@@ -14,6 +14,9 @@ use crate::pair::{Pair, Retry, Say, refuse};
 /// How long the brokers may take to create the first copies.
 const CREATION_TIMEOUT: Duration = Duration::from_secs(60);
 
+/// How long they get to read the file of a login.
+const LOGIN_TIME: Duration = Duration::from_secs(1);
+
 /// Creates the mirror, unless the target has one of its topics. Returns the topics that it selects.
 pub fn create(
     pair: Pair<'_>,
@@ -99,6 +102,14 @@ pub fn until_created<'a>(
     })
 }
 
+/// Fails if a broker cannot load the login that the mirror has just got.
+pub async fn check_login(target: &Client, name: &str) -> Result<()> {
+    target.runtime().sleep(LOGIN_TIME).await;
+    let mut problems = control::describe(target, name).await?.problems;
+    problems.retain(|problem| problem.starts_with(Login::UNUSABLE));
+    problems.pop().map_or(Ok(()), refuse)
+}
+
 /// Lets the mirror follow again, and its stopped partitions try again. Returns the partitions whose
 /// loss was accepted.
 pub fn resume<'a>(
@@ -154,28 +165,14 @@ pub fn delete<'a>(
     Box::pin(async move {
         let known = control::describe(target, name).await?;
         if with_topics {
-            let has_originals = known
-                .topics
-                .values()
-                .any(|topic| topic.origin.is_adopted || topic.origin.wave.is_some());
-            if known.mirror.phase == Phase::CutOver || has_originals {
-                return refuse(format!(
-                    "the topics of mirror {name} may have records of their own, so --delete-topics \
-                     does not delete them"
-                ));
-            }
+            deletable_copies(name, &known)?;
 
             // Otherwise the mirror would create them again.
             if known.mirror.phase != Phase::Restoring {
                 control::enter(target, name, Phase::Paused).await?;
             }
             let report = control::describe(target, name).await?;
-            let copies = Vec::from_iter(
-                report
-                    .topics
-                    .keys()
-                    .filter_map(|topic| TopicName::new(topic).ok()),
-            );
+            let copies = deletable_copies(name, &report)?;
             check_deletable(target, &copies).await?;
             for deleted in target.delete_topics(&copies).await? {
                 deleted.result.map_err(Error::Client)?;
@@ -183,6 +180,24 @@ pub fn delete<'a>(
         }
         control::send(target, name, Command::Delete).await
     })
+}
+
+/// The topics that go with the mirror: all but those of its waves. Fails if one has more than it has
+/// copied.
+pub fn deletable_copies(name: &str, known: &MirrorReport) -> Result<Vec<TopicName>> {
+    let copies = known.read_only().topics;
+    let has_originals = copies.values().any(|topic| topic.origin.is_adopted);
+    if known.mirror.phase == Phase::CutOver || has_originals {
+        return refuse(format!(
+            "the topics of mirror {name} may have records of their own, so --delete-topics \
+             does not delete them"
+        ));
+    }
+
+    Ok(copies
+        .keys()
+        .filter_map(|topic| TopicName::new(topic).ok())
+        .collect())
 }
 
 /// Refuses if one of `topics` is protected, so that a procedure does not delete only the others.

@@ -1,5 +1,6 @@
 //! Ends a mirror or a wave of its topics, so that they take writes: as planned, or at once.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use milena_client::Client;
@@ -11,7 +12,7 @@ use milena_probe::{always, reachable};
 use milena_runtime::BoxFuture;
 use milena_types::{Isolation, Offset, TopicPartition};
 
-use crate::audit::{Audit, Depth, Kind, Wave, audit, is_in};
+use crate::audit::{Audit, Depth, Kind, Wave, audit, check_failover, is_in};
 use crate::lifecycle::follow_again;
 use crate::pair::{Ends, Pair, Retry, Say, ends, refuse};
 
@@ -62,7 +63,7 @@ pub fn promote<'a>(
         } = pair;
         let before = control::describe(target, name).await?;
         let wave = promoted_wave(pair, &before, terms, say).await?;
-        let wave = wave.as_deref();
+        let wave = wave.as_ref();
 
         // A command that is repeated after its cut-over only looks again.
         let is_cut_over = |topic: &str| before.phase_of(topic) == Phase::CutOver;
@@ -116,7 +117,7 @@ pub fn audit_promotion<'a>(
     Box::pin(async move {
         let report = control::describe(pair.target, pair.name).await?;
         let wave = promoted_wave(pair, &report, terms, say).await?;
-        audit(pair, &report, wave.as_deref(), Depth::SmallTables, say).await
+        audit(pair, &report, wave.as_ref(), Depth::SmallTables, say).await
     })
 }
 
@@ -125,7 +126,7 @@ async fn promoted_wave(
     report: &MirrorReport,
     terms: Terms<'_>,
     say: Say<'_>,
-) -> Result<Option<Vec<String>>> {
+) -> Result<Option<BTreeSet<String>>> {
     let phase = report.mirror.phase;
     if !matches!(phase, Phase::Following | Phase::Promoting | Phase::CutOver) {
         return refuse(format!(
@@ -151,7 +152,7 @@ fn wave_of<'a>(
     mut names: Vec<&'a str>,
     pattern: &str,
     say: Say<'_>,
-) -> Result<Vec<String>> {
+) -> Result<BTreeSet<String>> {
     names.extend(report.topics.keys().map(String::as_str));
     let matches =
         Matches::of("--topics", "mirrored topic", pattern, &names).map_err(Error::Refused)?;
@@ -163,7 +164,7 @@ fn wave_of<'a>(
     }
 
     say(&matches.sentence());
-    Ok(matches.names)
+    Ok(BTreeSet::from_iter(matches.names))
 }
 
 /// Cuts over without the source.
@@ -187,8 +188,16 @@ pub fn failover_wave<'a>(
         let wave = topics
             .map(|pattern| wave_of(&before, Vec::new(), pattern, say))
             .transpose()?;
-        let wave = wave.as_deref();
+        let wave = wave.as_ref();
         let mut audit = without_source(&before, wave);
+        if wave.is_some()
+            && let Err(error) = check_failover(target, &before, wave, &mut audit).await
+        {
+            audit.add(
+                Kind::Note,
+                format!("groups and transactions may span this wave: {error}"),
+            );
+        }
 
         if before.mirror.phase != Phase::CutOver {
             enter(target, name, wave, Phase::Promoting).await?;
@@ -198,8 +207,8 @@ pub fn failover_wave<'a>(
             let copies = read_only_copies(target, name, wave).await?;
             let own = groups::read(target, &copies).await?;
             let logs = groups::ranges(&copies, |led| Some(led.end));
-            groups::write(target, &own, &logs, Commit::All, &mut Written::new()).await?;
-            for failure in own.failures {
+            let kept = groups::write(target, &own, &logs, Commit::All, &mut Written::new()).await?;
+            for failure in own.failures.into_iter().chain(kept) {
                 audit.add(Kind::Note, failure);
             }
         }
@@ -214,11 +223,18 @@ pub fn failover_wave<'a>(
 }
 
 /// What [`failover_wave`] would find in `report`.
-pub fn audit_failover(report: &MirrorReport, topics: Option<&str>, say: Say<'_>) -> Result<Audit> {
+pub async fn audit_failover(
+    target: &Client,
+    report: &MirrorReport,
+    topics: Option<&str>,
+    say: Say<'_>,
+) -> Result<Audit> {
     let wave = topics
         .map(|pattern| wave_of(report, Vec::new(), pattern, say))
         .transpose()?;
-    Ok(without_source(report, wave.as_deref()))
+    let mut audit = without_source(report, wave.as_ref());
+    check_failover(target, report, wave.as_ref(), &mut audit).await?;
+    Ok(audit)
 }
 
 fn without_source(report: &MirrorReport, wave: Wave<'_>) -> Audit {
@@ -235,6 +251,21 @@ fn without_source(report: &MirrorReport, wave: Wave<'_>) -> Audit {
             audit.add(
                 Kind::Loss,
                 format!("{topic}-{index}: at least {lag} offsets are not copied"),
+            );
+        }
+    }
+    for (topic, copy) in &copies.topics {
+        if copy
+            .partitions
+            .iter()
+            .flatten()
+            .any(|led| led.progress.complete_at_ms == 0)
+        {
+            audit.add(
+                Kind::Loss,
+                format!(
+                    "topic {topic} was never known to be complete, and may lack records of any age"
+                ),
             );
         }
     }
@@ -394,7 +425,7 @@ impl Promotion<'_> {
         // From here on, coordinators refuse the older offsets that a broker may still be copying.
         enter(target, name, wave, Phase::Promoting).await?;
         let copied = groups::ranges(&report.only(is_taken), |led| Some(led.committed));
-        let kept = groups::write(
+        groups::write(
             target,
             &still.groups,
             &copied,
@@ -405,9 +436,7 @@ impl Promotion<'_> {
 
         // This audit reads back what the steps above have written.
         *found = audit(pair, &latest, wave, Depth::SmallTables, say).await?;
-        for sentence in kept {
-            found.add(Kind::InUse, sentence);
-        }
+
         for sentence in refused_settings {
             found.add(Kind::Note, sentence);
         }

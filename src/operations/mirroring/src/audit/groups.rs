@@ -2,17 +2,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use milena_client::TransactionFilter;
-use milena_mirror::Selection;
+use milena_client::{Client, TransactionFilter};
 use milena_mirror::offsets::{Facts, Verdict, decide};
 use milena_mirror::patterns::listed;
+use milena_mirror::{MirrorReport, Phase, Selection};
 use milena_mirror_client::groups::{self, Groups, Ranges};
 use milena_mirror_client::{Error, Result};
 use milena_types::TopicPartition;
 
-use super::{Audit, Kind, Scope, is_in};
+use super::{Audit, Kind, Scope, Wave, is_in};
 
-pub(super) async fn check(scope: &Scope<'_>, audit: &mut Audit) -> Result<()> {
+/// Returns the selected groups that read topics which are still copies.
+pub(super) async fn check(scope: &Scope<'_>, audit: &mut Audit) -> Result<Vec<String>> {
     let options = &scope.report.mirror.options;
     let selection = Selection::of(options).map_err(Error::Refused)?;
     let wave = scope.report.only(|topic| is_in(scope.wave, topic));
@@ -22,7 +23,7 @@ pub(super) async fn check(scope: &Scope<'_>, audit: &mut Audit) -> Result<()> {
     let here = groups::read(scope.pair.target, &wave).await?;
     let there = groups::read(scope.pair.source, &scope.report.with_all_groups()).await?;
     for failure in there.failures.iter().chain(&here.failures) {
-        audit.add(Kind::Behind, failure);
+        audit.add(Kind::Stuck, failure);
     }
 
     let mut selected = Vec::new();
@@ -40,7 +41,13 @@ pub(super) async fn check(scope: &Scope<'_>, audit: &mut Audit) -> Result<()> {
 
         if is_selected {
             check_group(scope, id, &there, &here, &copied, audit);
-            check_split(scope, &format!("group {id} reads"), offsets.keys(), audit);
+            check_split(
+                scope.report,
+                scope.wave,
+                &format!("group {id} reads"),
+                offsets.keys(),
+                audit,
+            );
             selected.push(id.clone());
         } else {
             left_out.push(id.clone());
@@ -85,7 +92,23 @@ pub(super) async fn check(scope: &Scope<'_>, audit: &mut Audit) -> Result<()> {
     audit.covered.queues = queues.len();
     audit.covered.groups = selected.len() - queues.len();
     check_queues(scope, &queues, &copied, audit).await?;
-    check_transactions(scope, audit).await
+    if scope.wave.is_some() {
+        check_transactions(
+            Some(scope.pair.source),
+            scope.pair.target,
+            scope.report,
+            scope.wave,
+            audit,
+        )
+        .await?;
+    }
+
+    selected.retain(|id| {
+        there.offsets[id]
+            .keys()
+            .any(|partition| !scope.is_cut_over(partition.topic.as_str()))
+    });
+    Ok(selected)
 }
 
 fn check_group(
@@ -139,6 +162,15 @@ fn check_group(
             _ if own == Some(original.offset) => {}
             Verdict::Set(wanted) if own == Some(wanted) => audit.add(Kind::Note, offsets),
             Verdict::Set(_) if !has_members_here => audit.add(Kind::Pending, offsets),
+            // Without an epoch this may be the mirror's own commit, from before a rewind at the source.
+            Verdict::Ahead
+                if !has_members_here && here.offsets[id][partition].leader_epoch.get() < 0 =>
+            {
+                audit.add(
+                    Kind::Loss,
+                    format!("{offsets}; if it has not read that far here, delete the group here"),
+                )
+            }
             _ => audit.add(Kind::InUse, offsets),
         }
     }
@@ -200,18 +232,45 @@ async fn check_queues(
     Ok(())
 }
 
+/// What a failover tears apart, as far as the target alone can tell.
+pub(crate) async fn check_failover(
+    target: &Client,
+    report: &MirrorReport,
+    wave: Wave<'_>,
+    audit: &mut Audit,
+) -> Result<()> {
+    for (id, offsets) in groups::read(target, report).await?.offsets {
+        check_split(
+            report,
+            wave,
+            &format!("group {id} reads"),
+            offsets.keys(),
+            audit,
+        );
+    }
+    check_transactions(None, target, report, wave, audit).await
+}
+
 /// A coordinator knows only the partitions of an open transaction. The copies know all producers
 /// that have not expired.
-async fn check_transactions(scope: &Scope<'_>, audit: &mut Audit) -> Result<()> {
-    if scope.wave.is_none() {
-        return Ok(());
-    }
-
-    let copies = groups::ranges(&scope.report.read_only(), |led| Some(led.end));
+async fn check_transactions(
+    source: Option<&Client>,
+    target: &Client,
+    report: &MirrorReport,
+    wave: Wave<'_>,
+    audit: &mut Audit,
+) -> Result<()> {
+    let copies = groups::ranges(&report.read_only(), |led| Some(led.end));
     let copies = BTreeSet::from_iter(copies.into_keys());
     let mut written = BTreeMap::<_, Vec<_>>::new();
-    for (partition, producers) in scope.pair.target.describe_producers(&copies).await? {
+    for (partition, producers) in target.describe_producers(&copies).await? {
         for producer in producers {
+            if let Some(start) = producer.transaction_start
+                && source.is_none()
+                && is_in(wave, partition.topic.as_str())
+            {
+                audit.add(Kind::Loss, format!("{partition}: the transaction from offset {start} is open, so a failover aborts it"));
+            }
             if producer.coordinator_epoch >= 0 || producer.transaction_start.is_some() {
                 written
                     .entry(producer.id)
@@ -225,12 +284,13 @@ async fn check_transactions(scope: &Scope<'_>, audit: &mut Audit) -> Result<()> 
     }
 
     // The names need Kafka 3.0 and a permission. Without them the number must do.
-    let known = scope
-        .pair
-        .source
-        .list_transactions(&TransactionFilter::default())
-        .await
-        .unwrap_or_default();
+    let known = match source {
+        Some(source) => source
+            .list_transactions(&TransactionFilter::default())
+            .await
+            .unwrap_or_default(),
+        None => Vec::new(),
+    };
     let names = BTreeMap::from_iter(
         known
             .into_iter()
@@ -239,7 +299,8 @@ async fn check_transactions(scope: &Scope<'_>, audit: &mut Audit) -> Result<()> 
     for (id, partitions) in written {
         let name = names.get(&id).cloned().unwrap_or_else(|| id.to_string());
         check_split(
-            scope,
+            report,
+            wave,
             &format!("transactional producer {name} writes"),
             partitions.iter(),
             audit,
@@ -249,17 +310,17 @@ async fn check_transactions(scope: &Scope<'_>, audit: &mut Audit) -> Result<()> 
 }
 
 fn check_split<'a>(
-    scope: &Scope<'_>,
+    report: &MirrorReport,
+    wave: Wave<'_>,
     who: &str,
     partitions: impl Iterator<Item = &'a TopicPartition>,
     audit: &mut Audit,
 ) {
     let mut topics = BTreeSet::from_iter(partitions.map(|partition| partition.topic.to_string()));
-    topics.retain(|topic| !scope.is_cut_over(topic));
+    topics.retain(|topic| report.phase_of(topic) != Phase::CutOver);
 
-    let (moving, staying): (Vec<_>, Vec<_>) = topics
-        .into_iter()
-        .partition(|topic| is_in(scope.wave, topic));
+    let (moving, staying): (Vec<_>, Vec<_>) =
+        topics.into_iter().partition(|topic| is_in(wave, topic));
     if !moving.is_empty() && !staying.is_empty() {
         audit.add(
             Kind::Split,

@@ -11,15 +11,22 @@ mod settings;
 
 use std::collections::BTreeSet;
 use std::fmt;
+use std::time::Duration;
 
 use milena_mirror::{MirrorReport, Phase};
+use milena_mirror_client::groups::{is_about_one_group, ranges};
 use milena_mirror_client::topics::{self, Topics};
 use milena_mirror_client::{Result, control};
 use milena_runtime::BoxFuture;
+use milena_types::Isolation;
 
 pub use self::content::Compared;
+pub(crate) use self::groups::check_failover;
 pub use self::selection::{Patterns, patterns};
-use crate::pair::{Pair, Say};
+use crate::pair::{Pair, Retry, Say, ends};
+
+/// How long `verify` waits for a copy that is behind to move.
+const PROGRESS_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// What a finding means for a cut-over, the worst first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -168,9 +175,9 @@ impl Audit {
     pub(crate) fn of_report(report: &MirrorReport, wave: Wave<'_>) -> Audit {
         let mut audit = Audit::default();
         for problem in &report.problems {
-            // The audit judges single groups itself, and the problem may be that of another wave.
-            let is_judged = problem.starts_with("group ") || wave.is_some();
-            audit.add(if is_judged { Kind::Note } else { Kind::Behind }, problem);
+            // A problem may be that of another wave. With a source, the audit finds those of its own.
+            let is_minor = is_about_one_group(problem) || wave.is_some();
+            audit.add(if is_minor { Kind::Note } else { Kind::Stuck }, problem);
         }
         if report.mirror.phase == Phase::Restoring {
             audit.add(
@@ -206,10 +213,10 @@ impl Audit {
 }
 
 /// The topics that a step is about; `None` for all.
-pub(crate) type Wave<'a> = Option<&'a [String]>;
+pub(crate) type Wave<'a> = Option<&'a BTreeSet<String>>;
 
 pub(crate) fn is_in(wave: Wave<'_>, topic: &str) -> bool {
-    wave.is_none_or(|topics| topics.iter().any(|name| name == topic))
+    wave.is_none_or(|topics| topics.contains(topic))
 }
 
 /// Which records are read. Starts and ends are always compared.
@@ -249,8 +256,52 @@ impl Scope<'_> {
 /// Audits the whole mirror, and compares all records that both sides have.
 pub fn verify<'a>(pair: Pair<'a>, say: Say<'a>) -> BoxFuture<'a, Result<Audit>> {
     Box::pin(async move {
-        let report = control::describe(pair.target, pair.name).await?;
-        audit(pair, &report, None, Depth::All, say).await
+        let Pair {
+            name,
+            source,
+            target,
+        } = pair;
+        let first = control::describe(target, name).await?;
+        let goals = ends(
+            source,
+            &topics::of_source(source, &first).await?,
+            Isolation::ReadUncommitted,
+        )
+        .await?;
+
+        // A copy may be behind, but only if it is seen to move: an empty one compares equal too.
+        let mut behind = ranges(&first.read_only(), |led| Some(led.committed));
+        behind.retain(|partition, copied| {
+            goals.get(partition).is_some_and(|goal| copied.end < *goal)
+        });
+        let standing = |report: &MirrorReport| {
+            let now = ranges(report, |led| Some(led.committed));
+            let mut standing = behind.keys().filter(|partition| {
+                now.get(*partition)
+                    .is_none_or(|now| now.end <= behind[*partition].end)
+            });
+            standing
+                .next()
+                .map(|partition| format!("{partition} is behind its source, and does not move"))
+        };
+        let obstacle = |report: &MirrorReport| {
+            standing(report).or_else(|| Audit::of_report(report, None).obstacle(&[], Kind::Note))
+        };
+        let report = match Retry::new(target.runtime(), PROGRESS_TIMEOUT, say)
+            .until(target, name, &obstacle)
+            .await
+        {
+            Ok(report) => report,
+            Err(_) => control::describe(target, name).await?,
+        };
+
+        let mut audit = audit(pair, &report, None, Depth::All, say).await?;
+        if audit.differences().is_empty()
+            && let Some(sentence) = standing(&report)
+        {
+            audit.add(Kind::Stuck, sentence);
+        }
+        Ok(audit)
     })
 }
 
@@ -271,13 +322,18 @@ pub(crate) fn audit<'a>(
             topics,
         };
 
+        // What the brokers say about a group is seconds old, and is looked at anew below.
         let mut audit = Audit::of_report(report, wave);
+        audit
+            .findings
+            .retain(|finding| !is_about_one_group(&finding.text));
+
         for warning in patterns(pair.source, report).await?.warnings {
             audit.add(Kind::Note, warning);
         }
         let compacted = settings::check(&scope, &mut audit).await?;
-        Box::pin(groups::check(&scope, &mut audit)).await?;
-        rights::check(&scope, &mut audit).await?;
+        let groups = Box::pin(groups::check(&scope, &mut audit)).await?;
+        rights::check(&scope, &groups, &mut audit).await?;
         Box::pin(records::check(&scope, &compacted, depth, say, &mut audit)).await?;
         Ok(audit)
     })

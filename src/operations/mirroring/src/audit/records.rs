@@ -30,10 +30,17 @@ pub(super) async fn check(
     let all_ends = ends(source, &topics, Isolation::ReadUncommitted).await?;
     let stable = ends(source, &topics, Isolation::ReadCommitted).await?;
 
+    let has_read_only = scope
+        .topics
+        .keys()
+        .any(|topic| !scope.is_cut_over(topic.as_str()));
     let mut jobs = Vec::new();
     let mut differences = BTreeMap::new();
     for (partition, end) in all_ends {
         let topic = partition.topic.as_str();
+
+        // An old loss must not make the user accept all new ones. It still fails `verify`.
+        let is_earlier_wave = scope.is_cut_over(topic) && has_read_only && depth != Depth::All;
         let led = match scope.report.topics[topic]
             .partitions
             .get(partition.partition.get() as usize)
@@ -42,7 +49,9 @@ pub(super) async fn check(
             // The part without a source has named it.
             Some(None) => continue,
             None => {
-                let kind = if scope.is_cut_over(topic) {
+                let kind = if is_earlier_wave {
+                    Kind::Note
+                } else if scope.is_cut_over(topic) {
                     Kind::Loss
                 } else {
                     Kind::Stuck
@@ -56,6 +65,7 @@ pub(super) async fn check(
         let head = check_head(scope, &partition, led, starts[&partition]..end).await?;
         let tail = check_tail(scope.report.phase_of(topic), led, stable[&partition]..end);
         for (kind, text) in head.into_iter().chain(tail) {
+            let kind = if is_earlier_wave { Kind::Note } else { kind };
             audit.add(kind, format!("{partition}: {text}"));
             if kind.is_difference() {
                 differences.insert(partition.clone(), text);
@@ -101,6 +111,8 @@ fn with_copies(scope: &Scope<'_>, audit: &mut Audit) -> Topics {
         let kind = kind_for(name.as_str());
         match copies.get(name.as_str()) {
             None => audit.add(kind, format!("topic {name} has no copy")),
+// A forgotten producer creates a retired topic again.
+Some(copy) if !copy.origin.has_source(topic.id) && scope.is_cut_over(name.as_str()) => audit.add(Kind::Loss, format!("topic {name} was created again at the source, and its records are only there")),
             Some(copy) if !copy.origin.has_source(topic.id) => {
                 audit.add(kind, format!("{name}: {}", Trouble::Recreated))
             }
@@ -158,6 +170,16 @@ fn check_tail(
     }
     if is_cut {
         return (copied < end).then(|| (Kind::Loss, only_in_source(copied..end)));
+    }
+
+    // The reason of a stop has its cure.
+    if let Some(stop) = led
+        .progress
+        .trouble
+        .as_ref()
+        .filter(|trouble| trouble.is_stop())
+    {
+        return Some((Kind::Stuck, stop.to_string()));
     }
 
     if copied < end {

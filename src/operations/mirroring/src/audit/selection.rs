@@ -85,9 +85,7 @@ impl Patterns {
                 "schema ids follow only if --topics also matches {SCHEMAS}"
             ));
         }
-        patterns
-            .warnings
-            .extend(Patterns::unselected_copies(report)?);
+
         Ok(patterns)
     }
 

@@ -9,7 +9,9 @@ mod save;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use milena_client::{Client, Configured, NewTopic};
+use milena_client::{
+    AclBinding, AclFilter, Client, Configured, NewTopic, PatternType, Permission, ResourceType,
+};
 use milena_mirror::protocol::Command;
 use milena_mirror::settings::is_compacted;
 use milena_mirror::{
@@ -17,14 +19,14 @@ use milena_mirror::{
 };
 use milena_mirror_client::groups::{self, Commit, Written};
 use milena_mirror_client::topics::{self, Topics};
-use milena_mirror_client::{Error, Result, control};
+use milena_mirror_client::{Error, Result, acls, control};
 use milena_runtime::BoxFuture;
 use milena_types::{ErrorCode, Isolation, Offset, TopicName, TopicPartition};
 
 use crate::audit::{Audit, Depth, Kind, audit};
 use crate::batches::{first_difference, readable};
 use crate::lifecycle::check_deletable;
-use crate::pair::{Pair, Retry, Say, ends, refuse};
+use crate::pair::{Pair, Retry, Say, ends, refuse, starts};
 use crate::promotion::first_closed;
 
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -61,7 +63,7 @@ pub fn plan_reversal<'a>(pair: Pair<'a>, say: Say<'a>) -> BoxFuture<'a, Result<R
             return Ok(Reversal::default());
         }
 
-        let mut reversal = plan(pair, &forward, say).await?;
+        let (mut reversal, _) = plan(pair, &forward, say).await?;
         for reader in readers(pair.target, &forward, &reversal.tails).await? {
             reversal.audit.add(Kind::InUse, reader);
         }
@@ -82,7 +84,12 @@ pub fn reverse<'a>(
         if !is_needed(pair, &forward).await? {
             return Ok(Reversal::default());
         }
-        begin(pair, &forward, servers, login).await?;
+
+        let (mut reversal, options) = plan(pair, &forward, say).await?;
+        for finding in &reversal.audit.findings {
+            say(&finding.to_string());
+        }
+        begin(pair, &forward, options, servers, login).await?;
 
         let originals = originals(target, &forward).await?;
         for (topic, original) in &originals {
@@ -101,20 +108,19 @@ pub fn reverse<'a>(
             .until(target, name, &unsettled)
             .await?;
 
-        let reversal = plan(pair, &forward, say).await?;
+        // Until now, producers could still make tails.
+        reversal.tails = Box::pin(tails(pair, &forward, &originals)).await?;
         let mut retry = Retry::new(target.runtime(), READERS_TIMEOUT, say);
         while let Some(reader) = readers(target, &forward, &reversal.tails).await?.pop() {
-            retry.after(Error::Refused(reader)).await?;
+            retry
+                .after(Error::Refused(format!(
+                    "the topics are read-only now, but {reader}"
+                )))
+                .await?;
         }
 
         for tail in &reversal.tails {
-            let Some(original) = originals.get(&tail.topic) else {
-                return refuse(format!(
-                    "the brokers do not agree on topic {}; repeat the command",
-                    tail.topic
-                ));
-            };
-            let first = original.partitions.values().next();
+            let first = originals[&tail.topic].partitions.values().next();
             let factor = first.map_or(-1, |partition| partition.replicas.len() as i16);
             let own = &settled.topics[tail.topic.as_str()];
             let copy = &forward.topics[tail.topic.as_str()];
@@ -150,7 +156,9 @@ pub fn reverse<'a>(
     })
 }
 
-async fn plan(pair: Pair<'_>, forward: &MirrorReport, say: Say<'_>) -> Result<Reversal> {
+/// Also returns the options of the reversed mirror.
+async fn plan(pair: Pair<'_>, forward: &MirrorReport, say: Say<'_>) -> Result<(Reversal, Options)> {
+    say("auditing the first mirror: `the source` is this cluster, and `here` the other one");
     let first_way = Pair {
         name: pair.name,
         source: pair.target,
@@ -159,7 +167,19 @@ async fn plan(pair: Pair<'_>, forward: &MirrorReport, say: Say<'_>) -> Result<Re
     let mut audit = audit(first_way, forward, None, Depth::None, say).await?;
 
     let before = &forward.mirror.options;
-    let after = reversed(before);
+    let mut after = reversed(before);
+    if after.acls
+        && let Some(grant) = first_broad_grant(pair, forward).await?
+    {
+        after.acls = false;
+        audit.add(
+            Kind::WiderRight,
+            format!(
+                "ACLs follow only after `milena mirror alter --acls`, which would create {grant}"
+            ),
+        );
+    }
+
     let mut dropped = Vec::new();
     dropped.extend(
         before
@@ -184,8 +204,51 @@ async fn plan(pair: Pair<'_>, forward: &MirrorReport, say: Say<'_>) -> Result<Re
     }
 
     let originals = originals(pair.target, forward).await?;
+    let own = control::list(pair.target).await?.remove(pair.name);
+    for topic in pair.target.list_topics().await?.topics.keys() {
+        let is_replaced = own
+            .as_ref()
+            .is_some_and(|own| own.topics.contains_key(topic.as_str()));
+        if forward.topics.contains_key(topic.as_str())
+            && !originals.contains_key(topic)
+            && !is_replaced
+        {
+            return refuse(created_anew(topic));
+        }
+    }
+
     let tails = Box::pin(tails(pair, forward, &originals)).await?;
-    Ok(Reversal { tails, audit })
+
+    let copies = groups::ranges(forward, |led| Some(led.end));
+    for (partition, start) in starts(pair.target, &originals).await? {
+        if copies
+            .get(&partition)
+            .is_some_and(|copy| copy.start < start)
+        {
+            audit.add(
+                Kind::Note,
+                format!(
+                    "{partition}: only the other side has the offsets below {start}; to get them, \
+                     delete the topic on the old site after the reversal"
+                ),
+            );
+        }
+    }
+    Ok((Reversal { tails, audit }, after))
+}
+
+/// A grant that only the new source has, and that could open more here than the mirrored topics.
+async fn first_broad_grant(pair: Pair<'_>, forward: &MirrorReport) -> Result<Option<AclBinding>> {
+    let there = pair.source.describe_acls(&AclFilter::ANY).await?;
+    let here = pair.target.describe_acls(&AclFilter::ANY).await?;
+    let mut coming = acls::copied(&there, forward, &Topics::new()).into_iter();
+    Ok(coming.find(|acl| {
+        acl.permission == Permission::Allow && !is_for_one_name(acl) && !here.contains(acl)
+    }))
+}
+
+fn is_for_one_name(acl: &AclBinding) -> bool {
+    acl.pattern_type == PatternType::Literal && acl.name != "*"
 }
 
 /// A sentence for each group with members on a topic with a tail. They would lose their position,
@@ -194,12 +257,15 @@ async fn readers(target: &Client, forward: &MirrorReport, tails: &[Tail]) -> Res
     let has_tail = |topic: &str| tails.iter().any(|tail| tail.topic.as_str() == topic);
     let found = groups::read(target, &forward.only(has_tail).with_all_groups()).await?;
 
-    let mut readers = Vec::new();
+    let mut readers = found.failures;
     for (id, described) in target
         .describe_groups(&Vec::from_iter(found.with_members))
         .await?
     {
-        let members = described.map(|group| group.members).unwrap_or_default();
+        let members = match described {
+            Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => Vec::new(),
+            described => described?.members,
+        };
         let mut assigned = members
             .iter()
             .flat_map(|member| member.assignment.iter().flatten());
@@ -261,6 +327,7 @@ async fn is_needed(pair: Pair<'_>, forward: &MirrorReport) -> Result<bool> {
 async fn begin(
     pair: Pair<'_>,
     forward: &MirrorReport,
+    options: Options,
     servers: Vec<String>,
     login: Login,
 ) -> Result<()> {
@@ -288,14 +355,25 @@ async fn begin(
                 servers,
                 cluster_id,
             },
-            options: reversed(&forward.mirror.options),
+            options,
             phase: Phase::Reversing,
         };
         control::send(target, name, Command::Create(Box::new(mirror), login)).await?;
     }
 
-    // These ACLs came from here. A revocation on the other side must come back too.
-    for acls in Vec::from_iter(forward.acls.clone()).chunks(ACLS_PER_COMMAND) {
+    // A revocation on the other side must come back, but not for applications that never moved.
+    let mut owned = Vec::new();
+    if forward.mirror.options.acls {
+        for acl in target.describe_acls(&AclFilter::ANY).await? {
+            if acl.resource_type == ResourceType::Topic
+                && is_for_one_name(&acl)
+                && acls::is_owned(&acl, forward)
+            {
+                owned.push(acls::key(&acl));
+            }
+        }
+    }
+    for acls in owned.chunks(ACLS_PER_COMMAND) {
         control::send(target, name, Command::OwnAcls(acls.to_vec())).await?;
     }
     Ok(())
@@ -355,10 +433,7 @@ fn first_unready(
     for topic in present.keys() {
         // A client that still runs here can create a topic again while it is being replaced.
         let Some(own) = report.topics.get(topic.as_str()) else {
-            return Some(format!(
-                "topic {topic} was created anew here, and takes writes: stop its producers, \
-                 delete it, and repeat the command"
-            ));
+            return Some(created_anew(topic));
         };
 
         for (own, copy) in own
@@ -374,6 +449,13 @@ fn first_unready(
         }
     }
     None
+}
+
+fn created_anew(topic: &TopicName) -> String {
+    format!(
+        "topic {topic} was created anew on the old site, and takes writes: stop its producers, save \
+         its records, delete it, and repeat the command"
+    )
 }
 
 fn truncation(own: &TopicReport, forward: &TopicReport) -> Command {
@@ -457,7 +539,7 @@ async fn tails(pair: Pair<'_>, forward: &MirrorReport, originals: &Topics) -> Re
         let copies = &forward.topics[at.topic.as_str()].partitions;
         let need = match copies.get(at.partition.get() as usize) {
             Some(Some(copy)) => need_of(pair, &at, end, copy).await?,
-            _ => Need::Replacement("it has more partitions here"),
+            _ => Need::Replacement("the other side has fewer partitions"),
         };
         let of_topic = needs.entry(at.topic).or_insert(need);
         *of_topic = need.max(*of_topic);

@@ -91,7 +91,7 @@ pub struct LoginFlags {
     pub source: SourceFlags,
     /// Store no secret: brokers log in with NAME.properties in their milena.mirror.logins.dir
     #[arg(long, value_name = "NAME")]
-    node_login: Option<String>,
+    pub node_login: Option<String>,
 }
 
 #[derive(Args)]
@@ -139,7 +139,11 @@ impl LoginFlags {
     /// Connects with the login that the brokers would get, unless they have their own.
     pub async fn reach(&self, runtime: &Runtime, known: &[String]) -> Result<Reached, Problem> {
         if let Some(name) = &self.node_login {
-            let reached = self.source.reach(runtime, known).await?;
+            let reached = self
+                .source
+                .reach(runtime, known)
+                .await
+                .map_err(|error| format!("{error}: --node-login serves only the brokers"))?;
             return Ok(Reached {
                 login: Login::of_node(name),
                 ..reached

@@ -287,6 +287,7 @@ async fn create(
         ..Options::default()
     })?;
     let reached = source.reach(target.runtime(), &[]).await?;
+    let has_node_login = source.node_login.is_some();
     let source = &reached.client;
 
     let selected = milena_mirroring::create(
@@ -303,6 +304,11 @@ async fn create(
     output::line(format_args!("created mirror {name}"));
     show::patterns(source, &control::describe(target, name).await?).await;
 
+    if has_node_login {
+        milena_mirroring::check_login(target, name)
+            .await
+            .map_err(|error| format!("{error}; the mirror keeps trying"))?;
+    }
     let created = milena_mirroring::until_created(target, name, &selected, &say).await;
     created.map_err(|error| format!("{error}; the mirror keeps trying"))?;
     for topic in selected {
@@ -336,6 +342,12 @@ async fn alter(
 
     control::send(target, name, Command::Configure(options.clone())).await?;
     output::line(format_args!("altered mirror {name}"));
+    if source.node_login.is_some() {
+        milena_mirroring::check_login(target, name)
+            .await
+            .map_err(|error| format!("{error}; the mirror keeps trying"))?;
+    }
+
     if options.topics == before.topics
         && options.exclude == before.exclude
         && options.groups == before.groups
@@ -350,13 +362,11 @@ async fn alter(
         .await
     {
         Ok(reached) => show::patterns(&reached.client, &report).await,
-        Err(error) => {
-            output::problem(format_args!("the patterns were not tried: {error}"));
-            Patterns::unselected_copies(&report)?
-                .iter()
-                .for_each(output::problem);
-        }
+        Err(error) => output::problem(format_args!("the patterns were not tried: {error}")),
     }
+    Patterns::unselected_copies(&report)?
+        .iter()
+        .for_each(output::problem);
     Ok(())
 }
 
@@ -399,7 +409,7 @@ async fn failover(
     }
     if flags.dry_run {
         show::audit(
-            &milena_mirroring::audit_failover(&report, topics, &say)?,
+            &milena_mirroring::audit_failover(target, &report, topics, &say).await?,
             flags.format.json,
         );
         return Ok(());
@@ -424,7 +434,18 @@ async fn reverse(
         target,
     };
     if dry_run.is_on {
-        show::reversal(&milena_mirroring::plan_reversal(pair, &say).await?, dry_run);
+        let plan = milena_mirroring::plan_reversal(pair, &say).await?;
+        show::reversal(&plan, dry_run);
+        if plan
+            .audit
+            .findings
+            .iter()
+            .any(|finding| finding.kind == Kind::InUse)
+        {
+            return Err(format!(
+                "mirror {name} would be reversed only once those groups have stopped"
+            ));
+        }
         output::line(format_args!("would reverse mirror {name}"));
         return Ok(());
     }
@@ -444,14 +465,17 @@ async fn delete(
     dry_run: DryRun,
 ) -> Result<(), Problem> {
     let report = control::describe(target, name).await?;
+    let copies = if with_topics {
+        milena_mirroring::deletable_copies(name, &report)?
+    } else {
+        Vec::new()
+    };
     if !dry_run.is_on {
         milena_mirroring::delete(target, name, with_topics).await?;
     }
 
-    if with_topics {
-        for topic in report.topics.keys() {
-            output::line(format_args!("{} topic {topic}", dry_run.deleted()));
-        }
+    for topic in copies {
+        output::line(format_args!("{} topic {topic}", dry_run.deleted()));
     }
     output::line(format_args!("{} mirror {name}", dry_run.deleted()));
     Ok(())

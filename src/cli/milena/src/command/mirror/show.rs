@@ -194,8 +194,8 @@ pub async fn patterns(source: &Client, report: &MirrorReport) {
 }
 
 pub fn reversal(reversal: &Reversal, dry_run: DryRun) {
-    if !reversal.audit.findings.is_empty() {
-        print("the audit of the first mirror, whose source is this cluster:");
+    // A real reversal has shown its findings before it changed anything.
+    if dry_run.is_on {
         audit(&reversal.audit, false);
     }
 
