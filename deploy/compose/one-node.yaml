@@ -7,6 +7,7 @@ services:
   milena:
     image: milena:0.1.0
     pull_policy: never
+    init: true
     read_only: true
     tmpfs: [/tmp]
     volumes: ["data:/var/lib/kafka"]

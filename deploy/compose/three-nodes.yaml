@@ -6,6 +6,7 @@ name: milena-cluster
 x-node: &node
   image: milena:0.1.0
   pull_policy: never
+  init: true
   read_only: true
   tmpfs: [/tmp]
   healthcheck:

@@ -2,11 +2,11 @@
 
 import json
 import urllib.request
-from contextlib import ExitStack
 from pathlib import Path
 
 import stock_client
-from engine import Container, Engine, run, wait_until
+from engine import Engine, run, wait_until
+from project import Project, services_in
 
 DEPLOY = Path(__file__).resolve().parents[2] / "deploy"
 COMPANIONS = {8081: "/subjects", 8083: "/connectors", 8088: "/info"}
@@ -29,29 +29,9 @@ def check_three_replicas(bootstrap: str) -> None:
     assert len(cluster["topics"][0]["partitions"][0]["replicas"]) == 3, cluster
 
 
-def compose(engine: Engine, stack: ExitStack, file: str) -> None:
-    """Like `docker compose up --wait`."""
-    described = run("docker-compose", "-f", DEPLOY / "compose" / file, "config", "--format=json")
-    services = json.loads(described)["services"]
-
-    containers = {}
-    for name, service in services.items():
-        container = stack.enter_context(Container(engine, name, service["read_only"]))
-        container.volumes += service["tmpfs"]
-        for port in service["ports"]:
-            container.publish(int(port["published"]), port["target"])
-        containers[name] = container
-
-    for name, container in containers.items():
-        container.start(services[name]["environment"])
-    for name, container in containers.items():
-        container.wait_for_log("milena: ready")
-        container.execute(*services[name]["healthcheck"]["test"][1:])
-
-
 def check_one_node(engine: Engine) -> None:
-    with ExitStack() as stack:
-        compose(engine, stack, "one-node.yaml")
+    with Project(engine, services_in(DEPLOY / "compose/one-node.yaml")) as project:
+        project.up()
 
         stock_client.write_and_read("localhost:9092", "from the host")
         stock_client.write_and_read("milena:19092", "from a container")
@@ -60,8 +40,8 @@ def check_one_node(engine: Engine) -> None:
 
 
 def check_three_nodes(engine: Engine) -> None:
-    with ExitStack() as stack:
-        compose(engine, stack, "three-nodes.yaml")
+    with Project(engine, services_in(DEPLOY / "compose/three-nodes.yaml")) as project:
+        project.up()
 
         stock_client.write_and_read("localhost:9094", "from the host")
         stock_client.write_and_read("milena-1:19092", "from a container")

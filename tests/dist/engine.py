@@ -16,6 +16,7 @@ import subprocess
 import threading
 import time
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import Self
 
@@ -47,7 +48,7 @@ class Engine:
     def __init__(self, archive: Path, scratch: Path) -> None:
         self.scratch = scratch
         self.addresses: dict[str, str] = {}
-        self.numbers = itertools.count(2)
+        self.numbers = itertools.count()
 
         image = f"{scratch}/layout:tested"
         run("skopeo", "copy", f"oci-archive:{archive}", f"oci:{image}")
@@ -55,8 +56,9 @@ class Engine:
         self.rootfs = scratch / "bundle/rootfs"
         self.config = json.loads(run("skopeo", "inspect", "--config", f"oci:{image}"))["config"]
 
-        run("ip", "link", "add", "bridge0", "type", "bridge")
-        run("ip", "addr", "add", f"{GATEWAY}/24", "dev", "bridge0")
+        # Otherwise the bridge takes the hardware address of a container, and changes it with them.
+        run("ip", "link", "add", "bridge0", "address", "02:00:00:00:00:01", "type", "bridge")
+        run("ip", "addr", "add", f"{GATEWAY}/16", "dev", "bridge0")
         run("ip", "link", "set", "bridge0", "up")
 
         resolver = scratch / "resolv.conf"
@@ -96,18 +98,23 @@ class Container:
         self.engine = engine
         self.name = name
         self.read_only = read_only
-        self.address = f"10.78.0.{number}"
+        self.address = f"10.78.{number // 250}.{number % 250 + 2}"
         self.root = engine.scratch / f"container-{number}"
         self.log_path = engine.scratch / f"container-{number}.log"
         self.volumes: list[str] = list(engine.config["Volumes"])
+        # Files and directories of the host, by their paths in the container.
+        self.mounts: dict[str, Path] = {}
+        self.user: str = engine.config["User"]
+        self.directory: str = engine.config["WorkingDir"]
         self.published: list[socket.socket] = []
         self.process: subprocess.Popen[bytes] | None = None
 
-        run("cp", "--archive", engine.rootfs, self.root)
+        # The programs are large, and nothing changes them.
+        self.root.mkdir()
+        for entry in engine.rootfs.iterdir():
+            run("cp", "-al" if entry.name == "usr" else "-a", entry, self.root)
         self.write("/etc/hosts", f"127.0.0.1 localhost\n{self.address} {name}\n")
         self.write("/etc/resolv.conf", f"nameserver {GATEWAY}\n")
-        # The node's first sync would otherwise wait for the copy.
-        run("sync", "--file-system", self.root)
 
         # A process that only sleeps holds the network, which so outlives a restart.
         self.network = subprocess.Popen(["unshare", "--net", "sleep", "infinity"])
@@ -119,7 +126,7 @@ class Container:
         port = f"port{number}"
         run("ip", "link", "add", port, "type", "veth", "peer", "name", "eth0", "netns", holder)
         run("ip", "link", "set", port, "master", "bridge0", "up")
-        run(*self.enter_network, "ip", "addr", "add", f"{self.address}/24", "dev", "eth0")
+        run(*self.enter_network, "ip", "addr", "add", f"{self.address}/16", "dev", "eth0")
         for device in ["lo", "eth0"]:
             run(*self.enter_network, "ip", "link", "set", device, "up")
         engine.addresses[name] = self.address
@@ -134,6 +141,11 @@ class Container:
         for listener in self.published:
             listener.shutdown(socket.SHUT_RDWR)
             listener.close()
+        if self.process and self.exit_code() is None:
+            # After its change of user, the first process no longer dies with its parent.
+            with suppress(AssertionError, ProcessLookupError):
+                os.kill(self.first_process(), signal.SIGKILL)
+                self.process.wait()
         for process in [self.process, self.network]:
             if process:
                 process.kill()
@@ -148,7 +160,7 @@ class Container:
         file.chmod(mode)
 
     def publish(self, host_port: int, port: int) -> None:
-        listener = socket.create_server(("127.0.0.1", host_port))
+        listener = socket.create_server(("", host_port))
         self.published.append(listener)
         threading.Thread(target=forward, args=[listener, self.address, port], daemon=True).start()
 
@@ -156,6 +168,10 @@ class Container:
         root = shlex.quote(str(self.root))
         steps = [f"hostname {self.name}", f"mount --bind {root} {root}"]
         steps += [f"mount --bind {root}{path} {root}{path}" for path in self.volumes]
+        for path, source in sorted(self.mounts.items()):
+            target = shlex.quote(f"{self.root}{path}")
+            create = f"mkdir -p {target}" if source.is_dir() else f"install -D /dev/null {target}"
+            steps += [create, f"mount --bind {shlex.quote(str(source))} {target}"]
         steps += [f"mount -t proc proc {root}/proc", f"mount --bind /dev {root}/dev"]
         if self.read_only:
             steps.append(f"mount -o remount,bind,ro {root}")
@@ -166,6 +182,7 @@ class Container:
         with self.log_path.open("w") as log:
             self.process = subprocess.Popen(
                 [*self.enter_network, *isolate, "sh", "-ec", "\n".join(steps), "sh", *inside],
+                stdin=subprocess.DEVNULL,
                 stdout=log,
                 stderr=log,
             )
@@ -186,6 +203,10 @@ class Container:
         children = ["pgrep", "--parent", str(self.process.pid)]
         return int(run(*children))
 
+    def exit_code(self) -> int | None:
+        assert self.process
+        return self.process.poll()
+
     def log(self) -> str:
         return self.log_path.read_text()
 
@@ -200,8 +221,8 @@ class Container:
         config = self.engine.config
         given = [f"{name}={value}" for name, value in variables.items()]
         return [
-            *["chroot", f"--userspec={config['User']}", str(self.root)],
-            *["/bin/sh", "-c", f'cd {config["WorkingDir"]} && exec env -i "$@"', "sh"],
+            *["chroot", f"--userspec={self.user}", str(self.root)],
+            *["/bin/sh", "-c", f'cd {shlex.quote(self.directory)} && exec env -i "$@"', "sh"],
             *[*config["Env"], *given, *command],
         ]
 

@@ -19,6 +19,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
+import brought
 import deployments
 import modules
 import stock_client
@@ -49,6 +50,9 @@ def check_archive(archive: Path, scratch: Path) -> None:
 
     with serving(scratch, milena, "serve", "--all"):
         stock_client.write_and_read("localhost:9092", "from the archive")
+        topics = scratch / "libexec/milena/kafka-topics.sh"
+        assert "letters" in run(topics, "--bootstrap-server", "localhost:9092", "--list")
+        assert not list(scratch.glob("bin/kafka*"))
         for port, path in deployments.COMPANIONS.items():
             deployments.wait_for(f"http://127.0.0.1:{port}{path}")
 
@@ -122,21 +126,6 @@ def check_simulator(engine: Engine) -> None:
         stock_client.write_and_read("localhost:9093", "in the simulator")
 
 
-def check_mounts(engine: Engine) -> None:
-    """A properties file and a volume, at the places where apache/kafka looks for them."""
-    with Container(engine, "mounted") as container:
-        container.write("/mnt/shared/config/server.properties", "listeners=PLAINTEXT://:9192\n")
-        volume = container.root / "tmp/kafka-logs"
-        volume.mkdir()
-        os.chown(volume, 1000, 1000)
-        container.volumes.append("/tmp/kafka-logs")
-
-        container.start({})
-        container.wait_for_log("milena: ready")
-        stock_client.write("mounted:9192", "into the volume")
-        assert (volume / "letters-0").is_dir()
-
-
 def check_all(packages: Path, scratch: Path) -> None:
     def one(pattern: str) -> Path:
         [path] = packages.glob(pattern)
@@ -160,8 +149,7 @@ def check_all(packages: Path, scratch: Path) -> None:
     run("skopeo", "inspect", f"docker-archive:{image}")
     engine = Engine(image, directory("engine"))
     print(f"ok: the image, read-only: {check_image(engine):.2f} s to the first record")
-    check_mounts(engine)
-    print("ok: the image with a properties file and a volume")
+    brought.check_all(engine)
     check_simulator(engine)
     print("ok: the simulator in the image")
     for module in modules.MODULES:

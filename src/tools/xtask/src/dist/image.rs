@@ -7,9 +7,9 @@
 use serde_json::{Value, json};
 
 use super::build::{Build, VERSION};
-use super::image_system;
 use super::system::write;
 use super::tree::{Tree, gzip, sha256};
+use super::{image_system, tools};
 
 const USER: u64 = 1000;
 
@@ -17,21 +17,59 @@ const MANIFEST: &str = "manifest.v1+json";
 const INDEX: &str = "index.v1+json";
 
 /// The scripts in `deploy/image`, each with its place.
-const SCRIPTS: [(&str, &str); 6] = [
+const SCRIPTS: &[(&str, &str)] = &[
     ("run", "etc/kafka/docker/run"),
     ("launch", "etc/confluent/docker/launch"),
     ("configure", "etc/confluent/docker/configure"),
+    ("configure", "etc/confluent/docker/ensure"),
     ("confluent-run", "etc/confluent/docker/run"),
+    ("settings", "usr/lib/milena/settings"),
+    ("volumes", "usr/lib/milena/volumes"),
+    ("kafka-server-start", "usr/bin/kafka-server-start"),
     ("kafka-storage", "usr/bin/kafka-storage"),
+    ("nc", "usr/bin/nc"),
+    ("with-path", "usr/bin/env"),
+    ("with-path", "usr/bin/timeout"),
     ("zookeeper-server-start", "usr/bin/zookeeper-server-start"),
+    // Compose files that prepare something end by calling the command of their own image.
+    ("entrypoint", "__cacert_entrypoint.sh"),
+    ("entrypoint", "entrypoint.sh"),
+    ("entrypoint", "opt/bitnami/scripts/kafka/entrypoint.sh"),
+    ("configure", "opt/bitnami/scripts/kafka/setup.sh"),
+    ("run", "opt/bitnami/scripts/kafka/run.sh"),
+    ("run", "run.sh"),
+    ("run", "usr/bin/start-kafka.sh"),
 ];
 
-/// The directories that Testcontainers or the node write to.
-const WRITTEN: [&str; 5] = [
+/// Scripts for Kafka's images read these, or append to them.
+const EMPTY_FILES: &[&str] = &[
+    "etc/confluent/docker/bash-config",
+    "etc/kafka/kafka.properties",
+    "etc/kafka/kraft/server.properties",
+    "etc/kafka/server.properties",
+    "opt/bitnami/kafka/config/server.properties",
+    "opt/kafka/config/kraft/server.properties",
+    "opt/kafka/config/server.properties",
+];
+
+/// The directories that scripts or the node write to. A new named volume gets its owner from the
+/// image's directory, and belongs to root if there is none.
+const WRITTEN: &[&str] = &[
+    "bitnami/kafka/config",
+    "bitnami/kafka/data",
+    "bitnami",
     "etc/confluent/docker",
+    "etc/kafka/secrets",
     "etc/kafka",
+    "kafka",
     "mnt/shared/config",
+    "opt/bitnami/kafka",
     "opt/kafka",
+    "tmp/kafka-logs",
+    "tmp/kraft-broker-logs",
+    "tmp/kraft-combined-logs",
+    "tmp/kraft-controller-logs",
+    "var/lib/kafka/data",
     "var/lib/kafka",
 ];
 
@@ -145,18 +183,17 @@ fn configuration(build: &Build, layer: &[u8]) -> Value {
     })
 }
 
-/// Adds what Kafka's images have and Testcontainers uses.
+/// Adds what Kafka's images have, and what Compose files and Testcontainers use.
 fn add_scripts(build: &Build, files: &mut Tree) -> Result<(), String> {
     for (name, path) in SCRIPTS {
         files.program(path, build.file(&format!("deploy/image/{name}"))?);
     }
 
-    // Testcontainers reads these two, and needs nothing from them.
-    files.file("etc/confluent/docker/bash-config", "");
-    files.file("etc/kafka/kafka.properties", "");
+    tools::add_to_image(files);
 
-    files.directory("etc/kafka/secrets", 0o755);
-    files.directory("var/lib/kafka/data", 0o755);
+    for path in EMPTY_FILES {
+        files.file(path, "");
+    }
     for directory in WRITTEN {
         files.give(directory, USER);
     }

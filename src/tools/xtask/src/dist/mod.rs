@@ -14,6 +14,7 @@ mod options;
 mod platform;
 mod programs;
 mod system;
+mod tools;
 mod tree;
 mod wheel;
 mod zip;
@@ -109,6 +110,7 @@ fn pack_platform(
     if options.wants(Kind::Archive) {
         let mut files = both.clone();
         add_help(build, &programs.milena.path, &mut files)?;
+        tools::add_off_the_path(&mut files);
         let archive = gzip(&files.moved("usr", &name).tar(build.time));
         packages.files.push((format!("{name}.tar.gz"), archive));
     }
@@ -131,6 +133,7 @@ fn pack_platform(
 
     if is_linux && options.wants(Kind::Debian) {
         add_help(build, &programs.milena.path, &mut server)?;
+        tools::add_off_the_path(&mut server);
         let package = debian::pack(build, server, programs.milena.glibc)?;
         let architecture = build.platform.processor.architecture();
         let name = format!("milena_{VERSION}_{architecture}.deb");

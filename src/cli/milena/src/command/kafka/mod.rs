@@ -31,7 +31,7 @@ use failure::Outcome;
 
 /// The image and the packages have a link for each; see `dist/tools.rs` in `xtask`.
 #[derive(Parser)]
-#[command(multicall = true, infer_long_args = true)]
+#[command(multicall = true)]
 enum Tool {
     KafkaAcls(acls::Acls),
     KafkaBrokerApiVersions(api_versions::ApiVersions),

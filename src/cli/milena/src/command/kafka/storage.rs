@@ -71,24 +71,22 @@ async fn format(runtime: &Runtime, mut options: FormatNode) -> Outcome {
 
     let voters = options.initial_voters();
     let (config, outcome) = format::apply(runtime, options).await?;
-    let is_voter = match voters {
-        Format::Standalone => true,
-        Format::InitialControllers(all) => all.iter().any(|voter| voter.id == config.node_id),
-        _ => false,
+    let kind_of_metadata = match voters {
+        Format::InitialControllers(all) if all.iter().all(|voter| voter.id != config.node_id) => {
+            "dynamic metadata"
+        }
+        Format::Standalone | Format::InitialControllers(_) => "dynamic metadata voter",
+        _ => "metadata",
     };
 
     if outcome.formatted.is_empty() {
         output::line("All of the log directories are already formatted.");
     }
     for directory in outcome.formatted {
-        let kind = if !directory.metadata {
-            "data"
-        } else if is_voter {
-            "dynamic metadata voter"
-        } else if config.quorum.voters.is_empty() {
-            "dynamic metadata"
+        let kind = if directory.metadata {
+            kind_of_metadata
         } else {
-            "metadata"
+            "data"
         };
         let path = directory.path;
         output::line(format_args!(

@@ -89,6 +89,11 @@ fn assigned(member: &GroupMember) -> &[TopicPartition] {
     member.assignment.as_deref().unwrap_or_default()
 }
 
+/// As Java prints an address.
+fn host(member: &GroupMember) -> String {
+    format!("/{}", member.host)
+}
+
 struct OffsetRow<'a> {
     partition: &'a TopicPartition,
     owner: Option<&'a GroupMember>,
@@ -138,9 +143,7 @@ fn print_offsets(id: &str, lag: &GroupLag, is_verbose: bool) {
     table.column("CONSUMER-ID", AtLeast(15), |row| {
         or_dash(row.owner.map(|owner| &owner.id))
     });
-    table.column("HOST", AtLeast(15), |row| {
-        or_dash(row.owner.map(|owner| &owner.host))
-    });
+    table.column("HOST", AtLeast(15), |row| or_dash(row.owner.map(host)));
     table.column("CLIENT-ID", Fixed(0), |row| {
         or_dash(row.owner.map(|owner| &owner.client_id))
     });
@@ -207,7 +210,7 @@ impl View {
                 member.instance_id.as_deref().unwrap_or_default()
             });
         }
-        table.column("HOST", AtLeast(15), |member| &member.host);
+        table.column("HOST", AtLeast(15), host);
         table.column("CLIENT-ID", AtLeast(15), |member| &member.client_id);
         table.column("#PARTITIONS", Fixed(15), |member| assigned(member).len());
 

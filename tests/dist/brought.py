@@ -1,0 +1,160 @@
+"""What users bring from Kafka's images is used or refused: volumes, files, health checks and variables."""
+
+import re
+from pathlib import Path
+
+import stock_client
+from engine import Container, Engine, run, wait_until
+from project import READY, Project, Service
+
+BROKER = "broker:9092"
+ADVERTISED = {"KAFKA_ADVERTISED_LISTENERS": f"PLAINTEXT://{BROKER}"}
+SECURED = f"""
+listeners=SASL_PLAINTEXT://:9092
+advertised.listeners=SASL_PLAINTEXT://{BROKER}
+sasl.enabled.mechanisms=PLAIN
+sasl.mechanism.inter.broker.protocol=PLAIN
+"""
+USERS = 'org.apache.kafka.common.security.plain.PlainLoginModule required username="ann" password="pw" user_ann="pw";'
+
+
+def with_volumes(*paths: str) -> Service:
+    volumes = [{"type": "volume", "source": path.replace("/", "-"), "target": path} for path in paths]
+    return {"environment": ADVERTISED, "volumes": volumes}
+
+
+def records() -> str:
+    return run("kcat", "-C", "-e", "-q", "-t", "letters", "-b", BROKER)
+
+
+def refusal(container: Container) -> str:
+    wait_until("the refusal", container.exit_code)
+    return container.log()
+
+
+def check_records_outlive_the_container(engine: Engine) -> None:
+    of_bitnami = ["/bitnami", "/bitnami/kafka", "/bitnami/kafka/data"]
+    for path in [*of_bitnami, "/kafka", "/tmp/kafka-logs", "/tmp/kraft-combined-logs", "/var/lib/kafka", "/var/lib/kafka/data"]:
+        with Project(engine, {"broker": with_volumes(path)}) as project:
+            project.up()
+            stock_client.write(BROKER, path)
+            project.close()
+            project.up()
+            assert records().strip() == path
+
+
+def check_data_beside_a_volume_still_opens(engine: Engine) -> None:
+    with Project(engine, {"broker": with_volumes("/var/lib/kafka")}) as project:
+        project.up()
+        stock_client.write(BROKER, "earlier")
+        project.close()
+
+        project.services["broker"] = with_volumes("/var/lib/kafka", "/bitnami/kafka")
+        for properties in ["", "log.dirs=/bitnami/kafka/data"]:
+            if properties:
+                (project.volumes / "-bitnami-kafka/config/server.properties").write_text(properties)
+            project.up()
+            assert records().strip() == "earlier"
+            assert "outside the volume at /bitnami/kafka" in project.containers["broker"].log()
+            project.close()
+
+        # The move that the manual describes.
+        move = "mv /var/lib/kafka/data/* /bitnami/kafka/data && chown 1000 /bitnami/kafka/data"
+        project.services["broker"] |= {"user": "0", "command": ["sh", "-c", move]}
+        project.up()
+        project.close()
+        project.services["broker"] = with_volumes("/bitnami/kafka")
+        project.up()
+        assert records().strip() == "earlier"
+
+
+def check_a_volume_of_another_user_names_the_cure(engine: Engine) -> None:
+    with Project(engine, {"broker": with_volumes("/bitnami/kafka") | {"user": "1001"}}) as project:
+        project.up()
+        project.close()
+
+        del project.services["broker"]["user"]
+        project.start()
+        assert 'user: "1001"' in refusal(project.containers["broker"])
+
+
+def check_a_mounted_file_demands_logins(engine: Engine) -> None:
+    for directory in ["/mnt/shared/config", "/bitnami/kafka/config", "/opt/bitnami/kafka/config", "/opt/kafka/config/kraft", "/etc/kafka"]:
+        with Container(engine, "broker") as container:
+            if "bitnami" in directory:
+                container.write(f"{directory}/server.properties", SECURED)
+                container.write(f"{directory}/kafka_jaas.conf", f"KafkaServer {{ {USERS} }};")
+            else:
+                container.write(f"{directory}/server.properties", f"{SECURED}listener.name.sasl_plaintext.plain.sasl.jaas.config={USERS}")
+            container.write("/ann", f"security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.jaas.config={USERS}")
+            container.start({"KAFKA_CFG_LISTENERS": "PLAINTEXT://:9092"} if directory.startswith("/bitnami") else {})
+            container.wait_for_log(READY)
+
+            ask = f"kafka-broker-api-versions --bootstrap-server {BROKER}"
+            container.execute("sh", "-c", f"{ask} --command-config /ann && ! {ask}")
+
+
+def check_two_files_need_a_choice(engine: Engine) -> None:
+    with Container(engine, "broker") as container:
+        container.write("/bitnami/kafka/config/server.properties", SECURED)
+        container.write("/etc/kafka/server.properties", f"advertised.listeners=PLAINTEXT://{BROKER}\r\n")
+        container.start({})
+        assert "differ: choose one" in refusal(container)
+
+        container.start({}, ["kafka-server-start.sh", "/etc/kafka/server.properties", "--override", "num.partitions=3"])
+        container.wait_for_log(READY)
+        stock_client.write(BROKER, "chosen")
+        assert "with 3 partitions" in run("kcat", "-L", "-b", BROKER)
+
+
+def check_tools_and_older_variables(engine: Engine) -> None:
+    with Container(engine, "broker") as container:
+        container.write("/docker-entrypoint-initdb.d/topics.sh", "export KAFKA_CREATE_TOPICS=parcels:1:1")
+        container.start({"HOSTNAME_COMMAND": "hostname", "KAFKA_BROKER_ID": "-1"})
+        container.wait_for_log(READY)
+        assert f"at {BROKER}" in run("kcat", "-L", "-b", BROKER)
+
+        container.execute("sh", "-c", "nc -z localhost 9092 && timeout 9 nc -vz broker 9092 -w 1 && ! nc -z localhost 9")
+        container.execute("cub", "kafka-ready", "-b", BROKER, "1", "5")
+        for directory in ["", "/bin", "/opt/kafka/bin", "/opt/bitnami/kafka/bin"]:
+            for name in ["kafka-topics", "kafka-topics.sh"]:
+                assert container.execute(str(Path(directory, name)), "--bootstrap-server", BROKER, "--list") == "parcels\n"
+
+        for link in engine.rootfs.glob("opt/kafka/bin/*.sh"):
+            assert link.stem in container.execute("sh", "-c", f"{link.name} --help 2>&1 || true")
+
+
+def check_the_printed_lines_join_brokers(engine: Engine) -> None:
+    shared = {"KAFKA_ZOOKEEPER_CONNECT": "localhost:2181", "KAFKA_DEFAULT_REPLICATION_FACTOR": "2"}
+    services = {}
+    for name, number in [("one", "1"), ("two", "2")]:
+        own = {"KAFKA_BROKER_ID": number, "KAFKA_ADVERTISED_LISTENERS": f"PLAINTEXT://{name}:9092"}
+        services[name] = {"environment": shared | own | {"KAFKA_CREATE_TOPICS": "wide:1:2"}}
+
+    with Project(engine, services) as project:
+        project.start()
+        for name, container in project.containers.items():
+            cure = refusal(container).replace("ID@SERVICE", "1@one", 1).replace("ID@SERVICE", "2@two")
+            del services[name]["environment"]["KAFKA_ZOOKEEPER_CONNECT"]
+            services[name]["environment"].update(re.findall(r"^  (\w+): (.*)", cure, re.MULTILINE))
+        project.close()
+
+        project.up()
+        wait_until("a topic on both", lambda: re.search("replicas: (1,2|2,1)", run("kcat", "-L", "-b", "one:9092")))
+
+
+CHECKS = [
+    check_records_outlive_the_container,
+    check_data_beside_a_volume_still_opens,
+    check_a_volume_of_another_user_names_the_cure,
+    check_a_mounted_file_demands_logins,
+    check_two_files_need_a_choice,
+    check_tools_and_older_variables,
+    check_the_printed_lines_join_brokers,
+]
+
+
+def check_all(engine: Engine) -> None:
+    for check in CHECKS:
+        check(engine)
+        print("ok:", check.__name__.removeprefix("check_").replace("_", " "))

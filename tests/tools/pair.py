@@ -1,0 +1,81 @@
+"""Runs a command line with Kafka's tool and with ours, and compares the output and the exit code."""
+
+import difflib
+import json
+import re
+import shlex
+import subprocess
+from collections import Counter
+from pathlib import Path
+
+from harness.java import Java
+from harness.lab import Lab
+from harness.tools import Ended, run_tool
+
+CLASSES = {
+    "acls": "org.apache.kafka.tools.AclCommand",
+    "broker-api-versions": "org.apache.kafka.tools.BrokerApiVersionsCommand",
+    "cluster": "org.apache.kafka.tools.ClusterTool",
+    "configs": "kafka.admin.ConfigCommand",
+    "console-consumer": "org.apache.kafka.tools.consumer.ConsoleConsumer",
+    "console-producer": "org.apache.kafka.tools.ConsoleProducer",
+    "consumer-groups": "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand",
+    "get-offsets": "org.apache.kafka.tools.GetOffsetShell",
+    "metadata-quorum": "org.apache.kafka.tools.MetadataQuorumCommand",
+    "storage": "kafka.tools.StorageTool",
+    "topics": "org.apache.kafka.tools.TopicCommand",
+}
+
+# The differences that docs/reference/kafka-tools.md lists.
+LEFT_OUT = [
+    r"^.*deprecated and will be removed.*\n",
+    r"^Bootstrap metadata: .*\n",
+    r"^java\.util\.concurrent\.ExecutionException(?s:.*)",
+    r"java\.util\.concurrent\.ExecutionException: ",
+]
+# Kafka prints these in the order of a hash map.
+UNORDERED = r"^acls|^(topics|configs) .*--describe|--reset-offsets|^consumer-groups .*--list|api-versions|endpoints|mapping"
+
+
+class Pair:
+    def __init__(self, lab: Lab) -> None:
+        command = [*Java().command, str(Path(__file__).with_name("Tools.java"))]
+        self.java = lab.enter_context(subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True))
+        lab.callback(self.java.kill)
+        self.differences: list[str] = []
+        self.exit_codes: Counter[int] = Counter()
+
+    def compare(self, line: str, stdin: str = "", varying: str = "") -> None:
+        """
+        `%` in `line` becomes another word for each side, so that both can make the same change on one cluster.
+        What matches `varying` is left out, such as ids and times.
+        """
+        tool, *arguments = shlex.split(line.replace("%", "zzk"))
+        assert self.java.stdin and self.java.stdout
+        print(json.dumps([CLASSES[tool], stdin, *arguments]), file=self.java.stdin, flush=True)
+        theirs = Ended(*json.loads(self.java.stdout.readline()))
+        ours = run_tool(shlex.split("kafka-" + line.replace("%", "zzm")), stdin)
+
+        self.exit_codes[theirs.code] += 1
+        expected, found = (comparable(line, ended, varying) for ended in (theirs, ours))
+        if expected != found:
+            changed = list(difflib.unified_diff(expected, found, n=0))[3:20]
+            report = [f"$ {line}", *map(repr, changed), f"Kafka: {theirs.errors[:200]!r}", f"ours: {ours.errors[:200]!r}"]
+            self.differences.append("\n".join(report))
+
+    def check(self) -> None:
+        print(f"{self.exit_codes.total()} lines, of which {self.exit_codes[0]} succeed", *self.differences, sep="\n\n")
+        assert len(self.differences) == 0
+        assert self.exit_codes[0] > self.exit_codes.total() / 3
+
+
+def comparable(line: str, ended: Ended, varying: str) -> list[str]:
+    text = re.sub("zz[km]", "%", ended.output)
+    for pattern in [*LEFT_OUT, varying]:
+        text = re.sub(pattern, "", text, flags=re.MULTILINE)
+
+    lines = text.split("\n")
+    if re.search(UNORDERED, line):
+        # A space stands before whichever ACL comes first.
+        lines = sorted(re.sub("^ \t", "\t", one) for one in lines)
+    return [f"exit {ended.code}", *lines]
