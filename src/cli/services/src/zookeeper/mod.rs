@@ -113,6 +113,8 @@ impl Lookout {
         for key in COUNTS_OF_BROKERS {
             let value = self.config.settings.get(key).unwrap_or_default();
             if value.trim().parse().is_ok_and(|count: i32| count > 1) {
+                // The others may lack this setting, and should see this broker before it goes.
+                let _ = self.look().await;
                 return Err(self.refuse(&format!("{key}={value} asks for several brokers")));
             }
         }
