@@ -15,6 +15,13 @@ advertised.listeners=SASL_PLAINTEXT://{BROKER}
 sasl.enabled.mechanisms=PLAIN
 sasl.mechanism.inter.broker.protocol=PLAIN
 """
+WHOLE_FILE = """
+node.id=0
+process.roles=broker,controller
+controller.quorum.voters=0@localhost:9093
+listeners=PLAINTEXT://:9092,CONTROLLER://:9093
+log.dirs=/bitnami/kafka/data
+"""
 USERS = 'org.apache.kafka.common.security.plain.PlainLoginModule required username="ann" password="pw" user_ann="pw";'
 
 
@@ -50,15 +57,17 @@ def check_data_beside_a_volume_still_opens(engine: Engine) -> None:
         project.close()
 
         project.services["broker"] = with_volumes("/var/lib/kafka", "/bitnami/kafka")
-        for properties in ["", "log.dirs=/bitnami/kafka/data"]:
-            if properties:
-                (project.volumes / "-bitnami-kafka/config/server.properties").write_text(properties)
+        file = project.volumes / "-bitnami-kafka/config/server.properties"
+        for has_file in [False, True]:
+            if has_file:
+                file.write_text(WHOLE_FILE)
             project.up()
             assert records().strip() == "earlier"
             assert "outside the volume at /bitnami/kafka" in project.containers["broker"].log()
             project.close()
 
         # The move that the manual describes.
+        file.write_text(WHOLE_FILE.replace("=0", "=1"))
         move = "mv /var/lib/kafka/data/* /bitnami/kafka/data && chown 1000 /bitnami/kafka/data"
         project.services["broker"] |= {"user": "0", "command": ["sh", "-c", move]}
         project.up()
@@ -66,6 +75,18 @@ def check_data_beside_a_volume_still_opens(engine: Engine) -> None:
         project.services["broker"] = with_volumes("/bitnami/kafka")
         project.up()
         assert records().strip() == "earlier"
+
+
+def check_two_sets_of_data_are_both_named(engine: Engine) -> None:
+    with Project(engine, {}) as project:
+        for paths in [["/bitnami/kafka"], ["/var/lib/kafka"], ["/bitnami/kafka", "/var/lib/kafka"]]:
+            project.close()
+            project.services["broker"] = with_volumes(*paths)
+            project.up()
+
+        log = project.containers["broker"].log()
+        assert "/bitnami/kafka/data has data too" in log
+        assert "move the files" not in log
 
 
 def check_a_volume_of_another_user_names_the_cure(engine: Engine) -> None:
@@ -87,7 +108,8 @@ def check_a_mounted_file_demands_logins(engine: Engine) -> None:
             else:
                 container.write(f"{directory}/server.properties", f"{SECURED}listener.name.sasl_plaintext.plain.sasl.jaas.config={USERS}")
             container.write("/ann", f"security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.jaas.config={USERS}")
-            container.start({"KAFKA_CFG_LISTENERS": "PLAINTEXT://:9092"} if directory.startswith("/bitnami") else {})
+            forgotten = dict.fromkeys(["KAFKA_LISTENERS", "KAFKA_CFG_LISTENERS"], "PLAINTEXT://:9092")
+            container.start(forgotten if directory.startswith("/bitnami") else {})
             container.wait_for_log(READY)
 
             ask = f"kafka-broker-api-versions --bootstrap-server {BROKER}"
@@ -97,7 +119,7 @@ def check_a_mounted_file_demands_logins(engine: Engine) -> None:
 def check_two_files_need_a_choice(engine: Engine) -> None:
     with Container(engine, "broker") as container:
         container.write("/bitnami/kafka/config/server.properties", SECURED)
-        container.write("/etc/kafka/server.properties", f"advertised.listeners=PLAINTEXT://{BROKER}\r\n")
+        container.write("/etc/kafka/server.properties", f"advertised.listeners=\\\r\n  PLAINTEXT\\://{BROKER}\r\n")
         container.start({})
         assert "differ: choose one" in refusal(container)
 
@@ -108,11 +130,11 @@ def check_two_files_need_a_choice(engine: Engine) -> None:
 
 
 def check_tools_and_older_variables(engine: Engine) -> None:
-    with Container(engine, "broker") as container:
-        container.write("/docker-entrypoint-initdb.d/topics.sh", "export KAFKA_CREATE_TOPICS=parcels:1:1")
-        container.start({"HOSTNAME_COMMAND": "hostname", "KAFKA_BROKER_ID": "-1"})
+    with Container(engine, "broker", read_only=False) as container:
+        container.write("/docker-entrypoint-initdb.d/more.sh", "echo num.partitions=4 >>/etc/kafka/server.properties; exit 0")
+        container.start({"HOSTNAME_COMMAND": "hostname", "KAFKA_BROKER_ID": "-1", "KAFKA_CREATE_TOPICS": "parcels"})
         container.wait_for_log(READY)
-        assert f"at {BROKER}" in run("kcat", "-L", "-b", BROKER)
+        assert re.search(f"(?s)at {BROKER}.*with 4 partitions", run("kcat", "-L", "-b", BROKER))
 
         container.execute("sh", "-c", "nc -z localhost 9092 && timeout 9 nc -vz broker 9092 -w 1 && ! nc -z localhost 9")
         container.execute("cub", "kafka-ready", "-b", BROKER, "1", "5")
@@ -146,6 +168,7 @@ def check_the_printed_lines_join_brokers(engine: Engine) -> None:
 CHECKS = [
     check_records_outlive_the_container,
     check_data_beside_a_volume_still_opens,
+    check_two_sets_of_data_are_both_named,
     check_a_volume_of_another_user_names_the_cure,
     check_a_mounted_file_demands_logins,
     check_two_files_need_a_choice,

@@ -10,7 +10,7 @@ use milena_node::{DirectoryError, Node, StartError};
 use milena_runtime::select;
 use milena_services::first_topics::FirstTopics;
 use milena_services::supervisor::Companions;
-use milena_services::zookeeper::Lookout;
+use milena_services::zookeeper::{self, Lookout};
 use milena_services::{monitor, usual_ports};
 use milena_terminal::input::configuration::{Configuration, Configured};
 use milena_terminal::input::memory;
@@ -92,6 +92,8 @@ pub async fn run(host: &Host, serve: Serve) -> Result<(), Problem> {
             checked = lookout.before_start() => checked?,
             _ = signals.next() => return Ok(()),
         }
+    } else {
+        zookeeper::check_cure(&config)?;
     }
 
     let mut companions = Companions::of(&runtime, &config).await?;
@@ -116,7 +118,9 @@ pub async fn run(host: &Host, serve: Serve) -> Result<(), Problem> {
     super::format::warn_of_late_requests(&node, &first_start);
     companions.admit(&runtime, &node).await?;
     select! {
-        created = topics.create(&runtime, &node) => created?,
+        created = topics.create(&runtime, &node) => if let Err(problem) = created {
+            return node.stop().await.and(Err(problem));
+        },
         _ = signals.next() => return node.stop().await,
     }
     greet(&node, &data, shows_examples);

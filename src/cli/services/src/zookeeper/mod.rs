@@ -7,6 +7,7 @@
 //! still starts its ZooKeeper, so each broker leaves its name there, and looks for other names. A
 //! broker keeps nothing else in ZooKeeper, and runs without it.
 
+mod note;
 mod session;
 
 use std::collections::BTreeMap;
@@ -18,6 +19,7 @@ use milena_terminal::input::sources;
 use milena_terminal::{Problem, output};
 use milena_types::Instant;
 
+pub use note::check_cure;
 use session::Session;
 
 const LOGGER: &str = "milena::services::zookeeper";
@@ -28,12 +30,23 @@ const INTERVAL: Duration = Duration::from_secs(1);
 /// Kafka's `zookeeper.connection.timeout.ms`.
 const START_MAX: Duration = Duration::from_secs(18);
 
+/// More than twice the session of a broker of Kafka, which this node may just have replaced.
+const KAFKA_SESSION_MAX: Duration = Duration::from_secs(40);
+
 /// With one of these above 1, a single broker of Kafka is of no use.
 const COUNTS_OF_BROKERS: [&str; 3] = [
     "offsets.topic.replication.factor",
     "default.replication.factor",
     "min.insync.replicas",
 ];
+
+/// A name in ZooKeeper that is not this process's.
+struct Entry {
+    name: String,
+    id: String,
+    /// For this long it may be left over from this node's predecessor.
+    doubt: Duration,
+}
 
 /// Looks out for other brokers.
 pub struct Lookout {
@@ -47,6 +60,8 @@ pub struct Lookout {
     /// How the names of this cluster's brokers begin. A node id and a random number follow.
     prefix: String,
     own_name: String,
+    /// Where the brokers of Apache Kafka register.
+    kafka_path: String,
     /// The other names, and since when each is there.
     others: BTreeMap<String, Instant>,
 }
@@ -83,15 +98,21 @@ impl Lookout {
                 runtime.entropy.next_u64()
             ),
             prefix,
+            kafka_path: format!("/{}/brokers/ids", path.trim()).replace("//", "/"),
             others: BTreeMap::new(),
         })
     }
 
-    /// Fails if the settings of a new node suggest other brokers. A node with data is not stopped
-    /// on a suspicion.
+    /// Fails if other brokers are known, or if the settings of a new node suggest some. A node with
+    /// data is not stopped on a suspicion.
     pub async fn before_start(&mut self) -> Result<(), Problem> {
+        // The look comes first, so that the others also see a broker that stops here.
+        let seen = self.look().await.unwrap_or_default();
+        if let Some(evidence) = seen.or_else(|| note::read(&self.config)) {
+            return Err(self.refuse(&evidence));
+        }
         if !sources::is_formatted(&self.config.metadata_log_dir) {
-            self.check_settings().await?;
+            self.check_new_node().await?;
         }
 
         let variable = &self.variable;
@@ -109,34 +130,32 @@ impl Lookout {
         }
     }
 
-    async fn check_settings(&mut self) -> Result<(), Problem> {
+    async fn check_new_node(&mut self) -> Result<(), Problem> {
         for key in COUNTS_OF_BROKERS {
             let value = self.config.settings.get(key).unwrap_or_default();
             if value.trim().parse().is_ok_and(|count: i32| count > 1) {
-                // The others may lack this setting, and should see this broker before it goes.
-                let _ = self.look().await;
                 return Err(self.refuse(&format!("{key}={value} asks for several brokers")));
             }
         }
 
         // People count their brokers from 1, 101 or 1001. The second and the third start only if
-        // ZooKeeper can tell them of the first.
+        // ZooKeeper can tell them of the first. Any new node waits until names in doubt have gone.
         let id = self.config.node_id;
-        if !matches!(id.get() % 100, 2 | 3) {
+        if !matches!(id.get() % 100, 2 | 3) && self.others.is_empty() {
             return Ok(());
         }
 
         let deadline = self.runtime.clock.now().after(START_MAX);
         loop {
             match self.look().await {
-                Ok(None) => return Ok(()),
+                Ok(None) if self.others.is_empty() => return Ok(()),
                 Ok(Some(evidence)) => return Err(self.refuse(&evidence)),
                 Err(error) if self.runtime.clock.now() >= deadline => {
                     return Err(self.refuse(&format!(
-                        "the id {id} suggests several brokers, and ZooKeeper cannot be asked ({error})"
+                        "broker {id} seems to be one of several, and ZooKeeper cannot be asked ({error})"
                     )));
                 }
-                Err(_) => self.runtime.sleep(INTERVAL).await,
+                Ok(None) | Err(_) => self.runtime.sleep(INTERVAL).await,
             }
         }
     }
@@ -151,11 +170,44 @@ impl Lookout {
             // A server that restarts gives each old session its full time again.
             self.others.clear();
         }
-        let (names, session_timeout) = answer?;
+        let entries = answer?;
 
         let now = runtime.clock.now();
-        self.others.retain(|name, _| names.contains(name));
-        for name in names.iter().filter(|name| **name != self.own_name) {
+        self.others
+            .retain(|name, _| entries.iter().any(|entry| entry.name == *name));
+        for Entry { name, id, doubt } in entries {
+            if now.since(*self.others.entry(name).or_insert(now)) >= doubt {
+                let evidence = format!("another broker, with the id {id}, uses the same ZooKeeper");
+                if let Err(error) = note::write(&self.config, &evidence) {
+                    tracing::warn!(target: LOGGER, "cannot note the other broker: {error}");
+                }
+                return Ok(Some(evidence));
+            }
+        }
+        Ok(None)
+    }
+
+    /// The session is kept only after a complete exchange.
+    async fn ask(&mut self) -> io::Result<Vec<Entry>> {
+        let is_new_session = self.session.is_none();
+        let mut session = match self.session.take() {
+            Some(session) => session,
+            None => Session::open(&self.runtime, &self.servers[0]).await?,
+        };
+
+        if is_new_session {
+            // Of two brokers that start together, at least one then sees the other.
+            session.announce(&self.own_name).await?;
+        }
+        let mut names = session.names("/").await?;
+        if !names.contains(&self.own_name) {
+            // It belonged to an earlier session of this process.
+            session.announce(&self.own_name).await?;
+        }
+        names.retain(|name| *name != self.own_name);
+
+        let mut entries = Vec::new();
+        for name in names {
             let rest = name.strip_prefix(&self.prefix);
             let Some((id, _)) = rest.and_then(|rest| rest.split_once(':')) else {
                 continue;
@@ -163,29 +215,25 @@ impl Lookout {
 
             // Brokers without an id all have the same one. But such a name may also be from this
             // node's last start, and then it goes with its session.
-            let since = *self.others.entry(name.clone()).or_insert(now);
-            let outlives_session = now.since(since) > 2 * session_timeout;
-            if id != self.config.node_id.to_string() || outlives_session {
-                return Ok(Some(format!(
-                    "another broker, with the id {id}, uses the same ZooKeeper"
-                )));
-            }
+            let id = id.to_owned();
+            let is_own_id = id == self.config.node_id.to_string();
+            let doubt = if is_own_id {
+                2 * session.timeout
+            } else {
+                Duration::ZERO
+            };
+            entries.push(Entry { name, id, doubt });
         }
-        Ok(None)
-    }
-
-    /// The session is kept only after a complete exchange.
-    async fn ask(&mut self) -> io::Result<(Vec<String>, Duration)> {
-        let mut session = match self.session.take() {
-            Some(session) => session,
-            None => Session::open(&self.runtime, &self.servers[0]).await?,
-        };
-
-        let names = session.names().await?;
-        if !names.contains(&self.own_name) {
-            session.announce(&self.own_name).await?;
+        for id in session.names(&self.kafka_path).await? {
+            entries.push(Entry {
+                name: id.clone(),
+                id,
+                doubt: KAFKA_SESSION_MAX,
+            });
         }
-        Ok((names, self.session.insert(session).timeout))
+
+        self.session = Some(session);
+        Ok(entries)
     }
 
     /// Prints the cure, and returns the reason to stop.
@@ -212,7 +260,8 @@ fn cure(config: &ServerConfig, variable: &str) -> String {
 
     // Compose files often give their brokers 9093 and the ports after it.
     let mut text = format!(
-        "To form one cluster, start with empty volumes, and replace {variable} by these lines.\n\
+        "A broker that has records still serves them without {variable}, so that you can copy them.\n\
+         To form one cluster, start with empty volumes, and replace {variable} by these lines.\n\
          Each broker needs its own id. In the last line, list all with the names of their services.\
          \n  {prefix}NODE_ID: {id}\
          \n  {prefix}PROCESS_ROLES: broker,controller\

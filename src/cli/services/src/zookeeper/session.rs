@@ -15,6 +15,7 @@ const CREATE: i32 = 1;
 const GET_CHILDREN: i32 = 8;
 const EPHEMERAL: i32 = 1;
 const READ_PERMISSION: i32 = 1;
+const NO_NODE: i32 = -101;
 const NODE_EXISTS: i32 = -110;
 
 pub struct Session {
@@ -56,11 +57,14 @@ impl Session {
         Ok(())
     }
 
-    /// The names in the root.
-    pub async fn names(&mut self) -> io::Result<Vec<String>> {
+    /// The names below `path`, which need not exist.
+    pub async fn names(&mut self, path: &str) -> io::Result<Vec<String>> {
         let without_watch = vec![0];
         let reply = self
-            .call(GET_CHILDREN, [sized(b"/"), without_watch].concat())
+            .call(
+                GET_CHILDREN,
+                [sized(path.as_bytes()), without_watch].concat(),
+            )
             .await?;
         let mut reply = reply.as_slice();
 
@@ -81,6 +85,8 @@ impl Session {
         let _request_and_change = take(&mut reply, 4 + 8)?;
         match take_int(&mut reply)? {
             0 | NODE_EXISTS => Ok(reply.to_vec()),
+            // An empty list.
+            NO_NODE => Ok(int(0)),
             code => Err(io::Error::other(format!("ZooKeeper's error {code}"))),
         }
     }
