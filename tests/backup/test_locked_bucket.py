@@ -3,8 +3,7 @@
 import json
 import time
 
-import pytest
-from confluent_kafka import Consumer, KafkaException, Producer
+from confluent_kafka import Consumer, Producer
 from harness import programs
 from harness.lab import Lab, run
 from harness.minio import Minio
@@ -60,5 +59,4 @@ def test_clients_go_on_with_their_logins() -> None:
         write(cluster, "orders", list("ghi"))
         assert read(cluster, 6) == list("defghi")
         assert "987654321" in cluster.milena("cluster", "settings")
-        with pytest.raises(KafkaException, match="TOPIC_AUTHORIZATION_FAILED"):
-            write(cluster, "wages", ["more"])
+        assert set(Producer({**cluster.login("ann")}).list_topics(timeout=PATIENCE_SECONDS).topics) == {"orders"}

@@ -118,7 +118,7 @@ def test_damage_fails_a_rehearsal_and_a_restore_goes_past_it_on_request(lab: Lab
     for pack in store.glob("series/*/packs/*/*"):
         pack.write_bytes(pack.read_bytes().replace(b"second", b"sekond"))
     restore = ["backup", "restore", f"--from={store}", "--topics=orders", "--as=copy"]
-    for command in (rehearse, [*restore, "--dry-run"], restore):
+    for command in (rehearse, *[[*rehearse, "--budget=1B"]] * 2, [*restore, "--dry-run"], restore):
         with pytest.raises(AssertionError, match="is cut or changed"):
             cluster.milena(*command)
     assert not list(lab.folder.glob("milena-rehearsal-*"))
@@ -132,6 +132,13 @@ def test_damage_fails_a_rehearsal_and_a_restore_goes_past_it_on_request(lab: Lab
 
     assert "lost: offsets 1 to 1 of copy-0" in cluster.milena(*restore, "--skip-damage")
     assert [(record["offset"], record["value"]) for record in cluster.records("copy")] == [(0, "first"), (2, "third")]
+
+    # The last run has learnt of the damage from the rehearsal, and made a full copy.
+    assert json.loads(cluster.milena(*rehearse))["compared_records"] == 3
+    cluster.milena("topic", "alter", "orders", "--set=cleanup.policy=compact")
+    cluster.milena("backup", "run", "--once", f"--to={store}")
+    with pytest.raises(AssertionError, match="orders became compacted"):
+        cluster.milena("backup", "restore", f"--from={store}", "--topics=orders", "--as=events")
 
 
 @pytest.mark.parametrize("saves_logins", [True, False])

@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::{join, join_all, join4};
+use futures_util::future::{join, join_all, join3};
 use milena_client::Client;
+use milena_mirror::Phase;
 use milena_mirror_client::{backups, control};
 use milena_runtime::BoxFuture;
 use milena_types::{ErrorCode, NodeId};
@@ -77,7 +78,10 @@ fn check(observer: Observer, older_than: Duration) -> BoxFuture<'static, Result<
             }
         }
 
+        // A topic tells no offsets while a restore fills it.
+        let (of_mirrors, restoring) = mirrors(observer, reached.first().copied()).await;
         let mut led = observe::topic::led_by(&cluster, &reached);
+        led.retain(|partition| !restoring.contains(partition.topic.as_str()));
         let broken = observe::topic::take_out_of_service(observer, &cluster, &mut led).await;
         findings.extend(broken.iter().map(rules::topic::out_of_service));
 
@@ -108,11 +112,10 @@ fn check(observer: Observer, older_than: Duration) -> BoxFuture<'static, Result<
         };
         findings.extend(rules::cluster::findings(&facts));
 
-        let (of_groups, connectors, of_queues, of_mirrors) = join4(
+        let (of_groups, connectors, of_queues) = join3(
             groups(observer, older_than),
             observe::connect::failures(observer, &facts.cluster),
             queues(observer, &brokers),
-            mirrors(observer, reached.first().copied()),
         )
         .await;
         findings.extend(of_groups.findings);
@@ -207,18 +210,22 @@ async fn queues(observer: &Observer, brokers: &[BrokerFacts]) -> Vec<Finding> {
     join_all(looks).await.concat()
 }
 
-/// `broker` is one that answers.
-async fn mirrors(observer: &Observer, broker: Option<NodeId>) -> Vec<Finding> {
+/// The findings, and the topics that a restore is filling. `broker` is one that answers.
+async fn mirrors(observer: &Observer, broker: Option<NodeId>) -> (Vec<Finding>, BTreeSet<String>) {
     let Some(broker) = broker else {
-        return Vec::new();
+        return Default::default();
     };
     let call = Box::pin(async { Ok(control::list_if_used(&observer.client, broker).await) });
 
     let mut findings = Vec::new();
+    let mut restoring = BTreeSet::new();
     match observer.attempt("the mirrors", call).await {
         Some(Ok(mirrors)) => {
             for (name, report) in &mirrors {
                 findings.extend(rules::mirror::findings(name, report));
+                if report.mirror.phase == Phase::Restoring {
+                    restoring.extend(report.topics.keys().cloned());
+                }
             }
         }
         Some(Err(error)) => observer.note_unknown(format!("the mirrors: {error}")),
@@ -226,7 +233,7 @@ async fn mirrors(observer: &Observer, broker: Option<NodeId>) -> Vec<Finding> {
     }
 
     observer.withhold_causes("mirrors", &mut findings).await;
-    findings
+    (findings, restoring)
 }
 
 async fn backup_findings(observer: &Observer) -> Vec<Finding> {

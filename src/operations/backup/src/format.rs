@@ -113,6 +113,8 @@ pub enum ChangeKind {
     Shrank,
     /// Its `retention.ms` or `retention.bytes` was lowered.
     RetentionLowered,
+    /// Its `cleanup.policy` has gained `compact`.
+    Compacted,
 }
 
 /// A part of a cluster beside its topics, which needs a permission of its own.

@@ -109,6 +109,9 @@ fn losses(old: &SavedTopic, new: &SavedTopic) -> Vec<(ChangeKind, i64)> {
     if is_lowered("retention.ms") || is_lowered("retention.bytes") {
         losses.push((ChangeKind::RetentionLowered, 0));
     }
+    if new.settings.has_policy("compact") && !old.settings.has_policy("compact") {
+        losses.push((ChangeKind::Compacted, 0));
+    }
     if truncated > 0 || has_diverged {
         losses.push((ChangeKind::Truncated, truncated));
     }
@@ -130,6 +133,10 @@ impl fmt::Display for Change {
             ChangeKind::Excluded => write!(f, "{topic} was excluded from the backup"),
             ChangeKind::Truncated => write!(f, "{topic} lost the end of a partition"),
             ChangeKind::Shrank => write!(f, "{topic} shrank by {offsets} offsets"),
+            ChangeKind::Compacted => write!(
+                f,
+                "{topic} became compacted, which deletes all but the last record of each key"
+            ),
             ChangeKind::RetentionLowered => write!(f, "{topic} got a shorter retention"),
         }?;
         write!(f, "; --at {} is just before that", self.before.time())

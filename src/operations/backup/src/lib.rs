@@ -20,6 +20,7 @@ pub mod rehearsal;
 pub mod restore;
 pub mod restorer;
 mod settings;
+mod suspects;
 mod verification;
 pub mod writer;
 

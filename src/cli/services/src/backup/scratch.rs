@@ -2,10 +2,7 @@
 //! input closes, however its parent ends. It starts no companion, and a backup has no mirror, so
 //! nothing that was restored can reach another system.
 
-#![allow(
-    clippy::disallowed_methods,
-    reason = "a thread waits for the child's first line"
-)]
+#![allow(clippy::disallowed_methods, reason = "threads read the child's output")]
 
 use std::io::{BufRead, BufReader};
 use std::path::Path;
@@ -56,16 +53,29 @@ impl Scratch {
             .arg("rehearsal-node")
             .env("RUST_LOG", "error")
             .stdin(Stdio::piped())
-            .stdout(Stdio::piped());
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped());
         command.envs(directory.map(|directory| ("TMPDIR", directory)));
         let mut process = Process(command.spawn().map_err(failed)?);
+
+        // Its log would read like changes in the live cluster. Only why it has ended is of interest.
+        let log = BufReader::new(process.0.stderr.take().expect("it is piped"));
+        let (sender, last_words) = oneshot::channel();
+        std::thread::spawn(move || sender.send(log.lines().map_while(Result::ok).last()));
 
         let output = BufReader::new(process.0.stdout.take().expect("it is piped"));
         let (sender, first_line) = oneshot::channel();
         std::thread::spawn(move || sender.send(output.lines().next().and_then(Result::ok)));
         let line = first_line.await.ok().flatten().unwrap_or_default();
-        let (port, password, free_bytes): (u16, String, u64) =
-            serde_json::from_str(&line).map_err(|_| "the node of the rehearsal has not started")?;
+        let Ok((port, password, free_bytes)) = serde_json::from_str::<(u16, String, u64)>(&line)
+        else {
+            drop(process);
+            let reason = last_words.await.ok().flatten().unwrap_or_default();
+            return Err(format!(
+                "its node has not started: {}",
+                reason.trim_start_matches("milena: ")
+            ));
+        };
 
         let login = SecuritySettings::from_iter([
             ("security.protocol", "SASL_PLAINTEXT"),

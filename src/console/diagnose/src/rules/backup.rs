@@ -39,6 +39,7 @@ fn unrehearsed(status: &BackupStatus, now: Timestamp) -> Option<Finding> {
 
     let url = quoted(&status.url);
     let what = match status.rehearsed_ms() {
+        _ if problem.is_some() => format!("the last rehearsal of the backup to {url} has failed"),
         Some(passed_ms) => {
             let age = Duration::from_millis(now.get().abs_diff(passed_ms));
             format!(
@@ -48,8 +49,11 @@ fn unrehearsed(status: &BackupStatus, now: Timestamp) -> Option<Finding> {
         }
         None => format!("the backup to {url} has passed no rehearsal"),
     };
-    let advice =
-        "run `milena backup rehearse`; `rehearse.interval` in the backup's file repeats it";
+    let advice = if problem.is_some() {
+        "run `milena backup verify`, mend the cause, and rehearse again"
+    } else {
+        "run `milena backup rehearse`; `rehearse.interval` in the backup's file repeats it"
+    };
     let finding = Finding::warning("backup-unrehearsed", what, advice);
     Some(finding.since(status.rehearsed_ms()).because(problem))
 }

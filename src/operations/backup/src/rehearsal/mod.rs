@@ -15,6 +15,7 @@ use crate::archive::Archive;
 use crate::error::Result;
 use crate::format::{CheckpointId, IDENTITY, Identity};
 use crate::restorer::{Purpose, Request, prepare, restore};
+use crate::suspects;
 
 /// What is rehearsed.
 #[derive(Clone, Default, Debug)]
@@ -74,6 +75,12 @@ pub fn rehearse<'a>(
         let began = clock.now();
         let mut plan = prepare(scratch, archive, &request).await?;
         let planning = clock.now().since(began);
+
+        if let Some(live) = live
+            && let Some(damage) = suspects::confirm(live, archive, &plan.survey.keys()).await?
+        {
+            return Err(damage);
+        }
 
         // Neither a quota nor retention may come between the restore and the reading.
         plan.state.quotas.clear();
@@ -140,7 +147,7 @@ pub fn rehearse<'a>(
 pub fn publish<'a>(
     live: &'a Client,
     archive: &'a Archive,
-    problem: Option<String>,
+    mut problem: Option<String>,
 ) -> BoxFuture<'a, Result<bool>> {
     Box::pin(async move {
         let Some(known) = backups::find(live, archive.url()).await? else {
@@ -157,6 +164,13 @@ pub fn publish<'a>(
         };
         if !is_known {
             return Ok(false);
+        }
+
+        // A failure for another reason must not erase what is known.
+        if let (Some(problem), Some(key)) = (&mut problem, suspects::named_in(&known).first())
+            && !problem.contains(key)
+        {
+            problem.push_str(&format!("; earlier, {key} could not be read"));
         }
 
         let status = RehearsalStatus {

@@ -190,10 +190,18 @@ impl Plan {
                 continue;
             }
             let is_grave = match (change.kind, all.get(&change.topic)) {
-                (ChangeKind::Deleted | ChangeKind::Recreated, _) | (_, None) => true,
+                (ChangeKind::Deleted | ChangeKind::Recreated | ChangeKind::Compacted, _)
+                | (_, None) => true,
                 (_, Some(topic)) => change.offsets > topic.offsets(),
             };
 
+            if all.is_empty()
+                || (must_choose
+                    && request.topics.as_ref() == Some(&change.topic)
+                    && !all.contains_key(&change.topic))
+            {
+                return refuse(format!("the checkpoint lacks the topic: {change}"));
+            }
             if is_grave && must_choose {
                 return refuse(format!(
                     "{change}, and --at {} is the last checkpoint: choose one",
@@ -423,7 +431,8 @@ impl Plan {
             return refuse(format!(
                 "a restore overwrites nothing, and these topics exist: {taken}. If a registry, Connect \
                  or SQL has just created them, stop it and delete them. --topics with --as restores \
-                 a topic beside the live one"
+                 a topic beside the live one. For offsets alone, give those of `milena backup list --json` to \
+                 `milena group reset`"
             ));
         }
 

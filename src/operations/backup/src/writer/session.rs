@@ -22,7 +22,7 @@ use crate::format::{
     Checkpoint, CheckpointId, Contents, HEAD, Head, IDENTITY, Identity, pack_key, pack_keys,
     progress_key, seal,
 };
-use crate::history;
+use crate::{history, suspects};
 
 /// How often a writer lists all its packs, and renews the identity before a rule of the bucket
 /// deletes it for its age.
@@ -278,15 +278,19 @@ impl<'a> Session<'a> {
 
         self.archive.check_mounted().await?;
         self.archive.rewrite(IDENTITY, &self.identity).await?;
-        let Some(key) = self.archive.first_lost(&pack_keys(series, runs)).await? else {
+        let keys = pack_keys(series, runs);
+        let damage = match self.archive.first_lost(&keys).await? {
+            Some(key) => Some(Error::Missing(key)),
+            None => Box::pin(suspects::confirm(self.client, self.archive, &keys)).await?,
+        };
+        let Some(damage) = damage else {
             self.audit_at = self.now().after(AUDIT_INTERVAL);
             return Ok(true);
         };
 
-        let damage = Error::Missing(key).to_string();
         tracing::warn!("{damage}, so a full copy begins");
         self.begin_next_series().await?;
-        self.current.contents.damage = Some(damage);
+        self.current.contents.damage = Some(damage.to_string());
         Ok(false)
     }
 

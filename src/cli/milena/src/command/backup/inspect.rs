@@ -125,6 +125,7 @@ fn as_json(all: &[CheckpointId], id: CheckpointId, checkpoint: &Checkpoint) -> V
         "users": state.users,
         "users_without_login": state.users_without_login(),
         "cluster_settings": state.cluster_settings,
+        "group_offsets": state.groups,
         "group_settings": state.group_settings,
     })
 }

@@ -53,14 +53,17 @@ impl Rehearse {
         let archive = Archive::open(runtime, &config.location)?;
         let mut live = None;
         if !self.offline {
-            live = self
-                .bootstrap
-                .client(runtime)
-                .await
-                .inspect_err(|problem| {
-                    output::problem(format_args!("going on without the live cluster: {problem}"))
-                })
-                .ok();
+            match self.bootstrap.client(runtime).await {
+                Ok(client) => live = Some(client),
+                Err(problem) if self.bootstrap.has_address() => {
+                    return Err(format!(
+                        "{problem}; --offline rehearses without the cluster"
+                    ));
+                }
+                Err(problem) => output::problem(format_args!(
+                    "nothing is compared, and `doctor` is not told: {problem}"
+                )),
+            }
         }
 
         let rehearsal = Rehearsal {
