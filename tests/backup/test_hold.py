@@ -13,16 +13,18 @@ from harness.waiting import PATIENCE_SECONDS
 GROUPS = 4_000
 PARTITIONS = 50
 GROUPS_AT_ONCE = 100
-SECONDS = 20
+SECONDS = 15
 
 
 def commit_offsets(cluster: Cluster) -> None:
     admin = AdminClient({"bootstrap.servers": cluster.bootstrap})
     offsets = [TopicPartition("orders", partition, 0) for partition in range(PARTITIONS)]
-    for first in range(0, GROUPS, GROUPS_AT_ONCE):
-        groups = [ConsumerGroupTopicPartitions(f"g{number}", offsets) for number in range(first, first + GROUPS_AT_ONCE)]
-        for answer in [answer for group in groups for answer in admin.alter_consumer_group_offsets([group]).values()]:
-            answer.result()
+    left = [f"g{number}" for number in range(GROUPS)]
+    while left:
+        calls = [admin.alter_consumer_group_offsets([ConsumerGroupTopicPartitions(group, offsets)]) for group in left[:GROUPS_AT_ONCE]]
+        results = [answer.result() for call in calls for answer in call.values()]
+        # A coordinator that is still loading refuses each partition.
+        left = left[GROUPS_AT_ONCE:] + [result.group_id for result in results if any(at.error for at in result.topic_partitions)]
 
 
 def commit_times_ms(producer: Producer) -> list[float]:
@@ -53,7 +55,8 @@ def test_hold() -> None:
         print("\ncommits alone:", summary(commit_times_ms(producer)))
 
         backup = cluster.start("backup", "backup", "run", "--interval=1s", "--to", str(lab.folder / "backup"))
-        backup.until_printed(f"groups: {GROUPS}")
+        backup.until_printed("not saved")
+        assert f"groups: {GROUPS}" in backup.output()
         print("commits beside a backup:", summary(commit_times_ms(producer)))
         backup.kill(signal.SIGTERM)
         print("holds:", summary([int(us) / 1000 for us in re.findall(r"held for (\d+) us", cluster.nodes[1].output())]))

@@ -10,7 +10,7 @@ use milena_backup::verify;
 use milena_backup::writer::Job;
 use milena_client::{
     AclBinding, AclFilter, ConfigChange, Configured, Offset, Operation, PatternType, Permission,
-    ResourceType,
+    Producer, ProducerConfig, ProducerRecord, ResourceType,
 };
 use milena_mirror_client::backups;
 
@@ -37,9 +37,13 @@ pub async fn play(lab: &Lab, kind: u64) {
     let topic = format!("mishap{}", lab.stage.world.serial());
     lab.east.create(&topic, 1, &[]).await;
     let values = Vec::from_iter((0..3).map(|index| format!("<{topic} has {index}>")));
+
+    // It is idempotent, so that a retry does not move the offsets.
+    let producer = Producer::new(&lab.east.client, ProducerConfig::default());
     let mut saved = None;
     for value in &values {
-        lab.write(&topic, value).await;
+        let record = ProducerRecord::new(partition(&topic, 0).topic, value.clone());
+        producer.send(record).await.unwrap().await.unwrap();
         saved = Some(lab.save(&keeping(3_600)).await);
     }
 
