@@ -66,11 +66,13 @@ def test_other_unknown_values_get_a_warning() -> None:
         ({"acls": [{"principal": "ann"}], "logins": LOGINS}, "acls need authorizer"),
         ({"settings": {"log.dirs": "/var/lib/kafka/data,/tmp/kafka-logs"}}, "/tmp/kafka-logs, which is on no volume"),
         ({"env": [{"name": "KAFKA_METADATA_LOG_DIR", "value": "/tmp"}]}, "on no volume"),
+        ({"nodes": 1, "settings": {"offsets.topic.replication.factor": "3"}}, "is 3, but nodes is only 1"),
+        ({"topics": [{"name": "audit"}, {"name": "orders", "replicationFactor": 4}]}, "of orders is 4"),
         ({"authorizer": True}, "would deny the nodes"),
         ({"serviceMonitor": {"enabled": True}, "logins": LOGINS}, "the metrics need a login"),
     ],
 )
-def test_half_a_protection_is_refused(values: dict[str, Any], reason: str) -> None:
+def test_unsafe_values_are_refused(values: dict[str, Any], reason: str) -> None:
     with pytest.raises(AssertionError, match=reason):
         render(**values)
 

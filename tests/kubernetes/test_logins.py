@@ -10,7 +10,7 @@ from harness.lab import run
 from harness.waiting import PATIENCE_SECONDS, until
 
 from .load import login, under_load
-from .release import Release, refused
+from .release import CHART, Release, refused
 
 ANN = {"name": "ann", "secretName": "ann"}
 
@@ -99,6 +99,8 @@ def test_topics_users_and_acls(release: Release) -> None:
     with refused("AUTHORIZATION"):
         write_as_ann("audit", "first")
 
+    with refused("pass the release's values again"):
+        release.helm("upgrade", CHART, "--set=nodes=1")
     with refused("acls[0]"):
         release.upgrade(acls=[{"principal": "ann", "topic": "orders", "operations": ["wirte"]}])
     with refused("its Secret is missing"):

@@ -36,7 +36,7 @@ name for them. The first match counts.
 - ['sourceranges|^external(access)?\.', 'external.type and external.annotations']
 - ['pullsecret', 'image.pullSecrets']
 - ['^image\.digest', 'image.tag, as TAG@DIGEST']
-- ['authoriz|\bacls?\b|superuser', 'authorizer and acls']
+- ['authori[sz]|\bacls?\b|superuser', 'authorizer and acls']
 - ['tls|\bssl|keystore|truststore|\bcert|encrypt', 'tls.secretName and tls.requireClientCertificate']
 - ['sasl|auth|jaas|scram|kerberos|password|\busers?\b|login|security|listeners($|.*protocol)', 'logins.secretName and users']
 - ['tiered', 'the remote.log.* keys of settings']
@@ -119,6 +119,25 @@ name for them. The first match counts.
 {{- if not (regexMatch (printf "^(%s)(/|$)" (join "|" $mounts)) (trim . | clean)) }}
 {{- fail (printf "%s has %s, which is on no volume: leave it out, or use a directory in /var/lib/kafka" $key .) }}
 {{- end }}
+{{- end }}
+{{- end }}
+{{- end -}}
+
+{{/* Fails if a topic could not be created. For an internal one, only its clients would notice. */}}
+{{- define "milena.checkReplicas" -}}
+{{- $factors := dict }}
+{{- range $key, $value := .Values.settings }}
+{{- if hasSuffix ".replication.factor" $key }}
+{{- $_ := set $factors $key $value }}
+{{- end }}
+{{- end }}
+{{- range .Values.topics }}
+{{- $_ := set $factors (print "the replicationFactor of " .name) .replicationFactor }}
+{{- end }}
+
+{{- range $name, $factor := $factors }}
+{{- if gt (int $factor) (int $.Values.nodes) }}
+{{- fail (printf "%s is %v, but nodes is only %v" $name $factor $.Values.nodes) }}
 {{- end }}
 {{- end }}
 {{- end -}}

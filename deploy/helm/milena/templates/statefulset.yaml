@@ -1,6 +1,7 @@
 {{- $unknown := include "milena.unknownValues" . | fromJsonArray }}
 {{- include "milena.checkProtection" . }}
 {{- include "milena.checkDirectories" . }}
+{{- include "milena.checkReplicas" . }}
 {{- range include "milena.groups" . | fromYamlArray }}
 ---
 {{- range $unknown }}

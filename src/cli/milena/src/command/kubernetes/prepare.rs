@@ -62,7 +62,7 @@ pub async fn run(host: &Host) -> Result<(), Problem> {
     let mut loses_voters = false;
     for properties in &running {
         let shared = Shared::parse(&properties.server)?;
-        check_same_cluster(release, &shared, &next)?;
+        check_same_cluster(&shared, &next)?;
         has_fixed_voters |= shared.has_fixed_voters();
         loses_voters |= shared.controllers().len() > next.controllers().len();
     }
@@ -182,7 +182,7 @@ fn check_majority_is_down(release: &Release, live: &Live) -> Result<(), Problem>
     Ok(())
 }
 
-fn check_same_cluster(release: &Release, running: &Shared, next: &Shared) -> Result<(), Problem> {
+fn check_same_cluster(running: &Shared, next: &Shared) -> Result<(), Problem> {
     if running.controllers().first() != next.controllers().first() {
         return Err(
             "the controllers cannot move: separateControllers.enabled and clusterDomain must \
@@ -196,11 +196,8 @@ fn check_same_cluster(release: &Release, running: &Shared, next: &Shared) -> Res
         return Err("the data cannot move: metadata.log.dir and the first of log.dirs must stay as they are".to_owned());
     }
 
-    // A single node stops for every upgrade anyway.
-    if release.members().count() > 1 {
-        running.check_reaches(next)?;
-    }
-    Ok(())
+    // Also for a single node, or an upgrade that forgets its values would drop the logins.
+    running.check_reaches(next)
 }
 
 /// The next login may not work yet, and the running pods may have none, so both are tried.

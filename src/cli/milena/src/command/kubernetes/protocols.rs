@@ -51,7 +51,8 @@ impl Shared {
                 if before != after {
                     return Err(format!(
                         "old and new pods could not reach each other: the listener {listener} is \
-                         {before} now, and would be {after}. Take logins.stage through offer, use \
+                         {before} now, and would be {after}. If you meant no such change, pass the \
+                         release's values again. Take logins.stage through offer, use \
                          and require, one upgrade for each. For another change of protocols, delete \
                          the StatefulSets first, which stops the cluster and keeps its volumes"
                     ));
