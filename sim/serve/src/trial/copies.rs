@@ -254,6 +254,19 @@ impl Round {
 /// While one of these exists, all copies are frozen.
 pub(super) struct Pause<'r>(&'r Round);
 
+impl Pause<'_> {
+    /// Lets the program run for a moment, unless another pause holds it. The world stands still
+    /// meanwhile: on a busy machine, its own sleeps can be off by more than a batch takes.
+    pub fn run_for(&self, span: Duration) {
+        let Pause(round) = self;
+        if round.pauses.get() == 1 {
+            round.with_processes(Process::thaw);
+            std::thread::sleep(span);
+            round.with_processes(Process::freeze);
+        }
+    }
+}
+
 impl Drop for Pause<'_> {
     fn drop(&mut self) {
         let Pause(round) = self;

@@ -15,14 +15,14 @@ use super::input::WAVES;
 use super::results::Item;
 use super::round::{POLL_INTERVAL, Round};
 use super::settle::{BATCHING, SHORT_SILENCE};
-use super::timing::{Moment, POLL_TIMEOUT};
+use super::timing::{Moment, POLL_TIMEOUT, STEP, STEPS_MAX};
 use crate::aim::{Caught, Point};
 use crate::judge::{Dialect, Event};
 
 /// The waves of each of the three bursts.
 const BURST: usize = 3;
-/// How long before a timer's commit the work on the second and on the third burst begins.
-const LEADS: [Duration; 2] = [Duration::from_millis(70), Duration::from_millis(30)];
+/// How long before a timer's commit the work on a burst begins.
+const LEAD: Duration = Duration::from_millis(60);
 /// The default interval of automatic commits.
 const AUTO_COMMIT_INTERVAL: Duration = Duration::from_secs(5);
 /// The time in which a request that has left the program takes effect.
@@ -85,7 +85,7 @@ impl Round {
 
             // Where results cannot be traced, a commit in the middle of a burst is the best guess.
             let is_blind = !baseline.is_traced || self.options().check.is_some();
-            if is_blind && self.fed_waves.get() > 2 * BURST {
+            if is_blind && self.fed_waves.get() > BURST {
                 return Ok((commit, pause));
             }
             if self.tally.borrow().examined_commits == COMMITS_MAX {
@@ -148,37 +148,51 @@ impl Round {
             first_commit.take()
         };
 
-        // Nobody knows yet when the timer fires. After a pause of its interval, it fires at once.
-        match stall_for(baseline) {
-            Some(interval) => {
-                let _pause = self
-                    .pause_at(Moment::Polled(LEADS[1]), BURST, baseline)
-                    .await?;
-                self.sleep(interval).await;
-                first_commit.set(None);
-                self.mark_progress();
-            }
-            None => self.feed_at_once(BURST).await?,
-        }
-
-        for lead in LEADS {
-            if self.fed_waves.get() == WAVES {
-                break;
-            }
-            let (Some(fired), Some(interval)) = (next_commit().await, baseline.timer) else {
-                self.feed_at_once(BURST).await?;
-                continue;
+        // After a pause of its interval, a timer fires at once.
+        let stall_at = async |moment, interval: Option<Duration>| {
+            let Some(interval) = interval else {
+                return self.feed_at_once(BURST).await;
             };
 
-            let run_up = POLL_TIMEOUT.min(interval / 2);
-            let mut due = fired + interval;
-            while due < self.served.elapsed() + run_up + lead {
-                due += interval;
-            }
-            self.sleep(due - lead - run_up - self.served.elapsed())
-                .await;
-            self.begin_work_at(due - lead, BURST).await?;
+            let pause = self.pause_at(moment, BURST, baseline).await?;
+            self.sleep(interval).await;
             first_commit.set(None);
+            for _ in 0..STEPS_MAX {
+                pause.run_for(STEP);
+                if self.wait(IN_FLIGHT, || first_commit.get().is_some()).await {
+                    break;
+                }
+            }
+            self.mark_progress();
+            Ok(())
+        };
+        stall_at(Moment::Polled(LEAD / 2), stall_for(baseline)).await?;
+
+        // Work that is one long wait is over after such a pause. So the second burst begins just
+        // before the timer is due by itself.
+        let has_input = || self.fed_waves.get() < WAVES;
+        match (next_commit().await, baseline.timer) {
+            (Some(fired), Some(interval)) if has_input() => {
+                let run_up = POLL_TIMEOUT.min(interval / 2);
+                let mut due = fired + interval;
+                while due < self.served.elapsed() + run_up + LEAD {
+                    due += interval;
+                }
+                self.sleep(due - LEAD - run_up - self.served.elapsed())
+                    .await;
+                drop(self.pause_before_work(due - LEAD, BURST).await?);
+                first_commit.set(None);
+            }
+            _ => self.feed_at_once(BURST).await?,
+        }
+
+        // The third burst goes by the results, and so needs no luck on a busy machine.
+        if has_input() {
+            next_commit().await;
+            let interval = baseline
+                .timer
+                .filter(|interval| *interval <= AUTO_COMMIT_INTERVAL);
+            stall_at(Moment::FirstResult, interval).await?;
         }
 
         // A program may commit only at the end of its input.

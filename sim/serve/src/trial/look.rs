@@ -188,6 +188,7 @@ impl Round {
     /// Looks only at the results, while the program is paused. If it `is_committing` a transaction,
     /// the records of open transactions count.
     pub async fn glance(&self, baseline: &Baseline, is_committing: bool) -> Result<Look, String> {
+        let _turn = self.glancing.lock().await;
         let mut look = self.begin_look()?;
         let written = baseline.look.written_topics();
         (look.logs, _) =

@@ -33,7 +33,7 @@ impl Round {
         let moments = [
             Moment::FirstResult,
             Moment::Polled(INTO_WORK * (wave as u32 + 1)),
-            Moment::Fetched(MOMENT * wave as u32),
+            Moment::Fetched(MOMENT * (wave as u32 + 1)),
         ];
         for moment in moments {
             let pause = self.pause_at(moment, 3, baseline).await?;

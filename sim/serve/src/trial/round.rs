@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use milena_client::{Client, Producer, ProducerConfig, ProducerRecord};
-use milena_runtime::sync::mpsc;
+use milena_runtime::sync::{Mutex, mpsc};
 
 use super::input::WAVES;
 use super::look::{Decoded, Ending};
@@ -53,6 +53,8 @@ pub(super) struct Round {
     #[cfg(feature = "registry")]
     pub schemas: Option<Schemas>,
     pub decoded: RefCell<Decoded>,
+    /// Held during a glance, since all queries print to one file.
+    pub glancing: Mutex<()>,
 
     /// Whether nothing has disturbed the program so far.
     pub is_quiet: Cell<bool>,
@@ -110,6 +112,7 @@ impl Round {
             #[cfg(feature = "registry")]
             schemas: None,
             decoded: RefCell::default(),
+            glancing: Mutex::default(),
             is_quiet: Cell::new(true),
             has_struck: Cell::new(false),
             is_striking: Cell::new(false),

@@ -14,7 +14,9 @@ use crate::judge::Event;
 /// Most polls that collect a batch give up after a second.
 pub(super) const POLL_TIMEOUT: Duration = Duration::from_millis(1_100);
 /// The time in which a client reads a reply, and the time that a program runs between two glances.
-const STEP: Duration = Duration::from_millis(12);
+pub(super) const STEP: Duration = Duration::from_millis(12);
+/// How many steps a program gets for what it should do at once.
+pub(super) const STEPS_MAX: usize = 8;
 /// How long a client may take to fetch new records.
 const FETCH_WAIT: Duration = Duration::from_millis(700);
 
@@ -39,33 +41,40 @@ impl Round {
     ) -> Result<Pause<'_>, String> {
         match moment {
             Moment::Fetched(delay) => {
+                let pause = self.pause();
                 self.deliver(waves).await?;
-                self.sleep(delay).await;
+                pause.run_for(delay);
+                Ok(pause)
             }
             Moment::Polled(delay) => {
-                self.begin_work_at(self.served.elapsed() + POLL_TIMEOUT, waves)
+                let pause = self
+                    .pause_before_work(self.served.elapsed() + POLL_TIMEOUT, waves)
                     .await?;
-                self.sleep(delay).await;
+                pause.run_for(delay);
+                Ok(pause)
             }
-            Moment::FirstResult => return self.pause_at_first_result(waves, baseline).await,
+            Moment::FirstResult => self.pause_at_first_result(waves, baseline).await,
         }
-        Ok(self.pause())
     }
 
-    /// Feeds `waves` so that the program works on them from `time` on.
+    /// Feeds `waves`, and returns at `time`. The program works on them as soon as the pause ends.
     ///
     /// A poll may return at its first record, or wait for a full batch until its timeout. So the
     /// program gets some records, and is paused. When it wakes, a poll that was waiting has timed out
     /// and returns them. A program that has finished them already finds the last wave in its socket.
-    pub async fn begin_work_at(&self, time: Duration, waves: usize) -> Result<(), String> {
+    pub async fn pause_before_work(
+        &self,
+        time: Duration,
+        waves: usize,
+    ) -> Result<Pause<'_>, String> {
+        let pause = self.pause();
         self.deliver(waves - 1).await?;
-        self.sleep(STEP).await;
+        pause.run_for(STEP);
 
-        let _pause = self.pause();
         self.feed_at_once(1).await?;
         self.sleep(time.saturating_sub(self.served.elapsed())).await;
         self.mark_progress();
-        Ok(())
+        Ok(pause)
     }
 
     /// Feeds `waves` together, and waits until the first of their records are fetched.
@@ -74,6 +83,9 @@ impl Round {
         self.feed_at_once(waves).await?;
         self.wait(FETCH_WAIT, || self.latest(Event::is_fetch) != before)
             .await;
+
+        // The replies of the other nodes follow.
+        self.sleep(STEP).await;
         Ok(())
     }
 
@@ -84,17 +96,17 @@ impl Round {
     ) -> Result<Pause<'_>, String> {
         let pause = self.pause();
         let before = self.glance(baseline, true).await?.results.items;
-        drop(pause);
-
         self.deliver(waves).await?;
+
         let deadline = self.served.elapsed() + BATCHING;
-        loop {
+        for step in 1.. {
+            pause.run_for(STEP);
             self.sleep(STEP).await;
-            let pause = self.pause();
             let now = self.glance(baseline, true).await?.results.items;
-            if now != before || self.served.elapsed() > deadline {
-                return Ok(pause);
+            if now != before || (step >= STEPS_MAX && self.served.elapsed() > deadline) {
+                break;
             }
         }
+        Ok(pause)
     }
 }
