@@ -1,6 +1,6 @@
 //! The causes of findings, and their cures.
 
-use super::{Event, Transcript};
+use super::{Action, Event, Transcript};
 
 /// Why records were harmed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -129,6 +129,9 @@ impl Cause {
         let is_idempotent = write.is_some_and(|write| write.is_idempotent);
         let is_transactional = write.is_some_and(|write| write.is_transactional);
         let commits_outside = is_transactional && !transcript.has_transactional_commits;
+        let has_asked_for_end = events
+            .iter()
+            .any(|event| matches!(event.action, Action::LookedUp { is_end: true }));
         let is_shared = events
             .iter()
             .any(|event| transcript.is_shared(event.place.topic()));
@@ -154,7 +157,8 @@ impl Cause {
                                      `unclean.leader.election.enable=false`."
                 .to_owned(),
             Cause::FailedWrite if transcript.positions.is_empty() => format!(
-                "Check {}. After an error, send again, or report the failure.",
+                "Check {}. After an error, send again, or report the failure. Mark a record as \
+                 sent only when it is acknowledged.",
                 spelling.delivery_result
             ),
             Cause::FailedWrite => format!(
@@ -162,7 +166,10 @@ impl Cause {
                  automatic one when the consumer closes.",
                 spelling.delivery_result
             ),
-            Cause::AbortedWrite => "After an abort, go back to the committed offsets.".to_owned(),
+            Cause::AbortedWrite => {
+                "After an abort, seek each partition back to its committed offset, or exit."
+                    .to_owned()
+            }
             Cause::UnconfirmedWrite => format!(
                 "Check {} before you answer the caller, or mark the record as sent.",
                 spelling.delivery_result
@@ -175,6 +182,10 @@ impl Cause {
             Cause::DroppedInput => format!(
                 "Look for an error that is only logged, or a buffer that is not flushed. {commit_late}"
             ),
+            Cause::CommitAtShutdown if is_shared => {
+                "At SIGTERM, finish or release the records of the last poll before you commit."
+                    .to_owned()
+            }
             Cause::CommitAtShutdown => format!(
                 "At SIGTERM, finish and flush the work in hand before the consumer commits or \
                  closes, or leave that work uncommitted. {}",
@@ -194,7 +205,13 @@ impl Cause {
             Cause::ResetToLatest if transcript.has_changed_group() => {
                 "Use the same group id at each start.".to_owned()
             }
-            Cause::ResetToLatest => format!("Use {}.", spelling.earliest),
+            Cause::ResetToLatest => {
+                format!("Use {}, and do not seek to the end.", spelling.earliest)
+            }
+            Cause::SkippedInput if has_asked_for_end => {
+                "Go on exactly at the committed offset: do not seek to the end, and add nothing."
+                    .to_owned()
+            }
             Cause::SkippedInput => "Go on exactly one past the last record whose result is \
                                     stored. A committed offset is that place already: add nothing, \
                                     and seek no further. Save an offset of your own together with \

@@ -245,6 +245,8 @@ fn timer_of(transcript: &Transcript) -> Option<Duration> {
     let unit = match ms {
         ..850 => 100,
         850..2_750 => 500,
+        // A busy machine blurs the measurement, and most clients have 5 s by default.
+        3_500..6_500 => 5_000,
         _ => 1_000,
     };
     (longest >= TIMER_MIN).then(|| Duration::from_millis((ms + unit / 2) / unit * unit))

@@ -14,6 +14,8 @@ use super::results::{Item, QUERY};
 
 /// A link must identify at least this many inputs, unless there are fewer.
 const LINKED_MIN: usize = 3;
+/// Before the name of a field, it stands for the digits at the end of a word there.
+const NUMBER_IN: &str = "the number in ";
 
 /// Where a word stands.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -157,6 +159,22 @@ impl Origins {
             }
         }
 
+        // A column of customers names groups of inputs, though customer 2 looks like order 2.
+        let mut specific = BTreeSet::new();
+        for (column, word) in results.iter().flat_map(|result| words(result)) {
+            let is_shared = self
+                .owners
+                .get(&word)
+                .is_some_and(|owners| owners.values().any(Option::is_none));
+            if !is_shared {
+                specific.insert((column.field, column.position));
+            }
+        }
+        candidates.retain(|(column, _), _| {
+            let field = column.field.trim_start_matches(NUMBER_IN);
+            specific.contains(&(field.to_owned(), column.position))
+        });
+
         for ((column, of_input), origins) in candidates {
             let inputs = self
                 .inputs
@@ -242,7 +260,7 @@ fn split(item: &Item, fields: Vec<(String, String)>) -> Vec<(Column, String)> {
                 .map(|number| number.to_string())
                 .filter(|number| number != run)
             {
-                let field = format!("the number in {field}");
+                let field = format!("{NUMBER_IN}{field}");
                 words.push((
                     Column {
                         field,
@@ -292,6 +310,15 @@ mod tests {
             item
         };
         assert_eq!(learn(in_topic).of(&in_topic(20)), Some(19));
+    }
+
+    #[test]
+    fn the_sum_of_a_customer_has_no_origin() {
+        for prefix in ["c", ""] {
+            let sums = Vec::from_iter((0..6).map(|number| line(&format!("{prefix}{number}|2900"))));
+            let origins = Origins::learn((1..=60).map(order).collect(), &Vec::from_iter(&sums));
+            assert_eq!(origins.of(&sums[2]), None);
+        }
     }
 
     #[test]

@@ -140,7 +140,7 @@ pub(super) fn with_last_output(sentence: &str, path: &Path) -> String {
     let text = String::from_utf8_lossy(&bytes);
     let lines: Vec<&str> = text.trim_end().lines().collect();
     if lines.is_empty() {
-        return format!("{sentence}\n  (it has printed nothing)");
+        return format!("{sentence}\n  ({} is empty)", path.display());
     }
 
     let last = &lines[lines.len().saturating_sub(TAIL_LINES)..];

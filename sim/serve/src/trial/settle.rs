@@ -199,6 +199,8 @@ impl Round {
                             | Cause::ResetToLatest
                             | Cause::EarlyCommit
                             | Cause::CommitAtShutdown
+                            | Cause::DroppedAtRebalance
+                            | Cause::DroppedInput
                     )
                     .then_some(2 * settle)
                 }

@@ -66,7 +66,7 @@ impl Round {
                 .point()
                 .expect("the other faults have rounds of their own");
             let caught = self.catch(point, is_meant).await;
-            self.strike(baseline, strike, caught).await?;
+            self.strike(strike, caught).await?;
             pending().await
         };
 
@@ -143,12 +143,7 @@ impl Round {
     }
 
     /// Causes the fault at the exchange that is `caught`, and returns when it is over.
-    async fn strike(
-        &self,
-        baseline: &Baseline,
-        strike: &Strike,
-        caught: Caught,
-    ) -> Result<(), String> {
+    async fn strike(&self, strike: &Strike, caught: Caught) -> Result<(), String> {
         self.mark_struck();
         self.is_striking.set(true);
 
@@ -167,12 +162,8 @@ impl Round {
             Fault::KillBeforeCommit => self.kill_at(caught, "before its commit arrives").await?,
             Fault::KillBeforeProduce => {
                 self.served.note(format!("a write of {peer} is held up"));
-                let limit = if baseline.reads() {
-                    UNTIL_AUTO_COMMIT
-                } else {
-                    UNTIL_LATER_WRITES
-                };
-                self.wait(limit, || self.has_committed_all_fed()).await;
+                self.wait(UNTIL_AUTO_COMMIT, || self.has_committed_all_fed())
+                    .await;
                 self.kill_at(caught, "before its write arrives").await?;
             }
             Fault::RollingDeploy => self.terminate_at(caught).await?,
