@@ -269,7 +269,13 @@ async fn check_transactions(
                 && source.is_none()
                 && is_in(wave, partition.topic.as_str())
             {
-                audit.add(Kind::Loss, format!("{partition}: the transaction from offset {start} is open, so a failover aborts it"));
+                audit.add(
+                    Kind::Loss,
+                    format!(
+                        "{partition}: the transaction from offset {start} is open, so a \
+                         failover aborts it"
+                    ),
+                );
             }
             if producer.coordinator_epoch >= 0 || producer.transaction_start.is_some() {
                 written

@@ -111,8 +111,16 @@ fn with_copies(scope: &Scope<'_>, audit: &mut Audit) -> Topics {
         let kind = kind_for(name.as_str());
         match copies.get(name.as_str()) {
             None => audit.add(kind, format!("topic {name} has no copy")),
-// A forgotten producer creates a retired topic again.
-Some(copy) if !copy.origin.has_source(topic.id) && scope.is_cut_over(name.as_str()) => audit.add(Kind::Loss, format!("topic {name} was created again at the source, and its records are only there")),
+            // A forgotten producer creates a retired topic again.
+            Some(copy) if !copy.origin.has_source(topic.id) && scope.is_cut_over(name.as_str()) => {
+                audit.add(
+                    Kind::Loss,
+                    format!(
+                        "topic {name} was created again at the source, and its records \
+                         are only there"
+                    ),
+                )
+            }
             Some(copy) if !copy.origin.has_source(topic.id) => {
                 audit.add(kind, format!("{name}: {}", Trouble::Recreated))
             }

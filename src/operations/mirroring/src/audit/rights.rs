@@ -34,7 +34,11 @@ pub(super) async fn check(scope: &Scope<'_>, groups: &[String], audit: &mut Audi
                 .iter()
                 .any(|acl| acl.permission == Permission::Allow && concerns(scope, groups, acl)) =>
         {
-            audit.add(Kind::WiderRight, "the grants here may be wider: to compare them needs Describe on the source cluster");
+            audit.add(
+                Kind::WiderRight,
+                "the grants here may be wider: to compare them needs Describe on the \
+                 source cluster",
+            );
         }
         (Rights::NoAuthorizer, Rights::NoAuthorizer) => {}
         (Rights::NoAuthorizer, _) => audit.add(

@@ -272,7 +272,10 @@ async fn readers(target: &Client, forward: &MirrorReport, tails: &[Tail]) -> Res
         if found.offsets.contains_key(&id)
             || assigned.any(|partition| has_tail(partition.topic.as_str()))
         {
-            readers.push(format!("group {id} reads a topic that loses its tail: stop its members, and repeat the command"));
+            readers.push(format!(
+                "group {id} reads a topic that loses its tail: stop its members, and \
+                 repeat the command"
+            ));
         }
     }
     Ok(readers)
@@ -453,8 +456,8 @@ fn first_unready(
 
 fn created_anew(topic: &TopicName) -> String {
     format!(
-        "topic {topic} was created anew on the old site, and takes writes: stop its producers, save \
-         its records, delete it, and repeat the command"
+        "topic {topic} was created anew on the old site, and takes writes: stop its producers, \
+         save its records, delete it, and repeat the command"
     )
 }
 

@@ -37,8 +37,9 @@ pub(super) fn report(broker: &Broker, access: &Access) -> DescribeConfigsRespons
 /// Whether `request` asks topics for nothing but [`ORIGIN_KEY`].
 pub(super) fn asks_for_status(request: &DescribeConfigsRequest) -> bool {
     let asks = |resource: &DescribeConfigsResource| {
+        let keys = resource.configuration_keys.as_deref();
         resource.resource_type == ConfigResource::TOPIC
-            && matches!(resource.configuration_keys.as_deref(), Some([key]) if key.as_str() == ORIGIN_KEY)
+            && matches!(keys, Some([key]) if key.as_str() == ORIGIN_KEY)
     };
     (1..=STATUS_TOPICS_MAX).contains(&request.resources.len()) && request.resources.iter().all(asks)
 }
