@@ -129,6 +129,20 @@ def check_two_files_need_a_choice(engine: Engine) -> None:
         assert "with 3 partitions" in run("kcat", "-L", "-b", BROKER)
 
 
+def check_scripts_for_the_example_file(engine: Engine) -> None:
+    file = "/opt/kafka/config/server.properties"
+    with Container(engine, "broker", read_only=False) as container:
+        formatting = f"kafka-storage.sh format --standalone -t $(kafka-storage.sh random-uuid) -c {file}"
+        container.start(ADVERTISED, ["sh", "-c", f"{formatting} && exec kafka-server-start.sh {file}"])
+        container.wait_for_log(READY)
+        stock_client.write(BROKER, "one")
+        assert container.execute("kafka-run-class.sh", "kafka.tools.GetOffsetShell", "--broker-list", BROKER) == "letters:0:1\n"
+        container.stop()
+
+        container.start({}, ["sh", "-c", f"sed -i s/PLAINTEXT/SSL/ {file} && /etc/kafka/docker/run"])
+        assert "no lines to replace" in refusal(container)
+
+
 def check_tools_and_older_variables(engine: Engine) -> None:
     with Container(engine, "broker", read_only=False) as container:
         container.write("/docker-entrypoint-initdb.d/more.sh", "echo num.partitions=4 >>/etc/kafka/server.properties; exit 0")
@@ -172,6 +186,7 @@ CHECKS = [
     check_a_volume_of_another_user_names_the_cure,
     check_a_mounted_file_demands_logins,
     check_two_files_need_a_choice,
+    check_scripts_for_the_example_file,
     check_tools_and_older_variables,
     check_the_printed_lines_join_brokers,
 ]

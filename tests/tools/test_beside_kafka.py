@@ -126,6 +126,7 @@ def test_offsets(pair: Pair, server: str) -> None:
         "--topic-partitions {orders|a-.*|}:{1|1-3|2-|-2}{|,orders} {|--exclude-internal-topics}",
     ):
         pair.compare(f"get-offsets {server} {line}")
+    pair.compare(f"get-offsets {server.replace('127.0.0.1', '')} --topic orders")
     pair.check()
 
 

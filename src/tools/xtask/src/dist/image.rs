@@ -25,6 +25,7 @@ const SCRIPTS: &[(&str, &str)] = &[
     ("confluent-run", "etc/confluent/docker/run"),
     ("settings", "usr/lib/milena/settings"),
     ("volumes", "usr/lib/milena/volumes"),
+    ("kafka-run-class", "usr/bin/kafka-run-class"),
     ("kafka-server-start", "usr/bin/kafka-server-start"),
     ("kafka-storage", "usr/bin/kafka-storage"),
     ("nc", "usr/bin/nc"),
@@ -47,8 +48,12 @@ const EMPTY_FILES: &[&str] = &[
     "etc/kafka/kafka.properties",
     "etc/kafka/kraft/server.properties",
     "etc/kafka/server.properties",
+    "opt/bitnami/kafka/config/consumer.properties",
+    "opt/bitnami/kafka/config/producer.properties",
     "opt/bitnami/kafka/config/server.properties",
     "opt/kafka/config/kraft/server.properties",
+    "opt/kafka/config/consumer.properties",
+    "opt/kafka/config/producer.properties",
     "opt/kafka/config/server.properties",
 ];
 

@@ -33,7 +33,10 @@ pub fn add_off_the_path(files: &mut Tree) {
 pub fn add_to_image(files: &mut Tree) {
     files.link("usr/bin/cub", "milena");
 
-    for tool in TOOLS.into_iter().chain(["kafka-server-start"]) {
+    for tool in TOOLS
+        .into_iter()
+        .chain(["kafka-run-class", "kafka-server-start"])
+    {
         if !files.contains(&format!("usr/bin/{tool}")) {
             files.link(&format!("usr/bin/{tool}"), "milena");
         }

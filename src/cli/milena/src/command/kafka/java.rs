@@ -14,6 +14,19 @@ pub fn or_null(text: Option<&str>) -> &str {
     text.unwrap_or("null")
 }
 
+/// A list of addresses without its empty entries. To Java, an empty host is this machine.
+pub fn addresses(list: &str) -> String {
+    let entries = list
+        .split(',')
+        .map(str::trim)
+        .filter(|entry| !entry.is_empty());
+    let complete = entries.map(|entry| match entry.strip_prefix(':') {
+        Some(port) => format!("localhost:{port}"),
+        None => entry.to_owned(),
+    });
+    join(complete, ",")
+}
+
 /// `DescribeConfigs` as `DESCRIBE_CONFIGS`.
 pub fn constant(name: &str) -> String {
     let mut constant = String::new();

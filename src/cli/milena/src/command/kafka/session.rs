@@ -13,6 +13,7 @@ use milena_wire::messages::describe_cluster_response::{
 };
 
 use super::failure::{Outcome, check};
+use super::java::addresses;
 use crate::command::contact;
 
 /// How long Kafka's tools try. Containers that create topics rely on it to wait for the broker.
@@ -65,8 +66,7 @@ impl Brokers {
 
     pub fn servers(&self) -> Outcome<&str> {
         let servers = self.bootstrap_server.as_deref();
-        let servers = servers.ok_or("--bootstrap-server must be specified")?;
-        Ok(servers.trim().trim_end_matches(','))
+        Ok(servers.ok_or("--bootstrap-server must be specified")?)
     }
 
     pub async fn connect(&self, runtime: &Runtime, patience: Duration) -> Outcome<Session> {
@@ -117,7 +117,8 @@ impl Session {
         let patience = config.api_timeout;
         let security = file.security().load(runtime).await;
         let security = security.map_err(|error| file.problem(error))?;
-        let client = Client::with_security(runtime, brokers(servers)?, config, security);
+        let client =
+            Client::with_security(runtime, brokers(&addresses(servers))?, config, security);
 
         let first_contact = Box::pin(contact::reach(&client, patience));
         contact::wait_for(runtime, servers, first_contact).await?;

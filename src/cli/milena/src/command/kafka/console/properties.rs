@@ -8,6 +8,7 @@ use milena_terminal::input::sources;
 use milena_terminal::output;
 
 use crate::command::kafka::failure::Outcome;
+use crate::command::kafka::java::addresses;
 
 pub type Values = BTreeMap<String, String>;
 
@@ -28,7 +29,7 @@ pub fn of_client(servers: &str, file: Option<&String>, typed: &[String]) -> Outc
     file.add(pairs(typed))?;
 
     let mut values = file.values;
-    values.insert("bootstrap.servers".to_owned(), servers.to_owned());
+    values.insert("bootstrap.servers".to_owned(), addresses(servers));
     set_default(&mut values, "allow.auto.create.topics", "true");
     // Kafka's tools replace them too.
     values.retain(|key, _| !key.ends_with("serializer"));
