@@ -141,6 +141,9 @@ def check_scripts_for_the_example_file(engine: Engine) -> None:
 
         container.start({}, ["sh", "-c", f"sed -i s/PLAINTEXT/SSL/ {file} && /etc/kafka/docker/run"])
         assert "no lines to replace" in refusal(container)
+        container.write(file, "sasl.enabled.mechanisms=PLAIN")
+        container.start(ADVERTISED)
+        assert "but no listeners" in refusal(container)
 
 
 def check_tools_and_older_variables(engine: Engine) -> None:
