@@ -101,6 +101,8 @@ def test_topics_users_and_acls(release: Release) -> None:
 
     with refused("pass the release's values again"):
         release.helm("upgrade", CHART, "--set=nodes=1")
+    with refused("no ACL would count"):
+        release.helm("upgrade", CHART, "--set=nodes=1,logins.secretName=nodes")
     with refused("acls[0]"):
         release.upgrade(acls=[{"principal": "ann", "topic": "orders", "operations": ["wirte"]}])
     with refused("its Secret is missing"):
@@ -124,6 +126,13 @@ def test_topics_users_and_acls(release: Release) -> None:
     assert "by-hand" in release.milena("acl", "list")
     assert sorted(release.read("orders")) == ["first", "second", "third"]
     assert release.pod(0) is pod
+
+    release.set_secret("nodes", {"password": "another"})
+    with refused("delete all pods at once"):
+        release.upgrade()
+    release.lose_pods(0)
+    release.until_ready(0)
+    release.upgrade(authorizer=False)
 
 
 def test_certificates_everywhere(release: Release) -> None:

@@ -48,8 +48,8 @@ logins:
   stage: require
   # Accepts `settings` that demand a login only of clients outside Kubernetes.
   allowAnonymousInside: false
-# Denies users all that no ACL allows.
-authorizer: false
+# Denies users all that no ACL allows. Once it is true, only false turns it off.
+authorizer: null
 
 # Such as { name: orders, partitions: 6, replicationFactor: 3, settings: { retention.ms: "86400000" } }.
 topics: []

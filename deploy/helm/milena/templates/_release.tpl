@@ -12,6 +12,7 @@ groups:
     layout: {{ include "milena.layout" (list $ .) }}
   {{- end }}
 probationSeconds: {{ .Values.probationSeconds | default 20 | int }}
+authorizer: {{ toJson .Values.authorizer }}
 declared: {{ include "milena.declared" . }}
 {{- if (.Values.recovery).enabled }}
 recovery: {{ toJson .Values.recovery }}

@@ -19,6 +19,8 @@ use super::state::FOUNDED_FILE;
 
 const SERVER_FILE: &str = "/etc/milena/server.properties";
 pub const CLIENT_FILE: &str = "/etc/milena/client.properties";
+/// How properties name the password of the nodes.
+pub const PASSWORD_REFERENCE: &str = "${chart:NODES_PASSWORD}";
 
 /// Becomes `milena serve`, and so returns only an error.
 pub fn run() -> Result<(), Problem> {
@@ -74,7 +76,7 @@ pub fn write(path: &str, content: &str) -> Result<(), Problem> {
 /// Writes the properties of `pod`, and returns the options that read them.
 fn write_settings(layout: &Layout, pod: &str) -> Result<Vec<String>, Problem> {
     let shared = variable(SERVER_PROPERTIES)?;
-    if shared.contains("${chart:NODES_PASSWORD}") {
+    if shared.contains(PASSWORD_REFERENCE) {
         check_password(&variable("NODES_PASSWORD").unwrap_or_default())?;
     }
 

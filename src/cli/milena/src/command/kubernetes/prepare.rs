@@ -60,11 +60,19 @@ pub async fn run(host: &Host) -> Result<(), Problem> {
     let next = Shared::parse(&variable(SERVER_PROPERTIES)?)?;
     let mut has_fixed_voters = false;
     let mut loses_voters = false;
+    let mut has_authorizer = !running.is_empty();
     for properties in &running {
         let shared = Shared::parse(&properties.server)?;
         check_same_cluster(&shared, &next)?;
         has_fixed_voters |= shared.has_fixed_voters();
         loses_voters |= shared.controllers().len() > next.controllers().len();
+        has_authorizer &= shared.has_authorizer();
+    }
+    if has_authorizer && !next.has_authorizer() && release.authorizer != Some(false) {
+        return Err(
+            "no ACL would count any more: if you mean that, upgrade with authorizer=false"
+                .to_owned(),
+        );
     }
 
     let mut storage = Vec::new();
@@ -83,6 +91,12 @@ pub async fn run(host: &Host) -> Result<(), Problem> {
         Ok(cluster) => {
             cluster.check_id(&variable("CLUSTER_ID")?).await?;
             members.check_shrink(cluster).await?;
+        }
+        Err(problem) if is_password_refused(&running, problem) => {
+            return Err(format!(
+                "the running nodes do not have the password of logins.secretName: restore it, or \
+                 delete all pods at once ({problem})"
+            ));
         }
         Err(problem) if has_fixed_voters => {
             return Err(format!(
@@ -216,6 +230,14 @@ async fn connect(runtime: &Runtime, running: &[&Properties]) -> Result<Cluster, 
         Cluster::connect(runtime, &candidates).await
     })
     .await
+}
+
+/// Whether this Job has failed to log in as a node. A new pod could not join then.
+fn is_password_refused(running: &[&Properties], problem: &str) -> bool {
+    problem.contains("authentication failed")
+        && running
+            .iter()
+            .all(|properties| properties.client.contains(node::PASSWORD_REFERENCE))
 }
 
 /// The content of the ConfigMap that the pods of an earlier chart mount, if there may be such pods.

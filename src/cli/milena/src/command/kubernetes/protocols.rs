@@ -25,6 +25,11 @@ impl Shared {
         self.0.contains_key(FIXED_VOTERS)
     }
 
+    pub fn has_authorizer(&self) -> bool {
+        self.list("authorizer.class.name")
+            .any(|name| !name.is_empty())
+    }
+
     /// The hosts of the controllers.
     pub fn controllers(&self) -> Vec<&str> {
         let addresses = self

@@ -26,6 +26,8 @@ pub struct Release {
     pub groups: Vec<Group>,
     /// How long all pods must have been ready before the next one stops.
     pub probation_seconds: u64,
+    /// `None` if the values leave it out, perhaps by mistake.
+    pub authorizer: Option<bool>,
     pub declared: Declared,
     pub recovery: Option<Recovery>,
 }
