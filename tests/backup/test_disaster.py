@@ -14,7 +14,7 @@ from harness.cluster import Cluster
 from harness.lab import Lab, Process, run
 from harness.minio import Minio
 from harness.waiting import until
-from mirror.test_from_kafka import KEYS, Tally
+from mirror.applications import KEYS, Tally
 
 from .store import config_for
 

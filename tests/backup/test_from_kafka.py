@@ -8,8 +8,8 @@ from aged_cluster import NEWEST, OLDEST
 from harness import programs
 from harness.cluster import Cluster
 from harness.lab import Lab, Process, run
+from mirror.applications import Tally
 from mirror.source import Kafka
-from mirror.test_from_kafka import Tally
 
 
 def facts(brokers: str) -> dict[str, object]:
