@@ -462,7 +462,7 @@ SCENES = [
 def main() -> None:
     scenes = {scene.__name__: scene for scene in SCENES}
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--binary", help="default: builds the release binary")
+    parser.add_argument("--binary", default=os.environ.get("MILENA"), help="default: $MILENA, or a release build")
     parser.add_argument("scenes", nargs="*", metavar="SCENE", help=", ".join(scenes))
     options = parser.parse_args()
     if not options.binary:
