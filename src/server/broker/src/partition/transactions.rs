@@ -55,6 +55,10 @@ impl Partition {
         if is_open(log, batch) {
             return Ok(None);
         }
+        if is_fenced(log, batch) {
+            // A verification could begin a transaction for a batch that is then refused.
+            return Err(ErrorCode::InvalidProducerEpoch);
+        }
 
         let now = self.runtime.clock.now();
         self.verifications
