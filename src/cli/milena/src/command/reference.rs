@@ -47,7 +47,21 @@ fn generate() -> String {
         append_section(command, "##", &mut sections);
     }
 
-    index + &sections
+    index + &without_repeated_options(&sections)
+}
+
+/// Describes the options for connecting once, and only names them in each command.
+fn without_repeated_options(sections: &str) -> String {
+    let (_, example) = sections.split_once("### milena topic list").unwrap();
+    let start_of = |flag| example.find(flag).unwrap();
+    let bootstrap = &example[start_of("  -b, ")..start_of("      --command-config")];
+    let login = &example[start_of("      --command-config")..start_of("\n  -h, ")];
+
+    let shortened = sections
+        .replace(bootstrap, "  -b, --bootstrap <HOST:PORT>\n\n")
+        .replace(login, "      --command-config, --profile, -X\n")
+        .replace("\n\n  -h, --help\n          Print help\n", "\n");
+    format!("\n## Options for connecting\n\n```text\n{bootstrap}{login}```\n{shortened}")
 }
 
 /// Appends the help of `command`, and then that of each command below it.
