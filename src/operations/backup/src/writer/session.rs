@@ -348,11 +348,8 @@ async fn resume(archive: &Archive, number: u32, mut contents: Contents) -> Resul
         .await
     {
         Ok(progress) if progress.bytes > contents.bytes => {
-            if archive
-                .first_lost(&pack_keys(number, &progress.runs))
-                .await?
-                .is_none()
-            {
+            let packs = pack_keys(number, &progress.runs);
+            if archive.first_lost(&packs).await?.is_none() {
                 contents = progress;
             }
         }
