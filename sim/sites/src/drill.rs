@@ -4,8 +4,8 @@ use futures_util::future::LocalBoxFuture;
 use milena_sim_cluster::plan::{Act, Args, Plan};
 use milena_world::{Ratio, Salt, Stream, World};
 
+use crate::context::{Check, Context, Watch};
 use crate::kind::Kind;
-use crate::stage::{Check, Stage, Watch};
 use crate::{DRILLS, fault};
 
 /// The longest round of faults that a seed draws.
@@ -17,12 +17,12 @@ pub struct Drill {
     pub kind: Kind,
     /// What it checks.
     pub checks: &'static [Check],
-    /// How often the story calls `Stage::under_faults`.
+    /// How often the story calls `Context::under_faults`.
     pub(crate) rounds: u16,
     /// Draws the arguments of its `act`.
     pub(crate) draw: fn(&mut Stream) -> Args,
     /// Plays the story with those arguments.
-    pub(crate) story: fn(Stage, Args) -> LocalBoxFuture<'static, ()>,
+    pub(crate) story: fn(Context, Args) -> LocalBoxFuture<'static, ()>,
 }
 
 /// The kinds of `act` that plans of drills have.
@@ -80,6 +80,6 @@ impl Drill {
         );
 
         let args = plan.drill().expect("the plan of a drill").args.clone();
-        (self.story)(Stage::new(world, plan, watch), args)
+        (self.story)(Context::new(world, plan, watch), args)
     }
 }

@@ -6,11 +6,11 @@
 
 #![recursion_limit = "256"]
 
+mod context;
 mod drill;
 mod fault;
 mod kind;
 mod site;
-mod stage;
 #[cfg(test)]
 mod testing;
 
@@ -18,9 +18,9 @@ mod backup;
 mod mirror;
 mod recovery;
 
+pub use context::{Check, Watch};
 pub use drill::{Drill, checks, kinds};
 pub use kind::Kind;
-pub use stage::{Check, Watch};
 
 /// Every drill. To add one, write its folder, and name it here and in `plan::drills`.
 pub const DRILLS: &[&Drill] = &[&mirror::DRILL, &backup::DRILL, &recovery::DRILL];

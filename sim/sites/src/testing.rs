@@ -7,10 +7,10 @@ use milena_world::{RunResult, run_with};
 use tracing_subscriber::EnvFilter;
 
 use crate::Drill;
-use crate::stage::{Stage, Watch};
+use crate::context::{Context, Watch};
 
 /// Runs `story` with the world and the faults of `plan`.
-pub fn run<Story>(plan: Plan, story: impl FnOnce(Stage) -> Story + Send + 'static) -> RunResult
+pub fn run<Story>(plan: Plan, story: impl FnOnce(Context) -> Story + Send + 'static) -> RunResult
 where
     Story: Future<Output = ()> + 'static,
 {
@@ -25,7 +25,7 @@ where
             only: None,
             count: Box::new(|what| tracing::info!("{what}")),
         };
-        Box::pin(story(Stage::new(world, plan, watch))).await;
+        Box::pin(story(Context::new(world, plan, watch))).await;
     })
 }
 
@@ -40,7 +40,7 @@ pub fn assert_seeds_pass(drill: &'static Drill) {
         assert_eq!(plan.to_string().parse(), Ok(plan.clone()));
 
         let args = plan.drill().unwrap().args.clone();
-        let result = run(plan, |stage| (drill.story)(stage, args));
+        let result = run(plan, |context| (drill.story)(context, args));
         println!(
             "seed {seed}: {:?} after {:?}",
             result.failure, result.simulated

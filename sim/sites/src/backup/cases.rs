@@ -40,8 +40,8 @@ fn run_on(nodes: u16, story: impl AsyncFnOnce(&Lab) + Send + 'static) {
         nodes,
         ..Plan::default()
     };
-    let result = crate::testing::run(plan, |stage| async move {
-        let lab = &Lab::start(stage, Policy::default());
+    let result = crate::testing::run(plan, |context| async move {
+        let lab = &Lab::start(context, Policy::default());
         lab.east.create("log", 1, &[]).await;
         lab.write("log", "a").await;
         story(lab).await;
@@ -113,7 +113,7 @@ fn verify_and_restore_name_each_damaged_object() {
                     milena_mirroring::delete(&lab.east.client, mirror, true)
                         .await
                         .unwrap();
-                    lab.stage.world.sleep(Duration::from_millis(100)).await;
+                    lab.context.world.sleep(Duration::from_millis(100)).await;
                 }
             }
             bucket.write(key, sound);
@@ -130,7 +130,7 @@ fn each_checkpoint_keeps_its_own_life_of_a_topic() {
                 .delete_topics(&[partition("log", 0).topic])
                 .await
                 .unwrap();
-            lab.stage.world.sleep(Duration::from_secs(1)).await;
+            lab.context.world.sleep(Duration::from_secs(1)).await;
         };
         let first = save(lab).await;
         delete().await;
@@ -157,7 +157,7 @@ fn a_partition_that_has_lost_and_rewritten_records_is_copied_anew() {
     run(async |lab| {
         let node = &lab.east.nodes[0];
         let disk = node.disk("/data");
-        lab.stage.world.sleep(Duration::from_secs(1)).await;
+        lab.context.world.sleep(Duration::from_secs(1)).await;
         save(lab).await;
         let image = Vec::from_iter(
             disk.files()
@@ -198,7 +198,7 @@ fn a_tombstone_that_came_and_went_between_two_runs_still_deletes() {
         producer.send(tombstone).await.unwrap().await.unwrap();
         for _ in 0..30 {
             lab.write("table", "busy").await;
-            lab.stage.world.sleep(Duration::from_secs(2)).await;
+            lab.context.world.sleep(Duration::from_secs(2)).await;
         }
 
         let mut values = values_at(lab, "table", save(lab).await).await;
@@ -216,7 +216,7 @@ fn the_retention_keeps_every_moment_within_it_and_frees_the_rest() {
         };
         let first = lab.save(&job).await;
         for _ in 0..10 {
-            lab.stage.world.sleep(Duration::from_secs(4)).await;
+            lab.context.world.sleep(Duration::from_secs(4)).await;
             // The backup remembers its retention.
             let oldest_ms = (save(lab).await.time_ms - 10_000).max(first.time_ms);
             let (oldest, _) = lab.archive.find(Some(oldest_ms)).await.unwrap();
@@ -277,7 +277,7 @@ fn a_commit_breaks_a_hold_that_nobody_ends() {
 
         // Commits now have a rest.
         assert_ne!(tell(BackupRequest::Begin(8)).await, 0);
-        lab.stage.world.sleep(milena_mirror::hold::REST).await;
+        lab.context.world.sleep(milena_mirror::hold::REST).await;
         assert_eq!(tell(BackupRequest::Begin(9)).await, 0);
     });
 }
@@ -336,7 +336,7 @@ fn a_topic_without_a_leader_keeps_its_records_and_holds_up_no_other() {
             .leader;
         let node = &lab.east.nodes[leader.get() as usize - 1];
         node.kill();
-        lab.stage.world.sleep(Duration::from_secs(10)).await;
+        lab.context.world.sleep(Duration::from_secs(10)).await;
         lab.write("log", "b").await;
 
         let error = lab.try_save(&lab.east, &Job::default()).await.unwrap_err();
@@ -346,10 +346,10 @@ fn a_topic_without_a_leader_keeps_its_records_and_holds_up_no_other() {
         );
         let status = backups::list(client).await.unwrap().remove(0);
         assert_eq!(status.checkpoint_ms, Some(complete.time_ms));
-        assert!(status.is_overdue(lab.stage.users.clock.wall()));
+        assert!(status.is_overdue(lab.context.users.clock.wall()));
 
         node.restart();
-        lab.stage.world.sleep(Duration::from_secs(10)).await;
+        lab.context.world.sleep(Duration::from_secs(10)).await;
         let error = lab
             .try_restore(&lab.east, &lab.beside("log", None))
             .await
@@ -400,7 +400,7 @@ fn no_cut_falls_between_the_markers_of_a_commit() {
             all
         };
         let (all, ()) = join(saving, users.write()).await;
-        lab.stage.world.sleep(Duration::from_secs(1)).await;
+        lab.context.world.sleep(Duration::from_secs(1)).await;
         checks::checkpoints(lab, users, &all).await;
     });
 }
@@ -446,7 +446,7 @@ async fn write_from(
 #[test]
 fn a_full_store_gets_room_from_what_has_expired() {
     run(async |lab| {
-        let users = &lab.stage.users;
+        let users = &lab.context.users;
         lab.write("log", &"b".repeat(50_000)).await;
         save(lab).await;
         lab.east
@@ -470,7 +470,7 @@ fn a_full_store_gets_room_from_what_has_expired() {
         ));
 
         // Without a claim, nothing has checked this clock.
-        let machine = lab.stage.world.node(&Plan::client_name(0));
+        let machine = lab.context.world.node(&Plan::client_name(0));
         machine.jump_wall(YEAR_MS);
         write_from(lab, users, full, 7 * 24 * 3_600, Mode::Once)
             .await
@@ -486,7 +486,7 @@ fn a_full_store_gets_room_from_what_has_expired() {
 #[test]
 fn a_store_that_only_takes_new_objects_has_one_writer_after_the_other() {
     run(async |lab| {
-        let users = &lab.stage.users;
+        let users = &lab.context.users;
         let policy = Policy {
             denies_deleting: true,
             denies_overwriting: true,
@@ -518,8 +518,8 @@ fn a_store_that_only_takes_new_objects_has_one_writer_after_the_other() {
 #[test]
 fn a_clock_that_jumps_dates_no_checkpoint_and_expires_none() {
     run(async |lab| {
-        let users = &lab.stage.users;
-        let machine = lab.stage.world.node(&Plan::client_name(0));
+        let users = &lab.context.users;
+        let machine = lab.context.world.node(&Plan::client_name(0));
         let jumps = async {
             for jump_ms in [0, YEAR_MS, -YEAR_MS] {
                 machine.jump_wall(jump_ms);
@@ -540,7 +540,7 @@ fn a_clock_that_jumps_dates_no_checkpoint_and_expires_none() {
 #[test]
 fn a_running_backup_notices_a_log_that_was_rewritten_in_the_same_epoch() {
     run(async |lab| {
-        let world = &lab.stage.world;
+        let world = &lab.context.world;
         let node = &lab.east.nodes[0];
         let disk = node.disk("/data");
         save(lab).await;
@@ -568,7 +568,7 @@ fn a_running_backup_notices_a_log_that_was_rewritten_in_the_same_epoch() {
             ..Job::default()
         };
         let client = lab.east.client.with_own_connections();
-        let stop = lab.stage.users.sleep(Duration::from_secs(45));
+        let stop = lab.context.users.sleep(Duration::from_secs(45));
         let rewriting = async {
             world.sleep(Duration::from_secs(10)).await;
             start_from_image("b").await;
@@ -604,7 +604,7 @@ fn a_lost_marker_does_not_commit_an_aborted_transaction() {
             .unwrap();
         save(lab).await;
         transaction.abort().await.unwrap();
-        lab.stage.world.sleep(Duration::from_secs(1)).await;
+        lab.context.world.sleep(Duration::from_secs(1)).await;
         lab.write("log", "beside the marker").await;
         save(lab).await;
         let mut transaction = producer.begin().await.unwrap();
@@ -634,7 +634,7 @@ fn a_lost_marker_does_not_commit_an_aborted_transaction() {
 fn no_commit_waits_for_a_distant_backup() {
     const DISTANCE: Duration = Duration::from_millis(300);
     run_on(3, async |lab| {
-        let world = &lab.stage.world;
+        let world = &lab.context.world;
         let mut producer =
             TransactionalProducer::init(&lab.east.client, TransactionConfig::new("one"))
                 .await
@@ -680,7 +680,7 @@ fn a_writer_without_its_volume_does_not_make_the_cluster_forget_the_backup() {
     run(async |lab| {
         let saved = save(lab).await;
         lab.bucket().set_faults(|faults| faults.is_unmounted = true);
-        let users = &lab.stage.users;
+        let users = &lab.context.users;
         let _ = users
             .timeout(
                 Duration::from_secs(10),
@@ -746,7 +746,7 @@ fn offsets_that_change_between_the_bookmark_and_the_cut_count_as_in_the_coordina
             } else {
                 transaction.abort().await.unwrap();
             }
-            lab.stage.world.sleep(Duration::from_secs(1)).await;
+            lab.context.world.sleep(Duration::from_secs(1)).await;
 
             let end = lab
                 .east

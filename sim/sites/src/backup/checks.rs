@@ -34,13 +34,14 @@ type Entry = (Option<Bytes>, Option<Bytes>);
 
 pub async fn is_sound(lab: &Lab) {
     let found = verify(&lab.archive, &|_| {}).await.unwrap();
-    lab.stage.require_equal(SOUND, "verify", &found.damage, &[]);
+    lab.context
+        .require_equal(SOUND, "verify", &found.damage, &[]);
 }
 
 /// Compares the ends of every checkpoint with what the east has.
 pub async fn checkpoints(lab: &Lab, users: &Users<'_>, all: &[CheckpointId]) {
     let Lab {
-        stage,
+        context,
         east,
         archive,
     } = lab;
@@ -61,7 +62,7 @@ pub async fn checkpoints(lab: &Lab, users: &Users<'_>, all: &[CheckpointId]) {
             let last = committed_below(records, end("pairs", index))
                 .pop()
                 .and_then(|record| record.value);
-            stage.require_equal(
+            context.require_equal(
                 WHOLE,
                 format!("{id:?}: the last commit of pairs-{index}"),
                 last.as_slice(),
@@ -72,7 +73,7 @@ pub async fn checkpoints(lab: &Lab, users: &Users<'_>, all: &[CheckpointId]) {
         let read = position.map_or(0, |(offset, _)| offset);
         let message =
             format!("{id:?}: {schemas} schemas, {records} records, {noted} noted, {read} read");
-        stage.require(
+        context.require(
             WHOLE,
             schemas >= records && records >= noted.max(read),
             message,
@@ -82,10 +83,10 @@ pub async fn checkpoints(lab: &Lab, users: &Users<'_>, all: &[CheckpointId]) {
             .iter()
             .take(records as usize)
             .any(|record| record.timestamp.get() > id.time_ms);
-        stage.require(MOMENT, !is_late, format!("{id:?} has a later record"));
-        stage.require(
+        context.require(MOMENT, !is_late, format!("{id:?} has a later record"));
+        context.require(
             MOMENT,
-            id.time_ms <= stage.users.clock.wall().get(),
+            id.time_ms <= context.users.clock.wall().get(),
             format!("{id:?} is dated in the future"),
         );
 
@@ -98,14 +99,14 @@ pub async fn checkpoints(lab: &Lab, users: &Users<'_>, all: &[CheckpointId]) {
             let lacks = changes.iter().any(|change| {
                 change.acknowledged_ms < before_ms && change.offset >= end("table", 0)
             });
-            stage.require(MOMENT, !lacks, format!("{id:?} lacks an earlier record"));
+            context.require(MOMENT, !lacks, format!("{id:?} lacks an earlier record"));
         }
     }
 }
 
 pub async fn restored(lab: &Lab, users: &Users<'_>, west: &Site, id: CheckpointId) {
     let Lab {
-        stage,
+        context,
         east,
         archive,
     } = lab;
@@ -117,14 +118,14 @@ pub async fn restored(lab: &Lab, users: &Users<'_>, west: &Site, id: CheckpointI
         .iter()
         .filter(|(name, _)| *name != "late");
     let partitions: usize = saved.map(|(_, topic)| topic.logs.len()).sum();
-    stage.require(
+    context.require(
         EQUAL,
         partitions == 7,
         format!("{id:?} has {partitions} of 7 partitions"),
     );
 
     for (name, topic) in &checkpoint.contents.topics {
-        stage.require_equal(
+        context.require_equal(
             EQUAL,
             name,
             &own_settings(west, name).await,
@@ -138,11 +139,11 @@ pub async fn restored(lab: &Lab, users: &Users<'_>, west: &Site, id: CheckpointI
             original.retain(|record| record.offset.get() < log.end);
             match name.as_str() {
                 "pairs" => {
-                    stage.require_equal(EQUAL, at, &found, &committed_below(&original, log.end))
+                    context.require_equal(EQUAL, at, &found, &committed_below(&original, log.end))
                 }
                 "trimmed" => {
                     let offsets = Vec::from_iter(found.iter().map(|record| record.offset.get()));
-                    stage.require_equal(EQUAL, at, &offsets, &Vec::from_iter(log.start..log.end));
+                    context.require_equal(EQUAL, at, &offsets, &Vec::from_iter(log.start..log.end));
                 }
                 "table" => {
                     let changes = users.changes.borrow();
@@ -150,9 +151,9 @@ pub async fn restored(lab: &Lab, users: &Users<'_>, west: &Site, id: CheckpointI
                     let expected =
                         table(saved.map(|change| (change.key.clone(), change.value.clone())));
                     let found = table(found.into_iter().map(|record| (record.key, record.value)));
-                    stage.require_equal(EQUAL, at, &found, &expected);
+                    context.require_equal(EQUAL, at, &found, &expected);
                 }
-                _ => stage.require_equal(EQUAL, at, &found, &original),
+                _ => context.require_equal(EQUAL, at, &found, &original),
             }
 
             // Neither an old producer nor its open transaction may swallow a new record.
@@ -161,7 +162,7 @@ pub async fn restored(lab: &Lab, users: &Users<'_>, west: &Site, id: CheckpointI
             let stable = west.offset(at, OffsetSpec::Latest, ReadCommitted).await;
             let is_read =
                 offset.is_ok_and(|offset| (log.end..stable.get()).contains(&offset.get()));
-            stage.require(
+            context.require(
                 EQUAL,
                 is_read,
                 format!("{at}: a write gives {offset:?}, and readers end at {stable}"),
@@ -169,7 +170,7 @@ pub async fn restored(lab: &Lab, users: &Users<'_>, west: &Site, id: CheckpointI
         }
     }
 
-    stage.require_equal(
+    context.require_equal(
         EQUAL,
         "settings and users",
         &surroundings(west).await,
@@ -189,7 +190,7 @@ pub async fn restored(lab: &Lab, users: &Users<'_>, west: &Site, id: CheckpointI
             .into_values()
             .map(|it| (it.offset.get(), it.metadata)),
     );
-    stage.require_equal(
+    context.require_equal(
         EQUAL,
         "the group",
         &found,

@@ -12,8 +12,8 @@ use milena_runtime::{Runtime, StoreLocation};
 use milena_world::Bucket;
 
 use super::policy::Policy;
+use crate::context::Context;
 use crate::site::{Site, partition};
-use crate::stage::Stage;
 
 const BUCKET: &str = "backups";
 pub const PREFIX: &str = "east/";
@@ -32,7 +32,7 @@ const AUTHORIZER: &str =
      milena.backup.logins.enable=true";
 
 pub struct Lab {
-    pub stage: Stage,
+    pub context: Context,
     pub east: Site,
     pub archive: Archive,
 }
@@ -47,24 +47,24 @@ pub fn archive(runtime: &Runtime, policy: Policy) -> Archive {
 }
 
 impl Lab {
-    pub fn start(stage: Stage, policy: Policy) -> Lab {
+    pub fn start(context: Context, policy: Policy) -> Lab {
         Lab {
             east: Site::start_with(
-                &stage.world,
-                &stage.users,
+                &context.world,
+                &context.users,
                 "east",
-                stage.plan.nodes.into(),
+                context.plan.nodes.into(),
                 AUTHORIZER,
             ),
-            archive: archive(&stage.users, policy),
-            stage,
+            archive: archive(&context.users, policy),
+            context,
         }
     }
 
     pub fn new_site(&self, size: usize) -> Site {
         Site::start_with(
-            &self.stage.world,
-            &self.stage.users,
+            &self.context.world,
+            &self.context.users,
             "west",
             size,
             AUTHORIZER,
@@ -73,7 +73,7 @@ impl Lab {
 
     /// The empty node of a rehearsal.
     pub async fn scratch(&self) -> Site {
-        let Stage { world, users, .. } = &self.stage;
+        let Context { world, users, .. } = &self.context;
         let site = Site::start_with(
             world,
             users,
@@ -98,7 +98,7 @@ impl Lab {
         Request {
             at_ms,
             topics: Some(topic.to_owned()),
-            new_name: Some(format!("copy{}", self.stage.world.serial())),
+            new_name: Some(format!("copy{}", self.context.world.serial())),
             skips_acls: true,
             ..Request::default()
         }
@@ -127,7 +127,7 @@ impl Lab {
     }
 
     pub fn bucket(&self) -> Bucket {
-        self.stage.world.bucket(BUCKET)
+        self.context.world.bucket(BUCKET)
     }
 
     /// Writes one checkpoint of the east.
@@ -153,15 +153,15 @@ impl Lab {
 
     /// Kills the command a few times, and repeats it until it is done.
     pub async fn restore_interrupted(&self, site: &Site, request: &Request) {
-        let kills = Cell::new(self.stage.draw(6));
+        let kills = Cell::new(self.context.draw(6));
         site.eventually("restoring", async || {
             let mut lifetime = Duration::from_secs(100);
             if kills.replace(kills.get().saturating_sub(1)) > 0 {
-                lifetime = Duration::from_millis(self.stage.draw(1_000));
+                lifetime = Duration::from_millis(self.context.draw(1_000));
             }
 
             match self
-                .stage
+                .context
                 .users
                 .timeout(lifetime, self.try_restore(site, request))
                 .await
@@ -175,7 +175,7 @@ impl Lab {
                 }
                 Ok(result) => result.map(drop),
                 Err(_) => {
-                    self.stage.did("backup: interrupted a restore");
+                    self.context.did("backup: interrupted a restore");
                     Err(Error::Unavailable("killed".to_owned()))
                 }
             }

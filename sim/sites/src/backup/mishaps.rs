@@ -34,7 +34,7 @@ struct Scene<'a> {
 }
 
 pub async fn play(lab: &Lab, kind: u64) {
-    let topic = format!("mishap{}", lab.stage.world.serial());
+    let topic = format!("mishap{}", lab.context.world.serial());
     lab.east.create(&topic, 1, &[]).await;
     let values = Vec::from_iter((0..3).map(|index| format!("<{topic} has {index}>")));
 
@@ -75,11 +75,11 @@ fn keeping(seconds: u64) -> Job {
 impl Scene<'_> {
     async fn lose_right(&self, resource_type: ResourceType, name: &str) {
         let Lab {
-            stage,
+            context,
             east,
             archive,
         } = self.lab;
-        stage.did("backup: lost a right");
+        context.did("backup: lost a right");
         east.commit(&partition(&self.topic, 0), Offset(1)).await;
         self.lab.save(&Job::default()).await;
 
@@ -94,40 +94,40 @@ impl Scene<'_> {
         };
         east.client.create_acls(&[denial]).await.unwrap();
         for _ in 0..3 {
-            stage.world.sleep(SPREADING).await;
+            context.world.sleep(SPREADING).await;
             let ran = self.lab.try_save(east, &keeping(1)).await;
-            stage.confirm("backup run", ran.is_err(), format!("it cannot see {name}"));
+            context.confirm("backup run", ran.is_err(), format!("it cannot see {name}"));
         }
 
         let found = verify(archive, &|_| {}).await.unwrap();
-        stage.confirm(
+        context.confirm(
             "backup verify",
             found.is_incomplete,
             format!("the backup cannot see {name}"),
         );
         let status = backups::list(&east.client).await.unwrap().remove(0);
-        stage.confirm(
+        context.confirm(
             "doctor",
-            status.is_overdue(stage.users.clock.wall()),
+            status.is_overdue(context.users.clock.wall()),
             format!("the backup cannot see {name}"),
         );
 
         east.client.delete_acls(&[AclFilter::ANY]).await.unwrap();
-        stage.world.sleep(SPREADING).await;
+        context.world.sleep(SPREADING).await;
         self.require_restorable(Some(self.saved.time_ms)).await;
     }
 
     async fn damage_pack(&self) {
         let Lab {
-            stage,
+            context,
             east,
             archive,
         } = self.lab;
-        stage.did("backup: a pack was damaged");
-        let index = stage.draw(3) as usize;
+        context.did("backup: a pack was damaged");
+        let index = context.draw(3) as usize;
         let (key, sound, position) = self.lab.pack_with(&self.values[index]);
         let bucket = self.lab.bucket();
-        match stage.draw(3) {
+        match context.draw(3) {
             0 => bucket.remove(&key),
             1 => bucket.write(&key, sound[..position].to_vec()),
             _ => bucket.write(
@@ -142,24 +142,24 @@ impl Scene<'_> {
             purpose: Purpose::DryRun,
             ..request.clone()
         };
-        stage.confirm(
+        context.confirm(
             "backup verify",
             !verify(archive, &|_| {}).await.unwrap().damage.is_empty(),
             &message,
         );
-        stage.confirm(
+        context.confirm(
             "backup restore --dry-run",
             prepare(&east.client, archive, &dry_run).await.is_err(),
             &message,
         );
-        stage.confirm(
+        context.confirm(
             "backup restore",
             self.lab.try_restore(east, &request).await.is_err(),
             &message,
         );
         let scratch = self.lab.scratch().await;
         let rehearsed = rehearse(&scratch.client, None, archive, &Rehearsal::default()).await;
-        stage.confirm("backup rehearse", rehearsed.is_err(), &message);
+        context.confirm("backup rehearse", rehearsed.is_err(), &message);
         scratch.nodes[0].kill();
 
         request.skips_damage = true;
@@ -172,7 +172,7 @@ impl Scene<'_> {
                 "offsets {index} to {index} of {}-0",
                 request.new_name.unwrap()
             )];
-        stage.confirm(
+        context.confirm(
             "backup restore --skip-damage",
             found == expected && is_named,
             format!("it gives {found:?}, and names {lost:?}"),
@@ -181,15 +181,15 @@ impl Scene<'_> {
     }
 
     async fn lose_pack_to_its_age(&self) {
-        let Lab { stage, east, .. } = self.lab;
-        stage.did("backup: a rule of the bucket deleted a pack");
+        let Lab { context, east, .. } = self.lab;
+        context.did("backup: a rule of the bucket deleted a pack");
         let (key, sound, _) = self.lab.pack_with(&self.values[0]);
         self.lab.bucket().remove(&key);
 
         self.lab.save(&Job::default()).await;
         self.require_restorable(None).await;
         let status = backups::list(&east.client).await.unwrap().remove(0);
-        stage.confirm(
+        context.confirm(
             "doctor",
             status.damage.is_some(),
             format!("{key} is missing"),
@@ -198,35 +198,35 @@ impl Scene<'_> {
     }
 
     async fn unmount(&self) {
-        let Lab { stage, east, .. } = self.lab;
-        stage.did("backup: ran without its volume");
+        let Lab { context, east, .. } = self.lab;
+        context.did("backup: ran without its volume");
         self.lab
             .bucket()
             .set_faults(|faults| faults.is_unmounted = true);
         let ran = self.lab.try_save(east, &Job::default()).await;
-        stage.confirm("backup run", ran.is_err(), "its volume is not mounted");
+        context.confirm("backup run", ran.is_err(), "its volume is not mounted");
         self.lab.bucket().heal();
     }
 
     /// The operator then asks for the topic without a time, or with one of the wrong zone.
     async fn empty_topic(&self) {
         let Lab {
-            stage,
+            context,
             east,
             archive,
         } = self.lab;
-        stage.did("backup: the operator made a mistake");
+        context.did("backup: the operator made a mistake");
         let at = partition(&self.topic, 0);
         let kind = [
             ChangeKind::Shrank,
             ChangeKind::Deleted,
             ChangeKind::Recreated,
-        ][stage.draw(3) as usize];
+        ][context.draw(3) as usize];
         if kind == ChangeKind::Shrank {
             east.delete_records(&at, 3).await.unwrap();
         } else {
             east.client.delete_topics(&[at.topic]).await.unwrap();
-            stage.world.sleep(SPREADING).await;
+            context.world.sleep(SPREADING).await;
         }
         if kind == ChangeKind::Recreated {
             east.create(&self.topic, 1, &[]).await;
@@ -240,7 +240,7 @@ impl Scene<'_> {
                 .restored_values(&self.lab.beside(&self.topic, at_ms))
                 .await
             {
-                stage.confirm(
+                context.confirm(
                     "backup restore",
                     found == self.values,
                     format!("it gives {found:?}"),
@@ -250,7 +250,7 @@ impl Scene<'_> {
 
         let mut history = archive.checkpoint(id).await.unwrap().history;
         history.retain(|change| change.topic == self.topic);
-        stage.confirm(
+        context.confirm(
             "backup list",
             matches!(&history[..], [only] if only.kind == kind),
             format!("it shows {history:?}"),
@@ -260,22 +260,22 @@ impl Scene<'_> {
     }
 
     async fn mistype_retention(&self) {
-        let Lab { stage, east, .. } = self.lab;
-        stage.did("backup: the operator made a mistake");
-        stage.world.sleep(SPREADING).await;
+        let Lab { context, east, .. } = self.lab;
+        context.did("backup: the operator made a mistake");
+        context.world.sleep(SPREADING).await;
         let change = ConfigChange::Set("retention.ms".to_owned(), "3000".to_owned());
         east.client
             .alter(Configured::Topic(&self.topic), &[change])
             .await
             .unwrap();
-        stage.world.sleep(SPREADING).await;
+        context.world.sleep(SPREADING).await;
         self.lab.save(&Job::default()).await;
 
         let restored = self
             .lab
             .try_restore(east, &self.lab.beside(&self.topic, None))
             .await;
-        stage.confirm(
+        context.confirm(
             "backup restore",
             restored.is_err(),
             "all its records have expired",
@@ -285,14 +285,14 @@ impl Scene<'_> {
 
     async fn rehearse_sample(&self) {
         let Lab {
-            stage,
+            context,
             east,
             archive,
         } = self.lab;
-        stage.did("backup: rehearsed");
+        context.did("backup: rehearsed");
         let scratch = self.lab.scratch().await;
         let rehearsal = Rehearsal {
-            budget: Some(1 << stage.draw(22)),
+            budget: Some(1 << context.draw(22)),
             ..Rehearsal::default()
         };
         let report = rehearse(&scratch.client, Some(&east.client), archive, &rehearsal)
@@ -303,7 +303,7 @@ impl Scene<'_> {
         let is_sample = report.bytes < report.all_bytes
             && found.iter().all(|value| self.values.contains(value));
         let is_whole = found == self.values && report.compared >= 3;
-        stage.confirm(
+        context.confirm(
             "backup rehearse",
             is_sample || is_whole,
             format!("its node has {found:?} after {report:?}"),
@@ -316,7 +316,7 @@ impl Scene<'_> {
             .lab
             .restored_values(&self.lab.beside(&self.topic, at_ms))
             .await;
-        self.lab.stage.require(
+        self.lab.context.require(
             SOUND,
             found.as_ref() == Ok(&self.values),
             format!("a restore of {} gives {found:?}", self.topic),

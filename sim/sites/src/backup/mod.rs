@@ -28,7 +28,7 @@ use self::checks::{EQUAL, MOMENT, SOUND, WHOLE};
 use self::lab::{Lab, archive};
 use self::policy::Policy;
 use self::users::Users;
-use crate::stage::Stage;
+use crate::context::Context;
 use crate::{Drill, Kind};
 
 pub(crate) const DRILL: Drill = Drill {
@@ -39,7 +39,7 @@ pub(crate) const DRILL: Drill = Drill {
     checks: &[EQUAL, WHOLE, MOMENT, SOUND],
     rounds: 2,
     draw,
-    story: |stage, args| Box::pin(story(stage, Backup::of(&args))),
+    story: |context, args| Box::pin(story(context, Backup::of(&args))),
 };
 
 arguments! {
@@ -67,22 +67,22 @@ fn draw(random: &mut Stream) -> Args {
     })
 }
 
-async fn story(stage: Stage, args: Backup) {
+async fn story(context: Context, args: Backup) {
     let policy = Policy {
-        denies_deleting: stage.draw(4) == 0,
-        denies_overwriting: stage.draw(4) == 0,
+        denies_deleting: context.draw(4) == 0,
+        denies_overwriting: context.draw(4) == 0,
         quota_bytes: None,
     };
-    let lab = &Lab::start(stage, policy);
+    let lab = &Lab::start(context, policy);
     let Lab {
-        stage,
+        context,
         east,
         archive,
     } = lab;
     let users = &Users::set_up(lab).await;
 
     let job = Job {
-        interval: Duration::from_millis(100 + stage.draw(400)),
+        interval: Duration::from_millis(100 + context.draw(400)),
         retention: args.expiring.then_some(Duration::from_secs(4)),
         ..Job::default()
     };
@@ -94,7 +94,7 @@ async fn story(stage: Stage, args: Backup) {
     checks::checkpoints(lab, users, &all).await;
 
     let back = if args.earlier {
-        stage.draw(all.len() as u64)
+        context.draw(all.len() as u64)
     } else {
         0
     };
@@ -108,16 +108,16 @@ async fn story(stage: Stage, args: Backup) {
     west.eventually("starting", async || west.client.list_topics().await)
         .await;
     let restoring = with_store_faults(lab, args, lab.restore_interrupted(west, &request));
-    stage.under_faults(&[&west.nodes], restoring).await;
-    stage.did("backup: restored");
+    context.under_faults(&[&west.nodes], restoring).await;
+    context.did("backup: restored");
     if id.series > 1 {
-        stage.did("backup: restored after a series had expired");
+        context.did("backup: restored after a series had expired");
     }
     checks::restored(lab, users, west, id).await;
 
     // Whatever the writers have left behind, the next one goes on, but only for the same cluster.
     let intruded = lab.try_save(west, &job).await;
-    stage.require(
+    context.require(
         SOUND,
         intruded.is_err_and(|error| error.to_string().contains("another cluster")),
         "the west has written into the backup of the east",
@@ -127,15 +127,15 @@ async fn story(stage: Stage, args: Backup) {
 
     west.nodes.iter().for_each(Node::kill);
     for _ in 0..2 {
-        Box::pin(mishaps::play(lab, stage.draw(mishaps::MISHAPS))).await;
+        Box::pin(mishaps::play(lab, context.draw(mishaps::MISHAPS))).await;
     }
     checks::is_sound(lab).await;
 }
 
 async fn use_and_lose(lab: &Lab, users: &Users<'_>, job: &Job, policy: Policy, args: Backup) {
-    let Lab { stage, east, .. } = lab;
+    let Lab { context, east, .. } = lab;
     let is_lost = Arc::new(AtomicBool::new(false));
-    let machines = ["saver1", "saver2"].map(|name| stage.world.node(name));
+    let machines = ["saver1", "saver2"].map(|name| context.world.node(name));
     for machine in &machines {
         let saver = Saver {
             servers: east.servers.clone(),
@@ -148,8 +148,8 @@ async fn use_and_lose(lab: &Lab, users: &Users<'_>, job: &Job, policy: Policy, a
 
     let disaster = async {
         select! {
-            () = with_store_faults(lab, args, stage.world.sleep(args.us)) => {}
-            () = jump_clocks(stage, &machines) => {}
+            () = with_store_faults(lab, args, context.world.sleep(args.us)) => {}
+            () = jump_clocks(context, &machines) => {}
         }
         is_lost.store(true, Ordering::Relaxed);
         users.stop();
@@ -165,21 +165,21 @@ async fn use_and_lose(lab: &Lab, users: &Users<'_>, job: &Job, policy: Policy, a
         running.iter().for_each(Node::restart);
     };
     let work = join3(disaster, users.write(), users.administer());
-    stage.under_faults(&[&east.nodes, &machines], work).await;
+    context.under_faults(&[&east.nodes, &machines], work).await;
 
     // A write that has timed out may still arrive.
-    stage.world.sleep(Duration::from_secs(5)).await;
+    context.world.sleep(Duration::from_secs(5)).await;
 }
 
 /// Now and then, the clock of a machine is wrong by up to a year.
-async fn jump_clocks(stage: &Stage, machines: &[Node; 2]) {
+async fn jump_clocks(context: &Context, machines: &[Node; 2]) {
     loop {
-        stage.pause(30_000).await;
-        let machine = &machines[stage.draw(2) as usize];
-        let jump_ms = [1, -1, 8_760, -8_760][stage.draw(4) as usize] * 3_600_000;
-        stage.did("backup: a clock jumped");
+        context.pause(30_000).await;
+        let machine = &machines[context.draw(2) as usize];
+        let jump_ms = [1, -1, 8_760, -8_760][context.draw(4) as usize] * 3_600_000;
+        context.did("backup: a clock jumped");
         machine.jump_wall(jump_ms);
-        stage.pause(4_000).await;
+        context.pause(4_000).await;
         machine.jump_wall(-jump_ms);
     }
 }
@@ -223,10 +223,10 @@ async fn with_store_faults(lab: &Lab, args: Backup, work: impl Future<Output = (
     let bucket = lab.bucket();
     let faults = async {
         loop {
-            lab.stage.pause(4_000).await;
+            lab.context.pause(4_000).await;
             let often = Ratio::new(1, 3);
-            let kind = lab.stage.draw(7);
-            lab.stage.did("backup: the store had a fault");
+            let kind = lab.context.draw(7);
+            lab.context.did("backup: the store had a fault");
             bucket.set_faults(|faults| match kind {
                 0 => faults.is_away = true,
                 1 => faults.refuses_keys = true,
@@ -236,7 +236,7 @@ async fn with_store_faults(lab: &Lab, args: Backup, work: impl Future<Output = (
                 5 => faults.cut_bodies = often,
                 _ => faults.slowdown = Duration::from_millis(500),
             });
-            lab.stage.pause(3_000).await;
+            lab.context.pause(3_000).await;
             bucket.heal();
         }
     };

@@ -59,7 +59,7 @@ impl<'a> Users<'a> {
             .set_scram_password("ann", ScramMechanism::Sha256, "secret", 4_096)
             .await
             .unwrap();
-        lab.stage.world.sleep(Duration::from_secs(1)).await;
+        lab.context.world.sleep(Duration::from_secs(1)).await;
 
         Users {
             lab,
@@ -83,24 +83,24 @@ impl<'a> Users<'a> {
 
     /// Deletes records up to the start, the middle or the end of a batch, and adds a topic.
     pub async fn administer(&self) {
-        let Lab { stage, east, .. } = self.lab;
+        let Lab { context, east, .. } = self.lab;
         let trimmed = partition("trimmed", 0);
         while self.is_in_use.get() {
             let first = east.produce(&trimmed, None, &["a", "b"]).await.unwrap();
-            stage.pause(1_500).await;
+            context.pause(1_500).await;
             // A new leader may not know yet that the batch is committed.
             let _ = east
-                .delete_records(&trimmed, first.get() + stage.draw(3) as i64)
+                .delete_records(&trimmed, first.get() + context.draw(3) as i64)
                 .await;
-            stage.pause(1_500).await;
-            if stage.draw(4) == 0 {
+            context.pause(1_500).await;
+            if context.draw(4) == 0 {
                 east.create("late", 2, &[]).await;
             }
         }
     }
 
     async fn produce(&self) {
-        let Lab { stage, east, .. } = self.lab;
+        let Lab { context, east, .. } = self.lab;
         let producer = Producer::new(&east.client, ProducerConfig::default());
         let send = async |record| {
             producer
@@ -114,7 +114,7 @@ impl<'a> Users<'a> {
         };
 
         while self.is_in_use.get() {
-            let value = stage.world.serial().to_string();
+            let value = context.world.serial().to_string();
             for topic in CHAIN {
                 let offset = send(ProducerRecord::new(
                     partition(topic, 0).topic,
@@ -127,24 +127,24 @@ impl<'a> Users<'a> {
             }
 
             let mut record = ProducerRecord::new(partition("table", 0).topic, value)
-                .key(stage.draw(8).to_string());
-            record.value.take_if(|_| stage.draw(4) == 0);
+                .key(context.draw(8).to_string());
+            record.value.take_if(|_| context.draw(4) == 0);
             let change = Change {
                 offset: send(record.clone()).await.get(),
                 key: record.key,
                 value: record.value,
-                acknowledged_ms: stage.users.clock.wall().get(),
+                acknowledged_ms: context.users.clock.wall().get(),
             };
             self.changes.borrow_mut().push(change);
-            stage.pause(300).await;
+            context.pause(300).await;
         }
     }
 
     /// Each transaction writes its label to both partitions of `pairs`, and into a group's offset.
     async fn transact(&self) -> Result<(), TransactionError> {
-        let Lab { stage, east, .. } = self.lab;
+        let Lab { context, east, .. } = self.lab;
         let mut config = TransactionConfig::new("pairs");
-        config.max_version = 1 + stage.draw(2) as i16;
+        config.max_version = 1 + context.draw(2) as i16;
         let mut producer = TransactionalProducer::init(&east.client, config).await?;
         let group = GroupMetadata {
             group: GROUP.to_owned(),
@@ -154,7 +154,7 @@ impl<'a> Users<'a> {
         };
 
         while self.is_in_use.get() {
-            let label = stage.world.serial().to_string();
+            let label = context.world.serial().to_string();
             let mut transaction = producer.begin().await?;
             for at in [partition("pairs", 0), partition("pairs", 1)] {
                 let record = ProducerRecord::new(at.topic, label.clone()).partition(at.partition);
@@ -170,10 +170,10 @@ impl<'a> Users<'a> {
                 )
                 .await?;
             // Commits come in bursts, so that a cut often meets one.
-            if stage.draw(8) == 0 {
-                stage.pause(1_000).await;
+            if context.draw(8) == 0 {
+                context.pause(1_000).await;
             }
-            match stage.draw(4) {
+            match context.draw(4) {
                 0 => transaction.abort().await?,
                 _ => transaction.commit().await?,
             }

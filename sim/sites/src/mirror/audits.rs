@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use milena_client::{AclBinding, AclFilter, Operation, Permission, ResourceType};
 use milena_mirror::cut_over::first_producer_id;
-use milena_mirror::{Login, Options, Trouble};
+use milena_mirror::{CopyError, Login, Options};
 use milena_mirror_client::control;
 use milena_mirroring::{
     Kind, Patterns, Terms, audit_promotion, delete, failover, patterns, promote, reverse,
@@ -20,7 +20,7 @@ use super::stops::{assert_refused, mirrored, on_nodes, on_single_nodes, pause, s
 use crate::site::{GROUP, Site, partition};
 
 async fn wait(lab: &Lab, seconds: u64) {
-    lab.stage.world.sleep(Duration::from_secs(seconds)).await;
+    lab.context.world.sleep(Duration::from_secs(seconds)).await;
 }
 
 async fn restart(site: &Site) {
@@ -42,7 +42,7 @@ fn retention_deletes_in_a_copy_only_what_its_source_has_deleted() {
 
         admin::set(&lab.east, "t", "retention.ms", "1000").await;
         admin::resume(&lab, false).await;
-        lab.until("t", |led| led.start == 2).await;
+        lab.until("t", |reported| reported.start == 2).await;
     });
 }
 
@@ -59,7 +59,7 @@ fn lost_history_fails_verify_and_must_be_accepted() {
             },
         )
         .await;
-        lab.until("t", |led| led.start == 2).await;
+        lab.until("t", |reported| reported.start == 2).await;
 
         let loss = "t-0: offsets 0 to 1 are only in the source: the copy has deleted them";
         assert_eq!(lab.findings(lab.pair()).await, [loss]);
@@ -98,7 +98,7 @@ fn a_limit_for_tombstones_that_was_lowered_during_a_pause_counts() {
             lab.east.produce(&at, None, &["c"]).await.unwrap();
         }
         admin::resume(&lab, false).await;
-        stops_with(&lab, Trouble::Compacted(2)).await;
+        stops_with(&lab, CopyError::Compacted(2)).await;
 
         // A new copy is the cure, and a reader cannot take its name meanwhile.
         pause(&lab).await;
@@ -125,7 +125,7 @@ fn a_limit_for_tombstones_that_was_lowered_during_a_pause_counts() {
             .await
             .unwrap();
         admin::resume(&lab, false).await;
-        lab.until("t", |led| led.committed == 13).await;
+        lab.until("t", |reported| reported.committed == 13).await;
         assert_eq!(lab.findings(lab.pair()).await, [""; 0]);
     });
 }
@@ -548,8 +548,8 @@ fn a_reversal_brings_no_broad_grant_home() {
             nodes: 1,
             ..Default::default()
         };
-        crate::testing::run(plan, move |stage| async move {
-            let lab = Lab::start(stage, 1);
+        crate::testing::run(plan, move |context| async move {
+            let lab = Lab::start(context, 1);
             mirrored(&lab, &[]).await;
             admin::alter(
                 &lab,

@@ -31,36 +31,40 @@ pub const TAIL: Check = Check {
 };
 
 pub async fn after_cut_over(lab: &Lab, report: &MirrorReport, is_planned: bool) {
-    let Lab { stage, east, west } = lab;
+    let Lab {
+        context,
+        east,
+        west,
+    } = lab;
     for at in &logs() {
-        let led = &report.topics[at.topic.as_str()].partitions[at.partition.get() as usize];
-        let cut = led
+        let reported = &report.topics[at.topic.as_str()].partitions[at.partition.get() as usize];
+        let cut = reported
             .clone()
-            .and_then(|led| led.state.cut)
+            .and_then(|reported| reported.state.cut)
             .expect("a cut-over reports every cut");
 
         let mut original = east.read(at, ReadUncommitted).await;
         original.retain(|record| is_planned || record.offset.get() < cut.end);
         let copied = west.read(at, ReadUncommitted).await;
-        stage.require_equal(EQUAL, at, &copied, &original);
+        context.require_equal(EQUAL, at, &copied, &original);
 
         // There is one transactional producer, so all from an aborted transaction on is aborted.
         let mut kept_end = cut.end;
         if let Some(open) = cut.aborted.first() {
-            stage.did("mirror: aborted a transaction");
+            context.did("mirror: aborted a transaction");
             kept_end = open.first_offset;
         }
         let mut committed = east.read(at, ReadCommitted).await;
         committed.retain(|record| is_planned || record.offset.get() < kept_end);
         let copied = west.read(at, ReadCommitted).await;
-        stage.require_equal(EQUAL, format!("committed in {at}"), &copied, &committed);
+        context.require_equal(EQUAL, format!("committed in {at}"), &copied, &committed);
 
         let there = east.committed(at).await;
         let here = west.committed(at).await;
         let skips = here > there || here > Some(Offset(cut.end));
         let repeats = is_planned && here < there;
         let message = format!("in {at} the group goes from {there:?} to {here:?}");
-        stage.require(GROUPS, !skips && !repeats, message);
+        context.require(GROUPS, !skips && !repeats, message);
     }
 }
 
@@ -68,7 +72,7 @@ pub async fn after_cut_over(lab: &Lab, report: &MirrorReport, is_planned: bool) 
 pub async fn tables_are_equal(lab: &Lab) {
     let east = table(&lab.east).await;
     let west = table(&lab.west).await;
-    lab.stage.require_equal(EQUAL, "table-0", &west, &east);
+    lab.context.require_equal(EQUAL, "table-0", &west, &east);
 }
 
 async fn table(site: &Site) -> Vec<(Option<Bytes>, Option<Bytes>)> {
@@ -95,8 +99,8 @@ pub async fn write_as_producers_of(lab: &Lab, old: &Site, new: &Site) {
             };
 
             let message = format!("{value} to {at} got {answer:?}, and cannot be read");
-            lab.stage.require(WRITES, is_readable, message);
-            lab.stage.did("mirror: used a producer id again");
+            lab.context.require(WRITES, is_readable, message);
+            lab.context.did("mirror: used a producer id again");
         }
     }
 }
@@ -124,11 +128,15 @@ async fn has_value(site: &Site, at: &TopicPartition, offset: Offset, value: &str
 
 /// `before` has the values of `at` in the east before the reversal.
 pub async fn after_way_back(lab: &Lab, at: &TopicPartition, before: &[String], is_planned: bool) {
-    let Lab { stage, east, west } = lab;
+    let Lab {
+        context,
+        east,
+        west,
+    } = lab;
     for isolation in [ReadCommitted, ReadUncommitted] {
         let copied = east.read(at, isolation).await;
         let original = west.read(at, isolation).await;
-        stage.require_equal(EQUAL, format!("back in {at}"), &copied, &original);
+        context.require_equal(EQUAL, format!("back in {at}"), &copied, &original);
     }
 
     let list = async || east.client.list_topics().await;
@@ -140,12 +148,12 @@ pub async fn after_way_back(lab: &Lab, at: &TopicPartition, before: &[String], i
         .keys()
         .find(|name| name.as_str().starts_with(&prefix))
     {
-        stage.require(
+        context.require(
             EQUAL,
             !is_planned,
             format!("a promotion has left a tail of {at}"),
         );
-        stage.did("mirror: kept a tail");
+        context.did("mirror: kept a tail");
         kept.extend(
             east.values(&partition(tail.as_str(), at.partition.get()))
                 .await,
@@ -153,5 +161,5 @@ pub async fn after_way_back(lab: &Lab, at: &TopicPartition, before: &[String], i
     }
 
     let lost = before.iter().find(|value| !kept.contains(value));
-    stage.require(TAIL, lost.is_none(), format!("{at} has lost {lost:?}"));
+    context.require(TAIL, lost.is_none(), format!("{at} has lost {lost:?}"));
 }

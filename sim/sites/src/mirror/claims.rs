@@ -100,8 +100,8 @@ impl Claim<'_> {
             "{difference}; it has accepted {:?} of {:?}",
             self.accepted, self.findings
         );
-        self.lab.stage.confirm(self.command, is_named, message);
-        self.lab.stage.did("mirror: named a difference");
+        self.lab.context.confirm(self.command, is_named, message);
+        self.lab.context.did("mirror: named a difference");
     }
 }
 

@@ -7,8 +7,8 @@ use milena_mirror_client::control;
 use milena_mirroring::{Pair, Terms};
 use milena_types::TopicPartition;
 
+use crate::context::Context;
 use crate::site::{Site, partition};
-use crate::stage::Stage;
 
 pub const NAME: &str = "m";
 
@@ -29,7 +29,7 @@ const SETTINGS: &str = "log.retention.check.interval.ms=1000
     share.coordinator.state.topic.min.isr=1";
 
 pub struct Lab {
-    pub stage: Stage,
+    pub context: Context,
     pub east: Site,
     /// The cluster with the mirror.
     pub west: Site,
@@ -58,21 +58,25 @@ pub fn everything() -> Options {
 }
 
 impl Lab {
-    pub fn start(stage: Stage, west_nodes: usize) -> Lab {
+    pub fn start(context: Context, west_nodes: usize) -> Lab {
         let east = Site::start_with(
-            &stage.world,
-            &stage.users,
+            &context.world,
+            &context.users,
             "east",
-            stage.plan.nodes.into(),
+            context.plan.nodes.into(),
             SETTINGS,
         );
-        let west = Site::start_with(&stage.world, &stage.users, "west", west_nodes, SETTINGS);
-        Lab { stage, east, west }
+        let west = Site::start_with(&context.world, &context.users, "west", west_nodes, SETTINGS);
+        Lab {
+            context,
+            east,
+            west,
+        }
     }
 
     pub async fn under_faults<T>(&self, work: impl Future<Output = T>) -> T {
         let sites = [self.east.nodes.as_slice(), self.west.nodes.as_slice()];
-        self.stage.under_faults(&sites, Box::pin(work)).await
+        self.context.under_faults(&sites, Box::pin(work)).await
     }
 
     /// Kills `command` at some moment, and then repeats it until it succeeds.
@@ -80,12 +84,12 @@ impl Lab {
         &self,
         command: impl AsyncFn() -> milena_mirror_client::Result<T>,
     ) -> T {
-        let lifetime = Duration::from_millis(self.stage.draw(2_000));
-        if let Ok(Ok(done)) = self.stage.users.timeout(lifetime, command()).await {
+        let lifetime = Duration::from_millis(self.context.draw(2_000));
+        if let Ok(Ok(done)) = self.context.users.timeout(lifetime, command()).await {
             return done;
         }
 
-        self.stage.did("mirror: repeated a command");
+        self.context.did("mirror: repeated a command");
         self.west.eventually("a command", command).await
     }
 
@@ -125,7 +129,7 @@ impl Lab {
             .eventually("waiting for a partition", async || {
                 let report = control::describe(&self.west.client, NAME).await?;
                 match first(&report) {
-                    Some(led) if condition(&led) => Ok(()),
+                    Some(reported) if condition(&reported) => Ok(()),
                     other => Err(format!("{other:?} {:?}", report.problems)),
                 }
             })

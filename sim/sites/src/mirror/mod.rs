@@ -27,8 +27,8 @@ use milena_world::Stream;
 
 use self::checks::{EQUAL, GROUPS, TAIL, WRITES, write_as_producers_of};
 use self::lab::{Lab, NAME, TERMS, everything, logs, say};
+use crate::context::{CLAIMS, Context};
 use crate::site::partition;
-use crate::stage::{CLAIMS, Stage};
 use crate::{Drill, Kind};
 
 const KIND: Kind = Kind::taking::<Mirror>(
@@ -44,7 +44,7 @@ pub(crate) const DRILL: Drill = Drill {
     checks: &[EQUAL, GROUPS, WRITES, TAIL, CLAIMS],
     rounds: 3,
     draw,
-    story: |stage, args| Box::pin(story(stage, Mirror::of(&completed(&args)))),
+    story: |context, args| Box::pin(story(context, Mirror::of(&completed(&args)))),
 };
 
 const COMPACTED: [(&str, &str); 3] = [
@@ -84,27 +84,31 @@ fn draw(random: &mut Stream) -> Args {
     })
 }
 
-async fn story(stage: Stage, args: Mirror) {
-    let lab = &Lab::start(stage, if args.replicated { 3 } else { 1 });
+async fn story(context: Context, args: Mirror) {
+    let lab = &Lab::start(context, if args.replicated { 3 } else { 1 });
     if args.waves {
         return Box::pin(waves::story(lab, args.us)).await;
     }
 
-    let Lab { stage, east, west } = lab;
+    let Lab {
+        context,
+        east,
+        west,
+    } = lab;
     set_up(lab).await;
 
     let (outcome, seen) = lab.under_faults(use_and_cut_over(lab, args)).await;
     let original = east.read(&partition("plain", 0), ReadUncommitted).await;
     for read in seen {
         let prefix = &original[..read.len().min(original.len())];
-        stage.require_equal(EQUAL, "a reader of plain-0", &read, prefix);
+        context.require_equal(EQUAL, "a reader of plain-0", &read, prefix);
     }
 
     checks::after_cut_over(lab, &outcome.report, args.planned).await;
     if args.planned {
         checks::tables_are_equal(lab).await;
-        stage.confirm("promote", outcome.late.is_empty(), outcome.late.join("; "));
-        stage.require_equal(EQUAL, "verify", &lab.findings(lab.pair()).await, &[]);
+        context.confirm("promote", outcome.late.is_empty(), outcome.late.join("; "));
+        context.require_equal(EQUAL, "verify", &lab.findings(lab.pair()).await, &[]);
     }
 
     lab.under_faults(write_as_producers_of(lab, east, west))
@@ -121,7 +125,7 @@ async fn set_up(lab: &Lab) {
 
     // The source may start inside a batch.
     let plain = partition("plain", 0);
-    let start = lab.stage.draw(4) as i64;
+    let start = lab.context.draw(4) as i64;
     east.produce(&plain, None, &["a", "b", "c"]).await.unwrap();
     east.delete_records(&plain, start).await.unwrap();
 
@@ -137,12 +141,12 @@ async fn use_and_cut_over(lab: &Lab, args: Mirror) -> (Outcome, Vec<Vec<Record>>
 
     // A failover does not wait for the clients.
     let operator = async {
-        lab.stage.world.sleep(args.us).await;
+        lab.context.world.sleep(args.us).await;
         let mut outcome = None;
         if !args.planned {
             let command = async || failover(&lab.west.client, NAME, &say).await;
             outcome = Some(lab.interrupted(command).await);
-            lab.stage.did("mirror: failed over");
+            lab.context.did("mirror: failed over");
         }
         is_in_use.set(false);
         outcome
@@ -161,7 +165,7 @@ async fn use_and_cut_over(lab: &Lab, args: Mirror) -> (Outcome, Vec<Vec<Record>>
 
     let command = async || promote(lab.pair(), TERMS, &say).await;
     let outcome = lab.interrupted(command).await;
-    lab.stage.did("mirror: promoted");
+    lab.context.did("mirror: promoted");
     (outcome, seen)
 }
 
@@ -187,10 +191,10 @@ async fn go_back(lab: &Lab, is_planned: bool) {
         lab.interrupted(take_over).await;
     })
     .await;
-    lab.stage.did("mirror: went back");
+    lab.context.did("mirror: went back");
 
     let back = lab.east.committed(&plain).await;
-    lab.stage.require(
+    lab.context.require(
         GROUPS,
         back == Some(end),
         format!("the group comes back at {back:?} instead of {end}"),

@@ -7,7 +7,7 @@ use milena_client::{
     ProducerConfig, ProducerRecord, TransactionConfig, TransactionalProducer,
 };
 use milena_mirror::protocol::{COPIER_CLIENT_ID, Command};
-use milena_mirror::{Login, Options, Phase, Trouble};
+use milena_mirror::{CopyError, Login, Options, Phase};
 use milena_mirror_client::control;
 use milena_mirror_client::source::client_config;
 use milena_mirroring::{create, delete, failover, promote, resume, reverse};
@@ -28,7 +28,7 @@ pub(super) fn on_nodes<Story: Future<Output = ()> + 'static>(
         nodes: east,
         ..Plan::default()
     };
-    testing::run(plan, move |stage| story(Lab::start(stage, west))).expect();
+    testing::run(plan, move |context| story(Lab::start(context, west))).expect();
 }
 
 pub(super) fn on_single_nodes<Story: Future<Output = ()> + 'static>(story: fn(Lab) -> Story) {
@@ -41,7 +41,7 @@ pub(super) async fn mirrored(lab: &Lab, settings: &[(&str, &str)]) -> TopicParti
     lab.east.create("t", 1, settings).await;
     lab.east.produce(&at, None, &["a", "b"]).await.unwrap();
     lab.mirror(everything()).await;
-    lab.until("t", |led| led.committed == 2).await;
+    lab.until("t", |reported| reported.committed == 2).await;
     at
 }
 
@@ -49,12 +49,14 @@ pub(super) async fn pause(lab: &Lab) {
     control::enter(&lab.west.client, NAME, Phase::Paused)
         .await
         .unwrap();
-    lab.stage.world.sleep(Duration::from_secs(1)).await;
+    lab.context.world.sleep(Duration::from_secs(1)).await;
 }
 
-pub(super) async fn stops_with(lab: &Lab, trouble: Trouble) {
-    lab.until("t", |led| led.progress.trouble.as_ref() == Some(&trouble))
-        .await;
+pub(super) async fn stops_with(lab: &Lab, error: CopyError) {
+    lab.until("t", |reported| {
+        reported.progress.error.as_ref() == Some(&error)
+    })
+    .await;
 }
 
 #[track_caller]
@@ -119,7 +121,7 @@ fn settings_and_deletions_follow() {
             .await
             .unwrap();
         lab.east.delete_records(&at, 1).await.unwrap();
-        lab.until("t", |led| led.start == 1).await;
+        lab.until("t", |reported| reported.start == 1).await;
 
         let forever = [ConfigChange::Set(
             "retention.ms".to_owned(),
@@ -131,7 +133,8 @@ fn settings_and_deletions_follow() {
             .await
             .unwrap();
         lab.east.create("later", 1, &[]).await;
-        lab.until("later", |led| led.progress.is_checked).await;
+        lab.until("later", |reported| reported.progress.is_checked)
+            .await;
         let settings = lab
             .west
             .client
@@ -168,7 +171,7 @@ fn a_protected_topic_loses_nothing_to_a_client_or_a_mirror() {
         protect(&lab.west, true).await;
         lab.east.delete_records(&at, 1).await.unwrap();
         lab.east.produce(&at, None, &["c"]).await.unwrap();
-        lab.until("t", |led| led.committed == 3).await;
+        lab.until("t", |reported| reported.committed == 3).await;
         assert_refused(delete(target, NAME, true).await, "t would be deleted");
         assert_eq!(lab.west.values(&at).await, ["a", "b", "c"]);
 
@@ -203,17 +206,17 @@ fn a_source_that_is_deleted_created_again_or_replaced_stops_its_copy() {
             .delete_topics(std::slice::from_ref(&at.topic))
             .await
             .unwrap();
-        stops_with(&lab, Trouble::Deleted).await;
+        stops_with(&lab, CopyError::Deleted).await;
 
         lab.east.create("t", 1, &[]).await;
         lab.east.produce(&at, None, &["x", "y", "z"]).await.unwrap();
-        stops_with(&lab, Trouble::Recreated).await;
+        stops_with(&lab, CopyError::Recreated).await;
         assert_refused(promote(lab.pair(), TERMS, &say).await, "created again");
 
         lab.east.nodes[0].power_loss();
         lab.east.nodes[0].disk("/data").replace();
         lab.east.boot("other");
-        stops_with(&lab, Trouble::OtherCluster(format!("{:A<22}", "other"))).await;
+        stops_with(&lab, CopyError::OtherCluster(format!("{:A<22}", "other"))).await;
         assert_eq!(lab.west.values(&at).await, ["a", "b"]);
     });
 }
@@ -222,7 +225,7 @@ fn a_source_that_is_deleted_created_again_or_replaced_stops_its_copy() {
 fn a_truncated_source_stops_its_copy_even_when_the_evidence_is_gone() {
     on_nodes(3, 1, |lab| async move {
         let east = &lab.east;
-        let world = &lab.stage.world;
+        let world = &lab.context.world;
         let at = mirrored(
             &lab,
             &[
@@ -242,14 +245,15 @@ fn a_truncated_source_stops_its_copy_even_when_the_evidence_is_gone() {
         east.nodes[1].kill();
         world.sleep(Duration::from_secs(10)).await;
         east.produce(&at, None, &["lost"]).await.unwrap();
-        lab.until("t", |led| led.committed == 3).await;
+        lab.until("t", |reported| reported.committed == 3).await;
         east.nodes[0].kill();
         east.nodes[1].restart();
-        stops_with(&lab, Trouble::Truncated(2)).await;
+        stops_with(&lab, CopyError::Truncated(2)).await;
 
         east.produce(&at, None, &["other"]).await.unwrap();
         east.produce(&at, None, &["next"]).await.unwrap();
-        lab.until("t", |led| led.state.differs_at == Some(2)).await;
+        lab.until("t", |reported| reported.state.differs_at == Some(2))
+            .await;
         assert_eq!(
             lab.findings(lab.pair()).await,
             [
@@ -281,12 +285,12 @@ fn a_gap_waits_for_the_user_and_commits_no_aborted_record() {
                 .await
                 .unwrap(),
         );
-        lab.until("t", |led| led.committed == 3).await;
+        lab.until("t", |reported| reported.committed == 3).await;
         assert_refused(promote(lab.pair(), TERMS, &say).await, "open transaction");
 
         pause(&lab).await;
         aborted.abort().await.unwrap();
-        lab.stage.world.sleep(Duration::from_secs(1)).await;
+        lab.context.world.sleep(Duration::from_secs(1)).await;
         lab.east.produce(&at, None, &["x", "y"]).await.unwrap();
         lab.east.delete_records(&at, 6).await.unwrap();
         let mut committed = producer.begin().await.unwrap();
@@ -299,9 +303,9 @@ fn a_gap_waits_for_the_user_and_commits_no_aborted_record() {
         committed.commit().await.unwrap();
 
         resume(&lab.west.client, NAME, false).await.unwrap();
-        stops_with(&lab, Trouble::Gap(6)).await;
+        stops_with(&lab, CopyError::Gap(6)).await;
         assert_eq!(resume(&lab.west.client, NAME, true).await.unwrap(), ["t-0"]);
-        lab.until("t", |led| led.committed == 8).await;
+        lab.until("t", |reported| reported.committed == 8).await;
         assert_eq!(lab.west.values(&at).await, ["a", "b", "c"]);
     });
 }
@@ -325,14 +329,14 @@ fn a_missed_tombstone_stops_the_copy_and_is_found_by_verify() {
         let producer = Producer::new(&lab.east.client, ProducerConfig::default());
         producer.send(tombstone).await.unwrap().await.unwrap();
         for _ in 0..10 {
-            lab.stage.world.sleep(Duration::from_secs(2)).await;
+            lab.context.world.sleep(Duration::from_secs(2)).await;
             lab.east.produce(&at, None, &["c"]).await.unwrap();
         }
 
         resume(&lab.west.client, NAME, false).await.unwrap();
-        stops_with(&lab, Trouble::Compacted(2)).await;
+        stops_with(&lab, CopyError::Compacted(2)).await;
         resume(&lab.west.client, NAME, true).await.unwrap();
-        lab.until("t", |led| led.committed == 13).await;
+        lab.until("t", |reported| reported.committed == 13).await;
         assert_eq!(
             lab.findings(lab.pair()).await,
             ["t-0: the key of offset 0 has different latest values"]
@@ -346,7 +350,7 @@ fn after_a_cut_over_late_writes_are_reported_and_late_offsets_refused() {
         let at = mirrored(&lab, &[]).await;
         let target = &lab.west.client;
         lab.east.commit(&at, Offset(100)).await;
-        lab.stage.world.sleep(Duration::from_secs(8)).await;
+        lab.context.world.sleep(Duration::from_secs(8)).await;
         pause(&lab).await;
         lab.east.produce(&at, None, &["late"]).await.unwrap();
         failover(target, NAME, &say).await.unwrap();
@@ -376,7 +380,7 @@ fn a_group_that_would_skip_records_prevents_a_promotion() {
         let mut trial = CommittedOffset::new(Offset(2));
         trial.leader_epoch = milena_types::LeaderEpoch(0);
         let offsets = CommittedOffsets::from([(at, trial)]);
-        lab.stage.world.sleep(Duration::from_secs(8)).await;
+        lab.context.world.sleep(Duration::from_secs(8)).await;
         lab.west
             .client
             .alter_offsets(GROUP, &offsets)

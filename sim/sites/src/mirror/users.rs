@@ -18,16 +18,16 @@ pub async fn write(lab: &Lab, is_in_use: &Cell<bool>) {
         for topic in ["plain", "table"] {
             let mut record = ProducerRecord::new(
                 partition(topic, 0).topic,
-                lab.stage.world.serial().to_string(),
+                lab.context.world.serial().to_string(),
             )
-            .key(lab.stage.draw(5).to_string());
-            if lab.stage.draw(5) == 0 {
+            .key(lab.context.draw(5).to_string());
+            if lab.context.draw(5) == 0 {
                 record.value = None;
             }
             // The source itself is the measure, whatever it has acknowledged.
             drop(producer.send(record).await);
         }
-        lab.stage.pause(400).await;
+        lab.context.pause(400).await;
     }
     producer.close().await;
 }
@@ -41,12 +41,14 @@ pub async fn transact(lab: &Lab, is_in_use: &Cell<bool>) {
             while is_in_use.get() {
                 let mut transaction = producer.begin().await?;
                 for at in &logs()[1..] {
-                    let record =
-                        ProducerRecord::new(at.topic.clone(), lab.stage.world.serial().to_string());
+                    let record = ProducerRecord::new(
+                        at.topic.clone(),
+                        lab.context.world.serial().to_string(),
+                    );
                     drop(transaction.send(record.partition(at.partition)).await?);
-                    lab.stage.pause(500).await;
+                    lab.context.pause(500).await;
                 }
-                match lab.stage.draw(3) {
+                match lab.context.draw(3) {
                     0 => transaction.abort().await?,
                     _ => transaction.commit().await?,
                 }
@@ -66,7 +68,7 @@ pub async fn consume(lab: &Lab, is_in_use: &Cell<bool>) {
                 .await,
         );
         lab.east.commit(&plain, position).await;
-        lab.stage.pause(1_000).await;
+        lab.context.pause(1_000).await;
     }
 }
 
@@ -75,7 +77,7 @@ pub async fn read_copy(lab: &Lab, is_in_use: &Cell<bool>) -> Vec<Vec<Record>> {
     let mut seen = Vec::new();
     while is_in_use.get() {
         seen.push(lab.west.read(&partition("plain", 0), ReadUncommitted).await);
-        lab.stage.pause(2_000).await;
+        lab.context.pause(2_000).await;
     }
     seen
 }

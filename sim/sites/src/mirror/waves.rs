@@ -22,7 +22,11 @@ use crate::site::partition;
 const TOPICS: [&str; 3] = ["first", "second", "table"];
 
 pub async fn story(lab: &Lab, span: Duration) {
-    let Lab { stage, east, west } = lab;
+    let Lab {
+        context,
+        east,
+        west,
+    } = lab;
     east.create("first", 1, &[]).await;
     east.create("second", 1, &[]).await;
     east.create("table", 1, &COMPACTED).await;
@@ -32,10 +36,10 @@ pub async fn story(lab: &Lab, span: Duration) {
     }
 
     lab.under_faults(async {
-        let end = stage.world.now() + span * 2;
-        while stage.world.now() < end {
+        let end = context.world.now() + span * 2;
+        while context.world.now() < end {
             Box::pin(step(lab)).await;
-            stage.pause(1_000).await;
+            context.pause(1_000).await;
         }
     })
     .await;
@@ -46,16 +50,16 @@ pub async fn story(lab: &Lab, span: Duration) {
     }
     admin::write(east, &partition("first", 0), "last", Some("last")).await;
     admin::alter(lab, usual()).await;
-    stage.pause(8_000).await;
+    context.pause(8_000).await;
     admin::resume(lab, false).await;
-    stage.world.sleep(Duration::from_secs(4)).await;
+    context.world.sleep(Duration::from_secs(4)).await;
     confirm_verify(lab).await;
 
     let claim = lab.under_faults(take_over(lab, Some("first"))).await;
     claim.confirm("first").await;
-    stage.did("mirror: promoted a wave");
+    context.did("mirror: promoted a wave");
 
-    let is_late = stage.draw(4) == 0;
+    let is_late = context.draw(4) == 0;
     if is_late {
         admin::write(east, &partition("first", 0), "late", Some("late")).await;
     }
@@ -68,7 +72,7 @@ pub async fn story(lab: &Lab, span: Duration) {
         .await;
     claim.confirm("second").await;
     claim.confirm("table").await;
-    stage.confirm(
+    context.confirm(
         "promote",
         !is_late
             || claim.findings.iter().any(|finding| {
@@ -79,7 +83,7 @@ pub async fn story(lab: &Lab, span: Duration) {
 
     let kept = west.values(&partition("first", 0)).await;
     let lost = written.iter().find(|value| !kept.contains(value));
-    stage.require(
+    context.require(
         WRITES,
         lost.is_none(),
         format!("{lost:?} was acknowledged, and is missing"),
@@ -94,18 +98,22 @@ fn usual() -> Options {
 }
 
 async fn step(lab: &Lab) {
-    let Lab { stage, east, west } = lab;
-    let one_of = |all: &[&'static str]| all[stage.draw(all.len() as u64) as usize];
+    let Lab {
+        context,
+        east,
+        west,
+    } = lab;
+    let one_of = |all: &[&'static str]| all[context.draw(all.len() as u64) as usize];
     let topic = one_of(&TOPICS);
     let at = &partition(topic, 0);
-    let serial = stage.world.serial().to_string();
+    let serial = context.world.serial().to_string();
 
     // Now and then somebody works on the copy.
-    let site = if stage.draw(6) == 0 { west } else { east };
-    match stage.draw(32) {
+    let site = if context.draw(6) == 0 { west } else { east };
+    match context.draw(32) {
         0..8 => admin::write(east, at, &serial, Some(&serial)).await,
         8..14 => {
-            let value = (stage.draw(2) == 0).then_some(serial.as_str());
+            let value = (context.draw(2) == 0).then_some(serial.as_str());
             admin::write(
                 east,
                 &partition("table", 0),
@@ -116,7 +124,7 @@ async fn step(lab: &Lab) {
         }
         14..18 => {
             let end = site.offset(at, OffsetSpec::Latest, ReadUncommitted).await;
-            let offset = Offset(stage.draw(end.get().unsigned_abs() + 1) as i64);
+            let offset = Offset(context.draw(end.get().unsigned_abs() + 1) as i64);
             admin::commit(site, one_of(&GROUPS), at, offset).await;
         }
         18 => admin::delete_group(east, one_of(&GROUPS)).await,
@@ -147,12 +155,12 @@ async fn step(lab: &Lab) {
         26 => admin::delete_acls(east).await,
         27..29 => {
             admin::pause(lab).await;
-            stage.did("mirror: paused");
+            context.did("mirror: paused");
         }
         29..31 => admin::resume(lab, false).await,
         _ => {
             let mut options = usual();
-            match stage.draw(3) {
+            match context.draw(3) {
                 0 => options.throttle = NonZeroU64::new(200),
                 1 => options.follow_deletions = true,
                 _ => options.settings = [("retention.ms".to_owned(), "2000".to_owned())].into(),
@@ -168,7 +176,7 @@ async fn confirm_verify(lab: &Lab) {
         .eventually("verifying", async || verify(lab.pair(), &say).await)
         .await;
     if !audit.differences().is_empty() {
-        return lab.stage.did("mirror: verify failed");
+        return lab.context.did("mirror: verify failed");
     }
 
     let claim = Claim {
@@ -211,7 +219,7 @@ async fn take_over<'a>(lab: &'a Lab, topics: Option<&str>) -> Claim<'a> {
 
         let error = match promote(lab.pair(), terms, &say).await {
             Ok(outcome) => {
-                lab.stage.confirm(
+                lab.context.confirm(
                     "promote",
                     outcome.late.iter().all(|late| late.starts_with("first-0")),
                     outcome.late.join("; "),
@@ -242,7 +250,7 @@ async fn take_over<'a>(lab: &'a Lab, topics: Option<&str>) -> Claim<'a> {
             ),
         ] {
             if refusal.contains(flag) {
-                lab.stage.did(what);
+                lab.context.did(what);
                 claim.borrow_mut().accepted.push(kind);
             }
         }
@@ -274,7 +282,7 @@ async fn straggle(lab: &Lab) -> Vec<String> {
         let value = format!("new beside {}", producer.id);
         admin::write(&lab.west, at, &value, Some(&value)).await;
         written.push(value);
-        lab.stage.did("mirror: met a straggler");
+        lab.context.did("mirror: met a straggler");
     }
     written
 }

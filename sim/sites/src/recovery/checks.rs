@@ -10,8 +10,8 @@ use milena_types::{Offset, ProducerId, TopicPartition};
 
 use super::machine::{DATA, Machine};
 use crate::Check;
+use crate::context::Context;
 use crate::site::{Site, partition};
-use crate::stage::Stage;
 
 pub const RECORDS: Check = Check {
     id: "recovery-records",
@@ -46,11 +46,11 @@ pub struct Ledger(RefCell<Vec<(TopicPartition, Offset, String)>>);
 
 impl Ledger {
     /// Writes `count` records to each partition, as a new producer.
-    pub async fn write(&self, stage: &Stage, site: &Site, count: usize) {
+    pub async fn write(&self, context: &Context, site: &Site, count: usize) {
         let producer = &Producer::new(&site.client, ProducerConfig::default());
         let writers = partitions().map(|at| async move {
             for _ in 0..count {
-                let value = stage.world.serial().to_string();
+                let value = context.world.serial().to_string();
                 let send = async || {
                     let record = ProducerRecord::new(at.topic.clone(), value.clone());
                     producer.send(record.partition(at.partition)).await?.await
@@ -58,7 +58,7 @@ impl Ledger {
                 if let Some(offset) = site.eventually("writing", send).await.offset {
                     self.0.borrow_mut().push((at.clone(), offset, value));
                 }
-                stage.pause(600).await;
+                context.pause(600).await;
             }
         });
         join_all(writers).await;
@@ -69,7 +69,7 @@ impl Ledger {
     }
 
     /// Checks all partitions but the `excused` ones.
-    pub async fn check(&self, stage: &Stage, site: &Site, excused: &BTreeSet<String>) {
+    pub async fn check(&self, context: &Context, site: &Site, excused: &BTreeSet<String>) {
         for at in partitions().filter(|at| !excused.contains(&at.to_string())) {
             let records = site.read(&at, ReadUncommitted).await;
             let found = BTreeMap::from_iter(
@@ -80,7 +80,7 @@ impl Ledger {
 
             for (_, offset, value) in self.0.borrow().iter().filter(|(of, ..)| *of == at) {
                 let is_there = found.get(offset) == Some(&Some(value.as_bytes()));
-                stage.require(
+                context.require(
                     RECORDS,
                     is_there,
                     format!("{at} lacks {value} at offset {offset}"),
@@ -110,10 +110,10 @@ impl Counters {
         Counters(counters)
     }
 
-    pub fn check_above(&self, stage: &Stage, earlier: &Counters) {
+    pub fn check_above(&self, context: &Context, earlier: &Counters) {
         for (now, before) in self.0.iter().zip(&earlier.0) {
             let message = format!("epoch and producer id are {now:?} after {before:?}");
-            stage.require(COUNTERS, now.0 > before.0 && now.1 > before.1, message);
+            context.require(COUNTERS, now.0 > before.0 && now.1 > before.1, message);
         }
     }
 }

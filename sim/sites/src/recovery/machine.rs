@@ -10,7 +10,7 @@ use milena_runtime::Runtime;
 use milena_types::{NodeId, Uuid};
 use milena_world::{DiskOp, Node, start};
 
-use crate::stage::Stage;
+use crate::context::Context;
 
 /// The disk of the partitions.
 pub const DATA: &str = "/data";
@@ -113,15 +113,15 @@ impl Machine {
         }));
     }
 
-    pub async fn survey(&self, stage: &Stage) -> Survey {
+    pub async fn survey(&self, context: &Context) -> Survey {
         let command = |runtime: Runtime, config| async move {
             let node = StoppedNode::open(&runtime, config).await.unwrap();
             Survey::take(&node).await.unwrap().encode()
         };
-        Survey::decode(&self.interrupted(stage, DATA, command).await).unwrap()
+        Survey::decode(&self.interrupted(context, DATA, command).await).unwrap()
     }
 
-    pub async fn apply(&self, stage: &Stage, plan: &Arc<Plan>) {
+    pub async fn apply(&self, context: &Context, plan: &Arc<Plan>) {
         let command = |runtime: Runtime, config| {
             let plan = plan.clone();
             async move {
@@ -129,13 +129,13 @@ impl Machine {
                 apply(&node, &plan).await.unwrap();
             }
         };
-        self.interrupted(stage, METADATA, command).await;
+        self.interrupted(context, METADATA, command).await;
     }
 
     /// Repeats `command` until no crash at an operation of `disk` interrupts it.
     async fn interrupted<T, Work>(
         &self,
-        stage: &Stage,
+        context: &Context,
         disk: &str,
         command: impl Fn(Runtime, ServerConfig) -> Work,
     ) -> T
@@ -147,22 +147,22 @@ impl Machine {
         let mut operations = 6;
         loop {
             self.node.boot_idle();
-            let kind = [DiskOp::Name, DiskOp::Sync, DiskOp::SyncDir][stage.draw(3) as usize];
-            let crash = Box::pin(disk.operated(kind, 1 + stage.draw(operations)));
+            let kind = [DiskOp::Name, DiskOp::Sync, DiskOp::SyncDir][context.draw(3) as usize];
+            let crash = Box::pin(disk.operated(kind, 1 + context.draw(operations)));
             let work = Box::pin(self.node.run(|runtime| command(runtime, self.config())));
             let first = select(work, crash).await;
 
-            self.crash(stage);
+            self.crash(context);
             if let Either::Left((Some(result), _)) = first {
                 return result;
             }
-            stage.did("recovery: repeated a command");
+            context.did("recovery: repeated a command");
             operations += 3;
         }
     }
 
-    pub fn crash(&self, stage: &Stage) {
-        match stage.draw(2) {
+    pub fn crash(&self, context: &Context) {
+        match context.draw(2) {
             0 => self.node.kill(),
             _ => self.node.power_loss(),
         }

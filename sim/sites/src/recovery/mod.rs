@@ -23,8 +23,8 @@ use self::checks::{
     holders_of_late_record,
 };
 use self::machine::{METADATA, Machine};
+use crate::context::Context;
 use crate::site::{Site, partition};
-use crate::stage::Stage;
 use crate::{Drill, Kind};
 
 pub(crate) const DRILL: Drill = Drill {
@@ -35,7 +35,7 @@ pub(crate) const DRILL: Drill = Drill {
     checks: &[RECORDS, KEPT, COUNTERS, FENCE],
     rounds: 2,
     draw,
-    story: |stage, args| Box::pin(story(stage, Recovery::of(&args))),
+    story: |context, args| Box::pin(story(context, Recovery::of(&args))),
 };
 
 words! {
@@ -87,23 +87,23 @@ fn draw(random: &mut Stream) -> Args {
     })
 }
 
-async fn story(stage: Stage, args: Recovery) {
-    let stage = &stage;
-    let old = found(stage, args).await;
+async fn story(context: Context, args: Recovery) {
+    let context = &context;
+    let old = found(context, args).await;
     let (lost, survivors): (Vec<_>, Vec<_>) = old
         .iter()
         .cloned()
         .partition(|machine| args.lost.includes(machine));
-    let new = successors(stage, &old, args);
+    let new = successors(context, &old, args);
 
     // Every broker gets these records, so nothing excuses their loss.
-    let site = &site_of(stage, &old);
+    let site = &site_of(context, &old);
     let first = &partition(TOPIC, 0);
     let safe = Ledger::default();
     site.create(TOPIC, PARTITIONS, &[]).await;
-    safe.write(stage, site, 2).await;
+    safe.write(context, site, 2).await;
     site.commit(first, Offset(1)).await;
-    until_replicated(stage, site).await;
+    until_replicated(context, site).await;
     let backups = Vec::from_iter(survivors.iter().map(|machine| machine.files(METADATA)));
 
     site.create(LATE, 1, &[]).await;
@@ -111,11 +111,11 @@ async fn story(stage: Stage, args: Recovery) {
         .await
         .unwrap();
     let recent = Ledger::default();
-    let counters = use_until_disaster(stage, &old, &recent, &safe, args.us).await;
+    let counters = use_until_disaster(context, &old, &recent, &safe, args.us).await;
 
-    stage.world.partition(&nodes(&lost), &nodes(&new));
+    context.world.partition(&nodes(&lost), &nodes(&new));
     for machine in if args.alive { &survivors } else { &old } {
-        machine.crash(stage);
+        machine.crash(context);
     }
     if args.stale {
         for (machine, files) in survivors.iter().zip(&backups) {
@@ -124,33 +124,33 @@ async fn story(stage: Stage, args: Recovery) {
     }
     let holders = holders_of_late_record(&survivors);
 
-    let plan = recover(stage, &new, args).await;
+    let plan = recover(context, &new, args).await;
     for machine in &new {
         machine.serve();
-        stage.pause(1_500).await;
+        context.pause(1_500).await;
     }
 
-    let site = &site_of(stage, &new);
-    safe.write(stage, site, 1).await;
-    Counters::of(site).await.check_above(stage, &counters);
+    let site = &site_of(context, &new);
+    safe.write(context, site, 1).await;
+    Counters::of(site).await.check_above(context, &counters);
 
     // An empty node would join whichever quorum it meets first.
     for machine in &new {
         let joined = async || machine.has_snapshot().then_some(()).ok_or(machine.id);
         site.eventually("joining", joined).await;
     }
-    stage.world.heal_all();
+    context.world.heal_all();
     for machine in lost.iter().filter(|machine| !machine.node.is_up()) {
         machine.serve();
     }
-    stage
-        .under_faults(&[&site.nodes], safe.write(stage, site, 20))
+    context
+        .under_faults(&[&site.nodes], safe.write(context, site, 20))
         .await;
 
-    check_fence(stage, site, &lost, args).await;
-    safe.check(stage, site, &BTreeSet::new()).await;
-    recent.check(stage, site, &excused(&plan, args)).await;
-    stage.require_equal(
+    check_fence(context, site, &lost, args).await;
+    safe.check(context, site, &BTreeSet::new()).await;
+    recent.check(context, site, &excused(&plan, args)).await;
+    context.require_equal(
         RECORDS,
         "the group's offset",
         &[site.committed(first).await],
@@ -159,18 +159,18 @@ async fn story(stage: Stage, args: Recovery) {
 
     let still = holders_of_late_record(&survivors);
     let message = format!("the nodes {holders:?} had the topic {LATE}, and {still:?} have it");
-    stage.require(KEPT, holders.iter().all(|id| still.contains(id)), message);
+    context.require(KEPT, holders.iter().all(|id| still.contains(id)), message);
 }
 
 /// Formats and starts the first cluster.
-async fn found(stage: &Stage, args: Recovery) -> Vec<Machine> {
+async fn found(context: &Context, args: Recovery) -> Vec<Machine> {
     let controllers = match args.lost {
         Lost::Nodes | Lost::Addresses => 1..=3,
         Lost::Majority | Lost::Controllers => 4..=6,
     };
     let mut machines = Vec::from_iter((1..=*controllers.end()).map(|id| Machine {
         id,
-        node: stage.world.node(&format!("east{id}")),
+        node: context.world.node(&format!("east{id}")),
         is_broker: id <= 3,
         port: controllers.contains(&id).then_some(9093),
         quorum: String::new(),
@@ -190,11 +190,11 @@ async fn found(stage: &Stage, args: Recovery) -> Vec<Machine> {
 }
 
 /// The survivors with their new configurations, and a spare machine for each lost one.
-fn successors(stage: &Stage, old: &[Machine], args: Recovery) -> Vec<Machine> {
+fn successors(context: &Context, old: &[Machine], args: Recovery) -> Vec<Machine> {
     let mut new = old.to_vec();
     for machine in &mut new {
         if args.lost.includes(machine) {
-            machine.node = stage.world.node(&format!("spare{}", machine.id));
+            machine.node = context.world.node(&format!("spare{}", machine.id));
         } else if matches!(args.lost, Lost::Addresses) {
             machine.port = Some(9193);
         }
@@ -226,45 +226,45 @@ fn name_controllers(machines: &mut [Machine], former: &[Machine], args: Recovery
 
 /// Writes under faults. At the end one broker falls behind, so that the logs differ.
 async fn use_until_disaster(
-    stage: &Stage,
+    context: &Context,
     machines: &[Machine],
     recent: &Ledger,
     safe: &Ledger,
     span: Duration,
 ) -> Counters {
-    let site = &site_of(stage, machines);
+    let site = &site_of(context, machines);
     let mut counters = None;
     let trouble = async {
-        stage
-            .under_faults(&[&site.nodes], stage.world.sleep(span))
+        context
+            .under_faults(&[&site.nodes], context.world.sleep(span))
             .await;
 
         // Every broker gets the records so far.
         safe.take_over(recent);
-        until_replicated(stage, site).await;
+        until_replicated(context, site).await;
         counters = Some(Counters::of(site).await);
 
         let mut others = machines.to_vec();
-        let behind = [others.remove(stage.draw(3) as usize)];
-        stage.world.partition(&nodes(&behind), &nodes(&others));
-        stage.pause(8_000).await;
+        let behind = [others.remove(context.draw(3) as usize)];
+        context.world.partition(&nodes(&behind), &nodes(&others));
+        context.pause(8_000).await;
 
         // The first producer still waits for that broker. Another one finds the new leader.
-        let majority = site_of(stage, &others);
-        let writing = Box::pin(recent.write(stage, &majority, 1));
-        let _ = stage.users.timeout(Duration::from_secs(1), writing).await;
-        stage.world.heal_all();
+        let majority = site_of(context, &others);
+        let writing = Box::pin(recent.write(context, &majority, 1));
+        let _ = context.users.timeout(Duration::from_secs(1), writing).await;
+        context.world.heal_all();
     };
 
     select(
         Box::pin(trouble),
-        Box::pin(recent.write(stage, site, usize::MAX)),
+        Box::pin(recent.write(context, site, usize::MAX)),
     )
     .await;
     counters.expect("the writer never ends")
 }
 
-async fn until_replicated(stage: &Stage, site: &Site) {
+async fn until_replicated(context: &Context, site: &Site) {
     site.eventually("replicating", async || {
         let cluster = site
             .client
@@ -281,11 +281,11 @@ async fn until_replicated(stage: &Stage, site: &Site) {
         }
     })
     .await;
-    stage.world.sleep(Duration::from_secs(1)).await;
+    context.world.sleep(Duration::from_secs(1)).await;
 }
 
 /// Follows the runbook. Spare machines take part only if they must; the others join later.
-async fn recover(stage: &Stage, machines: &[Machine], args: Recovery) -> Arc<Plan> {
+async fn recover(context: &Context, machines: &[Machine], args: Recovery) -> Arc<Plan> {
     let needs_spare_voters = args.fixed || matches!(args.lost, Lost::Controllers);
 
     let mut surveyed = Vec::new();
@@ -312,45 +312,45 @@ async fn recover(stage: &Stage, machines: &[Machine], args: Recovery) -> Arc<Pla
     loop {
         let mut surveys = Vec::new();
         for machine in &surveyed {
-            surveys.push(machine.survey(stage).await);
+            surveys.push(machine.survey(context).await);
         }
         let plan = Arc::new(Plan::new(surveys, &choices).unwrap());
-        stage
+        context
             .world
             .note("op", format!("plan {}: {:?}", plan.id(), plan.warnings));
 
-        if stage.draw(5) == 0 {
-            surveyed[0].apply(stage, &plan).await;
-            stage.did("recovery: began again");
+        if context.draw(5) == 0 {
+            surveyed[0].apply(context, &plan).await;
+            context.did("recovery: began again");
             continue;
         }
 
         for machine in &surveyed {
-            machine.apply(stage, &plan).await;
+            machine.apply(context, &plan).await;
         }
         if plan.warnings.contains_key(&Warning::Diverged) {
-            stage.did("recovery: set a diverged log aside");
+            context.did("recovery: set a diverged log aside");
         }
-        stage.did("recovery: recovered");
+        context.did("recovery: recovered");
         return plan;
     }
 }
 
-async fn check_fence(stage: &Stage, site: &Site, lost: &[Machine], args: Recovery) {
+async fn check_fence(context: &Context, site: &Site, lost: &[Machine], args: Recovery) {
     // Old nodes know the address of a new controller only if that one has survived.
     if !matches!(args.lost, Lost::Controllers) {
         for _ in 0..30 {
             if lost.iter().any(|machine| machine.node.is_up()) {
-                stage.world.sleep(Duration::from_secs(1)).await;
+                context.world.sleep(Duration::from_secs(1)).await;
             }
         }
         for Machine { node, .. } in lost {
-            stage.require(FENCE, !node.is_up(), format!("{} still runs", node.name()));
+            context.require(FENCE, !node.is_up(), format!("{} still runs", node.name()));
         }
     }
 
     for node in &site.nodes {
-        stage.require(FENCE, node.is_up(), format!("{} has stopped", node.name()));
+        context.require(FENCE, node.is_up(), format!("{} has stopped", node.name()));
     }
     site.create("afterwards", 1, &[]).await;
 }
@@ -376,15 +376,15 @@ fn nodes(machines: &[Machine]) -> Vec<Node> {
         .collect()
 }
 
-fn site_of(stage: &Stage, machines: &[Machine]) -> Site {
+fn site_of(context: &Context, machines: &[Machine]) -> Site {
     let brokers = machines.iter().filter(|machine| machine.is_broker);
     let servers = Vec::from_iter(brokers.map(|machine| format!("{}:9092", machine.node.name())));
     let bootstrap = servers.iter().map(|server| server.parse().unwrap());
     Site {
         settings: "",
-        world: stage.world.clone(),
+        world: context.world.clone(),
         nodes: nodes(machines),
-        client: Client::new(&stage.users, bootstrap.collect(), client_config("user")),
+        client: Client::new(&context.users, bootstrap.collect(), client_config("user")),
         servers,
     }
 }

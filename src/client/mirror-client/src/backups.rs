@@ -166,7 +166,7 @@ pub struct Publisher {
 }
 
 impl Publisher {
-    /// It sends nothing yet.
+    /// Creates a publisher, without sending a request.
     pub fn new(client: &Client) -> Publisher {
         let config = ProducerConfig {
             idempotent: false,

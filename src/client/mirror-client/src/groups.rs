@@ -29,7 +29,7 @@ pub type Ranges = BTreeMap<TopicPartition, Range<Offset>>;
 /// The groups of a cluster that a mirror selects.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Groups {
-    /// The offsets of those that have some in the mirror's topics. Those of a queue are its starts.
+    /// Each group's offsets in the mirror's topics. For a share group these are the start offsets.
     pub offsets: BTreeMap<String, CommittedOffsets>,
     /// The ids of all selected groups that have members, also without offsets.
     pub with_members: BTreeSet<String>,
@@ -51,15 +51,15 @@ pub enum Commit {
 /// The partitions of `report` for which `end_of` has an end.
 pub fn ranges(report: &MirrorReport, end_of: fn(&PartitionReport) -> Option<i64>) -> Ranges {
     let mut ranges = Ranges::new();
-    for (topic, index, led) in report.partitions() {
+    for (topic, index, reported) in report.partitions() {
         if let Ok(topic) = TopicName::new(topic)
-            && let Some(led) = led
-            && let Some(end) = end_of(led)
+            && let Some(reported) = reported
+            && let Some(end) = end_of(reported)
         {
             let partition = PartitionIndex(index);
             ranges.insert(
                 TopicPartition { topic, partition },
-                Offset(led.start)..Offset(end),
+                Offset(reported.start)..Offset(end),
             );
         }
     }
@@ -85,7 +85,7 @@ pub fn read<'a>(client: &'a Client, report: &'a MirrorReport) -> BoxFuture<'a, R
             ids.push(group.id);
         }
 
-        let copied = ranges(report, |led| Some(led.copied_end()));
+        let copied = ranges(report, |reported| Some(reported.copied_end()));
         for (id, offsets) in offsets_of(client, ids, &groups.queues, &copied).await? {
             let mut offsets = match offsets {
                 Ok(offsets) => offsets,

@@ -9,7 +9,7 @@ use milena_client::{
     Bytes, Client, ClientConfig, ErrorCode, HostPort, LeaderEpoch, Offset, RpcClient, Runtime,
     Security, SecuritySettings, TopicId, TopicName, TopicPartition,
 };
-use milena_mirror::{Login, Source, Trouble};
+use milena_mirror::{CopyError, Login, Source};
 use milena_runtime::BoxFuture;
 use milena_wire::Str;
 use milena_wire::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
@@ -125,10 +125,10 @@ impl Routes {
     }
 
     /// Fails unless the broker belongs to `source`.
-    pub fn check_cluster(&self, source: &Source) -> std::result::Result<(), Trouble> {
+    pub fn check_cluster(&self, source: &Source) -> std::result::Result<(), CopyError> {
         match self.cluster.cluster_id.as_deref().unwrap_or_default() {
             id if id == source.cluster_id => Ok(()),
-            other => Err(Trouble::OtherCluster(other.to_owned())),
+            other => Err(CopyError::OtherCluster(other.to_owned())),
         }
     }
 
@@ -138,17 +138,17 @@ impl Routes {
     }
 
     /// The route to `partition`.
-    pub fn to(&self, partition: &TopicPartition) -> std::result::Result<Route, Trouble> {
+    pub fn to(&self, partition: &TopicPartition) -> std::result::Result<Route, CopyError> {
         let topic = self.topics.get(partition.topic.as_str());
         let topic = topic
             .filter(|topic| topic.error_code != ErrorCode::UnknownTopicOrPartition.code())
-            .ok_or(Trouble::Deleted)?;
+            .ok_or(CopyError::Deleted)?;
         check("finding the topic", topic.error_code, None).map_err(unavailable)?;
 
         let position = topic
             .partitions
             .binary_search_by_key(&partition.partition.get(), |found| found.partition_index);
-        let found = &topic.partitions[position.map_err(|_| Trouble::Deleted)?];
+        let found = &topic.partitions[position.map_err(|_| CopyError::Deleted)?];
         let leader = self
             .cluster
             .brokers
@@ -167,9 +167,9 @@ impl Routes {
     }
 }
 
-/// The trouble of a source that fails with `error`.
-pub fn unavailable(error: impl std::fmt::Display) -> Trouble {
-    Trouble::Unavailable(format!("cannot read: {error}"))
+/// The copy waits, because its source has failed with `error`.
+pub fn unavailable(error: impl std::fmt::Display) -> CopyError {
+    CopyError::Unavailable(format!("cannot read: {error}"))
 }
 
 /// A partition in a fetch.
@@ -203,14 +203,14 @@ impl Answer {
     }
 
     /// The complete batches, up to one that cannot be copied. Fails if that is the first.
-    pub fn batches(&self) -> std::result::Result<Vec<Batch>, Trouble> {
+    pub fn batches(&self) -> std::result::Result<Vec<Batch>, CopyError> {
         let mut rest = self.records.clone();
         let mut batches = Vec::new();
         loop {
             match StoredBatch::split_first(&mut rest) {
                 Ok(Some(StoredBatch::V2(batch))) => batches.push(batch),
                 Ok(Some(old)) if batches.is_empty() => {
-                    return Err(Trouble::OldFormat(old.last_offset().get()));
+                    return Err(CopyError::OldFormat(old.last_offset().get()));
                 }
                 Err(error) if batches.is_empty() => return Err(unavailable(error)),
                 _ => return Ok(batches),

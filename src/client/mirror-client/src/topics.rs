@@ -9,7 +9,7 @@ use milena_client::{
 use milena_mirror::protocol::{ORIGIN_KEY, encode};
 use milena_mirror::settings::{self, Settings, TIMESTAMP_DIFFERENCE, is_same};
 pub use milena_mirror::settings::{FOLLOWED, SEGMENT_BYTES_MIN};
-use milena_mirror::{MirrorReport, Origin, Phase, Selection, TopicReport, Trouble};
+use milena_mirror::{CopyError, MirrorReport, Origin, Phase, Selection, TopicReport};
 use milena_runtime::BoxFuture;
 use milena_wire::Str;
 use milena_wire::messages::create_partitions_request::{
@@ -29,7 +29,7 @@ pub async fn of_source(source: &Client, report: &MirrorReport) -> Result<Topics>
     let cluster = source.list_topics().await?;
     let id = cluster.cluster_id.unwrap_or_default();
     if id != report.mirror.source.cluster_id {
-        return Err(Error::Refused(Trouble::OtherCluster(id).to_string()));
+        return Err(Error::Refused(CopyError::OtherCluster(id).to_string()));
     }
 
     let selection = Selection::of(&report.mirror.options).map_err(Error::Refused)?;
@@ -169,7 +169,7 @@ pub fn as_copy(mut topic: NewTopic, origin: &Origin) -> NewTopic {
     topic
 }
 
-/// Those of `settings` that have a value.
+/// The `settings` that have a value.
 pub fn values(settings: Vec<ConfigSetting>) -> Settings {
     settings
         .into_iter()

@@ -103,7 +103,7 @@ pub struct Change {
 pub enum ChangeKind {
     /// The cluster no longer has the topic.
     Deleted,
-    /// It has another topic of that name.
+    /// The cluster has another topic of the same name.
     Recreated,
     /// The patterns of the backup no longer select it.
     Excluded,
@@ -320,7 +320,7 @@ impl State {
 }
 
 impl Part {
-    /// Its word on the command line.
+    /// The name on the command line.
     pub(crate) fn word(self) -> String {
         serde_json::json!(self)
             .as_str()

@@ -172,7 +172,7 @@ impl<'a> Reader<'a> {
                 .answered(answer.records.len(), clock.now().since(asked_at));
             let batches = answer
                 .batches()
-                .map_err(|trouble| Error::Refused(trouble.to_string()))?;
+                .map_err(|error| Error::Refused(error.to_string()))?;
             self.fetched.extend(batches);
         }
 

@@ -128,18 +128,18 @@ pub fn resume<'a>(
 
         let mut updates = Vec::new();
         let mut accepted = Vec::new();
-        for (topic, partition, led) in report.read_only().partitions() {
-            let Some(led) = led else { continue };
-            let after = led.resumed(accepts_loss);
-            if after.accepted_below != led.state.accepted_below {
+        for (topic, partition, reported) in report.read_only().partitions() {
+            let Some(reported) = reported else { continue };
+            let after = reported.resumed(accepts_loss);
+            if after.accepted_below != reported.state.accepted_below {
                 accepted.push(format!("{topic}-{partition}"));
             }
-            if after != led.state {
+            if after != reported.state {
                 updates.push(Update {
                     topic_id: report.topics[topic].id.clone(),
                     partition,
-                    leader_epoch: led.leader_epoch,
-                    before: led.state.clone(),
+                    leader_epoch: reported.leader_epoch,
+                    before: reported.state.clone(),
                     after,
                 });
             }

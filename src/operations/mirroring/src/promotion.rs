@@ -206,7 +206,7 @@ pub fn failover_wave<'a>(
             // in an unclean election. An offset outside of the log would reset its consumer.
             let copies = read_only_copies(target, name, wave).await?;
             let own = groups::read(target, &copies).await?;
-            let logs = groups::ranges(&copies, |led| Some(led.end));
+            let logs = groups::ranges(&copies, |reported| Some(reported.end));
             let kept = groups::write(target, &own, &logs, Commit::All, &mut Written::new()).await?;
             for failure in own.failures.into_iter().chain(kept) {
                 audit.add(Kind::Note, failure);
@@ -246,8 +246,8 @@ fn without_source(report: &MirrorReport, wave: Wave<'_>) -> Audit {
     }
 
     let copies = report.read_only().only(|topic| is_in(wave, topic));
-    for (topic, index, led) in copies.partitions() {
-        if let Some(lag @ 1..) = led.and_then(PartitionReport::lag) {
+    for (topic, index, reported) in copies.partitions() {
+        if let Some(lag @ 1..) = reported.and_then(PartitionReport::lag) {
             audit.add(
                 Kind::Loss,
                 format!("{topic}-{index}: at least {lag} offsets are not copied"),
@@ -259,7 +259,7 @@ fn without_source(report: &MirrorReport, wave: Wave<'_>) -> Audit {
             .partitions
             .iter()
             .flatten()
-            .any(|led| led.progress.complete_at_ms == 0)
+            .any(|reported| reported.progress.complete_at_ms == 0)
         {
             audit.add(
                 Kind::Loss,
@@ -317,7 +317,7 @@ async fn open(target: &Client, name: &str, wave: Wave<'_>, say: Say<'_>) -> Resu
 pub(crate) fn first_closed(report: &MirrorReport) -> Option<String> {
     let mut partitions = report.partitions().into_iter();
     let (topic, index, _) =
-        partitions.find(|(_, _, led)| !led.is_some_and(PartitionReport::is_writable))?;
+        partitions.find(|(_, _, reported)| !reported.is_some_and(PartitionReport::is_writable))?;
     Some(format!(
         "{topic}-{index} takes no writes yet; it needs a leader and enough in-sync replicas"
     ))
@@ -424,7 +424,7 @@ impl Promotion<'_> {
 
         // From here on, coordinators refuse the older offsets that a broker may still be copying.
         enter(target, name, wave, Phase::Promoting).await?;
-        let copied = groups::ranges(&report.only(is_taken), |led| Some(led.committed));
+        let copied = groups::ranges(&report.only(is_taken), |reported| Some(reported.committed));
         groups::write(
             target,
             &still.groups,
@@ -486,7 +486,7 @@ fn first_change<'a>(before: &Ends, after: &'a Ends) -> Option<&'a TopicPartition
 
 /// Without `still`, an earlier command has made the cut-over.
 fn late_changes(report: &MirrorReport, still: Option<&Look>, after: &Look) -> Vec<String> {
-    let copied = groups::ranges(report, |led| Some(led.copied_end()));
+    let copied = groups::ranges(report, |reported| Some(reported.copied_end()));
 
     let mut late = Vec::new();
     for (partition, end) in &after.ends {

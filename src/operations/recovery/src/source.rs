@@ -6,7 +6,7 @@ use milena_types::PartitionIndex;
 use crate::error::{RecoveryError, mismatch};
 use crate::survey::{Log, Survey};
 
-/// The chosen metadata, among that of all nodes.
+/// The copy of the metadata that the recovery starts from.
 pub(crate) struct Source<'a> {
     pub surveys: &'a [Survey],
     /// The metadata of each survey.

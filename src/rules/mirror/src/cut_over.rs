@@ -13,7 +13,7 @@ use milena_batch::{Batch, BatchBuilder, Compression, EndMarker};
 use milena_probe::{always, sometimes};
 use milena_types::{Offset, ProducerEpoch, ProducerId, Sequence, Timestamp};
 
-use crate::state::{Cut, OpenTransaction, Position};
+use crate::state::{CutOverPoint, OpenTransaction, Position};
 
 /// How many aborted transactions of a partition are listed in the metadata log.
 const LISTED_MAX: usize = 100;
@@ -38,7 +38,7 @@ pub fn first_producer_id(cluster_id: &str) -> i64 {
 #[derive(Clone, Copy, Debug)]
 pub struct Facts<'a> {
     /// What is stored.
-    pub cut: Option<&'a Cut>,
+    pub cut: Option<&'a CutOverPoint>,
     /// Where the log stands.
     pub position: Position,
     /// Its open transactions, oldest first.
@@ -54,11 +54,11 @@ pub struct Facts<'a> {
 pub enum Step {
     /// Nothing: the followers lack records, or the partition is open.
     Wait,
-    /// It has this stored.
-    Store(Cut),
-    /// It appends [`abort_markers`].
+    /// Ask the controller to store where the copying has ended.
+    Store(CutOverPoint),
+    /// Append the [`abort_markers`].
     Abort,
-    /// It appends the record that resets the producers.
+    /// Append the record that resets the producers.
     Reset,
 }
 
@@ -80,7 +80,7 @@ pub fn next_step(facts: Facts<'_>) -> Step {
             "mirror: a cut-over met an open transaction",
             !facts.open.is_empty()
         );
-        return Step::Store(Cut {
+        return Step::Store(CutOverPoint {
             start: Some(facts.position.start.get()),
             end,
             source_end: facts.source_end.max(facts.cut.map(|lost| lost.end)),
@@ -91,7 +91,7 @@ pub fn next_step(facts: Facts<'_>) -> Step {
     };
 
     let store = |opened_at| {
-        Step::Store(Cut {
+        Step::Store(CutOverPoint {
             opened_at,
             ..cut.clone()
         })

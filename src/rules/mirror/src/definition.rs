@@ -79,7 +79,7 @@ pub enum Phase {
 }
 
 impl Phase {
-    /// Its word for users.
+    /// The name that users see.
     pub fn name(self) -> &'static str {
         match self {
             Phase::Reversing => "reversing",

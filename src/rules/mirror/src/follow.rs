@@ -12,7 +12,7 @@ use milena_types::{Offset, Timestamp};
 
 use crate::compare::{Likeness, likeness};
 use crate::cut_over::abort_markers;
-use crate::report::Trouble;
+use crate::report::CopyError;
 use crate::state::{OpenTransaction, Position};
 
 /// The most offsets that one empty batch spans. A segment spans twice as many.
@@ -73,10 +73,14 @@ impl Follower {
     }
 
     /// Takes the offsets that the source has, after a fetch was outside of them.
-    pub fn out_of_range(&mut self, local: Local<'_>, source: Range<Offset>) -> Result<(), Trouble> {
+    pub fn out_of_range(
+        &mut self,
+        local: Local<'_>,
+        source: Range<Offset>,
+    ) -> Result<(), CopyError> {
         let end = local.position.end;
         if source.end < end {
-            return Err(Trouble::Truncated(source.end.get()));
+            return Err(CopyError::Truncated(source.end.get()));
         }
 
         if source.start == end {
@@ -85,7 +89,7 @@ impl Follower {
         } else if source.start > end {
             let is_new = end == Offset::ZERO;
             if !is_new && end >= local.accepted_below {
-                return Err(Trouble::Gap(source.start.get()));
+                return Err(CopyError::Gap(source.start.get()));
             }
             reachable!("mirror: a copy skipped to the start of its source");
             *self = Follower::Skipping(source.start);
@@ -100,7 +104,7 @@ impl Follower {
         local: Local<'_>,
         mut batches: Vec<Batch>,
         source_end: Offset,
-    ) -> Result<Append, Trouble> {
+    ) -> Result<Append, CopyError> {
         let Position { start, end, .. } = local.position;
         always!(start <= end, "a log starts before its end");
         let is_empty = start == end;
@@ -128,17 +132,17 @@ impl Follower {
 }
 
 /// Checks that the batch of the source around the copy's last offset is the one that was copied.
-fn check(local: Local<'_>, of_source: &Batch) -> Result<(), Trouble> {
+fn check(local: Local<'_>, of_source: &Batch) -> Result<(), CopyError> {
     let is_same = match local.last {
         Some(last) => {
             let compared = likeness(last, of_source);
-            compared.map_err(|error| Trouble::Unavailable(error.to_string()))?
+            compared.map_err(|error| CopyError::Unavailable(error.to_string()))?
                 != Likeness::Different
         }
         None => of_source.header.next_offset() == local.position.end,
     };
     if !is_same {
-        return Err(Trouble::Differs(of_source.header.base_offset.get()));
+        return Err(CopyError::Differs(of_source.header.base_offset.get()));
     }
     reachable!("mirror: the source had the last batch of a copy");
     Ok(())
@@ -149,16 +153,16 @@ fn check_continuation(
     local: Local<'_>,
     mut next: Offset,
     batches: &[Batch],
-) -> Result<(), Trouble> {
+) -> Result<(), CopyError> {
     for Batch { header, .. } in batches {
         if header.base_offset < next {
-            return Err(Trouble::Differs(header.base_offset.get()));
+            return Err(CopyError::Differs(header.base_offset.get()));
         }
 
         // What is missing may have deleted a key of the copy, or ended one of its transactions.
         let lacks_records = header.next_offset().since(next) > i64::from(header.records_count);
         if lacks_records && local.may_miss_tombstones && next >= local.accepted_below {
-            return Err(Trouble::Compacted(next.get()));
+            return Err(CopyError::Compacted(next.get()));
         }
         next = header.next_offset();
     }
@@ -171,11 +175,11 @@ pub fn bridge(
     gap: Range<Offset>,
     open: &[OpenTransaction],
     now: Timestamp,
-) -> Result<Vec<Batch>, Trouble> {
+) -> Result<Vec<Batch>, CopyError> {
     let left = gap.end.since(gap.start) - open.len() as i64;
     if left < 0 {
         let reason = "the gap has too few offsets to abort the open transactions; delete the copy";
-        return Err(Trouble::Unavailable(reason.to_owned()));
+        return Err(CopyError::Unavailable(reason.to_owned()));
     }
 
     let mut batches = abort_markers(open, gap.start, now);

@@ -26,7 +26,7 @@ mod state;
 pub use definition::{Mirror, Options, Phase, Selection, Source, belongs_to_cluster};
 pub use fetch_size::FetchSize;
 pub use login::Login;
-pub use report::{BrokerReport, MirrorReport, PartitionReport, Progress, TopicReport, Trouble};
+pub use report::{BrokerReport, CopyError, MirrorReport, PartitionReport, Progress, TopicReport};
 pub use state::{
-    Cut, Gate, LastKnown, OpenTransaction, Origin, PartitionState, Position, Truncation,
+    CutOverPoint, Gate, LastKnown, OpenTransaction, Origin, PartitionState, Position, Truncation,
 };

@@ -28,11 +28,11 @@ pub struct Facts {
 pub enum Verdict {
     /// It must have this value, and may have it already.
     Set(Offset),
-    /// It is deleted, like that of the source.
+    /// Delete the offset, because the source has deleted its own.
     Delete,
-    /// It stays, although the source has a lower one.
+    /// Keep the offset, although the source has a lower one.
     Ahead,
-    /// It stays, and the source has none.
+    /// Keep the offset. The source has none.
     Unrelated,
 }
 

@@ -76,7 +76,8 @@ pub struct Progress {
     /// Whether the source's current leader has shown that it continues the copy.
     pub is_checked: bool,
     /// Why nothing is copied.
-    pub trouble: Option<Trouble>,
+    #[serde(rename = "trouble")]
+    pub error: Option<CopyError>,
     /// The copy has all that the source had at this time, in milliseconds since 1970; 0 if unknown.
     #[serde(default)]
     pub complete_at_ms: i64,
@@ -88,7 +89,7 @@ pub struct Progress {
 /// Why a partition does not follow its source.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Trouble {
+pub enum CopyError {
     /// The source or the copy is out of service, for this reason.
     Unavailable(String),
     /// A cluster with this id answers in place of the source.
@@ -109,43 +110,43 @@ pub enum Trouble {
     OldFormat(i64),
 }
 
-impl Trouble {
+impl CopyError {
     /// Whether a user must act.
     pub fn is_stop(&self) -> bool {
-        !matches!(self, Trouble::Unavailable(_))
+        !matches!(self, CopyError::Unavailable(_))
     }
 }
 
-impl fmt::Display for Trouble {
+impl fmt::Display for CopyError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Trouble::Unavailable(reason) => f.write_str(reason),
-            Trouble::OtherCluster(id) => {
+            CopyError::Unavailable(reason) => f.write_str(reason),
+            CopyError::OtherCluster(id) => {
                 write!(f, "the source was replaced by another cluster, {id}")
             }
-            Trouble::Deleted => {
+            CopyError::Deleted => {
                 f.write_str("the source does not have this partition: it may have been deleted")
             }
-            Trouble::Recreated => f.write_str("the source topic was deleted and created again"),
-            Trouble::Truncated(end) => {
+            CopyError::Recreated => f.write_str("the source topic was deleted and created again"),
+            CopyError::Truncated(end) => {
                 write!(f, "the source was truncated, and ends at offset {end}")
             }
-            Trouble::Differs(offset) => write!(
+            CopyError::Differs(offset) => write!(
                 f,
                 "the source was truncated, and has other records at offset {offset}"
             ),
-            Trouble::Gap(start) => write!(
+            CopyError::Gap(start) => write!(
                 f,
                 "the source deleted its records below offset {start} before they were copied; \
                  `milena mirror resume --accept-loss` goes on without them"
             ),
-            Trouble::Compacted(offset) => write!(
+            CopyError::Compacted(offset) => write!(
                 f,
                 "the copy was behind for longer than delete.retention.ms, and may lack tombstones \
                  or markers from offset {offset} on; delete it to get a new copy, or go on with \
                  `milena mirror resume --accept-loss`"
             ),
-            Trouble::OldFormat(offset) => write!(
+            CopyError::OldFormat(offset) => write!(
                 f,
                 "the source has message format v0 or v1 at offset {offset}, which cannot be \
                  mirrored"
@@ -285,9 +286,9 @@ impl PartitionReport {
 
     /// The state with which it tries again after a stop.
     pub fn resumed(&self, accepts_loss: bool) -> PartitionState {
-        let accepted = match self.progress.trouble {
-            Some(Trouble::Gap(_)) if accepts_loss => Some(self.end.saturating_add(1)),
-            Some(Trouble::Compacted(_)) if accepts_loss => self.progress.source_end,
+        let accepted = match self.progress.error {
+            Some(CopyError::Gap(_)) if accepts_loss => Some(self.end.saturating_add(1)),
+            Some(CopyError::Compacted(_)) if accepts_loss => self.progress.source_end,
             _ => None,
         };
         PartitionState {

@@ -49,7 +49,7 @@ pub struct PartitionState {
     /// The user has accepted the loss of records, if it begins below this offset.
     pub accepted_below: i64,
     /// How the copying has ended.
-    pub cut: Option<Cut>,
+    pub cut: Option<CutOverPoint>,
     /// The tail that a reversal has saved, and that leaders must remove.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub truncation: Option<Truncation>,
@@ -87,7 +87,7 @@ pub struct LastKnown {
 }
 
 impl LastKnown {
-    /// These limits keep it within one metadata record.
+    /// These limits keep the stored state within one metadata record.
     const BEHIND_MAX: usize = 100;
     const PROBLEMS_MAX: usize = 20;
     const PROBLEM_BYTES_MAX: usize = 400;
@@ -126,7 +126,7 @@ impl LastKnown {
 
 /// How the copying of a partition has ended.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct Cut {
+pub struct CutOverPoint {
     /// The log start offset at that time. Earlier releases did not store it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub start: Option<i64>,

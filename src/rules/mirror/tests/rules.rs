@@ -9,7 +9,7 @@ use milena_mirror::offsets::{Facts, Verdict, decide};
 use milena_mirror::patterns::Matches;
 use milena_mirror::protocol::encode;
 use milena_mirror::settings::{Settings, translated};
-use milena_mirror::{FetchSize, LastKnown, Login, OpenTransaction, Position, Trouble};
+use milena_mirror::{CopyError, FetchSize, LastKnown, Login, OpenTransaction, Position};
 use milena_types::{Offset, Timestamp};
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -35,7 +35,7 @@ fn ending_at(end: usize) -> Position {
 }
 
 /// Copies over one connection, with so many batches in a response.
-fn follow(copy: &mut Vec<Batch>, source: &[Batch], at_once: usize) -> Result<(), Trouble> {
+fn follow(copy: &mut Vec<Batch>, source: &[Batch], at_once: usize) -> Result<(), CopyError> {
     let source_end = Offset(source.len() as i64);
     let mut follower = Follower::new(ending_at(copy.len()));
     for _ in 0..=source.len() {

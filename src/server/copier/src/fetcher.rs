@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use milena_client::{Client, HostPort, RpcClient, RpcConfig};
-use milena_mirror::{FetchSize, Trouble};
+use milena_mirror::{CopyError, FetchSize};
 use milena_mirror_client::session::{Fetched, Session};
 use milena_mirror_client::source::{self, Routes, unavailable};
 use milena_runtime::{Lane, Shared};
@@ -56,9 +56,9 @@ impl Fetcher {
     }
 
     async fn work(self, run: Arc<Run>, source: Client, address: HostPort) {
-        if let Err(trouble) = self.fetch_from(&run, &source, &address).await {
+        if let Err(error) = self.fetch_from(&run, &source, &address).await {
             for link in self.0.with_now(Option::take).unwrap_or_default() {
-                link.fail(trouble.clone());
+                link.fail(error.clone());
             }
         }
     }
@@ -68,7 +68,7 @@ impl Fetcher {
         run: &Run,
         source: &Client,
         address: &HostPort,
-    ) -> Result<(), Trouble> {
+    ) -> Result<(), CopyError> {
         let connection = source
             .connect(address, RpcConfig::new(source::CLIENT_ID))
             .await
@@ -108,7 +108,7 @@ async fn fetch_busy(
     connection: &RpcClient,
     session: &mut Session,
     links: Vec<Arc<Link>>,
-) -> Result<(), Trouble> {
+) -> Result<(), CopyError> {
     let clock = &run.runtime.clock;
     let began = clock.now();
     let (mut busy, idle): (Vec<_>, Vec<_>) = links
@@ -138,7 +138,7 @@ async fn fetch(
     session: &mut Session,
     links: &[Arc<Link>],
     wait_max: Duration,
-) -> Result<usize, Trouble> {
+) -> Result<usize, CopyError> {
     let mut asked = Vec::new();
     let mut wanted = Vec::new();
     for link in links {
@@ -166,10 +166,10 @@ async fn fetch(
         Ok(Fetched::Answers(answers)) => answers,
         Ok(Fetched::Withheld(pause)) => {
             if size.is_smallest() {
-                let trouble = Trouble::Unavailable(OVER_QUOTA.to_owned());
+                let error = CopyError::Unavailable(OVER_QUOTA.to_owned());
                 links
                     .iter()
-                    .for_each(|link| run.board.trouble(&link.led, &trouble));
+                    .for_each(|link| run.status.set_error(&link.leader, &error));
             }
             run.fetch_size.with_now(FetchSize::shrink);
             run.runtime.sleep(pause.min(QUOTA_WAIT_MAX)).await;

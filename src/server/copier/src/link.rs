@@ -5,21 +5,21 @@ use std::sync::Arc;
 
 use milena_client::{Batch, RpcClient};
 use milena_mirror::follow::{Append, Follower, Local, bridge};
-use milena_mirror::{Position, Trouble};
+use milena_mirror::{CopyError, Position};
 use milena_mirror_client::Error;
 use milena_mirror_client::source::{self, Answer, Route, Wanted, unavailable};
 use milena_runtime::Shared;
 use milena_types::{ErrorCode, Instant, Offset};
 
-use crate::led::{Led, not_written};
+use crate::leader::{LeaderPartition, not_written};
 use crate::run::Run;
 
-/// A leader is at most twice so many bytes ahead of its disk and its followers. Otherwise the
+/// A leader is at most twice this many bytes ahead of its disk and its followers. Otherwise the
 /// followers would leave the ISR during a long copy.
 const WINDOW_BYTES: usize = 8 << 20;
 
 pub(crate) struct Link {
-    pub led: Led,
+    pub leader: LeaderPartition,
     pub route: Route,
     run: Arc<Run>,
     /// The shorter `delete.retention.ms` of the two sides, if one of them is compacted.
@@ -30,7 +30,7 @@ pub(crate) struct Link {
 
 struct State {
     follower: Follower,
-    failure: Option<Trouble>,
+    failure: Option<CopyError>,
     served_at: Instant,
     /// Where the current window began, and the bytes that were appended since.
     window_start: Offset,
@@ -42,16 +42,16 @@ struct State {
 impl Link {
     pub fn new(
         run: &Arc<Run>,
-        led: &Led,
+        leader: &LeaderPartition,
         route: Route,
         tombstone_ms_of_source: Option<i64>,
-    ) -> Result<Link, Trouble> {
-        let position = led.position()?;
-        let tombstone_ms = shorter(led.tombstone_ms, tombstone_ms_of_source);
+    ) -> Result<Link, CopyError> {
+        let position = leader.position()?;
+        let tombstone_ms = shorter(leader.tombstone_ms, tombstone_ms_of_source);
         let stored_ms = run
             .last_known()
-            .complete_at(&led.partition.id.topic_id.to_string());
-        run.board.entry(led, |entry| {
+            .complete_at(&leader.partition.id.topic_id.to_string());
+        run.status.entry(leader, |entry| {
             entry.progress.is_checked = false;
             entry.has_tombstones_at_ms = entry.has_tombstones_at_ms.max(stored_ms);
             entry.tombstone_ms = shorter(entry.tombstone_ms, tombstone_ms);
@@ -66,7 +66,7 @@ impl Link {
             milestone: None,
         };
         Ok(Link {
-            led: led.clone(),
+            leader: leader.clone(),
             route,
             run: run.clone(),
             tombstone_ms,
@@ -79,7 +79,7 @@ impl Link {
         self.run.goes_on() && !self.has_ended.with_now(|flag| *flag)
     }
 
-    pub fn failure(&self) -> Option<Trouble> {
+    pub fn failure(&self) -> Option<CopyError> {
         self.state.with_now(|state| state.failure.clone())
     }
 
@@ -92,10 +92,10 @@ impl Link {
         self.has_ended.with_now(|flag| *flag = true);
     }
 
-    pub fn fail(&self, trouble: Trouble) {
+    pub fn fail(&self, error: CopyError) {
         if self.is_live() {
-            self.run.board.trouble(&self.led, &trouble);
-            self.state.with_now(|state| state.failure = Some(trouble));
+            self.run.status.set_error(&self.leader, &error);
+            self.state.with_now(|state| state.failure = Some(error));
             self.retire();
         }
     }
@@ -103,9 +103,9 @@ impl Link {
     /// Where the copy stands, if it can take more records.
     pub fn ready_position(&self) -> Option<Position> {
         let position = self
-            .led
+            .leader
             .position()
-            .map_err(|trouble| self.fail(trouble))
+            .map_err(|error| self.fail(error))
             .ok()?;
         self.state.with_now(|state| {
             if position.committed >= state.window_start {
@@ -118,7 +118,7 @@ impl Link {
 
     pub fn wanted(&self, position: Position) -> Wanted<'_> {
         Wanted {
-            partition: &self.led.partition.name,
+            partition: &self.leader.partition.name,
             route: &self.route,
             offset: self.follower().fetch_offset(position.end),
         }
@@ -142,13 +142,17 @@ impl Link {
             }
             _ => Box::pin(self.find_bounds(connection, position)).await,
         };
-        if let Err(trouble) = taken {
-            self.fail(trouble);
+        if let Err(error) = taken {
+            self.fail(error);
         }
     }
 
-    async fn find_bounds(&self, connection: &RpcClient, position: Position) -> Result<(), Trouble> {
-        let bounds = source::bounds(connection, &self.led.partition.name, &self.route)
+    async fn find_bounds(
+        &self,
+        connection: &RpcClient,
+        position: Position,
+    ) -> Result<(), CopyError> {
+        let bounds = source::bounds(connection, &self.leader.partition.name, &self.route)
             .await
             .map_err(unavailable)?;
         self.note_source_end(bounds.end);
@@ -167,7 +171,7 @@ impl Link {
         position: Position,
         answer: Answer,
         asked_at_ms: i64,
-    ) -> Result<(), Trouble> {
+    ) -> Result<(), CopyError> {
         self.note_source_end(answer.offsets.end);
         let batches = answer.batches()?;
 
@@ -188,25 +192,28 @@ impl Link {
             return Ok(());
         }
 
-        let position = self.led.position()?;
+        let position = self.leader.position()?;
         self.note_progress(position.committed, answer.offsets.end, asked_at_ms);
-        self.led.partition.note_source_start(answer.offsets.start);
+        self.leader
+            .partition
+            .note_source_start(answer.offsets.start);
 
         let start = answer.offsets.start.min(position.committed);
-        let follows_deletions = self.run.mirror.options.follow_deletions && !self.led.is_protected;
+        let follows_deletions =
+            self.run.mirror.options.follow_deletions && !self.leader.is_protected;
         if follows_deletions && start > position.start {
             let raised = self
-                .led
+                .leader
                 .partition
-                .raise_start_in_epoch(self.led.epoch, start);
-            Box::pin(raised).await.map_err(Trouble::Unavailable)?;
+                .raise_start_in_epoch(self.leader.epoch, start);
+            Box::pin(raised).await.map_err(CopyError::Unavailable)?;
         }
         Ok(())
     }
 
-    async fn append(&self, position: Position, append: Append) -> Result<(), Trouble> {
-        let partition = &self.led.partition;
-        let mut expected = self.led.ending_at(position.end);
+    async fn append(&self, position: Position, append: Append) -> Result<(), CopyError> {
+        let partition = &self.leader.partition;
+        let mut expected = self.leader.ending_at(position.end);
         let mut batches = Vec::new();
 
         if let Some(to) = append.skip_to {
@@ -237,7 +244,7 @@ impl Link {
             .await
             .map_err(not_written)?;
 
-        let end = self.led.position()?.end;
+        let end = self.leader.position()?.end;
         let now = self.run.runtime.clock.now();
         self.state.with_now(|state| {
             state.served_at = now;
@@ -253,11 +260,11 @@ impl Link {
     }
 
     /// The batch before `end`, if it is on the disk.
-    async fn last_batch(&self, end: Offset) -> Result<Option<Batch>, Trouble> {
+    async fn last_batch(&self, end: Offset) -> Result<Option<Batch>, CopyError> {
         let view = self
-            .led
+            .leader
             .partition
-            .readable(self.led.epoch)
+            .readable(self.leader.epoch)
             .await
             .map_err(unreadable)?
             .view;
@@ -282,13 +289,13 @@ impl Link {
             Some(last) => last.header.max_timestamp.get().min(now),
             None => 0,
         };
-        let origin = &self.led.origin;
+        let origin = &self.leader.origin;
         let empty_at = if origin.is_adopted {
             0
         } else {
             origin.since_ms
         };
-        let may_miss_tombstones = self.run.board.entry(&self.led, |entry| {
+        let may_miss_tombstones = self.run.status.entry(&self.leader, |entry| {
             entry.has_tombstones_at_ms = entry.has_tombstones_at_ms.max(at_least);
             let known_at = entry
                 .has_tombstones_at_ms
@@ -300,13 +307,13 @@ impl Link {
         Local {
             position,
             last,
-            accepted_below: Offset(self.led.state.accepted_below),
+            accepted_below: Offset(self.leader.state.accepted_below),
             may_miss_tombstones,
         }
     }
 
     fn note_source_end(&self, end: Offset) {
-        self.run.board.entry(&self.led, |entry| {
+        self.run.status.entry(&self.leader, |entry| {
             entry.progress.source_end = Some(end.get())
         });
     }
@@ -322,14 +329,14 @@ impl Link {
         });
 
         let is_live = self.is_live();
-        self.run.board.entry(&self.led, |entry| {
+        self.run.status.entry(&self.leader, |entry| {
             if let Some((_, time)) = reached {
                 entry.progress.complete_at_ms = time;
                 entry.tombstone_ms = self.tombstone_ms;
             }
             if is_live {
                 entry.progress.is_checked = true;
-                entry.progress.trouble = None;
+                entry.progress.error = None;
             }
         });
     }
@@ -343,6 +350,6 @@ fn shorter(one: Option<i64>, other: Option<i64>) -> Option<i64> {
     one.into_iter().chain(other).min()
 }
 
-fn unreadable(error: impl std::fmt::Display) -> Trouble {
-    Trouble::Unavailable(format!("cannot read the copy: {error}"))
+fn unreadable(error: impl std::fmt::Display) -> CopyError {
+    CopyError::Unavailable(format!("cannot read the copy: {error}"))
 }

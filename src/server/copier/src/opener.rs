@@ -7,9 +7,9 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use milena_log::producers::producer_reset;
 use milena_mirror::cut_over::{Facts, Step, abort_markers, next_step};
-use milena_mirror::{PartitionState, Phase, Trouble};
+use milena_mirror::{CopyError, PartitionState, Phase};
 
-use crate::led::{Led, not_written};
+use crate::leader::{LeaderPartition, not_written};
 use crate::run::Run;
 
 const STEP_INTERVAL: Duration = Duration::from_millis(50);
@@ -22,30 +22,31 @@ pub(crate) async fn work(run: Arc<Run>) {
     let mut resets = BTreeMap::new();
 
     while run.goes_on() {
-        let mut closed = run.led(Phase::CutOver);
-        closed.retain(|_, led| {
-            !led.position()
-                .is_ok_and(|position| led.gate.is_open(position.end))
+        let mut closed = run.led_partitions(Phase::CutOver);
+        closed.retain(|_, leader| {
+            !leader
+                .position()
+                .is_ok_and(|position| leader.gate.is_open(position.end))
         });
 
         let mut steps = Vec::new();
-        for (id, led) in &closed {
-            steps.push(advance(&run, led, resets.get(id) == Some(&led.epoch)));
+        for (id, leader) in &closed {
+            steps.push(advance(&run, leader, resets.get(id) == Some(&leader.epoch)));
         }
         let steps = join_all(steps).await;
 
         let mut updates = Vec::new();
-        for ((id, led), step) in closed.iter().zip(steps) {
+        for ((id, leader), step) in closed.iter().zip(steps) {
             match step {
-                Ok(Step::Store(cut)) => updates.push(led.update(PartitionState {
+                Ok(Step::Store(cut)) => updates.push(leader.update(PartitionState {
                     cut: Some(cut),
-                    ..led.state.clone()
+                    ..leader.state.clone()
                 })),
                 Ok(Step::Reset) => {
-                    resets.insert(*id, led.epoch);
+                    resets.insert(*id, leader.epoch);
                 }
                 Ok(Step::Wait | Step::Abort) => {}
-                Err(trouble) => run.board.trouble(led, &trouble),
+                Err(error) => run.status.set_error(leader, &error),
             }
         }
         run.store(&updates).await;
@@ -60,21 +61,21 @@ pub(crate) async fn work(run: Arc<Run>) {
 }
 
 /// Decides the next step, and does it if it is an append.
-async fn advance(run: &Run, led: &Led, has_reset: bool) -> Result<Step, Trouble> {
-    let position = led.position()?;
-    let expected = led.ending_at(position.end);
-    let open = led
+async fn advance(run: &Run, leader: &LeaderPartition, has_reset: bool) -> Result<Step, CopyError> {
+    let position = leader.position()?;
+    let expected = leader.ending_at(position.end);
+    let open = leader
         .partition
         .open_transactions(expected)
         .await
         .map_err(not_written)?;
 
     let step = next_step(Facts {
-        cut: led.state.cut.as_ref(),
+        cut: leader.state.cut.as_ref(),
         position,
         open: &open,
         has_reset,
-        source_end: run.board.entry(led, |entry| entry.progress.source_end),
+        source_end: run.status.entry(leader, |entry| entry.progress.source_end),
     });
 
     let now = run.runtime.clock.wall();
@@ -83,7 +84,8 @@ async fn advance(run: &Run, led: &Led, has_reset: bool) -> Result<Step, Trouble>
         Step::Reset => vec![producer_reset(position.end, now)],
         Step::Wait | Step::Store(_) => return Ok(step),
     };
-    led.partition
+    leader
+        .partition
         .append_copied(expected, &batches)
         .await
         .map_err(not_written)?;

@@ -7,13 +7,13 @@ use std::time::Duration;
 
 use milena_client::{Client, HostPort};
 use milena_mirror::settings::tombstone_ms;
-use milena_mirror::{PartitionState, Phase, Trouble};
+use milena_mirror::{CopyError, PartitionState, Phase};
 use milena_mirror_client::source::{Route, Routes, unavailable};
 use milena_mirror_client::topics::{readable_settings, values};
 use milena_types::{TopicIdPartition, TopicName};
 
 use crate::fetcher::Fetcher;
-use crate::led::Led;
+use crate::leader::LeaderPartition;
 use crate::link::Link;
 use crate::run::Run;
 
@@ -62,9 +62,11 @@ pub(crate) async fn work(run: Arc<Run>, source: Client) {
 
 impl Router {
     async fn round(&mut self, is_review: bool) {
-        let all = self.run.led(Phase::Following);
+        let all = self.run.led_partitions(Phase::Following);
         self.links.retain(|id, link| {
-            let is_current = all.get(id).is_some_and(|led| led.is_same(&link.led));
+            let is_current = all
+                .get(id)
+                .is_some_and(|leader| leader.is_same(&link.leader));
             if !is_current {
                 link.retire();
             }
@@ -73,21 +75,21 @@ impl Router {
 
         let mut due = Vec::new();
         let mut updates = Vec::new();
-        for (id, led) in all {
-            if led.state.differs_at.is_some() || self.unroutable.contains(&id) {
+        for (id, leader) in all {
+            if leader.state.differs_at.is_some() || self.unroutable.contains(&id) {
                 continue;
             }
             let Some(link) = self.links.get(&id) else {
-                due.push(led);
+                due.push(leader);
                 continue;
             };
             match link.failure() {
-                Some(Trouble::Differs(offset)) => updates.push(led.update(PartitionState {
+                Some(CopyError::Differs(offset)) => updates.push(leader.update(PartitionState {
                     differs_at: Some(offset),
-                    ..led.state.clone()
+                    ..leader.state.clone()
                 })),
-                Some(Trouble::Unavailable(_)) => due.push(led),
-                _ if is_review => due.push(led),
+                Some(CopyError::Unavailable(_)) => due.push(leader),
+                _ if is_review => due.push(leader),
                 _ => {}
             }
         }
@@ -97,17 +99,18 @@ impl Router {
         }
 
         let routes = self.look_up(&due).await;
-        for led in due {
-            match route_of(&led, &routes) {
+        for leader in due {
+            match route_of(&leader, &routes) {
                 _ if !self.run.goes_on() => return,
-                Ok(route) => self.link(led, route),
-                Err(trouble) => self.refuse(&led, trouble),
+                Ok(route) => self.link(leader, route),
+                Err(error) => self.refuse(&leader, error),
             }
         }
     }
 
-    async fn look_up(&mut self, due: &[Led]) -> Result<Routes, Trouble> {
-        let topics = BTreeSet::from_iter(due.iter().map(|led| led.partition.name.topic.clone()));
+    async fn look_up(&mut self, due: &[LeaderPartition]) -> Result<Routes, CopyError> {
+        let topics =
+            BTreeSet::from_iter(due.iter().map(|leader| leader.partition.name.topic.clone()));
         let connection = self.source.any_connection().await.map_err(unavailable)?;
         let routes = Routes::ask(&connection, &topics)
             .await
@@ -120,17 +123,17 @@ impl Router {
         }
 
         let mut unlinked = BTreeSet::new();
-        for led in due {
-            let name = &led.partition.name;
+        for leader in due {
+            let name = &leader.partition.name;
             if routes
                 .to(name)
-                .is_ok_and(|route| !self.is_linked(led, &route))
+                .is_ok_and(|route| !self.is_linked(leader, &route))
             {
                 unlinked.insert(name.topic.clone());
             }
         }
 
-        // The steward reports the topics whose settings the login may not read.
+        // `metadata_sync` reports the topics whose settings the login may not read.
         let keys = ["cleanup.policy", "delete.retention.ms"];
         let found = readable_settings(
             &self.source,
@@ -147,26 +150,28 @@ impl Router {
         Ok(routes)
     }
 
-    fn is_linked(&self, led: &Led, route: &Route) -> bool {
+    fn is_linked(&self, leader: &LeaderPartition, route: &Route) -> bool {
         self.links
-            .get(&led.partition.id)
+            .get(&leader.partition.id)
             .is_some_and(|link| link.is_live() && link.route.epoch >= route.epoch)
     }
 
-    fn link(&mut self, led: Led, route: Route) {
-        if let Some(old) = self.links.get(&led.partition.id) {
-            if self.is_linked(&led, &route) || matches!(old.failure(), Some(Trouble::Differs(_))) {
+    fn link(&mut self, leader: LeaderPartition, route: Route) {
+        if let Some(old) = self.links.get(&leader.partition.id) {
+            if self.is_linked(&leader, &route)
+                || matches!(old.failure(), Some(CopyError::Differs(_)))
+            {
                 return;
             }
             old.retire();
         }
 
-        let of_source = self.tombstone_ms.get(&led.partition.name.topic).copied();
-        let link = match Link::new(&self.run, &led, route, of_source) {
+        let of_source = self.tombstone_ms.get(&leader.partition.name.topic).copied();
+        let link = match Link::new(&self.run, &leader, route, of_source) {
             Ok(link) => Arc::new(link),
-            Err(trouble) => return self.run.board.trouble(&led, &trouble),
+            Err(error) => return self.run.status.set_error(&leader, &error),
         };
-        self.links.insert(led.partition.id, link.clone());
+        self.links.insert(leader.partition.id, link.clone());
 
         let address = &link.route.address;
         if !self
@@ -179,27 +184,30 @@ impl Router {
         }
     }
 
-    fn refuse(&mut self, led: &Led, trouble: Trouble) {
-        let id = led.partition.id;
-        if trouble.is_stop() {
+    fn refuse(&mut self, leader: &LeaderPartition, error: CopyError) {
+        let id = leader.partition.id;
+        if error.is_stop() {
             self.unroutable.insert(id);
         }
         match self.links.get(&id).filter(|link| link.is_live()) {
-            Some(link) if trouble.is_stop() => link.fail(trouble),
+            Some(link) if error.is_stop() => link.fail(error),
             // One broker that does not answer is no reason to leave a leader that does.
             Some(_) => {}
-            None => self.run.board.trouble(led, &trouble),
+            None => self.run.status.set_error(leader, &error),
         }
     }
 }
 
-fn route_of(led: &Led, routes: &Result<Routes, Trouble>) -> Result<Route, Trouble> {
+fn route_of(
+    leader: &LeaderPartition,
+    routes: &Result<Routes, CopyError>,
+) -> Result<Route, CopyError> {
     let route = routes
         .as_ref()
-        .map_err(Trouble::clone)?
-        .to(&led.partition.name)?;
-    if !led.origin.has_source(route.topic_id) {
-        return Err(Trouble::Recreated);
+        .map_err(CopyError::clone)?
+        .to(&leader.partition.name)?;
+    if !leader.origin.has_source(route.topic_id) {
+        return Err(CopyError::Recreated);
     }
     Ok(route)
 }

@@ -11,13 +11,13 @@ use milena_mirror_client::control;
 use milena_runtime::{Runtime, Shared};
 use milena_types::{Instant, TopicIdPartition};
 
-use crate::board::Board;
-use crate::led::{Led, led_by};
+use crate::leader::{LeaderPartition, led_by};
+use crate::status::StatusTable;
 
 pub(crate) struct Run {
     pub runtime: Runtime,
     pub broker: Arc<Broker>,
-    pub board: Board,
+    pub status: StatusTable,
     /// A client of this broker's own cluster.
     pub target: Client,
     pub name: String,
@@ -41,12 +41,12 @@ impl Run {
     }
 
     /// The partitions in `phase`: none if the mirror has changed, and this run is about to end.
-    pub fn led(&self, phase: Phase) -> BTreeMap<TopicIdPartition, Led> {
+    pub fn led_partitions(&self, phase: Phase) -> BTreeMap<TopicIdPartition, LeaderPartition> {
         let snapshot = self.broker.snapshot_now();
         if snapshot.image.mirror(&self.name) != Some(&self.mirror) {
             return BTreeMap::new();
         }
-        led_by(self.board.node, &snapshot, &self.name, Some(phase))
+        led_by(self.status.node, &snapshot, &self.name, Some(phase))
     }
 
     pub fn last_known(&self) -> Arc<LastKnown> {
@@ -55,7 +55,7 @@ impl Run {
 
     pub fn set_problems(&self, problems: Vec<String>) {
         if self.goes_on() {
-            self.board.set_problems(&self.name, problems);
+            self.status.set_problems(&self.name, problems);
         }
     }
 

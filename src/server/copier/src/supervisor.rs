@@ -7,12 +7,12 @@ use std::time::Duration;
 use milena_broker::Broker;
 use milena_client::Client;
 use milena_config::ServerConfig;
-use milena_mirror::{FetchSize, Login, Phase, Trouble};
+use milena_mirror::{CopyError, FetchSize, Login, Phase};
 use milena_runtime::{BoxFuture, Lane, Runtime, Shared};
 
-use crate::board::Board;
 use crate::run::Run;
-use crate::{login, opener, router, steward};
+use crate::status::StatusTable;
+use crate::{login, metadata_sync, opener, router};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const LOGIN_RETRY_DELAY: Duration = Duration::from_secs(5);
@@ -21,7 +21,7 @@ const LOGIN_RETRY_DELAY: Duration = Duration::from_secs(5);
 pub struct Copier {
     runtime: Runtime,
     broker: Arc<Broker>,
-    board: Board,
+    status: StatusTable,
     logins_directory: Option<String>,
     is_stopped: Shared<bool>,
 }
@@ -29,12 +29,12 @@ pub struct Copier {
 impl Copier {
     /// Lets `broker` answer questions about mirrors. It copies nothing yet.
     pub fn new(runtime: &Runtime, broker: &Arc<Broker>, config: &ServerConfig) -> Copier {
-        let board = Board::new(runtime, config.node_id);
-        broker.offer_mirrors(Arc::new(board.clone()));
+        let status = StatusTable::new(runtime, config.node_id);
+        broker.offer_mirrors(Arc::new(status.clone()));
         Copier {
             runtime: runtime.clone(),
             broker: broker.clone(),
-            board,
+            status,
             logins_directory: config.settings.get(login::DIRECTORY).map(str::to_owned),
             is_stopped: runtime.shared(false),
         }
@@ -66,7 +66,7 @@ impl Copier {
                 image.mirror(name) == Some(&run.mirror) && image.mirror_login(name) == run.login;
             if !is_current {
                 run.end();
-                self.board.forget(&snapshot, name);
+                self.status.forget(&snapshot, name);
             }
             is_current
         });
@@ -83,7 +83,7 @@ impl Copier {
             let run = Arc::new(Run {
                 runtime: self.runtime.clone(),
                 broker: self.broker.clone(),
-                board: self.board.clone(),
+                status: self.status.clone(),
                 target: target.clone(),
                 name: name.to_owned(),
                 mirror: mirror.clone(),
@@ -105,21 +105,22 @@ async fn work(run: Arc<Run>) {
 
     let phase = run.mirror.phase;
     if phase == Phase::Paused {
-        return steward::remember_pause(&run).await;
+        return metadata_sync::remember_pause(&run).await;
     }
 
     while phase == Phase::Following && run.goes_on() {
         match login::connect(&run).await {
             Ok(source) => {
-                let steward = steward::work(run.clone(), source.with_own_connections());
-                run.runtime.spawn(Lane::Data, "mirror-steward", steward);
+                let metadata_sync = metadata_sync::work(run.clone(), source.with_own_connections());
+                run.runtime
+                    .spawn(Lane::Data, "mirror-metadata", metadata_sync);
                 return router::work(run, source).await;
             }
             Err(error) => {
-                let problem = format!("{} by broker {}: {error}", Login::UNUSABLE, run.board.node);
-                for led in run.led(Phase::Following).values() {
-                    run.board
-                        .trouble(led, &Trouble::Unavailable(problem.clone()));
+                let problem = format!("{} by broker {}: {error}", Login::UNUSABLE, run.status.node);
+                for leader in run.led_partitions(Phase::Following).values() {
+                    run.status
+                        .set_error(leader, &CopyError::Unavailable(problem.clone()));
                 }
                 run.set_problems(vec![problem]);
             }

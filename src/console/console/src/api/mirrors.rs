@@ -17,13 +17,13 @@ pub async fn list(client: &Client, cluster: &Cluster) -> Option<Vec<Json>> {
     let mut all = Vec::new();
     for (name, report) in mirrors {
         let partitions = report.partitions().into_iter();
-        let troubles = partitions.filter_map(|(_, _, led)| {
+        let errors = partitions.filter_map(|(_, _, led)| {
             led.filter(|led| !led.is_writable())?
                 .progress
-                .trouble
+                .error
                 .as_ref()
         });
-        let problems = report.problems.len() + troubles.count();
+        let problems = report.problems.len() + errors.count();
         all.push(json!({
             "name": name,
             "source": report.mirror.source.servers.join(","),

@@ -30,13 +30,13 @@ pub(crate) fn findings(name: &str, report: &MirrorReport) -> Vec<Finding> {
     let mut stopped = Vec::new();
     let mut failing = report.problems.clone();
     for (topic, index, led) in report.partitions() {
-        if let Some(trouble) = led.and_then(|led| led.progress.trouble.as_ref()) {
-            let causes = if trouble.is_stop() {
+        if let Some(error) = led.and_then(|led| led.progress.error.as_ref()) {
+            let causes = if error.is_stop() {
                 &mut stopped
             } else {
                 &mut failing
             };
-            causes.push(format!("{topic}-{index}: {trouble}"));
+            causes.push(format!("{topic}-{index}: {error}"));
         }
     }
 

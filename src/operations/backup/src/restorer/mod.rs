@@ -31,7 +31,7 @@ use crate::error::{Result, refuse, unavailable};
 use crate::settings::{self, Effect};
 use crate::{logins, policies};
 
-/// They must fit into one metadata record.
+/// The list of losses must fit into one metadata record.
 const NOTED_LOSSES_MAX: usize = 40;
 
 /// Fails if the restore would overwrite anything, lose records, or be refused. This changes nothing.
@@ -180,7 +180,12 @@ async fn commit_groups(target: &Client, plan: &Plan) -> Result<()> {
         return unavailable(shortfall);
     }
 
-    groups::commit(target, plan, &ranges(&report, |led| Some(led.committed))).await
+    groups::commit(
+        target,
+        plan,
+        &ranges(&report, |reported| Some(reported.committed)),
+    )
+    .await
 }
 
 async fn describe(target: &Client, plan: &Plan) -> Result<MirrorReport> {
@@ -195,8 +200,8 @@ fn first_shortfall(plan: &Plan, report: &MirrorReport) -> Option<String> {
     for (name, topic) in &plan.topics {
         let copy = report.topics.get(name.as_str());
         for (index, log) in topic.saved.logs.iter().enumerate() {
-            let led = copy.and_then(|copy| copy.partitions.get(index)?.as_ref());
-            if led.is_none_or(|led| led.copied_end() != log.end) {
+            let reported = copy.and_then(|copy| copy.partitions.get(index)?.as_ref());
+            if reported.is_none_or(|reported| reported.copied_end() != log.end) {
                 return Some(format!(
                     "no leader confirms that {name}-{index} ends at offset {}",
                     log.end

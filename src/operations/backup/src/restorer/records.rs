@@ -103,9 +103,11 @@ fn targets(plan: &Plan, report: &MirrorReport) -> Result<(BTreeMap<u64, Target>,
             return refuse(format!("topic {name} has no valid id"));
         };
 
-        for ((index, log), led) in (0..).zip(&topic.saved.logs).zip(&copy.partitions) {
+        for ((index, log), reported) in (0..).zip(&topic.saved.logs).zip(&copy.partitions) {
             // An empty log may have been moved to its start on the leader alone.
-            let filled = led.as_ref().filter(|led| led.start < led.committed);
+            let filled = reported
+                .as_ref()
+                .filter(|reported| reported.start < reported.committed);
             let mut target = Target {
                 name: TopicPartition {
                     topic: name.clone(),
@@ -113,7 +115,9 @@ fn targets(plan: &Plan, report: &MirrorReport) -> Result<(BTreeMap<u64, Target>,
                 },
                 topic_id,
                 start: log.start,
-                position: filled.map_or(0, |led| led.committed).max(log.start),
+                position: filled
+                    .map_or(0, |reported| reported.committed)
+                    .max(log.start),
                 end: log.end,
                 gaps: plan.survey.logs[&log.id].gaps.iter().cloned().collect(),
             };

@@ -64,7 +64,11 @@ pub(super) async fn create(target: &Client, plan: &Plan, report: &MirrorReport) 
             "topic {name} does not appear, or a client has created it"
         ));
     }
-    if let Some((topic, index, _)) = report.partitions().iter().find(|(_, _, led)| led.is_none()) {
+    if let Some((topic, index, _)) = report
+        .partitions()
+        .iter()
+        .find(|(_, _, reported)| reported.is_none())
+    {
         return unavailable(format!("no leader of {topic}-{index} answers"));
     }
     Ok(())

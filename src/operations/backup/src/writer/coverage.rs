@@ -10,7 +10,7 @@ use milena_client::{Client, ErrorCode};
 use milena_wire::Str;
 use milena_wire::messages::metadata_request::{MetadataRequest, MetadataRequestTopic};
 
-use super::cut::{Cut, note_stuck};
+use super::cut::{CheckpointTarget, note_stuck};
 use super::job::{Job, Patterns};
 use crate::error::{Error, Result, unavailable};
 use crate::format::{Checkpoint, Part, State};
@@ -20,7 +20,7 @@ pub(super) async fn account(
     job: &Job,
     patterns: &Patterns,
     last: &Checkpoint,
-    cut: &mut Cut,
+    cut: &mut CheckpointTarget,
 ) -> Result<()> {
     account_for_topics(client, patterns, last, cut).await?;
     if !job.may_lack.contains(&Part::Groups) {
@@ -53,7 +53,7 @@ async fn account_for_topics(
     client: &Client,
     patterns: &Patterns,
     last: &Checkpoint,
-    cut: &mut Cut,
+    cut: &mut CheckpointTarget,
 ) -> Result<()> {
     let mut absent = Vec::new();
     for name in BTreeSet::from_iter(last.contents.topics.keys().chain(last.state.stuck.keys())) {

@@ -40,7 +40,7 @@ const HOLD_RETRY_DELAY: Duration = Duration::from_secs(3_600);
 
 const NEVER_SAVED: &str = "delegation tokens, mirrors, and the settings of single brokers";
 
-pub(super) struct Cut {
+pub(super) struct CheckpointTarget {
     pub layout: Layout,
     pub starts: Offsets,
     pub ends: Offsets,
@@ -64,7 +64,7 @@ pub(super) struct Cutter<'a> {
 }
 
 impl Cutter<'_> {
-    pub fn cut(&mut self) -> BoxFuture<'_, Result<Cut>> {
+    pub fn cut(&mut self) -> BoxFuture<'_, Result<CheckpointTarget>> {
         Box::pin(async move {
             let client = self.client;
             let clock = &client.runtime().clock;
@@ -100,7 +100,7 @@ impl Cutter<'_> {
                 }
             }
             state.left_out.push(NEVER_SAVED.to_owned());
-            Ok(Cut {
+            Ok(CheckpointTarget {
                 layout,
                 starts,
                 ends,

@@ -26,7 +26,7 @@ pub(super) fn doubtful_ms(last_ms: i64, now_ms: i64) -> i64 {
     (now_ms - last_ms - PAUSE_MAX_MS).max(0)
 }
 
-/// Whether the series before that of the `last` checkpoint have expired. The clock has not jumped
+/// Whether all series older than the `last` checkpoint's have expired. The clock has not jumped
 /// ahead for `steady_for`.
 pub(super) fn is_due(head: &Head, last: &Checkpoint, now_ms: i64, steady_for: Duration) -> bool {
     let retention_ms = head.retention_ms.unwrap_or(USUAL_RETENTION_MS);

@@ -5,7 +5,7 @@
 
 use milena_batch::{Batch, BatchHeader};
 use milena_mirror::follow::{Follower, Local};
-use milena_mirror::{Position, Trouble};
+use milena_mirror::{CopyError, Position};
 use milena_types::Offset;
 
 use crate::format::{Fingerprint, SavedLog};
@@ -17,7 +17,7 @@ pub(super) struct Fetch {
     pub follower: Follower,
     /// The end of the partition in the cut.
     pub goal: i64,
-    /// Its end in the answer.
+    /// The end of the source's log, as the fetch response gives it.
     pub high_watermark: i64,
     /// Compaction may have removed the tombstones and markers that were written before this time.
     pub horizon_ms: i64,
@@ -32,7 +32,7 @@ pub(super) enum Step {
         spoils_cut: bool,
     },
     /// The partition does not continue the log, for this reason.
-    CopyAnew(Trouble),
+    CopyAnew(CopyError),
 }
 
 impl SavedLog {
@@ -62,12 +62,12 @@ impl SavedLog {
         // The last batch is in the store, so its fingerprint stands in for it.
         if fetch.follower == Follower::Checking && !self.ends_with(&batches[0].header) {
             let is_removed = batches[0].header.base_offset.get() >= self.end;
-            let trouble = if is_removed {
-                Trouble::Compacted
+            let error = if is_removed {
+                CopyError::Compacted
             } else {
-                Trouble::Differs
+                CopyError::Differs
             };
-            return Step::CopyAnew(trouble(self.end - 1));
+            return Step::CopyAnew(error(self.end - 1));
         }
         let last = batches
             .iter()
@@ -86,7 +86,7 @@ impl SavedLog {
         let mut follower = fetch.follower;
         let batches = match follower.fetched(local, batches, Offset(fetch.high_watermark)) {
             Ok(append) => append.batches,
-            Err(trouble) => return Step::CopyAnew(trouble),
+            Err(error) => return Step::CopyAnew(error),
         };
 
         let mut end = self.end;
@@ -94,7 +94,7 @@ impl SavedLog {
         for Batch { header, .. } in &batches {
             let next = header.next_offset().get();
             if next <= end {
-                return Step::CopyAnew(Trouble::Differs(end));
+                return Step::CopyAnew(CopyError::Differs(end));
             }
             // A log may start inside its first batch.
             has_gaps |= next - end.min(header.base_offset.get()) > i64::from(header.records_count);

@@ -37,12 +37,12 @@ pub(super) struct Topic {
     /// `None` for a topic of coordinators.
     pub turn: Option<Turn>,
     pub replication_factor: i16,
-    pub partitions: Vec<Led>,
+    pub partitions: Vec<SourcePartition>,
 }
 
 /// A partition with its leader.
 #[derive(PartialEq, Eq)]
-pub(super) struct Led {
+pub(super) struct SourcePartition {
     pub name: TopicPartition,
     pub leader: NodeId,
     pub route: Route,
@@ -149,7 +149,7 @@ impl Layout {
                     epoch: partition.leader_epoch,
                     topic_id: info.id,
                 };
-                partitions.push(Led {
+                partitions.push(SourcePartition {
                     name,
                     leader: partition.leader,
                     route,

@@ -27,7 +27,7 @@ use milena_types::Instant;
 
 use self::claim::Claim;
 use self::clock::ClockWatch;
-use self::cut::{Cut, Cutter};
+use self::cut::{CheckpointTarget, Cutter};
 pub use self::job::Job;
 use self::layout::Layout;
 use self::ownership::{check_owner, check_remembered, create_backup, fence_earlier_quorums};
@@ -385,7 +385,7 @@ impl<'a> Writer<'a> {
     }
 
     /// Points out what the patterns do not match. A backup of nothing would let all else expire.
-    fn check_patterns(&self, cut: &Cut) -> std::result::Result<(), String> {
+    fn check_patterns(&self, cut: &CheckpointTarget) -> std::result::Result<(), String> {
         let State {
             stuck,
             excluded,

@@ -13,7 +13,7 @@ const PUBLISH_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// What a writer tells its caller.
 pub enum Event<'a> {
-    /// It has written this checkpoint.
+    /// The service has written this checkpoint.
     Saved(CheckpointId, &'a Checkpoint),
     /// The last checkpoint without a stuck topic has this time, whoever has written it.
     CompleteAt(i64),

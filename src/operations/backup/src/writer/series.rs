@@ -6,15 +6,15 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use milena_client::{Client, RpcClient};
-use milena_mirror::Trouble;
+use milena_mirror::CopyError;
 use milena_mirror::follow::Follower;
 use milena_mirror_client::source::{self, Answer, Wanted};
 use milena_runtime::BoxFuture;
 use milena_types::{ErrorCode, Instant, LeaderEpoch, NodeId, Offset};
 
-use super::cut::Cut;
+use super::cut::CheckpointTarget;
 use super::follow::{Fetch, Step};
-use super::layout::Led;
+use super::layout::SourcePartition;
 use super::packer::Packer;
 use crate::archive::Archive;
 use crate::error::{Result, unreadable};
@@ -31,7 +31,7 @@ const EMPTY_FETCH_DELAY: Duration = Duration::from_millis(50);
 
 pub(super) struct Series {
     pub number: u32,
-    /// Its runs lack that of the packer.
+    /// What is saved so far, without the run of packs that the packer is still writing.
     pub contents: Contents,
     packer: Packer,
     /// For each log, the leader that has shown on its present connection that it continues the log.
@@ -44,8 +44,8 @@ pub(super) struct Series {
 /// How far a copy has come.
 pub(super) enum Reach {
     /// The series has exactly the records of the cut.
-    Cut,
-    /// Its time is up, and so many offsets are left.
+    Target,
+    /// The round's time is up, and this many offsets are not saved yet.
     Behind(i64),
     /// This partition no longer has all records of the cut.
     Spoiled(String),
@@ -67,13 +67,13 @@ impl Series {
     pub fn copy<'a>(
         &'a mut self,
         client: &'a Client,
-        cut: &'a Cut,
+        cut: &'a CheckpointTarget,
         deadline: Instant,
     ) -> BoxFuture<'a, Result<Reach>> {
         Box::pin(async move {
             self.connect(client, cut).await?;
             self.adopt(cut);
-            let mut by_leader = BTreeMap::<NodeId, VecDeque<&Led>>::new();
+            let mut by_leader = BTreeMap::<NodeId, VecDeque<&SourcePartition>>::new();
             for (_, topic) in cut.layout.saved() {
                 for led in &topic.partitions {
                     if !self.finish(cut, led) {
@@ -93,7 +93,7 @@ impl Series {
             }
 
             if queues.is_empty() {
-                return Ok(self.spoiled_by.take().map_or(Reach::Cut, Reach::Spoiled));
+                return Ok(self.spoiled_by.take().map_or(Reach::Target, Reach::Spoiled));
             }
             let lags = queues
                 .iter()
@@ -115,7 +115,7 @@ impl Series {
 
     /// A partition can lose records and write others at their offsets, but only with a new leader or a
     /// new process. So a check lasts for one epoch and one connection, which all fetches use.
-    async fn connect(&mut self, client: &Client, cut: &Cut) -> Result<()> {
+    async fn connect(&mut self, client: &Client, cut: &CheckpointTarget) -> Result<()> {
         self.connections
             .retain(|_, connection| connection.broken().is_none());
         self.checked
@@ -129,7 +129,7 @@ impl Series {
     }
 
     /// Gives the contents the topics, partitions and starts of `cut`.
-    fn adopt(&mut self, cut: &Cut) {
+    fn adopt(&mut self, cut: &CheckpointTarget) {
         self.spoiled_by = None;
         let mut before = std::mem::take(&mut self.contents.topics);
         let mut checked = std::mem::take(&mut self.checked);
@@ -165,7 +165,12 @@ impl Series {
         }
     }
 
-    fn continued(&mut self, cut: &Cut, led: &Led, old: Option<SavedLog>) -> SavedLog {
+    fn continued(
+        &mut self,
+        cut: &CheckpointTarget,
+        led: &SourcePartition,
+        old: Option<SavedLog>,
+    ) -> SavedLog {
         let end = cut.ends[&led.name];
         let start = cut.starts[&led.name].min(end);
         match old {
@@ -192,8 +197,8 @@ impl Series {
     async fn fetch_once(
         &mut self,
         client: &Client,
-        cut: &Cut,
-        queues: &mut [VecDeque<&Led>],
+        cut: &CheckpointTarget,
+        queues: &mut [VecDeque<&SourcePartition>],
     ) -> Result<()> {
         let max_bytes = (FETCH_BYTES / queues.len()) as i32;
         let mut fetches = Vec::new();
@@ -244,9 +249,15 @@ impl Series {
     }
 
     /// Returns whether `answer` has a batch. Other partitions may have filled the response.
-    fn take(&mut self, client: &Client, cut: &Cut, led: &Led, answer: &Answer) -> Result<bool> {
-        let batches = answer.batches().map_err(|trouble| match trouble {
-            Trouble::OldFormat(offset) => unreadable(
+    fn take(
+        &mut self,
+        client: &Client,
+        cut: &CheckpointTarget,
+        led: &SourcePartition,
+        answer: &Answer,
+    ) -> Result<bool> {
+        let batches = answer.batches().map_err(|error| match error {
+            CopyError::OldFormat(offset) => unreadable(
                 &led.name,
                 format!("offset {offset} has message format v0 or v1"),
             ),
@@ -291,8 +302,8 @@ impl Series {
                     self.packer.add(log.id, from, log.end, &batches);
                 }
             }
-            Step::CopyAnew(trouble) => {
-                let has_diverged = matches!(trouble, Trouble::Differs(_));
+            Step::CopyAnew(error) => {
+                let has_diverged = matches!(error, CopyError::Differs(_));
                 let reason = if has_diverged {
                     "it has other batches than were saved"
                 } else {
@@ -314,7 +325,7 @@ impl Series {
     }
 
     /// Returns whether the log of `led` has reached `cut`, and notes that in the log.
-    fn finish(&mut self, cut: &Cut, led: &Led) -> bool {
+    fn finish(&mut self, cut: &CheckpointTarget, led: &SourcePartition) -> bool {
         let is_done =
             self.log(led).end >= cut.ends[&led.name] && self.follower(led) == Follower::Following;
         if is_done {
@@ -325,7 +336,7 @@ impl Series {
         is_done
     }
 
-    fn follower(&self, led: &Led) -> Follower {
+    fn follower(&self, led: &SourcePartition) -> Follower {
         let log = self.log(led);
         if self.checked.get(&log.id) == Some(&(led.leader, led.route.epoch)) {
             return Follower::Following;
@@ -333,11 +344,11 @@ impl Series {
         Follower::new(log.position())
     }
 
-    fn log(&self, led: &Led) -> &SavedLog {
+    fn log(&self, led: &SourcePartition) -> &SavedLog {
         &self.contents.topics[led.name.topic.as_str()].logs[led.name.partition.get() as usize]
     }
 
-    fn log_mut(&mut self, led: &Led) -> &mut SavedLog {
+    fn log_mut(&mut self, led: &SourcePartition) -> &mut SavedLog {
         let topic = self.contents.topics.get_mut(led.name.topic.as_str());
         &mut topic.expect("the cut was adopted").logs[led.name.partition.get() as usize]
     }

@@ -11,7 +11,7 @@ use milena_probe::always;
 use milena_runtime::{Lane, Task};
 use milena_types::Instant;
 
-use super::cut::Cut;
+use super::cut::CheckpointTarget;
 use super::expiry::{self, delete_expired};
 use super::job::Job;
 use super::ownership::{check_owner, check_quorum};
@@ -100,7 +100,7 @@ impl<'a> Session<'a> {
     }
 
     /// Brings the current series up to `cut`.
-    pub async fn save(&mut self, cut: &Cut) -> Result<Round> {
+    pub async fn save(&mut self, cut: &CheckpointTarget) -> Result<Round> {
         self.check_cluster(cut).await?;
         self.audit().await?;
 
@@ -114,7 +114,7 @@ impl<'a> Session<'a> {
 
         let deadline = self.now().after(COPY_TIME);
         match self.current.copy(self.client, cut, deadline).await? {
-            Reach::Cut => self.checkpoint(cut).await,
+            Reach::Target => self.checkpoint(cut).await,
             Reach::Spoiled(partition) => Ok(Round::Spoiled(partition)),
             Reach::Behind(offsets) => {
                 store_progress(self.archive, &mut self.current).await?;
@@ -127,7 +127,7 @@ impl<'a> Session<'a> {
     /// `None` if no full copy is needed. The clock has not jumped ahead for `steady_for`.
     pub async fn renew(
         &mut self,
-        cut: &Cut,
+        cut: &CheckpointTarget,
         due: Instant,
         steady_for: Duration,
     ) -> Result<Option<Round>> {
@@ -166,7 +166,7 @@ impl<'a> Session<'a> {
         };
         match next.copy(self.client, cut, deadline).await? {
             // The current series has told of all real gaps.
-            Reach::Cut => next.contents.missed.clear(),
+            Reach::Target => next.contents.missed.clear(),
             Reach::Spoiled(partition) => return Ok(Some(Round::Spoiled(partition))),
             Reach::Behind(offsets) => {
                 store_progress(self.archive, next).await?;
@@ -184,7 +184,7 @@ impl<'a> Session<'a> {
         delete_expired(self.archive, self.head.first_series).await
     }
 
-    async fn checkpoint(&mut self, cut: &Cut) -> Result<Round> {
+    async fn checkpoint(&mut self, cut: &CheckpointTarget) -> Result<Round> {
         // The clock may have gone back, or be another machine's.
         let earliest_ms = match self.head.last {
             Some(last) if last.series == self.current.number || !is_future(last, cut) => {
@@ -238,7 +238,10 @@ impl<'a> Session<'a> {
         Ok(Round::Saved(id, Box::new(checkpoint)))
     }
 
-    async fn check_cluster(&mut self, Cut { layout, state, .. }: &Cut) -> Result<()> {
+    async fn check_cluster(
+        &mut self,
+        CheckpointTarget { layout, state, .. }: &CheckpointTarget,
+    ) -> Result<()> {
         check_owner(self.archive, &self.identity, layout)?;
         let saved = self
             .last
@@ -365,7 +368,7 @@ async fn store_progress(archive: &Archive, series: &mut Series) -> Result<()> {
         .await
 }
 
-fn is_future(id: CheckpointId, cut: &Cut) -> bool {
+fn is_future(id: CheckpointId, cut: &CheckpointTarget) -> bool {
     id.time_ms > cut.ended_ms + CLOCK_SKEW_MAX_MS
 }
 

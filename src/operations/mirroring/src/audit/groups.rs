@@ -17,7 +17,7 @@ pub(super) async fn check(scope: &Scope<'_>, audit: &mut Audit) -> Result<Vec<St
     let options = &scope.report.mirror.options;
     let selection = Selection::of(options).map_err(Error::Refused)?;
     let wave = scope.report.only(|topic| is_in(scope.wave, topic));
-    let copied = groups::ranges(&wave, |led| Some(led.copied_end()));
+    let copied = groups::ranges(&wave, |reported| Some(reported.copied_end()));
 
     // The target comes first: otherwise the mirror's own commits would seem to be ahead.
     let here = groups::read(scope.pair.target, &wave).await?;
@@ -260,7 +260,7 @@ async fn check_transactions(
     wave: Wave<'_>,
     audit: &mut Audit,
 ) -> Result<()> {
-    let copies = groups::ranges(&report.read_only(), |led| Some(led.end));
+    let copies = groups::ranges(&report.read_only(), |reported| Some(reported.end));
     let copies = BTreeSet::from_iter(copies.into_keys());
     let mut written = BTreeMap::<_, Vec<_>>::new();
     for (partition, producers) in target.describe_producers(&copies).await? {

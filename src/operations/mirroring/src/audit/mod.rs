@@ -50,7 +50,7 @@ pub enum Kind {
 }
 
 impl Kind {
-    /// Its word for users.
+    /// The name that users see.
     pub fn name(self) -> &'static str {
         match self {
             Kind::Loss => "loss",
@@ -175,7 +175,7 @@ impl Audit {
     pub(crate) fn of_report(report: &MirrorReport, wave: Wave<'_>) -> Audit {
         let mut audit = Audit::default();
         for problem in &report.problems {
-            // A problem may be that of another wave. With a source, the audit finds those of its own.
+            // A problem may belong to another wave. The audit finds this wave's problems at the source.
             let is_minor = is_about_one_group(problem) || wave.is_some();
             audit.add(if is_minor { Kind::Note } else { Kind::Stuck }, problem);
         }
@@ -186,26 +186,26 @@ impl Audit {
             );
         }
 
-        for (topic, index, led) in report.only(|topic| is_in(wave, topic)).partitions() {
-            let Some(led) = led else {
+        for (topic, index, reported) in report.only(|topic| is_in(wave, topic)).partitions() {
+            let Some(reported) = reported else {
                 audit.add(Kind::Stuck, format!("no leader of {topic}-{index} answers"));
                 continue;
             };
-            if led.state.accepted_below > 0 {
+            if reported.state.accepted_below > 0 {
                 audit.add(
                     Kind::Note,
                     format!("{topic}-{index}: an earlier loss was accepted"),
                 );
             }
-            if led.state.cut.is_none()
-                && let Some(trouble) = &led.progress.trouble
+            if reported.state.cut.is_none()
+                && let Some(error) = &reported.progress.error
             {
-                let kind = if trouble.is_stop() {
+                let kind = if error.is_stop() {
                     Kind::Stuck
                 } else {
                     Kind::Behind
                 };
-                audit.add(kind, format!("{topic}-{index}: {trouble}"));
+                audit.add(kind, format!("{topic}-{index}: {error}"));
             }
         }
         audit
@@ -270,12 +270,12 @@ pub fn verify<'a>(pair: Pair<'a>, say: Say<'a>) -> BoxFuture<'a, Result<Audit>> 
         .await?;
 
         // A copy may be behind, but only if it is seen to move: an empty one compares equal too.
-        let mut behind = ranges(&first.read_only(), |led| Some(led.committed));
+        let mut behind = ranges(&first.read_only(), |reported| Some(reported.committed));
         behind.retain(|partition, copied| {
             goals.get(partition).is_some_and(|goal| copied.end < *goal)
         });
         let standing = |report: &MirrorReport| {
-            let now = ranges(report, |led| Some(led.committed));
+            let now = ranges(report, |reported| Some(reported.committed));
             let mut standing = behind.keys().filter(|partition| {
                 now.get(*partition)
                     .is_none_or(|now| now.end <= behind[*partition].end)

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use milena_mirror::{PartitionReport, Phase, Trouble};
+use milena_mirror::{CopyError, PartitionReport, Phase};
 use milena_mirror_client::Result;
 use milena_mirror_client::topics::Topics;
 use milena_types::{Isolation, Offset, TopicName, TopicPartition};
@@ -41,11 +41,11 @@ pub(super) async fn check(
 
         // An old loss must not make the user accept all new ones. It still fails `verify`.
         let is_earlier_wave = scope.is_cut_over(topic) && has_read_only && depth != Depth::All;
-        let led = match scope.report.topics[topic]
+        let reported = match scope.report.topics[topic]
             .partitions
             .get(partition.partition.get() as usize)
         {
-            Some(Some(led)) => led,
+            Some(Some(reported)) => reported,
             // The part without a source has named it.
             Some(None) => continue,
             None => {
@@ -62,8 +62,12 @@ pub(super) async fn check(
         };
         audit.covered.partitions += 1;
 
-        let head = check_head(scope, &partition, led, starts[&partition]..end).await?;
-        let tail = check_tail(scope.report.phase_of(topic), led, stable[&partition]..end);
+        let head = check_head(scope, &partition, reported, starts[&partition]..end).await?;
+        let tail = check_tail(
+            scope.report.phase_of(topic),
+            reported,
+            stable[&partition]..end,
+        );
         for (kind, text) in head.into_iter().chain(tail) {
             let kind = if is_earlier_wave { Kind::Note } else { kind };
             audit.add(kind, format!("{partition}: {text}"));
@@ -75,7 +79,7 @@ pub(super) async fn check(
         jobs.push(Job {
             pair: scope.pair,
             is_compacted: compacted.contains(&partition.topic),
-            copied: Offset(led.start)..Offset(led.copied_end()),
+            copied: Offset(reported.start)..Offset(reported.copied_end()),
             partition,
         });
     }
@@ -122,7 +126,7 @@ fn with_copies(scope: &Scope<'_>, audit: &mut Audit) -> Topics {
                 )
             }
             Some(copy) if !copy.origin.has_source(topic.id) => {
-                audit.add(kind, format!("{name}: {}", Trouble::Recreated))
+                audit.add(kind, format!("{name}: {}", CopyError::Recreated))
             }
             Some(copy) => {
                 // A broker with old metadata may not know all partitions.
@@ -144,14 +148,14 @@ fn with_copies(scope: &Scope<'_>, audit: &mut Audit) -> Topics {
 async fn check_head(
     scope: &Scope<'_>,
     partition: &TopicPartition,
-    led: &PartitionReport,
+    reported: &PartitionReport,
     there: Range<Offset>,
 ) -> Result<Option<(Kind, String)>> {
     // What a topic deletes after its cut-over is no loss of the mirror.
-    let at_cut = led.state.cut.as_ref().and_then(|cut| cut.start);
+    let at_cut = reported.state.cut.as_ref().and_then(|cut| cut.start);
     for (kind, start) in [
-        (Kind::Loss, at_cut.unwrap_or(led.start)),
-        (Kind::Note, led.start),
+        (Kind::Loss, at_cut.unwrap_or(reported.start)),
+        (Kind::Note, reported.start),
     ] {
         let missing = there.start..there.end.min(Offset(start));
         if has_batches(scope.pair.source, partition, missing.clone()).await? {
@@ -165,33 +169,33 @@ async fn check_head(
 /// Finds the records after its end. `unstable` goes from the source's last stable offset to its end.
 fn check_tail(
     phase: Phase,
-    led: &PartitionReport,
+    reported: &PartitionReport,
     unstable: Range<Offset>,
 ) -> Option<(Kind, String)> {
-    let copied = Offset(led.copied_end());
+    let copied = Offset(reported.copied_end());
     let end = unstable.end;
-    let is_cut = led.state.cut.is_some();
+    let is_cut = reported.state.cut.is_some();
 
     if end < copied {
         let kind = if is_cut { Kind::Loss } else { Kind::Stuck };
-        return Some((kind, Trouble::Truncated(end.get()).to_string()));
+        return Some((kind, CopyError::Truncated(end.get()).to_string()));
     }
     if is_cut {
         return (copied < end).then(|| (Kind::Loss, only_in_source(copied..end)));
     }
 
     // The reason of a stop has its cure.
-    if let Some(stop) = led
+    if let Some(stop) = reported
         .progress
-        .trouble
+        .error
         .as_ref()
-        .filter(|trouble| trouble.is_stop())
+        .filter(|error| error.is_stop())
     {
         return Some((Kind::Stuck, stop.to_string()));
     }
 
     if copied < end {
-        let follows = phase == Phase::Following && led.progress.trouble.is_none();
+        let follows = phase == Phase::Following && reported.progress.error.is_none();
         let kind = if follows { Kind::Behind } else { Kind::Stuck };
         Some((
             kind,
@@ -202,7 +206,7 @@ fn check_tail(
             Kind::Behind,
             "the source has an open transaction".to_owned(),
         ))
-    } else if !led.progress.is_checked {
+    } else if !reported.progress.is_checked {
         Some((
             Kind::Behind,
             "its leader has not heard from the source yet".to_owned(),

@@ -145,7 +145,7 @@ pub fn reverse<'a>(
 
         // A group that has read into a tail would skip the records that take its place.
         let own = groups::read(target, &ready.with_all_groups()).await?;
-        let logs = groups::ranges(&ready, |led| Some(led.end));
+        let logs = groups::ranges(&ready, |reported| Some(reported.end));
         let kept = groups::write(target, &own, &logs, Commit::Changed, &mut Written::new()).await?;
         if let Some(problem) = own.failures.first().or(kept.first()) {
             return refuse(format!("{problem}; repeat the command"));
@@ -219,7 +219,7 @@ async fn plan(pair: Pair<'_>, forward: &MirrorReport, say: Say<'_>) -> Result<(R
 
     let tails = Box::pin(tails(pair, forward, &originals)).await?;
 
-    let copies = groups::ranges(forward, |led| Some(led.end));
+    let copies = groups::ranges(forward, |reported| Some(reported.end));
     for (partition, start) in starts(pair.target, &originals).await? {
         if copies
             .get(&partition)
@@ -418,8 +418,11 @@ async fn originals(target: &Client, forward: &MirrorReport) -> Result<Topics> {
 
 /// A leader reports a partition only once it refuses writes.
 fn first_unsettled(report: &MirrorReport, originals: &Topics) -> Option<String> {
-    let is_settled =
-        |led: &Option<PartitionReport>| led.as_ref().is_some_and(|led| led.committed == led.end);
+    let is_settled = |reported: &Option<PartitionReport>| {
+        reported
+            .as_ref()
+            .is_some_and(|reported| reported.committed == reported.end)
+    };
     let topic = originals.keys().find(|topic| {
         let copy = report.topics.get(topic.as_str());
         !copy.is_some_and(|copy| copy.partitions.iter().all(is_settled))

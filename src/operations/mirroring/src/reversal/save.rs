@@ -49,16 +49,18 @@ pub(super) async fn save(
     };
     let producer = Producer::new(pair.target, config);
     let is_cut = tail.replaced_because.is_none();
-    for (index, led) in own.partitions.iter().enumerate() {
-        let led = led.as_ref().expect("a settled topic has all its leaders");
+    for (index, reported) in own.partitions.iter().enumerate() {
+        let reported = reported
+            .as_ref()
+            .expect("a settled topic has all its leaders");
         let partition = TopicPartition {
             topic: tail.topic.clone(),
             partition: PartitionIndex(index as i32),
         };
-        let all = Offset(led.start)..Offset(led.end);
+        let all = Offset(reported.start)..Offset(reported.end);
         let shared = match forward.partitions.get(index) {
             // The order to cut is given only after everything was saved.
-            _ if is_cut && led.state.truncation.is_some() => continue,
+            _ if is_cut && reported.state.truncation.is_some() => continue,
             Some(Some(copy)) if is_cut => all.start..undisputed_end(&all, copy),
             Some(Some(copy)) => shared_offsets(pair, &partition, all.clone(), copy).await?,
             _ => all.start..all.start,

@@ -45,7 +45,7 @@ use marker_sender::{MarkerConnections, MarkerSender};
 use marker_writer::MarkerWriter;
 use persister::Persister;
 use state_rules::StateRules;
-use topic_coordinators::{Led, TopicCoordinators};
+use topic_coordinators::{LeaderPartition, TopicCoordinators};
 use transaction_requests::TransactionRequests;
 use transaction_rules::TransactionRules;
 
@@ -251,7 +251,7 @@ fn transactions(
     let level = level.clone();
     let producer_ids = producer_ids.clone();
     let recorder = services.recorder.clone();
-    let new_rules = move |led: &Led| {
+    let new_rules = move |led: &LeaderPartition| {
         Arc::new(TransactionRules {
             settings,
             leader_epoch: led.leader_epoch,

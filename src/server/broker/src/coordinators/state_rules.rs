@@ -17,7 +17,7 @@ use milena_wire::share_record::ShareRecord;
 use milena_wire::{DecodeProblem, KeyValue};
 
 use crate::coordinators::CoordinatorServices;
-use crate::coordinators::topic_coordinators::{Led, TopicCoordinators};
+use crate::coordinators::topic_coordinators::{LeaderPartition, TopicCoordinators};
 use crate::metadata_view::MetadataView;
 use crate::recorder::Recorder;
 use crate::snapshot::Snapshot;
@@ -28,7 +28,7 @@ pub(crate) struct StateRules {
     runtime: Runtime,
     metadata: MetadataView,
     recorder: Recorder,
-    led: Led,
+    led: LeaderPartition,
 }
 
 impl TopicCoordinators<StateRules> {
@@ -44,7 +44,7 @@ impl TopicCoordinators<StateRules> {
         let runtime = services.runtime.clone();
         let metadata = services.metadata.clone();
         let recorder = services.recorder.clone();
-        let new_rules = move |led: &Led| {
+        let new_rules = move |led: &LeaderPartition| {
             Arc::new(StateRules {
                 settings,
                 runtime: runtime.clone(),

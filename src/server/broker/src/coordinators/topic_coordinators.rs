@@ -14,7 +14,7 @@ use crate::partition::Partition;
 use crate::snapshot::{Hosted, Snapshot};
 
 /// The rules of a coordinator in one leader epoch.
-type NewRules<R> = Box<dyn Fn(&Led) -> Arc<R> + Send + Sync>;
+type NewRules<R> = Box<dyn Fn(&LeaderPartition) -> Arc<R> + Send + Sync>;
 
 /// The coordinators of one internal topic.
 pub(crate) struct TopicCoordinators<R: Rules> {
@@ -31,7 +31,7 @@ pub(crate) struct TopicCoordinators<R: Rules> {
 
 /// The coordinators that are running.
 pub(crate) struct Running<R: Rules> {
-    by_partition: BTreeMap<PartitionIndex, (Led, Coordinator<R>)>,
+    by_partition: BTreeMap<PartitionIndex, (LeaderPartition, Coordinator<R>)>,
     is_stopped: bool,
 }
 
@@ -46,14 +46,14 @@ impl<R: Rules> Default for Running<R> {
 
 /// A partition that this broker leads in one leader epoch.
 #[derive(Clone)]
-pub(crate) struct Led {
+pub(crate) struct LeaderPartition {
     pub(crate) partition: Arc<Partition>,
     pub(crate) leader_epoch: LeaderEpoch,
 }
 
-impl PartialEq for Led {
+impl PartialEq for LeaderPartition {
     /// A partition that was opened again is another one.
-    fn eq(&self, other: &Led) -> bool {
+    fn eq(&self, other: &LeaderPartition) -> bool {
         self.leader_epoch == other.leader_epoch && Arc::ptr_eq(&self.partition, &other.partition)
     }
 }
@@ -93,7 +93,7 @@ impl<R: Rules> TopicCoordinators<R> {
     }
 
     /// The partitions of the topic that this broker leads.
-    fn led(&self, snapshot: &Snapshot) -> BTreeMap<PartitionIndex, Led> {
+    fn led(&self, snapshot: &Snapshot) -> BTreeMap<PartitionIndex, LeaderPartition> {
         let Some(topic) = snapshot.image.topic(self.topic) else {
             return BTreeMap::new();
         };
@@ -109,7 +109,7 @@ impl<R: Rules> TopicCoordinators<R> {
                 partition: *index,
             };
             if let Some(Hosted::Online(partition)) = snapshot.hosted.get(&id) {
-                let led = Led {
+                let led = LeaderPartition {
                     partition: partition.clone(),
                     leader_epoch: registered.leader_epoch,
                 };
@@ -119,7 +119,7 @@ impl<R: Rules> TopicCoordinators<R> {
         all
     }
 
-    async fn start(&self, led: &Led) -> Coordinator<R> {
+    async fn start(&self, led: &LeaderPartition) -> Coordinator<R> {
         let log = PartitionLog::new(&led.partition, led.leader_epoch, self.load_buffer_bytes).await;
         let rules = (self.new_rules)(led);
         let leadership = Leadership {

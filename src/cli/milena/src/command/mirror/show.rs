@@ -51,15 +51,15 @@ pub fn describe(name: &str, report: &MirrorReport, is_json: bool) {
 
     let number = |value: Option<i64>| value.map_or("-".to_owned(), |value| value.to_string());
     let mut rows = Vec::new();
-    for (topic, index, led) in report.partitions() {
+    for (topic, index, reported) in report.partitions() {
         rows.push(vec![
             topic.to_owned(),
             index.to_string(),
-            number(led.map(PartitionReport::copied_end)),
-            number(led.and_then(source_end)),
-            number(led.and_then(PartitionReport::lag)),
-            state(report.phase_of(topic), led).to_owned(),
-            seconds(led.and_then(|led| led.progress.lag_ms)),
+            number(reported.map(PartitionReport::copied_end)),
+            number(reported.and_then(source_end)),
+            number(reported.and_then(PartitionReport::lag)),
+            state(report.phase_of(topic), reported).to_owned(),
+            seconds(reported.and_then(|reported| reported.progress.lag_ms)),
         ]);
     }
     output::table(
@@ -250,15 +250,15 @@ fn summary(name: &str, report: &MirrorReport) -> Value {
 
 fn details(name: &str, report: &MirrorReport) -> Value {
     let mut partitions = Vec::new();
-    for (topic, index, led) in report.partitions() {
+    for (topic, index, reported) in report.partitions() {
         partitions.push(json!({
             "topic": topic,
             "partition": index,
-            "copied_end": led.map(PartitionReport::copied_end),
-            "source_end": led.and_then(source_end),
-            "lag": led.and_then(PartitionReport::lag),
-            "lag_ms": led.and_then(|led| led.progress.lag_ms),
-            "state": state(report.phase_of(topic), led),
+            "copied_end": reported.map(PartitionReport::copied_end),
+            "source_end": reported.and_then(source_end),
+            "lag": reported.and_then(PartitionReport::lag),
+            "lag_ms": reported.and_then(|reported| reported.progress.lag_ms),
+            "state": state(report.phase_of(topic), reported),
         }));
     }
 
@@ -268,37 +268,40 @@ fn details(name: &str, report: &MirrorReport) -> Value {
     value
 }
 
-fn source_end(led: &PartitionReport) -> Option<i64> {
-    led.state
+fn source_end(reported: &PartitionReport) -> Option<i64> {
+    reported
+        .state
         .cut
         .as_ref()
-        .map_or(led.progress.source_end, |cut| cut.source_end)
+        .map_or(reported.progress.source_end, |cut| cut.source_end)
 }
 
-fn state(phase: Phase, led: Option<&PartitionReport>) -> &'static str {
-    let Some(led) = led else { return "unknown" };
-    match &led.progress.trouble {
-        _ if led.is_writable() => "writable",
+fn state(phase: Phase, reported: Option<&PartitionReport>) -> &'static str {
+    let Some(reported) = reported else {
+        return "unknown";
+    };
+    match &reported.progress.error {
+        _ if reported.is_writable() => "writable",
         _ if phase == Phase::CutOver => "opening",
         _ if phase == Phase::Restoring => "restoring",
-        Some(trouble) if trouble.is_stop() => "stopped",
+        Some(error) if error.is_stop() => "stopped",
         _ if phase != Phase::Following => "paused",
-        _ if led.progress.is_checked => "following",
+        _ if reported.progress.is_checked => "following",
         _ => "waiting",
     }
 }
 
 fn problems(report: &MirrorReport) -> Vec<String> {
     let mut problems = report.problems.clone();
-    for (topic, index, led) in report.partitions() {
-        let Some(led) = led else {
+    for (topic, index, reported) in report.partitions() {
+        let Some(reported) = reported else {
             problems.push(format!("{topic}-{index}: no leader answers"));
             continue;
         };
-        if let Some(trouble) = &led.progress.trouble
-            && (trouble.is_stop() || !led.is_writable())
+        if let Some(error) = &reported.progress.error
+            && (error.is_stop() || !reported.is_writable())
         {
-            problems.push(format!("{topic}-{index}: {trouble}"));
+            problems.push(format!("{topic}-{index}: {error}"));
         }
     }
     problems
@@ -307,8 +310,8 @@ fn problems(report: &MirrorReport) -> Vec<String> {
 /// What a cut-over has left out or torn.
 fn losses(report: &MirrorReport) -> Vec<String> {
     let mut losses = Vec::new();
-    for (topic, index, led) in report.partitions() {
-        let Some(cut) = led.and_then(|led| led.state.cut.as_ref()) else {
+    for (topic, index, reported) in report.partitions() {
+        let Some(cut) = reported.and_then(|reported| reported.state.cut.as_ref()) else {
             continue;
         };
 

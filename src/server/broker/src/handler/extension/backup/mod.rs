@@ -15,7 +15,7 @@ use crate::broker::Broker;
 
 const SAVES_LOGINS: &str = "milena.backup.logins.enable";
 
-/// Carries it out, and answers.
+/// Handles one request of a backup service.
 pub async fn handle(
     broker: &Broker,
     access: &Access,

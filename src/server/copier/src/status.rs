@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use milena_broker::{MirrorStatus, Snapshot};
 use milena_metrics::{Metric, Report};
 use milena_mirror::{
-    BrokerReport, Mirror, MirrorReport, PartitionReport, Phase, Progress, TopicReport, Trouble,
+    BrokerReport, CopyError, Mirror, MirrorReport, PartitionReport, Phase, Progress, TopicReport,
 };
 use milena_mirror_client::groups::Written;
 use milena_runtime::{Runtime, Shared};
 use milena_types::{LeaderEpoch, NodeId, TopicIdPartition};
 
-use crate::led::{Led, led_by};
+use crate::leader::{LeaderPartition, led_by};
 
 const LAG: Metric = Metric::gauge(
     "milena_mirror_lag_offsets",
@@ -40,7 +40,7 @@ const PROBLEMS: Metric = Metric::gauge(
 
 /// Clones share their content.
 #[derive(Clone)]
-pub(crate) struct Board {
+pub(crate) struct StatusTable {
     pub node: NodeId,
     runtime: Runtime,
     partitions: Shared<BTreeMap<TopicIdPartition, Entry>>,
@@ -58,9 +58,9 @@ pub(crate) struct Entry {
     pub tombstone_ms: Option<i64>,
 }
 
-impl Board {
-    pub fn new(runtime: &Runtime, node: NodeId) -> Board {
-        Board {
+impl StatusTable {
+    pub fn new(runtime: &Runtime, node: NodeId) -> StatusTable {
+        StatusTable {
             node,
             partitions: runtime.shared(BTreeMap::new()),
             problems: runtime.shared(BTreeMap::new()),
@@ -69,30 +69,30 @@ impl Board {
         }
     }
 
-    pub fn entry<R>(&self, led: &Led, enter: impl FnOnce(&mut Entry) -> R) -> R {
+    pub fn entry<R>(&self, leader: &LeaderPartition, enter: impl FnOnce(&mut Entry) -> R) -> R {
         self.partitions.with_now(|all| {
-            let entry = all.entry(led.partition.id).or_default();
-            if entry.epoch != led.epoch {
-                entry.epoch = led.epoch;
+            let entry = all.entry(leader.partition.id).or_default();
+            if entry.epoch != leader.epoch {
+                entry.epoch = leader.epoch;
                 entry.progress.is_checked = false;
-                entry.progress.trouble = None;
+                entry.progress.error = None;
             }
             enter(entry)
         })
     }
 
-    /// Notes why `led` does not follow, and logs a stop once.
-    pub fn trouble(&self, led: &Led, trouble: &Trouble) {
-        let before = self.entry(led, |entry| {
+    /// Notes why `leader` does not follow, and logs a stop once.
+    pub fn set_error(&self, leader: &LeaderPartition, error: &CopyError) {
+        let before = self.entry(leader, |entry| {
             entry.progress.is_checked = false;
-            entry.progress.trouble.replace(trouble.clone())
+            entry.progress.error.replace(error.clone())
         });
 
-        let partition = &led.partition.name;
-        if trouble.is_stop() && before.as_ref() != Some(trouble) {
-            tracing::error!(mirror = led.origin.mirror, %partition, "the copy is kept, and stops: {trouble}");
+        let partition = &leader.partition.name;
+        if error.is_stop() && before.as_ref() != Some(error) {
+            tracing::error!(mirror = leader.origin.mirror, %partition, "the copy is kept, and stops: {error}");
         } else {
-            tracing::debug!(%partition, "the copy waits: {trouble}");
+            tracing::debug!(%partition, "the copy waits: {error}");
         }
     }
 
@@ -124,15 +124,15 @@ impl Board {
         self.problems.with_now(|all| all.remove(mirror));
         self.written
             .with_now(|all| all.retain(|name, _| snapshot.image.mirror(name).is_some()));
-        for led in led_by(self.node, snapshot, mirror, None).values() {
-            self.entry(led, |entry| entry.progress.is_checked = false);
+        for leader in led_by(self.node, snapshot, mirror, None).values() {
+            self.entry(leader, |entry| entry.progress.is_checked = false);
         }
         self.partitions
             .with_now(|all| all.retain(|id, _| snapshot.image.origin(id.topic_id).is_some()));
     }
 
     fn of_mirror(&self, snapshot: &Snapshot, name: &str, mirror: &Mirror) -> MirrorReport {
-        let led = led_by(self.node, snapshot, name, None);
+        let leaders = led_by(self.node, snapshot, name, None);
         let last_known = snapshot.image.last_known(name);
 
         let mut topics = BTreeMap::new();
@@ -143,7 +143,7 @@ impl Board {
                     topic_id: topic.id,
                     partition: *index,
                 };
-                self.of_partition(led.get(&id)?, stored_ms)
+                self.of_partition(leaders.get(&id)?, stored_ms)
             });
             let report = TopicReport {
                 id: topic.id.to_string(),
@@ -178,34 +178,34 @@ impl Board {
         }
     }
 
-    fn of_partition(&self, led: &Led, stored_ms: i64) -> Option<PartitionReport> {
-        let position = led.position().ok()?;
-        let mut progress = self.entry(led, |entry| entry.progress.clone());
-        if let Some(offset) = led.state.differs_at {
-            progress.trouble = Some(Trouble::Differs(offset));
+    fn of_partition(&self, leader: &LeaderPartition, stored_ms: i64) -> Option<PartitionReport> {
+        let position = leader.position().ok()?;
+        let mut progress = self.entry(leader, |entry| entry.progress.clone());
+        if let Some(offset) = leader.state.differs_at {
+            progress.error = Some(CopyError::Differs(offset));
         }
 
         // The stored time may be from before this copy existed.
-        if stored_ms >= led.origin.since_ms {
+        if stored_ms >= leader.origin.since_ms {
             progress.complete_at_ms = progress.complete_at_ms.max(stored_ms);
         }
-        if led.state.cut.is_none() {
-            let since = progress.complete_at_ms.max(led.origin.since_ms);
+        if leader.state.cut.is_none() {
+            let since = progress.complete_at_ms.max(leader.origin.since_ms);
             progress.lag_ms = Some(self.runtime.clock.wall().get().saturating_sub(since).max(0));
         }
 
         Some(PartitionReport {
-            leader_epoch: led.epoch.get(),
+            leader_epoch: leader.epoch.get(),
             start: position.start.get(),
             committed: position.committed.get(),
             end: position.end.get(),
-            state: led.state.clone(),
+            state: leader.state.clone(),
             progress,
         })
     }
 }
 
-impl MirrorStatus for Board {
+impl MirrorStatus for StatusTable {
     fn report(&self, snapshot: &Snapshot) -> BrokerReport {
         let mut mirrors = BTreeMap::new();
         for (name, mirror) in snapshot.image.mirrors() {
@@ -225,27 +225,27 @@ impl MirrorStatus for Board {
             }
 
             let mirror = ("mirror", name.as_str());
-            let mut troubles = Vec::new();
+            let mut errors = Vec::new();
             for (topic, copy) in &report.read_only().topics {
-                let led = || copy.partitions.iter().flatten();
-                let lag = led()
+                let reports = || copy.partitions.iter().flatten();
+                let lag = reports()
                     .filter_map(PartitionReport::lag)
                     .fold(0, i64::saturating_add);
                 metrics.add(&LAG, &[mirror, ("topic", topic.as_str())], lag);
-                if let Some(lag_ms) = led().filter_map(|led| led.progress.lag_ms).max() {
+                if let Some(lag_ms) = reports().filter_map(|leader| leader.progress.lag_ms).max() {
                     metrics.add(
                         &LAG_TIME,
                         &[mirror, ("topic", topic.as_str())],
                         lag_ms / 1_000,
                     );
                 }
-                troubles.extend(led().filter_map(|led| led.progress.trouble.clone()));
+                errors.extend(reports().filter_map(|leader| leader.progress.error.clone()));
             }
 
-            let stopped = troubles.iter().filter(|trouble| trouble.is_stop()).count();
+            let stopped = errors.iter().filter(|error| error.is_stop()).count();
             metrics.add(&PAUSED, &[mirror], report.mirror.phase != Phase::Following);
             metrics.add(&STOPPED, &[mirror], stopped);
-            metrics.add(&WAITING, &[mirror], troubles.len() - stopped);
+            metrics.add(&WAITING, &[mirror], errors.len() - stopped);
             metrics.add(&PROBLEMS, &[mirror], report.problems.len());
         }
     }

@@ -1,4 +1,4 @@
-//! What a story has at hand: the world, the users' machine, the faults of its plan, and a way to fail.
+//! The context of a drill: the world, the users' machine, the faults of its plan, and a way to fail.
 
 use std::cell::Cell;
 use std::fmt::{Debug, Display};
@@ -38,7 +38,7 @@ pub struct Watch {
     pub count: Box<dyn Fn(&'static str)>,
 }
 
-pub(crate) struct Stage {
+pub(crate) struct Context {
     pub world: World,
     pub plan: Plan,
     /// The machine of the clients and of the operator, which no fault strikes.
@@ -47,12 +47,12 @@ pub(crate) struct Stage {
     next_round: Cell<u16>,
 }
 
-impl Stage {
-    pub fn new(world: World, plan: Plan, watch: Watch) -> Stage {
+impl Context {
+    pub fn new(world: World, plan: Plan, watch: Watch) -> Context {
         let machine = world.node(&Plan::client_name(0));
         machine.boot_idle();
 
-        Stage {
+        Context {
             users: machine.runtime().expect("it was just started"),
             world,
             plan,

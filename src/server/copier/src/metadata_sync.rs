@@ -21,7 +21,7 @@ pub(crate) async fn work(run: Arc<Run>, source: Client) {
     let clock = &run.runtime.clock;
     let mut remembered_at = clock.now();
     while run.goes_on() {
-        if !is_steward(&run) {
+        if !has_lowest_id(&run) {
             run.set_problems(Vec::new());
             run.runtime.sleep(ROUND_INTERVAL).await;
             continue;
@@ -51,7 +51,7 @@ pub(crate) async fn work(run: Arc<Run>, source: Client) {
 /// Stores the lag with which a pause has begun.
 pub(crate) async fn remember_pause(run: &Run) {
     while run.goes_on() {
-        if is_steward(run) && remember(run, &run.last_known().problems).await.is_ok() {
+        if has_lowest_id(run) && remember(run, &run.last_known().problems).await.is_ok() {
             return;
         }
         run.runtime.sleep(ROUND_INTERVAL).await;
@@ -64,9 +64,10 @@ async fn remember(run: &Run, problems: &[String]) -> Result<()> {
     let mut times = Vec::new();
     for copy in report.topics.into_values() {
         let stored = report.last_known.complete_at(&copy.id);
-        let of_partitions = copy.partitions.iter().map(|led| {
-            led.as_ref()
-                .map_or(stored, |led| led.progress.complete_at_ms)
+        let of_partitions = copy.partitions.iter().map(|leader| {
+            leader
+                .as_ref()
+                .map_or(stored, |leader| leader.progress.complete_at_ms)
         });
         times.push((of_partitions.min().unwrap_or(stored), copy.id));
     }
@@ -78,10 +79,10 @@ async fn remember(run: &Run, problems: &[String]) -> Result<()> {
     control::send(&run.target, &run.name, Command::Remember(known)).await
 }
 
-fn is_steward(run: &Run) -> bool {
+fn has_lowest_id(run: &Run) -> bool {
     let snapshot = run.broker.snapshot_now();
     let first = snapshot.image.brokers().find(|broker| broker.is_active());
-    first.is_some_and(|broker| broker.id == run.board.node)
+    first.is_some_and(|broker| broker.id == run.status.node)
 }
 
 async fn round(run: &Run, source: &Client, problems: &mut Vec<String>) -> Result<()> {
@@ -111,7 +112,7 @@ async fn round(run: &Run, source: &Client, problems: &mut Vec<String>) -> Result
 
 async fn follow_groups(run: &Run, source: &Client, report: &MirrorReport) -> Result<Vec<String>> {
     let Run { target, name, .. } = run;
-    let mut written = run.board.written(name);
+    let mut written = run.status.written(name);
     let mut groups = groups::read(source, &report.read_only()).await?;
     groups::add_deleted(source, &mut groups, &written).await?;
     if groups.offsets.is_empty() {
@@ -128,12 +129,12 @@ async fn follow_groups(run: &Run, source: &Client, report: &MirrorReport) -> Res
             .is_some_and(|topic| all.topics[name].origin.has_source(topic.id));
         has_source && report.topics.contains_key(name) && all.phase_of(name) == Phase::Following
     });
-    let copied = groups::ranges(&following, |led| {
-        led.progress.is_checked.then_some(led.copied_end())
+    let copied = groups::ranges(&following, |leader| {
+        leader.progress.is_checked.then_some(leader.copied_end())
     });
 
     let kept = groups::write(target, &groups, &copied, Commit::Changed, &mut written).await;
-    run.board.set_written(name, written);
+    run.status.set_written(name, written);
 
     // The settings of a queue decide what its workers get after a failover. Those of other groups
     // would cost a request each in every round, and follow with the promotion.

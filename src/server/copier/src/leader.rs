@@ -5,12 +5,12 @@ use std::sync::Arc;
 
 use milena_broker::{Expected, Partition, Refused, Snapshot};
 use milena_mirror::protocol::Update;
-use milena_mirror::{Gate, Origin, PartitionState, Phase, Position, Trouble};
+use milena_mirror::{CopyError, Gate, Origin, PartitionState, Phase, Position};
 use milena_types::{LeaderEpoch, NodeId, Offset, TopicIdPartition};
 
-/// Such a partition, as one snapshot of the metadata describes it.
+/// A mirrored partition that this broker leads, as one snapshot of the metadata describes it.
 #[derive(Clone)]
-pub(crate) struct Led {
+pub(crate) struct LeaderPartition {
     pub partition: Arc<Partition>,
     pub epoch: LeaderEpoch,
     pub gate: Gate,
@@ -22,14 +22,14 @@ pub(crate) struct Led {
     pub is_protected: bool,
 }
 
-/// Those of the mirror `name` whose logs are open and whose state can be read, in any phase or
+/// The partitions of the mirror `name` that `node` leads, with open logs and readable state, in any phase or
 /// in `only` one.
 pub(crate) fn led_by(
     node: NodeId,
     snapshot: &Snapshot,
     name: &str,
     only: Option<Phase>,
-) -> BTreeMap<TopicIdPartition, Led> {
+) -> BTreeMap<TopicIdPartition, LeaderPartition> {
     let mut all = BTreeMap::new();
     let Some(mirror) = snapshot.image.mirror(name) else {
         return all;
@@ -48,7 +48,7 @@ pub(crate) fn led_by(
                 && let Ok(state) = snapshot.image.copy_state(topic.id, *index)
             {
                 let is_compacted = settings.cleanup_policy.compact;
-                let led = Led {
+                let leader = LeaderPartition {
                     partition,
                     epoch: registered.leader_epoch,
                     gate: Gate::of(phase, &state),
@@ -57,15 +57,15 @@ pub(crate) fn led_by(
                     tombstone_ms: is_compacted.then_some(settings.delete_retention_ms),
                     is_protected: settings.is_protected,
                 };
-                all.insert(led.partition.id, led);
+                all.insert(leader.partition.id, leader);
             }
         }
     }
     all
 }
 
-impl Led {
-    pub fn is_same(&self, other: &Led) -> bool {
+impl LeaderPartition {
+    pub fn is_same(&self, other: &LeaderPartition) -> bool {
         Arc::ptr_eq(&self.partition, &other.partition)
             && self.epoch == other.epoch
             && self.state == other.state
@@ -73,7 +73,7 @@ impl Led {
             && self.is_protected == other.is_protected
     }
 
-    pub fn position(&self) -> Result<Position, Trouble> {
+    pub fn position(&self) -> Result<Position, CopyError> {
         self.partition
             .copy_position(self.epoch, self.gate)
             .map_err(not_written)
@@ -98,9 +98,9 @@ impl Led {
     }
 }
 
-pub(crate) fn not_written(refused: Refused) -> Trouble {
+pub(crate) fn not_written(refused: Refused) -> CopyError {
     let reason = refused
         .message()
         .map_or_else(|| refused.code.to_string(), |text| text.to_string());
-    Trouble::Unavailable(format!("cannot write the copy: {reason}"))
+    CopyError::Unavailable(format!("cannot write the copy: {reason}"))
 }
