@@ -8,4 +8,5 @@ pub mod encoding;
 pub mod float;
 pub mod json;
 pub mod pattern;
+pub mod secret;
 pub mod uri;
