@@ -72,7 +72,11 @@ pub fn hide_embedded(message: &str) -> String {
     for piece in message.split_inclusive(char::is_whitespace) {
         let word = piece.trim_end();
         let may_have_secrets = ["://", "jdbc:", "="].iter().any(|mark| word.contains(mark));
-        let secrets = if may_have_secrets { embedded(word) } else { Vec::new() };
+        let secrets = if may_have_secrets {
+            embedded(word)
+        } else {
+            Vec::new()
+        };
 
         if secrets.len() > SECRETS_MAX {
             shown += HIDDEN;
@@ -88,7 +92,10 @@ pub fn hide_embedded(message: &str) -> String {
 pub fn hide(mut text: &str, secrets: &[&str]) -> String {
     let mut shown = String::with_capacity(text.len());
     while let Some(next) = text.chars().next() {
-        match secrets.iter().find(|secret| !secret.is_empty() && text.starts_with(**secret)) {
+        match secrets
+            .iter()
+            .find(|secret| !secret.is_empty() && text.starts_with(**secret))
+        {
             Some(secret) => {
                 shown += HIDDEN;
                 text = &text[secret.len()..];
@@ -113,7 +120,9 @@ fn in_user(url: &str) -> Vec<&str> {
     let mut found = vec![password];
     found.extend(user.rsplit_once('/').map(|(_, password)| password));
 
-    let has_names = SCHEMES_WITH_NAMES.iter().any(|known| scheme.ends_with(known));
+    let has_names = SCHEMES_WITH_NAMES
+        .iter()
+        .any(|known| scheme.ends_with(known));
     if !scheme.is_empty() && !has_names && matches!(password, "" | "x-oauth-basic") {
         found.push(name);
     }
@@ -125,7 +134,9 @@ fn in_query(url: &str) -> impl Iterator<Item = &str> {
     url.split(['?', '&']).skip(1).filter_map(|parameter| {
         let (name, value) = parameter.split_once('=')?;
         let last_word = name.rsplit(['-', '_', '.']).next()?;
-        let is_secret = QUERY_WORDS.iter().any(|word| last_word.eq_ignore_ascii_case(word));
+        let is_secret = QUERY_WORDS
+            .iter()
+            .any(|word| last_word.eq_ignore_ascii_case(word));
         is_secret.then_some(value)
     })
 }
@@ -153,6 +164,9 @@ mod tests {
     #[test]
     fn each_url_of_a_list_has_its_own_secret() {
         let found = embedded("https://ann:one@a,https://two@b");
-        assert!(found.contains(&"one") && found.contains(&"two"), "{found:?}");
+        assert!(
+            found.contains(&"one") && found.contains(&"two"),
+            "{found:?}"
+        );
     }
 }

@@ -11,4 +11,4 @@ mod question;
 pub use event::{Event, NewEvent};
 pub use history::{EVENTS_MAX, History};
 pub use milena_machine::{EventKind, Subject};
-pub use question::{Answer, Question, Sample};
+pub use question::{Answer, NodeMetrics, Question, Sample};

@@ -5,6 +5,8 @@
 //! node and one for each item, all in JSON: a single value could not hold them all.
 
 use std::collections::BTreeMap;
+use std::pin::Pin;
+use std::sync::Arc;
 
 use milena_machine::Subject;
 use milena_security::acl::{Access, Operation, ResourceType};
@@ -22,6 +24,7 @@ use serde::{Deserialize, Serialize};
 /// Kafka's resource type for brokers.
 const RESOURCE_BROKER: i8 = 4;
 
+const CONTROLLER_METRICS: &str = "milena.controller.metrics";
 const BROKER_HISTORY: &str = "milena.broker.history";
 const CONTROLLER_HISTORY: &str = "milena.controller.history";
 const METRICS: &str = "milena.metrics";
@@ -37,6 +40,8 @@ pub enum Question {
     BrokerHistory(Subject),
     /// Those that the active controller has recorded. The broker forwards this question.
     ControllerHistory(Subject),
+    /// [`Question::Metrics`] for a voter that is no broker. The broker forwards this question.
+    ControllerMetrics(NodeId),
     /// [Samples](Sample) of the node's metrics of limits, disks and certificates.
     Metrics,
 }
@@ -51,6 +56,11 @@ pub struct Sample {
     /// Its value.
     pub value: f64,
 }
+
+/// Collects the samples that a node offers to clients. The error is one sentence.
+pub type NodeMetrics = Arc<dyn Fn() -> Collecting + Send + Sync>;
+
+type Collecting = Pin<Box<dyn Future<Output = Result<Vec<Sample>, String>> + Send>>;
 
 /// The answer of a node.
 #[derive(Clone, PartialEq, Debug)]
@@ -77,6 +87,7 @@ impl Question {
         let key = match self {
             Question::BrokerHistory(subject) => about(BROKER_HISTORY, subject),
             Question::ControllerHistory(subject) => about(CONTROLLER_HISTORY, subject),
+            Question::ControllerMetrics(id) => format!("{CONTROLLER_METRICS}:{id}"),
             Question::Metrics => METRICS.to_owned(),
         };
 
@@ -107,6 +118,10 @@ impl Question {
         }
 
         let (source, subject) = key.as_str().split_once(':')?;
+        if source == CONTROLLER_METRICS {
+            return Some(Question::ControllerMetrics(NodeId(subject.parse().ok()?)));
+        }
+
         let (kind, name) = subject.split_once(':')?;
         let subject = Subject::parse(kind, name)?;
         match source {
@@ -212,6 +227,7 @@ mod tests {
             Question::BrokerHistory(Subject::Group("a:b:\n".to_owned())),
             Question::BrokerHistory(Subject::Transaction(String::new())),
             Question::ControllerHistory(Subject::Broker(NodeId(7))),
+            Question::ControllerMetrics(NodeId(7)),
         ] {
             let request = question.to_request();
             assert_eq!(Question::from_request(&request), Some(question));

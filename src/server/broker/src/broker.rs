@@ -4,12 +4,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use milena_history::NodeMetrics;
 use milena_metalog::MetaLog;
 use milena_metrics::Report;
 use milena_probe::sometimes;
 use milena_rpc::{ConnectionInfo, Request};
 use milena_runtime::sync::{Mutex, Notify};
-use milena_runtime::{BoxFuture, ObjectStore, OffLane, Runtime, Shared};
+use milena_runtime::{ObjectStore, OffLane, Runtime, Shared};
 use milena_security::acl::{Access, Authorizer, Caller};
 use milena_wire::ApiKey;
 
@@ -68,9 +69,6 @@ const FEW_LOGS: usize = 100;
 const START_OPENING_WAIT: Duration = Duration::from_millis(500);
 /// How long a stop waits for deferred logs. It is clean only if all logs were open.
 const STOP_OPENING_WAIT: Duration = Duration::from_secs(1);
-
-/// Collects the metrics of the whole node. The error is one sentence.
-pub type NodeMetrics = Arc<dyn Fn() -> BoxFuture<'static, Result<Report, String>> + Send + Sync>;
 
 /// A running broker.
 pub struct Broker {

@@ -41,11 +41,12 @@ mod tier;
 mod topic_writer;
 mod work_budget;
 
-pub use broker::{Broker, NodeMetrics};
+pub use broker::Broker;
 pub use broker_config::BrokerConfig;
 pub use controller::port::{ControllerPort, NoController};
 pub use log_directories::LogDirectories;
 pub use log_directories::log_directory::{LogDirectory, Role};
+pub use metrics::ControllerDisk;
 pub use milena_coordinator::{CoordinatorStep, Entry as CoordinatorEntry, Leadership};
 pub use mirror_status::MirrorStatus;
 pub use partition::copying::Expected;

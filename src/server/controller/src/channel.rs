@@ -25,7 +25,7 @@ use milena_types::{ErrorCode, Instant, NodeId, Offset};
 use milena_wire::messages::describe_quorum_response::PartitionData as DescribedQuorum;
 
 use crate::ControllerService;
-use crate::handler::Outcome;
+use crate::handler::{Outcome, node_metrics};
 use crate::messages::is_forwarded;
 use crate::port::{LeaderInfo, LocalController};
 
@@ -35,6 +35,8 @@ mod tests;
 
 /// The time between two attempts.
 const PAUSE: Duration = Duration::from_millis(50);
+/// How long a client waits for the metrics of a voter. Its other requests wait behind that one.
+const METRICS_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// The configuration of a channel.
 #[derive(Clone, Debug)]
@@ -126,6 +128,8 @@ enum CallError {
     NotController,
     #[error("the metadata log has no known leader")]
     NoLeader,
+    #[error("no other voter has this id")]
+    UnknownVoter,
     #[error("{0}")]
     Rpc(#[from] RpcError),
     #[error("the controller answered {}", .0.name())]
@@ -146,7 +150,7 @@ impl CallError {
                 )
             }
             CallError::Envelope(code) => !code.is_retriable(),
-            CallError::Invalid(_) => true,
+            CallError::Invalid(_) | CallError::UnknownVoter => true,
         }
     }
 }
@@ -243,12 +247,23 @@ impl Channel {
     }
 
     /// Forwards a client's request to the active controller and waits up to `patience` for the
-    /// reply.
+    /// reply. A question for the metrics of a voter goes to that voter, and only once.
     pub async fn forward(
         &self,
         request: Received,
         patience: Duration,
     ) -> Result<Sent, Unreachable> {
+        if let Some(voter) = node_metrics::addressee(&request) {
+            let asking = self.0.forward_to(voter, &request);
+            return Ok(
+                match self.0.runtime.timeout(METRICS_TIMEOUT, asking).await {
+                    Ok(Ok(reply)) => reply,
+                    Ok(Err(error)) => node_metrics::unanswered(&request, error.to_string()),
+                    Err(_) => node_metrics::unanswered(&request, "it does not answer".to_owned()),
+                },
+            );
+        }
+
         let deadline = self.0.runtime.now().monotonic.after(patience);
         match self.call(&Query::Forward(request), deadline).await? {
             QueryAnswer::Forwarded(reply) => Ok(reply),
@@ -492,6 +507,14 @@ impl Inner {
             .with(|all| all.insert(purpose, connected))
             .await;
         reply
+    }
+
+    /// Uses a new connection: such requests are rare, and must not delay any other.
+    async fn forward_to(&self, voter: NodeId, request: &Received) -> Result<Sent, CallError> {
+        let voters = BTreeMap::from_iter(self.metalog.other_voters());
+        let endpoints = voters.get(&voter).ok_or(CallError::UnknownVoter)?;
+        let connected = self.connect(endpoints, None).await?;
+        call::forward(&connected.client, request).await
     }
 
     /// The shared connection to the leader for `purpose`.

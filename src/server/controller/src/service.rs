@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
-use milena_history::History;
+use milena_history::{History, NodeMetrics};
 use milena_metadata::{
     ApiError, CommittedReply, Reply as Decided, Request as Decision, Requester, alter_loggers,
 };
@@ -39,6 +39,7 @@ pub struct ControllerService {
     authorization: Option<Shared<Authorization>>,
     metalog: MetaLog,
     port: RpcPort,
+    node_metrics: Shared<Option<NodeMetrics>>,
 }
 
 impl ControllerService {
@@ -62,12 +63,18 @@ impl ControllerService {
             authorization,
             metalog,
             port,
+            node_metrics: runtime.shared(None),
         })
     }
 
     /// The committed SCRAM credentials and tokens, for logins on the controller listener.
     pub fn credentials(&self) -> Arc<dyn Credentials> {
         Arc::new(self.controller.clone())
+    }
+
+    /// Lets clients ask for the metrics of this node, which has no broker to answer them.
+    pub fn offer_node_metrics(&self, collect: NodeMetrics) {
+        self.node_metrics.with_now(|slot| *slot = Some(collect));
     }
 
     /// Adds the controller's metrics. Those of the cluster are missing while its task is stuck.
@@ -187,6 +194,14 @@ impl ControllerService {
                 Ok(access) => access,
                 Err(refused) => return refused,
             };
+
+            let node = self.config.node_id;
+            if handler::node_metrics::addressee(&request) == Some(node) {
+                let collect = self.node_metrics.with(|collect| collect.clone()).await;
+                let reply =
+                    handler::node_metrics::answer(&self.runtime, node, collect, &access, &request);
+                return Outcome::Reply(reply.await);
+            }
 
             if let Some(subject) = handler::history::subject_of(&request) {
                 let reply = handler::history::answer(

@@ -16,7 +16,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use milena_broker::{
-    Broker, BrokerConfig, BrokerService, ControllerPort, LogDirectories, LogDirectory,
+    Broker, BrokerConfig, BrokerService, ControllerDisk, ControllerPort, LogDirectories,
+    LogDirectory,
 };
 use milena_config::{Endpoint, Listener, ServerConfig};
 use milena_controller::ControllerService;
@@ -207,6 +208,11 @@ impl Node {
             node.mirrors = Some(Mirrors::start(runtime, &config, &broker, inter_broker));
             node.serve_clients(runtime, &config, broker, listeners.brokers, quotas)
                 .await?;
+        } else if let Some(controller) = &controller {
+            let disk = Arc::new(ControllerDisk::new(runtime, &disk, points.reserve()));
+            node.monitor
+                .update(|parts| parts.controller_disk = Some(disk));
+            controller.offer_node_metrics(node.monitor.node_metrics(runtime, &config));
         }
 
         node.monitor.accept_logins(runtime, &config, &node.security);

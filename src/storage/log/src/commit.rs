@@ -36,6 +36,13 @@ const FSYNC_RUNNING: Metric = Metric::gauge(
     "milena_fsync_running_seconds",
     "How long the sync that is under way has taken so far.",
 );
+const FSYNC_RECENT: Metric = Metric::gauge(
+    "milena_fsync_recent_seconds",
+    "The shortest of the last four syncs; 0 if none has ended for ten seconds.",
+);
+
+/// For this long, the last syncs tell how fast a disk is.
+const RECENT: Duration = Duration::from_secs(10);
 
 /// Makes appended data durable and raises the recovery points of the logs. The caller flushes the
 /// recovery points. Clones share the tasks, which end when the last clone is dropped and all work
@@ -70,6 +77,9 @@ struct State {
     wanted: usize,
     /// For each route. A sync on a disk that hangs never ends, so the histogram would not show it.
     running_since: [Option<Instant>; 2],
+    /// How long the last syncs took, the newest first.
+    last_syncs: [Duration; 4],
+    last_sync_ended: Instant,
 }
 
 impl Committer {
@@ -94,6 +104,8 @@ impl Committer {
             is_closed: false,
             wanted: 0,
             running_since: [None; 2],
+            last_syncs: Default::default(),
+            last_sync_ended: Instant::default(),
         };
         let parts = Arc::new(Parts {
             runtime: rt.clone(),
@@ -134,6 +146,17 @@ impl Committer {
         let labels = [("directory", parts.disk.path()), ("log", log)];
         report.add_latency(&FSYNC, &labels, &parts.sync_times);
         report.add(&FSYNC_RUNNING, &labels, running.as_secs_f64());
+
+        let now = parts.runtime.clock.now();
+        let shortest = parts.enter(|state| {
+            let is_recent = now < state.last_sync_ended.after(RECENT);
+            state.last_syncs.into_iter().min().filter(|_| is_recent)
+        });
+        report.add(
+            &FSYNC_RECENT,
+            &labels,
+            shortest.flatten().unwrap_or_default().as_secs_f64(),
+        );
     }
 
     /// Syncs `unsynced` with a later round, then calls `done` from a task of the committer. The calls
@@ -314,8 +337,16 @@ impl Task {
         };
 
         let took = parts.runtime.clock.now().since(began);
-        parts.enter(|state| state.running_since[route as usize] = None);
-        if matches!(has_synced, Ok(false)) {
+        let was_empty = matches!(has_synced, Ok(false));
+        parts.enter(|state| {
+            state.running_since[route as usize] = None;
+            if !was_empty {
+                state.last_syncs.rotate_right(1);
+                state.last_syncs[0] = took;
+                state.last_sync_ended = began.after(took);
+            }
+        });
+        if was_empty {
             return Ok(None);
         }
 

@@ -187,7 +187,13 @@ impl Cleaner {
 
     async fn clean_or_postpone(&self, candidate: &Candidate) {
         let id = candidate.partition.id;
-        match self.clean(candidate).await {
+        let result = self.clean(candidate).await;
+
+        let has_failed = matches!(result, Err(CleanError::NoSpace | CleanError::Read(_)));
+        let state = &candidate.partition.state;
+        state.with_now(|state| state.has_failed_cleaning = has_failed);
+
+        match result {
             Ok(()) => self.schedule.with_now(|schedule| schedule.cleaned(id)),
             // a log can be deleted while it is cleaned, and then its files cannot be written
             Err(CleanError::Write(_)) if candidate.is_gone().await => {
@@ -380,8 +386,10 @@ impl Partition {
         let high_watermark = committed.high_watermark.offset();
         let stable = committed.last_stable_offset().offset();
         let dirt = log.dirty_section(cleaned_to, stable, &rules, self.runtime.clock.wall());
-        self.state
-            .with_now(|state| state.dirty_ratio = dirt.ratio());
+        self.state.with_now(|state| {
+            state.dirty_ratio = dirt.ratio();
+            state.has_failed_cleaning &= dirt.is_due(&rules);
+        });
 
         Some(Candidate {
             partition: self.clone(),

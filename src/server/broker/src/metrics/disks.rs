@@ -1,8 +1,10 @@
 //! The metrics of log directories: whether they work, their space, and their syncs.
 
-use milena_log::RESERVE_BYTES;
+use std::sync::Arc;
+
+use milena_log::{RESERVE_BYTES, Reserve};
 use milena_metrics::{Metric, Report};
-use milena_runtime::{Runtime, Space};
+use milena_runtime::{Disk, Runtime, Space};
 
 use super::questions::{Questions, Target, Turns};
 use crate::log_directories::LogDirectories;
@@ -39,6 +41,64 @@ pub(super) struct Volume {
     file_system: Option<&'static str>,
 }
 
+impl Volume {
+    async fn of(disk: Arc<dyn Disk>) -> Option<Volume> {
+        Some(Volume {
+            directory: disk.path().to_owned(),
+            space: disk.space().await.ok()?,
+            file_system: disk.file_system().await,
+        })
+    }
+
+    fn report(&self, report: &mut Report) {
+        let directory = ("directory", self.directory.as_str());
+        report.add(&SIZE, &[directory], self.space.total);
+        report.add(&FREE, &[directory], self.space.free);
+        if let Some(file_system) = self.file_system {
+            report.add(&INFO, &[directory, ("file_system", file_system)], 1);
+        }
+    }
+}
+
+/// The disk of a node without a broker. It has the same metrics as a log directory.
+pub struct ControllerDisk {
+    runtime: Runtime,
+    disk: Arc<dyn Disk>,
+    reserve: Reserve,
+    turns: Turns,
+}
+
+impl ControllerDisk {
+    /// `disk` holds the metadata log and `reserve`.
+    pub fn new(runtime: &Runtime, disk: &Arc<dyn Disk>, reserve: &Reserve) -> ControllerDisk {
+        ControllerDisk {
+            runtime: runtime.clone(),
+            disk: disk.clone(),
+            reserve: reserve.clone(),
+            turns: Turns::new(runtime),
+        }
+    }
+
+    /// Adds its space, unless it hangs.
+    pub async fn report_metrics(&self, report: &mut Report) {
+        let spaces = Spaces::new(&self.runtime);
+        let question = Volume::of(self.disk.clone());
+        spaces.ask(&self.turns, Target::ControllerDisk, Box::pin(question));
+
+        // A released reserve shows as free space.
+        let released = if self.reserve.is_released() {
+            RESERVE_BYTES
+        } else {
+            0
+        };
+        for volume in spaces.answers().await {
+            volume.report(report);
+            let is_full = volume.space.free < RESERVE_BYTES + released;
+            report.add(&FULL, &[("directory", self.disk.path())], is_full);
+        }
+    }
+}
+
 /// The volumes of the directories.
 pub(super) type Spaces = Questions<Volume>;
 
@@ -54,14 +114,7 @@ pub(super) fn ask_for_space(
             continue;
         }
 
-        let disk = directory.disk().clone();
-        let question = async move {
-            Some(Volume {
-                directory: disk.path().to_owned(),
-                space: disk.space().await.ok()?,
-                file_system: disk.file_system().await,
-            })
-        };
+        let question = Volume::of(directory.disk().clone());
         spaces.ask(turns, Target::Disk(directory.id()), Box::pin(question));
     }
 
@@ -78,12 +131,7 @@ pub(super) async fn report(report: &mut Report, directories: &LogDirectories, sp
     let mut volumes = spaces.answers().await;
     volumes.sort_by(|left, right| left.directory.cmp(&right.directory));
     for volume in &volumes {
-        let directory = ("directory", volume.directory.as_str());
-        report.add(&SIZE, &[directory], volume.space.total);
-        report.add(&FREE, &[directory], volume.space.free);
-        if let Some(file_system) = volume.file_system {
-            report.add(&INFO, &[directory, ("file_system", file_system)], 1);
-        }
+        volume.report(report);
     }
 
     for directory in directories.all() {

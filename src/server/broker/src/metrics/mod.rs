@@ -29,6 +29,7 @@ use crate::log_directories::LogDirectories;
 use crate::metadata_view::MetadataView;
 use crate::partition::PartitionServices;
 use coordinators::Inspections;
+pub use disks::ControllerDisk;
 use lag::LagSource;
 pub(crate) use questions::Turns;
 

@@ -17,6 +17,7 @@ pub(super) const PATIENCE: Duration = Duration::from_secs(1);
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Target {
     Disk(DirectoryId),
+    ControllerDisk,
     Broker(NodeId),
     ShareCoordinators,
 }

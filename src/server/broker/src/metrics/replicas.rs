@@ -69,6 +69,10 @@ const TRANSACTION_IDLE: Metric = Metric::gauge(
     "The time since the producer of the oldest open transaction wrote to a partition.",
 );
 
+const FAILING_CLEANINGS: Metric = Metric::gauge(
+    "milena_cleaner_failing_partitions",
+    "Logs whose last compaction lacked space or could not read them, and is tried again.",
+);
 const UNCLEANABLE: Metric = Metric::gauge(
     "kafka_log_logcleanermanager_uncleanable_partitions_count",
     "Logs that compaction has given up until the next start.",
@@ -172,6 +176,7 @@ struct Reading {
     verifications: usize,
     dirty_ratio: f64,
     is_uncleanable: bool,
+    has_failed_cleaning: bool,
 }
 
 impl Reading {
@@ -195,6 +200,7 @@ impl Reading {
             verifications,
             dirty_ratio: state.dirty_ratio,
             is_uncleanable: state.is_uncleanable,
+            has_failed_cleaning: state.has_failed_cleaning,
         })
     }
 }
@@ -211,6 +217,7 @@ struct Totals {
     late_transactions: usize,
     max_verifications: usize,
     max_dirty_ratio: f64,
+    failing_cleanings: usize,
     uncleanable: BTreeMap<DirectoryId, usize>,
 }
 
@@ -228,6 +235,7 @@ impl Totals {
             *self.uncleanable.entry(directory).or_default() += 1;
         } else if is_compacted {
             self.max_dirty_ratio = self.max_dirty_ratio.max(reading.dirty_ratio);
+            self.failing_cleanings += usize::from(reading.has_failed_cleaning);
         }
     }
 
@@ -246,6 +254,7 @@ impl Totals {
             verifications::PENDING_MAX,
         );
 
+        report.add(&FAILING_CLEANINGS, &[], self.failing_cleanings);
         report.add(&MAX_DIRTY, &[], (self.max_dirty_ratio * 100.0).floor());
         for directory in directories.online() {
             let count = self.uncleanable.get(&directory.id()).copied().unwrap_or(0);

@@ -130,6 +130,8 @@ pub(crate) struct State {
     pub(crate) dirty_ratio: f64,
     /// Whether the cleaner has given the log up until the next start.
     pub(crate) is_uncleanable: bool,
+    /// Whether the log is due, and its last cleaning lacked space or could not read it.
+    pub(crate) has_failed_cleaning: bool,
     /// Whether the topic begins with records that are restored from an object store.
     is_restored: bool,
     /// Whether this replica has found, as the leader, that its empty log lacks none of them.
@@ -258,6 +260,7 @@ impl Partition {
             reported_directory: None,
             dirty_ratio: 0.0,
             is_uncleanable: false,
+            has_failed_cleaning: false,
             is_restored: settings.is_restored,
             has_nothing_to_restore: false,
             copy: CopyRules::NONE,

@@ -37,6 +37,10 @@ const SIDELINED: Metric = Metric::gauge(
     "milena_broker_sidelined",
     "Whether replicas of this broker are kept out of their ISRs, since it or a disk is sick.",
 );
+const PROBE: Metric = Metric::gauge(
+    "milena_disk_probe_seconds",
+    "The shortest recent write and sync of one block; 0 while there is no other broker.",
+);
 
 /// Watches this broker's disks and peers.
 pub(crate) struct SicknessWatch {
@@ -188,6 +192,15 @@ impl SicknessWatch {
 
     pub(crate) fn report_metrics(&self, report: &mut Report) {
         report.add(&SIDELINED, &[], !self.own_sidelined().is_empty());
+        for probe in self
+            .disks
+            .iter()
+            .filter(|probe| !probe.directory.has_failed())
+        {
+            let labels = [("directory", probe.directory.disk().path())];
+            let fastest = Duration::from_millis(probe.symptoms().fastest_ms);
+            report.add(&PROBE, &labels, fastest.as_secs_f64());
+        }
     }
 
     fn own_sidelined(&self) -> Vec<Sidelined> {

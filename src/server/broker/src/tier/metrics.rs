@@ -15,6 +15,10 @@ const STORE_FAILING: Metric = Metric::gauge(
     "milena_remote_store_failing",
     "1 while the object store fails, with the store's own words.",
 );
+const COPY_WAIT: Metric = Metric::gauge(
+    "milena_remote_copy_wait_seconds",
+    "How long segments have waited for their copies, while no copy of this broker has ended.",
+);
 const STALLED: Metric = Metric::gauge(
     "milena_remote_stalled_partitions",
     "Partitions whose tiering fails again and again, with the reason of the first one.",
@@ -168,11 +172,25 @@ pub(super) struct TierMetrics {
     /// The partitions whose rounds keep failing, with the last reason.
     pub(super) stalled: BTreeMap<TopicIdPartition, String>,
     pub(super) skipped_records: u64,
+    /// The copies that run, or wait for their turn or the quota.
+    copies: usize,
+    /// When the first of them began, or a later one ended.
+    copies_progressed: Option<Instant>,
 }
 
 impl TierMetrics {
     pub(super) fn count(&mut self, topic: &TopicName, count: TierCount, amount: u64) {
         self.counts.entry(topic.clone()).or_default()[count as usize] += amount;
+    }
+
+    pub(super) fn begin_copy(&mut self, now: Instant) {
+        self.copies += 1;
+        self.copies_progressed.get_or_insert(now);
+    }
+
+    pub(super) fn end_copy(&mut self, now: Instant) {
+        self.copies -= 1;
+        self.copies_progressed = (self.copies > 0).then_some(now);
     }
 
     pub(super) fn store_failed(&mut self, call: StoreCall, words: &str, now: Instant) {
@@ -192,6 +210,9 @@ impl TierMetrics {
             Some(words) => report.add(&STORE_FAILING, &[("reason", words)], 1),
             None => report.add(&STORE_FAILING, &[("reason", "")], 0),
         }
+
+        let waited = now.since(self.copies_progressed.unwrap_or(now).min(now));
+        report.add(&COPY_WAIT, &[], waited.as_secs_f64());
 
         let reason = self.stalled.values().next().map_or("", String::as_str);
         report.add(

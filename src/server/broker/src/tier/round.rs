@@ -284,7 +284,13 @@ impl Round<'_> {
             {
                 break;
             }
-            self.copy(epoch, *segment).await?;
+
+            let metrics = &changes.tier.metrics;
+            let clock = &changes.runtime.clock;
+            metrics.with_now(|metrics| metrics.begin_copy(clock.now()));
+            let copied = self.copy(epoch, *segment).await;
+            metrics.with_now(|metrics| metrics.end_copy(clock.now()));
+            copied?;
 
             let newest = changes.metadata.snapshot_now();
             let settings = newest.settings.get(&self.partition.id.topic_id);

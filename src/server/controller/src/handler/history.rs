@@ -16,7 +16,7 @@ pub(crate) fn subject_of(request: &Request) -> Option<Subject> {
 
     match Question::from_request(&request.decode().ok()?)? {
         Question::ControllerHistory(subject) => Some(subject),
-        Question::BrokerHistory(_) | Question::Metrics => None,
+        _ => None,
     }
 }
 

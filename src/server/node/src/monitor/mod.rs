@@ -7,6 +7,7 @@ mod health;
 mod lanes;
 mod login;
 mod login_service;
+mod offered;
 mod parts;
 mod routes;
 mod safe_stop;
@@ -15,8 +16,8 @@ mod scrape;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use milena_broker::NodeMetrics;
 use milena_config::{Endpoint, HttpConfig, ServerConfig};
+use milena_history::NodeMetrics;
 use milena_http::{Protection, Server};
 use milena_runtime::sync::oneshot;
 use milena_runtime::{Lane, Runtime, Shared};
@@ -106,7 +107,7 @@ impl Monitor {
         self.parts.with_now(change);
     }
 
-    /// Collects the node's metrics for clients of its broker. That needs no listener.
+    /// Collects the node's metrics for clients. That needs no listener.
     pub(crate) fn node_metrics(&self, runtime: &Runtime, config: &ServerConfig) -> NodeMetrics {
         let scraper = Arc::new(Scraper::new(config, None, self.process.clone()));
         let jobs = Arc::new(Jobs::new(runtime, "questions for metrics", QUESTIONS_MAX));
@@ -117,7 +118,8 @@ impl Monitor {
             let jobs = jobs.clone();
             let parts = parts.with_now(|parts| parts.clone());
 
-            let collecting = Box::pin(async move { scraper.report(&parts).await });
+            let collecting =
+                Box::pin(async move { offered::samples(&scraper.report(&parts).await) });
             Box::pin(async move { jobs.run(collecting).await.map_err(|(_, reason)| reason) })
         })
     }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use milena_broker::Broker;
+use milena_broker::{Broker, ControllerDisk};
 use milena_controller::{Channel, ControllerService};
 use milena_rpc::{Limits, ListenerMetrics};
 
@@ -37,6 +37,8 @@ pub(crate) struct Parts {
     pub(crate) channel: Option<Channel>,
     pub(crate) controller: Option<Arc<ControllerService>>,
     pub(crate) broker: Option<Arc<Broker>>,
+    /// Only a node without a broker has one.
+    pub(crate) controller_disk: Option<Arc<ControllerDisk>>,
     pub(crate) controller_listeners: Vec<Arc<ListenerMetrics>>,
     /// Dynamic settings open and close these while the node runs.
     pub(crate) broker_listeners: Option<MetricsByListener>,

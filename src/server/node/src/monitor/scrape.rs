@@ -86,6 +86,9 @@ impl Scraper {
         if let Some(controller) = &parts.controller {
             controller.report_metrics(&mut report).await;
         }
+        if let Some(disk) = &parts.controller_disk {
+            disk.report_metrics(&mut report).await;
+        }
         if let Some(broker) = &parts.broker {
             broker.report_metrics(&mut report).await;
         }
