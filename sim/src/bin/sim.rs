@@ -2,10 +2,13 @@
 
 use std::process::ExitCode;
 
+use milena_world::Counting;
+use mimalloc::MiMalloc;
+
 /// A run allocates about a million times on its own thread. The system's allocator would take a
 /// tenth of its time.
 #[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+static ALLOCATOR: Counting<MiMalloc> = Counting::new(MiMalloc);
 
 fn main() -> ExitCode {
     // A panic of the simulated product is a result, which is caught, saved and shrunk. This is no

@@ -8,6 +8,7 @@ use std::rc::Rc;
 use milena_probe::Hook;
 use milena_runtime::sync::oneshot;
 
+use crate::cost::Charge;
 use crate::entropy::{Ratio, Salt};
 use crate::node::Node;
 use crate::state::DRIVER;
@@ -64,6 +65,11 @@ impl World {
         self.lock().marks.stopped.push(name);
     }
 
+    /// From now on no `expensive!` check runs. Such a check visits all state, at the cost of its task.
+    pub fn stop_expensive_checks(&self) {
+        self.lock().checks_expensive = false;
+    }
+
     /// From now on no `buggify!` site fires.
     pub fn stop_buggify(&self) {
         self.lock().marks.buggify = false;
@@ -93,9 +99,8 @@ impl Hook for Probe {
     }
 
     fn expensive(&self) -> bool {
-        self.0
-            .lock()
-            .draw_chance(Salt::Expensive, DRIVER, EXPENSIVE)
+        let mut state = self.0.lock();
+        state.checks_expensive && state.draw_chance(Salt::Expensive, DRIVER, EXPENSIVE)
     }
 
     fn is_audited(&self) -> bool {
@@ -108,6 +113,7 @@ impl Hook for Probe {
         };
         let index = self.0.lock().turn_of;
 
+        let _charge = Charge::nobody();
         milena_probe::install(None);
         auditor(&Node::new(self.0.clone(), index), state, step);
         install(&self.0);

@@ -2,21 +2,25 @@
 //! killed, the kernel closes its connections and keeps the page cache. If the power fails, only
 //! synced data is left and peers hear nothing.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::future::Future;
 use std::sync::{Arc, Mutex};
 use std::task::Waker;
+use std::time::Duration;
 
 use milena_runtime::{Lane, Runtime, Task};
 
+use crate::cost::{self, Cost};
 use crate::disk::DiskControl;
 use crate::entropy::Salt;
-use crate::executor::now_ns;
+use crate::executor::{nanos, now_ns};
 use crate::port::Port;
 use crate::state::DRIVER;
 use crate::state::machine::{NodeState, Start};
 use crate::state::network::NodeFaults;
 use crate::state::slot::Slot;
+use crate::state::threads::{Cause, Thread};
 use crate::task;
 use crate::trace::digest;
 use crate::world::World;
@@ -59,6 +63,20 @@ impl World {
             .collect()
     }
 
+    /// Lets `span` pass at no cost, by pausing all processes meanwhile. Afterwards each timer that
+    /// has expired fires once. The time does not count towards the limit of the run. Only the
+    /// driver may call this, since a task would be paused too.
+    pub async fn skip(&self, span: Duration) {
+        self.note("skip", format_args!("{span:?}"));
+        self.lock().skipped_ns += nanos(span);
+
+        let mut running = self.nodes();
+        running.retain(|node| !node.is_silent());
+        running.iter().for_each(Node::pause);
+        self.sleep(span).await;
+        running.iter().for_each(Node::resume);
+    }
+
     /// Ends all processes without any further effect.
     pub(crate) fn end(&self) {
         let mut state = self.lock();
@@ -70,6 +88,7 @@ impl World {
         for node in &mut state.nodes {
             node.up = false;
             node.parked.drain(..).for_each(Waker::wake);
+            node.threads.release_all();
             starts.extend(node.start.take());
             tasks.extend(std::mem::take(&mut node.tasks).into_values());
         }
@@ -157,7 +176,7 @@ impl Node {
             start(runtime).await;
             node.exited(incarnation);
         };
-        task::spawn(&self.world, self.index, incarnation, "main", Box::pin(main));
+        task::spawn(&self.world, self.index, incarnation, Some(Lane::Data), "main", Box::pin(main));
     }
 
     /// Starts a process without tasks, turns the machine on if needed, and returns the number of
@@ -266,6 +285,53 @@ impl Node {
             drop(state);
             parked.into_iter().for_each(Waker::wake);
         }
+    }
+
+    /// From now on a call to a disk blocks the thread on which `milena-host` makes it. A task with
+    /// its own thread does nothing else while it writes, or syncs a few files. Sending a file from a
+    /// stalled disk blocks the lane.
+    pub fn let_calls_block(&self) {
+        let mut state = self.world.lock();
+        state.nodes[self.index].calls_block = true;
+        state.note(self.index, "calls-block", &[], String::new);
+    }
+
+    /// Blocks the threads of `lane` until [`Node::unblock_lane`] or the end of the process. Its
+    /// tasks do not run, and the sockets that they have opened receive nothing, whoever has them
+    /// now. Does nothing if no process runs.
+    pub fn block_lane(&self, lane: Lane) {
+        let mut state = self.world.lock();
+        let node = &mut state.nodes[self.index];
+        if node.up {
+            node.threads.block(Thread::Lane(lane), Cause::Fault(lane));
+            state.note(self.index, "lane-blocked", &[lane as u64], || format!("{lane:?}"));
+        }
+    }
+
+    /// Ends [`Node::block_lane`].
+    pub fn unblock_lane(&self, lane: Lane) {
+        let mut state = self.world.lock();
+        state.note(self.index, "lane-free", &[lane as u64], || format!("{lane:?}"));
+        state.nodes[self.index].threads.release(&Cause::Fault(lane));
+    }
+
+    /// Counts what its tasks spend from now on. That does not change the run.
+    ///
+    /// # Panics
+    /// Unless [`Counting`](crate::Counting) is the program's global allocator.
+    pub fn count_costs(&self) {
+        assert!(cost::start(), "costs need `milena_world::Counting` as the global allocator");
+        self.world.lock().nodes[self.index].is_counted = true;
+    }
+
+    /// What was counted since [`Node::count_costs`], by the name of the task.
+    pub fn costs(&self) -> BTreeMap<&'static str, Cost> {
+        let node = &self.world.lock().nodes[self.index];
+        let mut costs = cost::of_node(self.index, node.up.then_some(node.incarnation));
+        for slot in node.tasks.values() {
+            costs.entry(slot.lock().name).or_default().tasks += 1;
+        }
+        costs
     }
 
     /// The process ended by itself.

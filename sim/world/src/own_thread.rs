@@ -1,5 +1,6 @@
 //! A task with a thread of its own, such as the committer of a log directory. On a real machine its
-//! writes and syncs block that thread. Here, those of a priced disk keep the task from running.
+//! writes and syncs block that thread. Here they keep the task from running, if the disk has prices
+//! or the calls of its node block.
 //!
 //! A poll cannot be suspended halfway, so the task still finishes the poll in which it blocks. A
 //! further disk operation in that poll waits until the thread is free.

@@ -87,13 +87,13 @@ impl Clock for Port {
 }
 
 impl Tasks for Port {
-    fn spawn(&self, _lane: Lane, name: &'static str, future: BoxFuture<'static, ()>) -> Task {
-        task::spawn(&self.world, self.node, self.incarnation, name, future)
+    fn spawn(&self, lane: Lane, name: &'static str, future: BoxFuture<'static, ()>) -> Task {
+        task::spawn(&self.world, self.node, self.incarnation, Some(lane), name, future)
     }
 
     fn spawn_for_syncs(&self, name: &'static str, future: BoxFuture<'static, ()>) -> Task {
-        let thread = own_thread::run(self.world.clone(), future);
-        self.spawn(Lane::Data, name, Box::pin(thread))
+        let thread = Box::pin(own_thread::run(self.world.clone(), future));
+        task::spawn(&self.world, self.node, self.incarnation, None, name, thread)
     }
 
     fn blocking(&self, job: Box<dyn FnOnce() + Send>) -> BoxFuture<'static, ()> {

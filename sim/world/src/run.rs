@@ -167,7 +167,7 @@ impl<T> Future for Driver<T> {
             }
         }
 
-        if Pin::new(&mut this.watchdog).poll(cx).is_ready() {
+        if this.is_overdue(cx) {
             let failure = this.overdue();
             this.world.lock().fail(failure);
             return Poll::Ready(None);
@@ -182,6 +182,18 @@ impl<T> Future for Driver<T> {
 }
 
 impl<T> Driver<T> {
+    fn is_overdue(&mut self, cx: &mut Context<'_>) -> bool {
+        if Pin::new(&mut self.watchdog).poll(cx).is_pending() {
+            return false;
+        }
+
+        let state = self.world.lock();
+        let deadline_ns = nanos(state.options.limit).saturating_add(state.skipped_ns);
+        drop(state);
+        self.watchdog = Delay::until(deadline_ns);
+        Pin::new(&mut self.watchdog).poll(cx).is_ready()
+    }
+
     /// Why the run has reached its time limit.
     fn overdue(&self) -> Failure {
         let state = self.world.lock();

@@ -1,5 +1,5 @@
 //! Tasks of nodes. Each future is wrapped, so that every poll is in the trace, tasks of dead or
-//! paused nodes do not run, and a panic fails the run.
+//! paused nodes and of blocked threads do not run, and a panic fails the run.
 
 use std::future::Future;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -8,11 +8,13 @@ use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
-use milena_runtime::{BoxFuture, Task, TaskHandle};
+use milena_runtime::{BoxFuture, Lane, Task, TaskHandle};
 
+use crate::cost::{Charge, Payer};
 use crate::executor::{self, now_ns};
 use crate::failure::{Failure, last_panic};
 use crate::state::slot::Slot;
+use crate::state::threads::Thread;
 use crate::trace::{TurnGuard, WakeSource, last_event};
 use crate::world::World;
 
@@ -23,6 +25,7 @@ struct Polled {
     incarnation: u64,
     number: u64,
     name: &'static str,
+    thread: Thread,
     slot: Arc<Slot>,
     /// Whether events are recorded.
     recorded: bool,
@@ -34,7 +37,8 @@ struct Polled {
 
 /// What a task may do when the executor polls it.
 enum Turn {
-    Run,
+    /// With the payer, if costs are counted.
+    Run(Option<Payer>),
     Wait,
     Gone,
 }
@@ -50,6 +54,10 @@ impl Polled {
         }
         if state.nodes[self.node].paused {
             state.nodes[self.node].parked.push(cx.waker().clone());
+            return Turn::Wait;
+        }
+        let threads = &mut state.nodes[self.node].threads;
+        if threads.must_wait(self.thread, cx.waker()) {
             return Turn::Wait;
         }
         if let Some(parked) = state.hold_of(self.number) {
@@ -74,7 +82,13 @@ impl Polled {
         state.last_turn_ns = now_ns();
         state.turn_of = self.node;
         state.running_task = (self.number, self.name);
-        Turn::Run
+        state.running_lane = match self.thread {
+            Thread::Lane(lane) => lane,
+            Thread::Own(_) => Lane::Data,
+        };
+
+        let payer = Payer { node: self.node, incarnation: self.incarnation, task: self.name };
+        Turn::Run(state.nodes[self.node].is_counted.then_some(payer))
     }
 
     /// The waker for the future: the executor's, or one in front of it that remembers what woke the
@@ -125,14 +139,14 @@ impl Future for Polled {
         let this = self.get_mut();
         let waker = this.waker(cx.waker());
         let cx = &mut Context::from_waker(&waker);
-        match this.turn(cx) {
-            Turn::Run => {}
+        let payer = match this.turn(cx) {
+            Turn::Run(payer) => payer,
             Turn::Wait => return Poll::Pending,
             Turn::Gone => {
                 this.slot.destroy();
                 return this.end(false);
             }
-        }
+        };
 
         let mut slot = this.slot.lock();
         let aborted = slot.aborted;
@@ -152,7 +166,9 @@ impl Future for Polled {
         }
 
         let _turn = TurnGuard;
+        let charge = payer.map(Charge::turn_of);
         let polled = catch_unwind(AssertUnwindSafe(|| future.as_mut().poll(cx)));
+        drop(charge);
         this.last = last_event();
 
         match polled {
@@ -191,15 +207,17 @@ pub(crate) fn fail_panicked(world: &World, node: usize, task: &'static str) {
 }
 
 /// Starts `future` as a task of process `incarnation` of `node`. It never runs if that process is
-/// dead.
+/// dead. Without a `lane` it has a thread of its own.
 pub(crate) fn spawn(
     world: &World,
     node: usize,
     incarnation: u64,
+    lane: Option<Lane>,
     name: &'static str,
     future: BoxFuture<'static, ()>,
 ) -> Task {
-    let slot = Arc::new(Slot::new(future));
+    let _charge = Charge::nobody();
+    let slot = Arc::new(Slot::new(name, future));
     let mut state = world.lock();
     if !state.alive(node, incarnation) || state.over {
         drop(state);
@@ -220,6 +238,7 @@ pub(crate) fn spawn(
         incarnation,
         number,
         name,
+        thread: lane.map_or(Thread::Own(number), Thread::Lane),
         slot: slot.clone(),
         recorded,
         wake_source: None,

@@ -3,9 +3,11 @@
 //! takes it.
 
 use std::fmt::Display;
+use std::ops::{Deref, DerefMut};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use crate::cost::Charge;
 use crate::entropy::{Ratio, Salt, Stream};
 use crate::executor::{Delay, nanos, now_ns};
 use crate::failure::Failure;
@@ -23,8 +25,8 @@ impl World {
         World(Arc::new(Mutex::new(State::new(options))))
     }
 
-    pub(crate) fn lock(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(crate) fn lock(&self) -> Locked<'_> {
+        Locked { _charge: Charge::nobody(), state: self.0.lock().unwrap_or_else(PoisonError::into_inner) }
     }
 
     /// The root seed of the run.
@@ -95,6 +97,26 @@ impl World {
     /// What happened to all disks.
     pub fn disk_stats(&self) -> DiskStats {
         self.lock().disk_stats()
+    }
+}
+
+/// The locked state. No task pays for what the world allocates meanwhile.
+pub(crate) struct Locked<'a> {
+    _charge: Charge,
+    state: MutexGuard<'a, State>,
+}
+
+impl Deref for Locked<'_> {
+    type Target = State;
+
+    fn deref(&self) -> &State {
+        &self.state
+    }
+}
+
+impl DerefMut for Locked<'_> {
+    fn deref_mut(&mut self) -> &mut State {
+        &mut self.state
     }
 }
 

@@ -16,6 +16,7 @@ pub(crate) use seam::{SimFile, without_lock};
 use crate::entropy::{Salt, Stream};
 use crate::executor::now_ns;
 use crate::state::State;
+use crate::state::threads::Cause;
 use crate::trace::digest;
 use crate::volume::device::{Device, DiskPrices, DiskUsage};
 use crate::volume::faults::{DiskFault, DiskOp, DiskProfile, DiskStats, Loss};
@@ -190,6 +191,13 @@ impl DiskControl {
             volume.stalled = false;
             std::mem::take(&mut volume.waiting)
         });
+        self.release(waiting);
+    }
+
+    /// Lets the tasks and the threads go on that have waited for this disk.
+    fn release(&self, waiting: Vec<Waker>) {
+        let cause = Cause::Disk(self.path.clone());
+        self.world.lock().nodes[self.node].threads.release(&cause);
         waiting.into_iter().for_each(Waker::wake);
     }
 
@@ -287,7 +295,7 @@ impl DiskControl {
         let text = self.path.clone();
         state.note(self.node, "disk-new", &[generation], || text);
         drop(state);
-        waiting.into_iter().for_each(Waker::wake);
+        self.release(waiting);
     }
 
     /// Creates a durable file with its directories, for example of a data directory from another

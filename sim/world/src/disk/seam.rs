@@ -14,16 +14,18 @@ use std::task::{Context, Poll, Waker};
 use bytes::Bytes;
 use milena_runtime::{BoxFuture, Disk, Entry, File, Open, Space, Storage, UNCACHED_BLOCK};
 
+use crate::cost::count_read;
 use crate::descriptor::Descriptor;
 use crate::entropy::{Ratio, Salt, Stream};
 use crate::executor::{Delay, now_ns};
 use crate::own_thread;
 use crate::port::Port;
 use crate::state::State;
+use crate::state::threads::{Cause, Thread};
 use crate::trace::{Data, digest, last_event};
-use crate::volume::device::{self, DiskPrices};
+use crate::volume::device::{self, DiskPrices, HOST_SYNCS_AT_ONCE};
 use crate::volume::faults::{DiskOp, FaultEffects};
-use crate::volume::model::{EIO, ENOSPC, Ino, Inode, PendingWrite, Volume, errno};
+use crate::volume::model::{EBADF, EIO, ENOSPC, Ino, Inode, PendingWrite, Volume, errno};
 use crate::volume::write_back::Request;
 
 /// A disk as one process uses it.
@@ -106,6 +108,11 @@ fn plain<T>(result: io::Result<T>) -> Outcome<T> {
 }
 
 impl State {
+    fn block_on_disk(&mut self, thread: Thread, access: &Access) {
+        let cause = Cause::Disk(access.disk.clone());
+        self.nodes[access.port.node].threads.block(thread, cause);
+    }
+
     /// The volume of `access`. Fails with EIO if its process has died or its disk was replaced.
     fn volume(&mut self, access: &Access) -> io::Result<&mut Volume> {
         let alive = self.alive(access.port.node, access.port.incarnation) && !self.over;
@@ -162,16 +169,18 @@ impl Access {
         let op = operation.op;
         let path = operation.path;
 
+        let prices = self.prices();
+        let calls_block = self.port.world.lock().nodes[self.port.node].calls_block;
+        let at_once = usize::from(prices.map_or(HOST_SYNCS_AT_ONCE, |known| known.syncs_at_once));
+
         let mut requests = Vec::new();
-        let mut at_once = 0;
-        if let Some(prices) = self.prices() {
+        let mut blocks_thread = false;
+        if prices.is_some() || calls_block {
             own_thread::until_free(&self.port.world).await;
             requests = operation.requests();
-            at_once = usize::from(prices.syncs_at_once);
+            // As in `milena-host`, which leaves directories and large groups to other threads.
+            blocks_thread = op != DiskOp::SyncDir && (1..=at_once).contains(&requests.len());
         }
-
-        // As in `milena-host`, which leaves directories and large groups to other threads.
-        let blocks_thread = op != DiskOp::SyncDir && (1..=at_once).contains(&requests.len());
 
         let begun = self.begin(operation)?;
         let event = last_event();
@@ -186,7 +195,7 @@ impl Access {
             write: begun.write,
         });
 
-        let served_ns = self.submit(&requests, at_once).await?;
+        let served_ns = match prices { Some(_) => self.submit(&requests, at_once).await?, None => now_ns() };
         let end_ns = served_ns.saturating_add(begun.wait_ns);
         if blocks_thread {
             own_thread::block_until(&self.port.world, end_ns);
@@ -194,6 +203,7 @@ impl Access {
         Delay::until(end_ns).await;
         let unstalled = Unstalled {
             access: self,
+            blocks_own_thread: blocks_thread && calls_block,
             waited: false,
         };
         unstalled.await;
@@ -336,6 +346,7 @@ impl Volume {
 /// Ready when the disk is not stalled.
 struct Unstalled<'a> {
     access: &'a Access,
+    blocks_own_thread: bool,
     waited: bool,
 }
 
@@ -349,6 +360,11 @@ impl Future for Unstalled<'_> {
             Ok(volume) if volume.stalled => {
                 volume.stats.stalled += u64::from(first);
                 volume.waiting.push(cx.waker().clone());
+                if self.blocks_own_thread {
+                    // This has no effect on a task of a lane.
+                    let (task, _) = state.running_task;
+                    state.block_on_disk(Thread::Own(task), self.access);
+                }
                 Poll::Pending
             }
             _ => Poll::Ready(()),
@@ -530,31 +546,33 @@ impl SimDisk {
 
         effects_of_each
     }
+
+    async fn open_file(&self, path: &str, how: Open, is_writable: bool) -> io::Result<Arc<dyn File>> {
+        let descriptor = self.access.port.take_descriptor()?;
+        let open = self.names(DiskOp::Open, path, how as u64, move |volume, _| {
+            let opened = volume.open(path, how);
+            let number = *opened.as_ref().unwrap_or(&0);
+            (opened, number)
+        });
+        let ino = open.await?;
+        Ok(Arc::new(SimFile {
+            access: self.access.clone(),
+            ino,
+            path: path.to_owned(),
+            is_writable,
+            uncached: OnceLock::new(),
+            _descriptor: descriptor,
+        }))
+    }
 }
 
 impl Disk for SimDisk {
     fn open<'a>(&'a self, path: &'a str, how: Open) -> BoxFuture<'a, io::Result<Arc<dyn File>>> {
-        Box::pin(async move {
-            let descriptor = self.access.port.take_descriptor()?;
-            let open = self.names(DiskOp::Open, path, how as u64, move |volume, _| {
-                let opened = volume.open(path, how);
-                let number = *opened.as_ref().unwrap_or(&0);
-                (opened, number)
-            });
-            let ino = open.await?;
-            Ok(Arc::new(SimFile {
-                access: self.access.clone(),
-                ino,
-                path: path.to_owned(),
-                uncached: OnceLock::new(),
-                _descriptor: descriptor,
-            }) as Arc<dyn File>)
-        })
+        Box::pin(self.open_file(path, how, how != Open::Read))
     }
 
-    fn reopen<'a>(&'a self, path: &'a str, _: Open) -> BoxFuture<'a, io::Result<Arc<dyn File>>> {
-        // Any simulated file can be written.
-        self.open(path, Open::Read)
+    fn reopen<'a>(&'a self, path: &'a str, how: Open) -> BoxFuture<'a, io::Result<Arc<dyn File>>> {
+        Box::pin(self.open_file(path, Open::Read, how != Open::Read))
     }
 
     fn create_dir<'a>(&'a self, path: &'a str) -> BoxFuture<'a, io::Result<()>> {
@@ -681,6 +699,7 @@ pub(crate) struct SimFile {
     access: Arc<Access>,
     ino: Ino,
     path: String,
+    is_writable: bool,
     /// Set by [`File::bypass_cache`]. Its writes still need a sync.
     uncached: OnceLock<()>,
     _descriptor: Descriptor,
@@ -701,6 +720,21 @@ impl Drop for SimFile {
 }
 
 impl SimFile {
+    /// Blocks the running task's lane if sendfile(2) would, and says so. `milena-host` sends only
+    /// what the page cache has, but a page can leave the cache between that check and the call.
+    pub(crate) fn blocks_lane(&self, state: &mut State, waker: &Waker) -> bool {
+        let node = self.access.port.node;
+        let is_stalled = state.volume(&self.access).is_ok_and(|volume| volume.stalled);
+        if !is_stalled || !state.nodes[node].calls_block {
+            return false;
+        }
+
+        let lane = state.running_lane;
+        state.note(node, "lane-blocked", &[lane as u64], || format!("{lane:?}"));
+        state.block_on_disk(Thread::Lane(lane), &self.access);
+        state.nodes[node].threads.must_wait(Thread::Lane(lane), waker)
+    }
+
     /// Up to `max` bytes from `offset` on for sendfile(2): from the page cache, with the faults of
     /// reads.
     pub(crate) fn chunk(&self, state: &mut State, offset: u64, max: usize) -> io::Result<Bytes> {
@@ -827,9 +861,12 @@ impl File for SimFile {
         buffer: &'a mut [u8],
     ) -> BoxFuture<'a, io::Result<usize>> {
         assert!(self.uncached.get().is_none(), "{self:?} may not be read");
+        if i64::try_from(offset).is_err() {
+            return Box::pin(async { Err(io::ErrorKind::InvalidInput.into()) });
+        }
 
         let operation = Operation::new(DiskOp::Read, &self.path, [offset, buffer.len() as u64]);
-        Box::pin(self.access.operate(operation, move |volume, call| {
+        let reading = self.access.operate(operation, move |volume, call| {
             let max = buffer.len();
             match self.read(volume, &call.effects, &mut call.random, offset, max) {
                 Ok(read) => {
@@ -838,10 +875,15 @@ impl File for SimFile {
                 }
                 Err(error) => (Err(error), 0),
             }
-        }))
+        });
+        Box::pin(async { reading.await.inspect(|bytes| count_read(*bytes)) })
     }
 
     fn write_at<'a>(&'a self, offset: u64, pieces: &'a [Bytes]) -> BoxFuture<'a, io::Result<()>> {
+        if !self.is_writable {
+            return Box::pin(async { Err(errno(EBADF)) });
+        }
+
         let mut uncached_bytes = 0;
         if self.uncached.get().is_some() {
             let lengths = pieces.iter().map(|piece| piece.len() as u64);
@@ -872,6 +914,10 @@ impl File for SimFile {
     }
 
     fn set_len<'a>(&'a self, len: u64) -> BoxFuture<'a, io::Result<()>> {
+        if !self.is_writable {
+            return Box::pin(async { Err(errno(EBADF)) });
+        }
+
         let operation = Operation::new(DiskOp::SetLen, &self.path, [len, 0]);
         Box::pin(self.access.operate(operation, move |volume, call| {
             if call.effects.eio {

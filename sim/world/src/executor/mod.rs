@@ -28,6 +28,8 @@ use madsim::runtime::{Handle, NodeHandle, Runtime};
 use madsim::time::{Sleep, TimeHandle};
 use milena_runtime::BoxFuture;
 
+use crate::cost::Charge;
+
 /// The stack of a run's thread.
 const STACK_BYTES: usize = 8 << 20;
 
@@ -235,6 +237,8 @@ impl Future for Delay {
                     .unwrap_or_else(PoisonError::into_inner) = Some(cx.waker().clone());
             }
             None => {
+                // madsim keeps a timer until its deadline, even if nobody waits for it.
+                let _charge = Charge::nobody();
                 let timer_waker = Arc::new(TimerWaker {
                     waker: Mutex::new(Some(cx.waker().clone())),
                     ..TimerWaker::default()

@@ -18,6 +18,7 @@ use crate::port::Port;
 use crate::state::State;
 use crate::state::network::connection::{CLIENT, Conn, End, Pipe, SERVER};
 use crate::state::network::{Listening, ip};
+use crate::state::threads::Thread;
 use crate::trace::digest;
 
 /// How long an unanswered connect is retried.
@@ -28,6 +29,8 @@ const SYN_AGAIN_NS: u64 = 1_000_000_000;
 struct SimListener {
     port: Port,
     addr: SocketAddr,
+    /// The lane that has opened it. Only that lane learns when a connection arrives.
+    watcher: Thread,
     timer: Option<(u64, Delay)>,
     _descriptor: Descriptor,
 }
@@ -40,6 +43,11 @@ impl SimListener {
         let mut state = world.lock();
         if !state.alive(node, self.port.incarnation) || !state.net.listening.contains_key(&key) {
             return Poll::Ready(Err(io::ErrorKind::BrokenPipe.into()));
+        }
+
+        let threads = &mut state.nodes[node].threads;
+        if threads.must_wait(self.watcher, cx.waker()) {
+            return Poll::Pending;
         }
 
         let front = state.net.listening[&key].backlog.front().copied();
@@ -284,6 +292,7 @@ impl Network for Port {
             Ok(Box::new(SimListener {
                 port: self.clone(),
                 addr,
+ watcher: Thread::Lane(state.running_lane),
                 timer: None,
                 _descriptor: descriptor,
             }) as Box<dyn Listener>)

@@ -8,6 +8,7 @@ use std::task::{Context, Poll, Waker, ready};
 use milena_runtime::io::{AsyncRead, AsyncWrite, ReadBuf};
 use milena_runtime::{Connection, ConnectionSecurity, File, ReadHalf, WriteHalf};
 
+use crate::cost::count_read;
 use crate::descriptor::Descriptor;
 use crate::disk::SimFile;
 use crate::entropy::{Ratio, Salt};
@@ -15,6 +16,7 @@ use crate::executor::{Delay, now_ns};
 use crate::port::Port;
 use crate::state::State;
 use crate::state::network::connection::Pipe;
+use crate::state::threads::Thread;
 use crate::trace::digest;
 
 /// How many bytes one call of `poll_send_file` takes at most.
@@ -29,6 +31,8 @@ struct Half {
     port: Port,
     conn: u64,
     side: usize,
+    /// The lane that has opened it. Only that lane learns when bytes arrive.
+    watcher: Thread,
     timer: Option<(u64, Delay)>,
     /// Both halves share it.
     _descriptor: Arc<Descriptor>,
@@ -42,6 +46,7 @@ pub(super) fn connection(
     side: usize,
     descriptor: &Arc<Descriptor>,
 ) -> Connection {
+    let watcher = Thread::Lane(state.running_lane);
     let pair = state
         .net
         .conns
@@ -54,6 +59,7 @@ pub(super) fn connection(
         port: port.clone(),
         conn,
         side,
+        watcher,
         timer: None,
         _descriptor: descriptor.clone(),
     };
@@ -175,6 +181,11 @@ impl AsyncRead for Reader {
         let mut state = world.lock();
         if !state.alive(half.port.node, half.port.incarnation) {
             return Poll::Ready(Err(io::ErrorKind::BrokenPipe.into()));
+        }
+
+        let threads = &mut state.nodes[half.port.node].threads;
+        if threads.must_wait(half.watcher, cx.waker()) {
+            return Poll::Pending;
         }
 
         let is_exact = state.is_exact;
@@ -329,6 +340,10 @@ impl WriteHalf for Writer {
         };
 
         let mut state = world.lock();
+        if file.blocks_lane(&mut state, cx.waker()) {
+            return Poll::Pending;
+        }
+
         let max = len.min(room).min(SEND_FILE_CHUNK);
         let data = file.chunk(&mut state, offset, max)?;
 
@@ -339,6 +354,8 @@ impl WriteHalf for Writer {
             state.send(self.half.conn, self.half.side, data);
         }
 
+        drop(state);
+        count_read(sent);
         Poll::Ready(Ok(sent))
     }
 

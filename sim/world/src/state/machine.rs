@@ -9,6 +9,7 @@ use milena_runtime::{BoxFuture, Runtime};
 use super::State;
 use super::network::NodeFaults;
 use super::slot::Slot;
+use super::threads::BlockedThreads;
 use crate::clock::Clocks;
 use crate::entropy::Salt;
 use crate::volume::model::Volume;
@@ -47,6 +48,11 @@ pub(crate) struct NodeState {
     /// The tasks that were woken while the process is paused.
     pub(crate) parked: Vec<Waker>,
     pub(crate) tasks: BTreeMap<u64, Arc<Slot>>,
+    pub(crate) threads: BlockedThreads,
+    /// Whether calls to its disks block their threads.
+    pub(crate) calls_block: bool,
+    /// Whether the costs of its tasks are counted.
+    pub(crate) is_counted: bool,
     pub(crate) clocks: Clocks,
     pub(crate) volumes: BTreeMap<String, Volume>,
     pub(crate) faults: NodeFaults,
@@ -68,6 +74,9 @@ impl NodeState {
             paused: false,
             parked: Vec::new(),
             tasks: BTreeMap::new(),
+threads: BlockedThreads::default(),
+calls_block: false,
+is_counted: false,
             clocks: Clocks::start(0, 0, 0),
             volumes: BTreeMap::new(),
             faults: NodeFaults::default(),
@@ -111,6 +120,7 @@ impl State {
 
         // wake them, so that they notice that they are gone
         machine.parked.drain(..).for_each(Waker::wake);
+        machine.threads.release_all();
 
         let mut cut = 0;
         for volume in machine.volumes.values_mut() {

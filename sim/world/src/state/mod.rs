@@ -7,6 +7,7 @@ pub(crate) mod machine;
 pub(crate) mod marks;
 pub(crate) mod network;
 pub(crate) mod slot;
+pub(crate) mod threads;
 
 use std::collections::BTreeMap;
 use std::task::Waker;
@@ -15,6 +16,7 @@ use buckets::BucketState;
 use holds::Holds;
 use machine::NodeState;
 use marks::Marks;
+use milena_runtime::Lane;
 use network::Net;
 
 use crate::entropy::{Ratio, Salt, Stream};
@@ -48,6 +50,12 @@ pub(crate) struct State {
     pub(crate) turn_of: usize,
     /// The number and the name of that task.
     pub(crate) running_task: (u64, &'static str),
+    /// Its lane.
+    pub(crate) running_lane: Lane,
+    /// The time that was skipped, which does not count towards the limit of the run.
+    pub(crate) skipped_ns: u64,
+    /// Whether some `expensive!` checks run.
+    pub(crate) checks_expensive: bool,
     /// While a task with a thread of its own runs: until when it has blocked that thread.
     pub(crate) thread_free_ns: Option<u64>,
     pub(crate) holds: Holds,
@@ -74,6 +82,9 @@ impl State {
             last_turn_ns: 0,
             turn_of: DRIVER,
             running_task: (0, ""),
+            running_lane: Lane::Data,
+ skipped_ns: 0,
+ checks_expensive: true,
             thread_free_ns: None,
             holds: Holds::new(),
             streams: Vec::new(),

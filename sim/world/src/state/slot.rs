@@ -11,6 +11,7 @@ use milena_runtime::BoxFuture;
 pub(crate) struct Slot(Mutex<SlotState>);
 
 pub(crate) struct SlotState {
+    pub(crate) name: &'static str,
     pub(crate) future: Option<BoxFuture<'static, ()>>,
     /// The task ends at its next turn.
     pub(crate) aborted: bool,
@@ -23,8 +24,9 @@ pub(crate) struct SlotState {
 }
 
 impl Slot {
-    pub(crate) fn new(future: BoxFuture<'static, ()>) -> Slot {
+    pub(crate) fn new(name: &'static str, future: BoxFuture<'static, ()>) -> Slot {
         Slot(Mutex::new(SlotState {
+name,
             future: Some(future),
             aborted: false,
             done: None,

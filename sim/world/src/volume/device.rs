@@ -11,7 +11,7 @@ use crate::executor::nanos;
 /// A larger write counts as several operations.
 const OPERATION_BYTES_MAX: u64 = 256 << 10;
 /// Must equal `SYNCS_AT_ONCE_MAX` of `milena-host`.
-const HOST_SYNCS_AT_ONCE: u16 = 32;
+pub(crate) const HOST_SYNCS_AT_ONCE: u16 = 32;
 
 /// The costs and limits of a device. No limit may be zero.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -29,6 +29,7 @@ pub(crate) type Ino = u64;
 pub(crate) const ROOT: Ino = 1;
 
 pub(crate) const EIO: i32 = 5;
+pub(crate) const EBADF: i32 = 9;
 pub(crate) const EFBIG: i32 = 27;
 pub(crate) const ENOSPC: i32 = 28;
 
@@ -256,7 +257,8 @@ impl Volume {
     /// The directory of `path`, and its last name.
     fn parent<'a>(&self, path: &'a str) -> io::Result<(Ino, &'a str)> {
         let (dir, name) = path.rsplit_once('/').unwrap_or(("", path));
-        if matches!(name, "" | "." | "..") || name.len() > NAME_MAX {
+        let leads_outside = path.starts_with('/') || dir.split('/').any(|part| part == "..");
+        if leads_outside || matches!(name, "" | "." | "..") || name.len() > NAME_MAX {
             return Err(io::ErrorKind::InvalidInput.into());
         }
 
@@ -299,6 +301,10 @@ impl Volume {
 
     /// Opens a file and counts the handle.
     pub(crate) fn open(&mut self, path: &str, how: Open) -> io::Result<Ino> {
+        if path.is_empty() {
+            return Err(io::ErrorKind::IsADirectory.into());
+        }
+
         let (dir, name) = self.parent(path)?;
         let ino = match (self.dir(dir)?.live.get(name).copied(), how) {
             (Some(_), Open::New) => return Err(io::ErrorKind::AlreadyExists.into()),

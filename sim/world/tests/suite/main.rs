@@ -1,5 +1,6 @@
 //! Tests of the simulated world, through its public API.
 
+mod cost;
 mod crash_disk;
 mod disk;
 mod double;
@@ -8,4 +9,5 @@ mod net;
 mod objects;
 mod prices;
 mod stepped;
+mod threads;
 mod world;
