@@ -176,7 +176,14 @@ impl Node {
             start(runtime).await;
             node.exited(incarnation);
         };
-        task::spawn(&self.world, self.index, incarnation, Some(Lane::Data), "main", Box::pin(main));
+        task::spawn(
+            &self.world,
+            self.index,
+            incarnation,
+            Some(Lane::Data),
+            "main",
+            Box::pin(main),
+        );
     }
 
     /// Starts a process without tasks, turns the machine on if needed, and returns the number of
@@ -304,14 +311,18 @@ impl Node {
         let node = &mut state.nodes[self.index];
         if node.up {
             node.threads.block(Thread::Lane(lane), Cause::Fault(lane));
-            state.note(self.index, "lane-blocked", &[lane as u64], || format!("{lane:?}"));
+            state.note(self.index, "lane-blocked", &[lane as u64], || {
+                format!("{lane:?}")
+            });
         }
     }
 
     /// Ends [`Node::block_lane`].
     pub fn unblock_lane(&self, lane: Lane) {
         let mut state = self.world.lock();
-        state.note(self.index, "lane-free", &[lane as u64], || format!("{lane:?}"));
+        state.note(self.index, "lane-free", &[lane as u64], || {
+            format!("{lane:?}")
+        });
         state.nodes[self.index].threads.release(&Cause::Fault(lane));
     }
 
@@ -320,7 +331,10 @@ impl Node {
     /// # Panics
     /// Unless [`Counting`](crate::Counting) is the program's global allocator.
     pub fn count_costs(&self) {
-        assert!(cost::start(), "costs need `milena_world::Counting` as the global allocator");
+        assert!(
+            cost::start(),
+            "costs need `milena_world::Counting` as the global allocator"
+        );
         self.world.lock().nodes[self.index].is_counted = true;
     }
 

@@ -88,7 +88,14 @@ impl Clock for Port {
 
 impl Tasks for Port {
     fn spawn(&self, lane: Lane, name: &'static str, future: BoxFuture<'static, ()>) -> Task {
-        task::spawn(&self.world, self.node, self.incarnation, Some(lane), name, future)
+        task::spawn(
+            &self.world,
+            self.node,
+            self.incarnation,
+            Some(lane),
+            name,
+            future,
+        )
     }
 
     fn spawn_for_syncs(&self, name: &'static str, future: BoxFuture<'static, ()>) -> Task {

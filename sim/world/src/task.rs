@@ -87,7 +87,11 @@ impl Polled {
             Thread::Own(_) => Lane::Data,
         };
 
-        let payer = Payer { node: self.node, incarnation: self.incarnation, task: self.name };
+        let payer = Payer {
+            node: self.node,
+            incarnation: self.incarnation,
+            task: self.name,
+        };
         Turn::Run(state.nodes[self.node].is_counted.then_some(payer))
     }
 

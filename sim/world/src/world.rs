@@ -26,7 +26,10 @@ impl World {
     }
 
     pub(crate) fn lock(&self) -> Locked<'_> {
-        Locked { _charge: Charge::nobody(), state: self.0.lock().unwrap_or_else(PoisonError::into_inner) }
+        Locked {
+            _charge: Charge::nobody(),
+            state: self.0.lock().unwrap_or_else(PoisonError::into_inner),
+        }
     }
 
     /// The root seed of the run.

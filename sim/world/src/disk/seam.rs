@@ -195,7 +195,10 @@ impl Access {
             write: begun.write,
         });
 
-        let served_ns = match prices { Some(_) => self.submit(&requests, at_once).await?, None => now_ns() };
+        let served_ns = match prices {
+            Some(_) => self.submit(&requests, at_once).await?,
+            None => now_ns(),
+        };
         let end_ns = served_ns.saturating_add(begun.wait_ns);
         if blocks_thread {
             own_thread::block_until(&self.port.world, end_ns);
@@ -547,7 +550,12 @@ impl SimDisk {
         effects_of_each
     }
 
-    async fn open_file(&self, path: &str, how: Open, is_writable: bool) -> io::Result<Arc<dyn File>> {
+    async fn open_file(
+        &self,
+        path: &str,
+        how: Open,
+        is_writable: bool,
+    ) -> io::Result<Arc<dyn File>> {
         let descriptor = self.access.port.take_descriptor()?;
         let open = self.names(DiskOp::Open, path, how as u64, move |volume, _| {
             let opened = volume.open(path, how);
@@ -724,7 +732,9 @@ impl SimFile {
     /// what the page cache has, but a page can leave the cache between that check and the call.
     pub(crate) fn blocks_lane(&self, state: &mut State, waker: &Waker) -> bool {
         let node = self.access.port.node;
-        let is_stalled = state.volume(&self.access).is_ok_and(|volume| volume.stalled);
+        let is_stalled = state
+            .volume(&self.access)
+            .is_ok_and(|volume| volume.stalled);
         if !is_stalled || !state.nodes[node].calls_block {
             return false;
         }
@@ -732,7 +742,9 @@ impl SimFile {
         let lane = state.running_lane;
         state.note(node, "lane-blocked", &[lane as u64], || format!("{lane:?}"));
         state.block_on_disk(Thread::Lane(lane), &self.access);
-        state.nodes[node].threads.must_wait(Thread::Lane(lane), waker)
+        state.nodes[node]
+            .threads
+            .must_wait(Thread::Lane(lane), waker)
     }
 
     /// Up to `max` bytes from `offset` on for sendfile(2): from the page cache, with the faults of

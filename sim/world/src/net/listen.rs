@@ -292,7 +292,7 @@ impl Network for Port {
             Ok(Box::new(SimListener {
                 port: self.clone(),
                 addr,
- watcher: Thread::Lane(state.running_lane),
+                watcher: Thread::Lane(state.running_lane),
                 timer: None,
                 _descriptor: descriptor,
             }) as Box<dyn Listener>)

@@ -26,7 +26,7 @@ pub(crate) struct SlotState {
 impl Slot {
     pub(crate) fn new(name: &'static str, future: BoxFuture<'static, ()>) -> Slot {
         Slot(Mutex::new(SlotState {
-name,
+            name,
             future: Some(future),
             aborted: false,
             done: None,

@@ -17,7 +17,9 @@ const MEGABYTE: u64 = 1_000_000;
 async fn copy(runtime: Runtime) -> Vec<u8> {
     let disk = runtime.storage.mount("d").await.unwrap();
     let file = disk.open("f", Open::New).await.unwrap();
-    file.write_at(0, &[vec![1; 2 * MEGABYTE as usize].into()]).await.unwrap();
+    file.write_at(0, &[vec![1; 2 * MEGABYTE as usize].into()])
+        .await
+        .unwrap();
     disk.sync(&file).await.unwrap();
 
     let mut read = vec![0; MEGABYTE as usize];

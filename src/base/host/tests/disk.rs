@@ -1,5 +1,5 @@
-//! Tests of log directories on the real file system, one test for each guarantee of
-//! `milena_runtime::disk`.
+//! Tests of log directories on the real file system, beyond the contract that the simulated one
+//! keeps too.
 
 use std::sync::Arc;
 
@@ -104,44 +104,6 @@ fn an_unusable_log_directory_is_rejected_with_its_path() {
 }
 
 #[test]
-fn open_respects_its_mode() {
-    on_disk(async |_, disk| {
-        assert_eq!(
-            disk.open("f", Open::Read).await.err().unwrap().kind(),
-            ErrorKind::NotFound
-        );
-        disk.open("f", Open::New)
-            .await
-            .unwrap()
-            .write_at(0, &[Bytes::from_static(b"kept")])
-            .await
-            .unwrap();
-
-        let error = disk.open("f", Open::New).await.err().unwrap();
-        assert_eq!(error.kind(), ErrorKind::AlreadyExists);
-        assert!(error.to_string().contains("/data/f"), "{error}");
-        let file = disk.open("f", Open::Write).await.unwrap();
-        assert_eq!(file.len().await.unwrap(), 4, "opening does not truncate");
-
-        let read_only = disk.open("f", Open::Read).await.unwrap();
-        assert!(
-            read_only
-                .write_at(0, &[Bytes::from_static(b"no")])
-                .await
-                .is_err()
-        );
-        assert_eq!(
-            disk.open("", Open::Read).await.err().unwrap().kind(),
-            ErrorKind::IsADirectory
-        );
-        assert_eq!(
-            disk.open("no/f", Open::Write).await.err().unwrap().kind(),
-            ErrorKind::NotFound
-        );
-    });
-}
-
-#[test]
 #[cfg(target_os = "linux")]
 fn a_pipe_instead_of_a_file_is_rejected_without_waiting() {
     on_disk(async |dir, disk| {
@@ -161,27 +123,9 @@ fn a_pipe_instead_of_a_file_is_rejected_without_waiting() {
 }
 
 #[test]
-fn a_path_outside_the_directory_is_rejected() {
-    on_disk(async |_, disk| {
-        for path in ["../f", "/etc/passwd", "a/../../f", "."] {
-            assert_eq!(
-                disk.open(path, Open::Write).await.err().unwrap().kind(),
-                ErrorKind::InvalidInput
-            );
-            assert_eq!(
-                disk.rename("f", path).await.unwrap_err().kind(),
-                ErrorKind::InvalidInput
-            );
-        }
-    });
-}
-
-#[test]
 fn a_listing_is_sorted_and_has_the_kind_of_each_entry() {
     on_disk(async |dir, disk| {
         disk.create_dir("t-0").await.unwrap();
-        let error = disk.create_dir("t-0").await.unwrap_err();
-        assert_eq!(error.kind(), ErrorKind::AlreadyExists);
         for name in ["b", "a", "10", "9", "Z"] {
             disk.open(name, Open::New).await.unwrap();
         }
@@ -214,112 +158,6 @@ fn a_listing_is_sorted_and_has_the_kind_of_each_entry() {
             disk.list("none").await.unwrap_err().kind(),
             ErrorKind::NotFound
         );
-    });
-}
-
-#[test]
-fn files_can_be_renamed_replaced_and_removed_while_they_are_open() {
-    on_disk(async |_, disk| {
-        disk.create_dir("d").await.unwrap();
-        let new = disk.open("d/new", Open::New).await.unwrap();
-        new.write_at(0, &[Bytes::from_static(b"new")])
-            .await
-            .unwrap();
-        disk.open("d/old", Open::New).await.unwrap();
-        disk.rename("d/new", "d/old").await.unwrap();
-        disk.sync_dir("d").await.unwrap();
-        disk.sync_dir("").await.unwrap();
-
-        let old = disk.open("d/old", Open::Read).await.unwrap();
-        let mut bytes = [0; 3];
-        old.read_exact_at(0, &mut bytes).await.unwrap();
-        assert_eq!(&bytes, b"new");
-        assert_eq!(
-            disk.remove_dir("d").await.unwrap_err().kind(),
-            ErrorKind::DirectoryNotEmpty
-        );
-        disk.remove("d/old").await.unwrap();
-        assert_eq!(
-            disk.remove("d/old").await.unwrap_err().kind(),
-            ErrorKind::NotFound
-        );
-        old.read_exact_at(0, &mut bytes).await.unwrap();
-        disk.rename("d", "e").await.unwrap();
-        disk.remove_dir("e").await.unwrap();
-        assert_eq!(
-            disk.sync_dir("e").await.unwrap_err().kind(),
-            ErrorKind::NotFound
-        );
-    });
-}
-
-#[test]
-fn any_number_of_pieces_is_written_in_order() {
-    on_disk(async |dir, disk| {
-        let body = Bytes::from(pattern(100_000));
-
-        // more pieces than one system call accepts, with different lengths, some of them empty
-        let mut pieces = vec![Bytes::new()];
-        let mut at = 0;
-        while at < body.len() {
-            let end = (at + pieces.len() % 50).min(body.len());
-            pieces.push(body.slice(at..end));
-            at = end;
-        }
-
-        pieces.push(Bytes::new());
-        assert!(pieces.len() > 3 * 1024);
-        let file = disk.open("f", Open::New).await.unwrap();
-        file.write_at(17, &pieces).await.unwrap();
-        file.write_at(0, &[]).await.unwrap();
-        assert_eq!(file.len().await.unwrap(), 17 + body.len() as u64);
-
-        let written = std::fs::read(dir.path().join("data/f")).unwrap();
-        assert!(
-            written[..17].iter().all(|&byte| byte == 0),
-            "a skipped range reads as zeroes"
-        );
-        assert!(written[17..] == body);
-    });
-}
-
-#[test]
-fn reads_stop_at_the_end_of_the_file() {
-    on_disk(async |_, disk| {
-        let body = pattern(3 << 20);
-        let file = disk.open("f", Open::New).await.unwrap();
-        file.write_at(0, &[Bytes::from(body.clone())])
-            .await
-            .unwrap();
-        let mut whole = vec![0; body.len() + 10];
-        assert_eq!(file.read_up_to_at(0, &mut whole).await.unwrap(), body.len());
-        assert!(whole[..body.len()] == body);
-        assert_eq!(
-            file.read_at(body.len() as u64, &mut [0; 8]).await.unwrap(),
-            0
-        );
-        assert_eq!(file.read_at(1 << 40, &mut [0; 8]).await.unwrap(), 0);
-        assert_eq!(file.read_at(0, &mut []).await.unwrap(), 0);
-        let error = file
-            .read_exact_at(body.len() as u64 - 4, &mut [0; 8])
-            .await
-            .unwrap_err();
-        assert_eq!(error.kind(), ErrorKind::UnexpectedEof);
-        assert_eq!(
-            file.read_at(u64::MAX, &mut [0; 8])
-                .await
-                .unwrap_err()
-                .kind(),
-            ErrorKind::InvalidInput
-        );
-
-        file.set_len(5).await.unwrap();
-        assert_eq!(file.len().await.unwrap(), 5);
-        file.set_len(7).await.unwrap();
-        let mut cut = [1; 7];
-        file.read_exact_at(0, &mut cut).await.unwrap();
-        assert_eq!(cut[..5], body[..5]);
-        assert_eq!(cut[5..], [0, 0], "a file is extended with zeroes");
     });
 }
 
@@ -516,4 +354,12 @@ fn where_case_matters_no_spelling_is_hidden() {
     let disk = mount(&host, &dir.at("")).unwrap();
     host.block_on(disk.list("a-0")).unwrap();
     host.block_on(disk.list("A-0")).unwrap();
+}
+
+#[test]
+fn an_error_names_its_file() {
+    on_disk(async |_, disk| {
+        let error = disk.open("f", Open::Read).await.unwrap_err();
+        assert!(error.to_string().contains("/data/f"), "{error}");
+    });
 }

@@ -1,13 +1,12 @@
-//! Tests of the host's lanes, jobs, clocks and entropy.
+//! Tests of the host's lanes, jobs and entropy.
 
 use std::collections::BTreeSet;
 use std::sync::mpsc;
 use std::time::Duration;
 
 use milena_host::{Host, HostOptions};
+use milena_runtime::Lane;
 use milena_runtime::sync::oneshot;
-use milena_runtime::{Lane, TimedOut};
-use milena_types::{Instant, Timestamp};
 
 use crate::common::host;
 
@@ -77,41 +76,6 @@ fn blocking_jobs_run_off_the_lanes_and_return_their_result() {
         assert_ne!(here, there);
         assert_eq!(sum, 55);
     });
-}
-
-#[test]
-fn a_waiting_task_can_be_aborted() {
-    let host = host();
-    let runtime = host.runtime();
-    host.block_on(async {
-        for lane in [Lane::Data, Lane::Control] {
-            let task = runtime.spawn(lane, "waits forever", std::future::pending());
-            task.abort();
-            assert!(!task.join().await);
-        }
-    });
-}
-
-#[test]
-fn waits_follow_the_clock() {
-    let host = host();
-    let runtime = host.runtime();
-    host.block_on(async {
-        let span = Duration::from_millis(20);
-        let began = runtime.clock.now();
-        runtime.sleep(span).await;
-        assert!(runtime.clock.now().since(began) >= span, "never too early");
-        runtime.sleep_until(began).await;
-
-        let never = runtime.sleep_until(Instant(u64::MAX));
-        assert_eq!(runtime.timeout(span, never).await, Err(TimedOut));
-        assert_eq!(runtime.timeout(Duration::MAX, async { 7 }).await, Ok(7));
-    });
-
-    assert!(
-        runtime.clock.wall() > Timestamp(1_700_000_000_000),
-        "the wall clock counts milliseconds"
-    );
 }
 
 #[test]

@@ -2,6 +2,7 @@
 //! of their own.
 
 mod common;
+mod contract;
 mod disk;
 mod lanes;
 mod network;

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use milena_host::{Host, HostOptions};
+use milena_runtime::{Connection, Runtime};
 
 /// A host with two data threads.
 pub fn host() -> Host {
@@ -58,4 +59,12 @@ pub fn pattern(len: usize) -> Vec<u8> {
     (0..len as u64)
         .map(|at| (at.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 56) as u8)
         .collect()
+}
+
+/// The two ends of a connection.
+pub async fn pair(runtime: &Runtime) -> (Connection, Connection) {
+    let mut listener = runtime.network.listen("127.0.0.1", 0).await.unwrap();
+    let port = listener.local_addr().port();
+    let ours = runtime.network.connect("127.0.0.1", port).await.unwrap();
+    (ours, listener.accept().await.unwrap())
 }
