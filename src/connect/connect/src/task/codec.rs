@@ -56,7 +56,7 @@ pub(super) struct Codec<'t> {
     /// `errors.retry.timeout`. With `None` there is no limit.
     retry_timeout: Option<Duration>,
     /// `errors.tolerance=all`.
-    tolerates: bool,
+    pub tolerates: bool,
     /// `errors.log.enable`.
     logs: bool,
     skipped: u64,
@@ -181,7 +181,10 @@ impl<'t> Codec<'t> {
         let mut attempts = Attempts::default();
         loop {
             match self.converter(part).encode(topic, data).await {
-                Ok(bytes) => return Ok(bytes),
+                Ok(bytes) => {
+                    self.note_success(&attempts);
+                    return Ok(bytes);
+                }
                 Err(error) => self.wait_after(part, error, &mut attempts).await?,
             }
         }
@@ -191,9 +194,18 @@ impl<'t> Codec<'t> {
         let mut attempts = Attempts::default();
         loop {
             match self.converter(part).decode(topic, bytes.clone()).await {
-                Ok(data) => return Ok(data),
+                Ok(data) => {
+                    self.note_success(&attempts);
+                    return Ok(data);
+                }
                 Err(error) => self.wait_after(part, error, &mut attempts).await?,
             }
+        }
+    }
+
+    fn note_success(&self, attempts: &Attempts) {
+        if attempts.count > 0 {
+            self.task.works_again();
         }
     }
 
@@ -213,6 +225,7 @@ impl<'t> Codec<'t> {
             return Err(Rejection::new(stage, self.converter(part).class(), error));
         }
 
+        self.task.retries();
         self.task.counters.retries.inc();
         attempts.count = attempts.count.saturating_add(1);
         self.task.warn(&format!(

@@ -8,7 +8,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use milena_client::{
-    Consumer, ConsumerConfig, ConsumerEvent, Offset, Record, RecordBatch, TopicPartition,
+    CommittedOffset, Consumer, ConsumerConfig, ConsumerEvent, Offset, Record, RecordBatch,
+    TopicPartition,
 };
 use milena_connect_api::{Config, Context, Error, Opening, Origin, Result, Sink, SinkRecord};
 use milena_connect_convert::value_weight;
@@ -232,7 +233,13 @@ impl<'t> Running<'t> {
                     records.push(SinkRecord { record, origin });
                     sources.push(raw);
                 }
-                Err(rejection) => self.reject(&origin, raw, rejection).await?,
+                Err(rejection) => {
+                    if !self.codec.tolerates && matches!(rejection.error, Error::Data(_)) {
+                        self.hand_over(take(&mut records), take(&mut sources), &owned)
+                            .await?;
+                    }
+                    self.reject(&partition, &origin, raw, rejection).await?;
+                }
             }
 
             if bytes > PUT_BYTES_MAX {
@@ -279,7 +286,8 @@ impl<'t> Running<'t> {
                     let config = &self.task.connector.config;
                     let class = config.get("connector.class").unwrap_or_default();
                     let rejection = Rejection::new("TASK_PUT", class, error);
-                    self.reject(&record.origin, raw, rejection).await?;
+                    self.reject(&owned.partition, &record.origin, raw, rejection)
+                        .await?;
                 }
             }
         }
@@ -302,13 +310,30 @@ impl<'t> Running<'t> {
         Ok(())
     }
 
-    async fn reject(&mut self, origin: &Origin, raw: &Record, rejection: Rejection) -> Result<()> {
+    /// If this ends the task at an unusable record, the sink must have taken all records before it.
+    async fn reject(
+        &mut self,
+        partition: &TopicPartition,
+        origin: &Origin,
+        raw: &Record,
+        rejection: Rejection,
+    ) -> Result<()> {
+        let is_unusable = matches!(rejection.error, Error::Data(_));
         if let Some(dead_letters) = &mut self.dead_letters
-            && matches!(rejection.error, Error::Data(_))
+            && is_unusable
         {
             dead_letters
                 .send(self.task, origin, raw, &rejection)
                 .await?;
+        }
+
+        if is_unusable
+            && !self.codec.tolerates
+            && let Err(error) = self.commit_before(partition, raw.offset).await
+        {
+            self.task.warn(&format!(
+                "the records before an unusable one are not committed: {error}"
+            ));
         }
 
         let what = format!(
@@ -316,6 +341,21 @@ impl<'t> Running<'t> {
             origin.offset, origin.topic, origin.partition
         );
         self.codec.tolerate(rejection, &what)
+    }
+
+    /// Leaves the group exactly at `offset`. An operator who moves it past that record would
+    /// otherwise also skip the good records since the last commit.
+    async fn commit_before(&mut self, partition: &TopicPartition, offset: Offset) -> Result<()> {
+        if let Some(sink) = self.sink.staged() {
+            self.stages
+                .advance(sink, partition, Offset(offset.get() - 1));
+            return self.drain(std::slice::from_ref(partition)).await;
+        }
+
+        self.sink.flush().await?;
+        let offsets = [(partition.clone(), CommittedOffset::new(offset))];
+        let committed = self.consumer.commit_offsets(offsets.into()).await;
+        committed.map_err(Failure::into_error)
     }
 
     /// Lets a sink that decides itself when to write do so.
