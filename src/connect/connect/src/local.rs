@@ -6,6 +6,7 @@ use std::sync::Arc;
 use milena_connect_api::Measurement;
 use milena_metrics::Counter;
 use milena_runtime::{Runtime, Shared, Signal, select};
+use milena_types::Instant;
 
 use crate::assignment::{Assignment, TaskId};
 use crate::store::Entry;
@@ -105,6 +106,8 @@ pub(crate) struct Reports {
     tasks: BTreeMap<TaskId, Status>,
     /// The tasks whose log does not yet continue that of their last owner.
     new: BTreeSet<TaskId>,
+    /// The failing tasks that work again, and when they count as recovered even without a commit.
+    recovering: BTreeMap<TaskId, Instant>,
     /// The pairs of connector and topic that the status topic does not list yet, each with the
     /// number of a task that uses the topic.
     pub topics: BTreeMap<(String, String), usize>,
@@ -130,6 +133,7 @@ impl Reports {
 
     pub fn retain(&mut self, keep: impl Fn(&TaskId) -> bool) {
         self.tasks.retain(|id, _| keep(id));
+        self.recovering.retain(|id, _| keep(id));
         self.new.retain(keep);
     }
 
@@ -142,6 +146,38 @@ impl Reports {
             self.is_urgent |= status.state != state || status.trace != trace;
             status.state = state;
             status.trace = trace;
+        }
+        if matches!(state, Phase::Paused | Phase::Failed) {
+            self.end_failures(id);
+        }
+    }
+
+    /// The task has failed at `time`, and will try again.
+    pub fn note_failure(&mut self, id: &TaskId, time: i64) {
+        self.recovering.remove(id);
+        if let Some(status) = self.tasks.get_mut(id) {
+            status.failing_since.get_or_insert(time);
+            self.has_changed = true;
+        }
+    }
+
+    pub fn end_failures(&mut self, id: &TaskId) {
+        if let Some(status) = self.tasks.get_mut(id) {
+            self.has_changed |= status.failing_since.take().is_some();
+        }
+    }
+
+    /// Unless it fails again, the task has recovered at `deadline`. An idle task commits nothing.
+    pub fn begin_recovery(&mut self, id: &TaskId, deadline: Instant) {
+        self.recovering.insert(id.clone(), deadline);
+    }
+
+    pub fn finish_recoveries(&mut self, now: Instant) {
+        let recovered = self
+            .recovering
+            .extract_if(.., |_, deadline| *deadline <= now);
+        for (id, _) in Vec::from_iter(recovered) {
+            self.end_failures(&id);
         }
     }
 

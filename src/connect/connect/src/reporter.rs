@@ -29,6 +29,7 @@ pub(crate) async fn run(worker: Arc<Inner>) {
         }
 
         let has_changed = worker.local.with_now(|local| {
+            local.reports.finish_recoveries(worker.runtime.clock.now());
             let was_urgent = std::mem::take(&mut local.reports.is_urgent);
             let had_changed = std::mem::take(&mut local.reports.has_changed);
             was_urgent || had_changed

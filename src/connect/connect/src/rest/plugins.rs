@@ -1,6 +1,6 @@
 //! The requests under `/connector-plugins`: classes, their keys, and validation.
 
-use milena_connect_api::{Config, Key, KeyType, Plugin, Problem};
+use milena_connect_api::{Config, Importance, Key, KeyType, Plugin, Problem};
 use milena_connect_convert::{Role, Transforms, classes, find_class};
 use milena_http::Target;
 use serde_json::{Value as Json, json};
@@ -53,12 +53,29 @@ pub(super) fn keys(worker: &Inner, class: &str) -> Answer {
 }
 
 fn definition(name: &str, key: &Key, group: Option<&str>) -> Json {
+    let kind = match key.kind {
+        KeyType::Boolean => "BOOLEAN",
+        KeyType::String => "STRING",
+        KeyType::Short => "SHORT",
+        KeyType::Int => "INT",
+        KeyType::Long => "LONG",
+        KeyType::Double => "DOUBLE",
+        KeyType::List => "LIST",
+        KeyType::Class => "CLASS",
+        KeyType::Password => "PASSWORD",
+    };
+    let importance = match key.importance {
+        Importance::High => "HIGH",
+        Importance::Medium => "MEDIUM",
+        Importance::Low => "LOW",
+    };
+
     json!({
         "name": name,
-        "type": format!("{:?}", key.kind).to_uppercase(),
+        "type": kind,
         "required": key.required,
         "default_value": key.default,
-        "importance": format!("{:?}", key.importance).to_uppercase(),
+        "importance": importance,
         "documentation": key.doc,
         "group": group,
         "order_in_group": -1,

@@ -82,6 +82,9 @@ fn task_status(worker: &Inner, id: &TaskId) -> Status {
 fn state(status: Status) -> Json {
     let mut state =
         json!({ "state": status.state, "worker_id": status.worker_id, "version": crate::VERSION });
+    if let Some(since) = status.failing_since {
+        state["failing_since"] = since.into();
+    }
     if let Some(trace) = status.trace {
         state["trace"] = trace.into();
     }

@@ -55,6 +55,10 @@ pub(crate) struct Status {
     /// show it.
     #[serde(default, skip_serializing_if = "VecDeque::is_empty")]
     pub log: VecDeque<LogLine>,
+    /// When a task that keeps trying first failed, in milliseconds since 1970. Its state does not
+    /// tell, since that is RUNNING during each attempt. Kafka Connect ignores this field too.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failing_since: Option<i64>,
 }
 
 /// Cuts a message, so that a status always fits into a record.

@@ -5,6 +5,7 @@ mod commits;
 mod dead_letters;
 mod monitoring;
 mod ownership;
+mod passwords;
 mod sink;
 mod source;
 mod stages;
@@ -20,10 +21,11 @@ use milena_probe::{always, reachable};
 use milena_runtime::{Runtime, Shared, select};
 
 use self::monitoring::Monitoring;
+use self::passwords::Passwords;
 use crate::assignment::TaskId;
 use crate::clients::ClientSettings;
 use crate::inner::Inner;
-use crate::keys::with_defaults;
+use crate::keys::{all_keys, with_defaults};
 use crate::local::{Stop, TaskCounters};
 use crate::secrets::Secrets;
 use crate::store::configs::{Connector, Target};
@@ -44,6 +46,7 @@ pub(crate) struct Task {
     counters: Arc<TaskCounters>,
     monitoring: Monitoring,
     secrets: Shared<Secrets>,
+    passwords: Shared<Passwords>,
     /// Whether offsets were committed since the last failure.
     has_progressed: Shared<bool>,
 }
@@ -58,6 +61,7 @@ impl Task {
     ) -> Task {
         let monitoring = Monitoring::new(&worker.runtime);
         let secrets = worker.runtime.shared(Secrets::default());
+        let passwords = worker.runtime.shared(Passwords::default());
         let has_progressed = worker.runtime.shared(false);
         Task {
             worker,
@@ -67,6 +71,7 @@ impl Task {
             counters,
             monitoring,
             secrets,
+            passwords,
             has_progressed,
         }
     }
@@ -138,6 +143,7 @@ impl Task {
                 delay.as_millis()
             );
             self.warn(&message);
+            self.retries();
             self.set_state(Phase::Restarting, Some(&message));
 
             let slept = self.stop.unless(self.runtime().sleep(delay)).await;
@@ -175,6 +181,8 @@ impl Task {
             .plugins
             .of(&self.connector.config)
             .map_err(Error::Fatal)?;
+        let found = Passwords::of(&self.connector.config, &all_keys(plugin));
+        self.passwords.with_now(|passwords| *passwords = found);
 
         let problems = validate::problems(&worker.config, plugin, &resolved);
         if !problems.is_empty() {
@@ -242,7 +250,8 @@ impl Task {
 
     /// `text` without secrets, and short enough for the status topic.
     fn presentable(&self, text: &str) -> String {
-        shorten(self.secrets.with_now(|secrets| secrets.hide(text)))
+        let text = self.secrets.with_now(|secrets| secrets.hide(text));
+        shorten(self.passwords.with_now(|passwords| passwords.hide(text)))
     }
 
     fn set_state(&self, state: Phase, trace: Option<&str>) {
@@ -259,10 +268,28 @@ impl Task {
     fn started(&self, how: &str) {
         self.log(&format!("started, {how}"));
         self.set_state(Phase::Running, None);
+        self.works_again();
+    }
+
+    fn retries(&self) {
+        let time = self.runtime().clock.wall().get();
+        self.worker
+            .local
+            .with_now(|local| local.reports.note_failure(&self.id, time));
+    }
+
+    fn works_again(&self) {
+        let deadline = self.runtime().clock.now().after(STABLE);
+        self.worker
+            .local
+            .with_now(|local| local.reports.begin_recovery(&self.id, deadline));
     }
 
     fn progressed(&self) {
         self.has_progressed.with_now(|flag| *flag = true);
+        self.worker
+            .local
+            .with_now(|local| local.reports.end_failures(&self.id));
     }
 
     fn log(&self, message: &str) {
