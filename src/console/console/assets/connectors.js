@@ -2,7 +2,7 @@
 
 import { changeButton, differences, fixedChangeButton, lines, settingsOf } from "./changes.js";
 import { el, update } from "./dom.js";
-import { count, plural, words } from "./format.js";
+import { count, plural, time, words } from "./format.js";
 import { badge, code, faint, field, heading, link, missingService, section } from "./layout.js";
 import { list } from "./list.js";
 import { href } from "./page.js";
@@ -14,7 +14,7 @@ const TONES = { RUNNING: "good", FAILED: "bad", PAUSED: "none", STOPPED: "none" 
 
 const CONNECTOR_COLUMNS = [
   { title: "Connector", class: "main", cell: (connector) => link("connector", connector.name) },
-  { title: "State", cell: (connector) => overallBadge(connector.state, connector.failed_tasks) },
+  { title: "State", cell: (connector) => overallBadge(connector, connector.failed_tasks) },
   { title: "Type", class: "wide", cell: (connector) => connector.type },
   { title: "Class", class: "wide key", cell: (connector) => connector.class?.split(".").at(-1) },
   { title: "Tasks", class: "number wide", cell: (connector) => count(connector.tasks) },
@@ -22,7 +22,7 @@ const CONNECTOR_COLUMNS = [
 
 const TASK_COLUMNS = [
   { title: "Task", cell: (task) => task.id },
-  { title: "State", cell: (task) => stateBadge(task.state) },
+  { title: "State", cell: (task) => stateBadge(task.failing_since ? "RETRYING" : task.state) },
   { title: "Worker", class: "main", cell: (task) => code(task.worker) },
 ];
 
@@ -59,11 +59,13 @@ export async function connectorPage(page) {
     connector = loaded;
     update(actions, alterButton(page, () => connector), orderButtons(page, connector));
     const failed = connector.tasks.filter((task) => task.state === "FAILED");
-    update(status, overallBadge(connector.state, failed.length), faint([connector.type, connector.class && ` · ${connector.class}`]));
+    const retrying = connector.tasks.filter((task) => task.failing_since);
+    update(status, overallBadge(connector, failed.length), faint([connector.type, connector.class && ` · ${connector.class}`]));
     update(
       failures,
       connector.trace && failure("The connector has failed", connector.trace),
       failed.map((task) => failure(`Task ${task.id} has failed`, task.trace)),
+      retrying.map((task) => failure(`Task ${task.id} has been failing since ${time(task.failing_since)}`, task.trace)),
     );
     tasks.show(connector.tasks, "The connector has no tasks.");
     settings.show(connector.settings, "The user may not see the settings.");
@@ -145,8 +147,11 @@ function stateBadge(state) {
 }
 
 /** Connect says RUNNING of a connector whose tasks have all failed. */
-function overallBadge(state, failedTasks) {
-  return failedTasks > 0 ? badge(`${plural(failedTasks, "task")} failed`, "bad") : stateBadge(state);
+function overallBadge({ state, stalled_tasks }, failedTasks) {
+  if (failedTasks > 0) {
+    return badge(`${plural(failedTasks, "task")} failed`, "bad");
+  }
+  return state === "RUNNING" && stalled_tasks > 0 ? badge(`${plural(stalled_tasks, "task")} not working`, "warn") : stateBadge(state);
 }
 
 function failure(title, trace) {

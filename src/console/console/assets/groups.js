@@ -11,8 +11,8 @@ import { href } from "./page.js";
 import { Plot, meter } from "./plot.js";
 import { Table } from "./table.js";
 
-/** Every other state is one of a rebalance. */
-const TONES = { Stable: "good", Empty: "none", Dead: "none" };
+/** A stable group may still be stuck, so it is not green. Every other state is one of a rebalance. */
+const TONES = { Stable: "info", Empty: "none", Dead: "none" };
 
 const GROUP_COLUMNS = [
   { title: "Group", class: "main", sort: "name", cell: (group) => link("group", group.name) },

@@ -196,7 +196,7 @@ function plotOf(x, y, rows) {
 /** The answer to a statement that is not a query: a message, a list, or else its JSON. */
 function entityOf(entity) {
   if (entity.commandStatus) {
-    return notice(entity.commandStatus.message, "good");
+    return [notice(entity.commandStatus.message, "good"), entity.warnings?.map((warning) => notice(warning.message, "warn"))];
   }
 
   const { "@type": _type, statementText: _statement, warnings = [], ...content } = entity;

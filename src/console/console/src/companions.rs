@@ -19,6 +19,14 @@ pub enum Companion {
 }
 
 impl Companion {
+    pub fn title(self) -> &'static str {
+        match self {
+            Companion::Registry => "Schema Registry",
+            Companion::Connect => "Connect worker",
+            Companion::Sql => "SQL server",
+        }
+    }
+
     /// Its address, if the console has one. A Kafka user logs in there as itself, so that its ACLs
     /// apply.
     pub fn url(self, call: &Call<'_>) -> Option<Url> {
@@ -40,10 +48,11 @@ impl Companion {
 
     /// A client for the user of `call`.
     pub async fn client(self, call: &Call<'_>) -> Result<HttpClient> {
-        let (title, protected_path) = match self {
-            Companion::Registry => ("Schema Registry", "/config"),
-            Companion::Connect => ("Connect worker", "/connectors"),
-            Companion::Sql => ("SQL server", "/status"),
+        let title = self.title();
+        let protected_path = match self {
+            Companion::Registry => "/config",
+            Companion::Connect => "/connectors",
+            Companion::Sql => "/status",
         };
         let Some(url) = self.url(call) else {
             return Err(Error::not_found(format!("This console has no {title}.")));

@@ -4,12 +4,13 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::{join, join_all, join3};
-use milena_client::Client;
+use futures_util::future::{join, join_all, join4};
+use milena_client::{Client, Cluster};
 use milena_mirror::Phase;
 use milena_mirror_client::{backups, control};
 use milena_runtime::BoxFuture;
-use milena_types::{ErrorCode, NodeId};
+use milena_types::{ErrorCode, NodeId, Timestamp};
+use milena_wire::messages::describe_quorum_response::PartitionData as Quorum;
 use serde::Serialize;
 
 use crate::finding::Finding;
@@ -61,18 +62,24 @@ fn check(observer: Observer, older_than: Duration) -> BoxFuture<'static, Result<
 
         // The brokers are asked at the same time, because each may take until the timeout.
         let mut questions = Vec::new();
-        for (id, address) in observe::broker::all(observer, &cluster).await {
+        let addresses = observe::broker::all(observer, &cluster).await;
+        let broker_ids = BTreeSet::from_iter(addresses.keys().copied());
+        for (id, address) in addresses {
             questions.push(observe::broker::facts(observer, &cluster, id, address));
         }
-        let of_quorum = quorum(observer, questions.len());
-        let (of_quorum, brokers) = join(of_quorum, join_all(questions)).await;
+        let of_quorum = controllers(observer, &broker_ids);
+        let (mut findings, brokers) = join(of_quorum, join_all(questions)).await;
 
-        let mut findings = Vec::from_iter(of_quorum);
         let mut reached: BTreeSet<NodeId> = BTreeSet::new();
         for broker in &brokers {
             for finding in rules::broker::findings(broker, observer.now()) {
                 findings.push(finding.about("broker", broker.id));
             }
+            findings.extend(rules::tiering::waiting_copies(
+                broker.id,
+                &broker.node,
+                older_than,
+            ));
             if broker.contact == Contact::Reached {
                 reached.insert(broker.id);
             }
@@ -102,6 +109,7 @@ fn check(observer: Observer, older_than: Duration) -> BoxFuture<'static, Result<
         let mut settings = Vec::new();
         if let Some(&id) = reached.first() {
             settings = observe::broker::settings(observer, id).await;
+            findings.extend(rules::cleaner::switched_off(id, &settings));
         }
         let facts = ClusterFacts {
             min_isr: observe::topic::min_isr(observer, &cluster).await,
@@ -112,14 +120,16 @@ fn check(observer: Observer, older_than: Duration) -> BoxFuture<'static, Result<
         };
         findings.extend(rules::cluster::findings(&facts));
 
-        let (of_groups, connectors, of_queues) = join3(
+        let (of_groups, of_connectors, of_queues, of_moves) = join4(
             groups(observer, older_than),
-            observe::connect::failures(observer, &facts.cluster),
+            connectors(observer, &facts.cluster, older_than),
             queues(observer, &brokers),
+            observe::moves::stalled(observer, &facts.cluster, &brokers, older_than),
         )
         .await;
         findings.extend(of_groups.findings);
-        findings.extend(connectors.iter().flat_map(rules::connect::findings));
+        findings.extend(of_connectors);
+        findings.extend(of_moves);
         findings.extend(of_queues);
         findings.extend(of_mirrors);
         if has_backups {
@@ -136,14 +146,43 @@ fn check(observer: Observer, older_than: Duration) -> BoxFuture<'static, Result<
     })
 }
 
-async fn quorum(observer: &Observer, brokers: usize) -> Option<Finding> {
+/// The problems of the quorum, and of its voters that are none of `brokers`.
+async fn controllers(observer: &Observer, brokers: &BTreeSet<NodeId>) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    let Some(quorum) = quorum(observer, &mut findings).await else {
+        return findings;
+    };
+    findings.extend(rules::cluster::quorum(&quorum, brokers.len()));
+
+    let mut separate = Vec::from_iter(
+        quorum
+            .current_voters
+            .iter()
+            .map(|voter| NodeId(voter.replica_id)),
+    );
+    separate.retain(|id| !brokers.contains(id));
+    let answers = join_all(separate.iter().map(|id| observer.controller_facts(*id))).await;
+    for (id, facts) in separate.iter().zip(answers) {
+        let node = format!("controller {id}");
+        let facts = facts.unwrap_or_default();
+        findings.extend(rules::disk::controller_space(&node, &facts));
+        findings.extend(rules::node::findings(&node, &facts, observer.now()));
+    }
+    findings
+}
+
+/// Adds a finding if the quorum has no leader.
+async fn quorum(observer: &Observer, findings: &mut Vec<Finding>) -> Option<Quorum> {
     const WHAT: &str = "the voters";
 
     let call = Box::pin(observer.controller.describe_quorum());
     let Some(response) = observer.attempt_at_controller(WHAT, call).await else {
-        return observer
-            .lacks_controller()
-            .then(rules::cluster::no_controller);
+        findings.extend(
+            observer
+                .lacks_controller()
+                .then(rules::cluster::no_controller),
+        );
+        return None;
     };
 
     let quorum = response
@@ -152,9 +191,10 @@ async fn quorum(observer: &Observer, brokers: usize) -> Option<Finding> {
         .and_then(|topic| topic.partitions.first());
     let code = quorum.map_or(response.error_code, |quorum| quorum.error_code);
     match ErrorCode::from_wire(code).unwrap_or(ErrorCode::UnknownServerError) {
-        ErrorCode::None => rules::cluster::quorum(quorum?, brokers),
+        ErrorCode::None => quorum.cloned(),
         ErrorCode::NotLeaderOrFollower | ErrorCode::RequestTimedOut => {
-            Some(rules::cluster::no_controller())
+            findings.push(rules::cluster::no_controller());
+            None
         }
         other => {
             observer.note_unknown(format!("{WHAT}: {other}"));
@@ -178,7 +218,10 @@ async fn groups(observer: &Observer, older_than: Duration) -> CheckedGroups {
         if rules::group::is_idle(&group) && !found.is_empty() {
             let losses = [rules::group::OUT_OF_RANGE, rules::group::REWOUND];
             found.retain(|finding| losses.contains(&finding.code));
-            if found.is_empty() {
+            if let Some(query) = rules::services::query_of(&group.id) {
+                let since = group.late_since.map(Timestamp::get);
+                found.push(rules::services::stalled_query(query).since(since));
+            } else if found.is_empty() {
                 idle.push(group.id.clone());
             }
         }
@@ -195,6 +238,24 @@ async fn groups(observer: &Observer, older_than: Duration) -> CheckedGroups {
         ));
     }
     CheckedGroups { findings, idle }
+}
+
+async fn connectors(observer: &Observer, cluster: &Cluster, older_than: Duration) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    let mut needs_workers = false;
+    for connectors in observe::connect::all(observer, cluster).await {
+        findings.extend(rules::connect::findings(
+            &connectors,
+            observer.now(),
+            older_than,
+        ));
+        needs_workers |= connectors.any_should_run();
+    }
+
+    if needs_workers && observe::connect::lacks_workers(observer).await {
+        findings.push(rules::connect::no_workers());
+    }
+    findings
 }
 
 async fn queues(observer: &Observer, brokers: &[BrokerFacts]) -> Vec<Finding> {

@@ -23,7 +23,8 @@ pub use doctor::{Checkup, doctor, doctor_for};
 pub use explain::{Explanation, explain, explain_to, subject};
 pub use finding::{About, Finding, Severity};
 pub use milena_history::{Event, EventKind, Subject};
-pub use rules::connect::failed_connector;
+pub use rules::connect::{failed_connector, stalled_connector};
+pub use rules::services::{failing_query, unreachable_service};
 pub use viewer::{Right, Viewer};
 
 /// By default, an unread record or an open transaction is a problem from this age on.

@@ -41,7 +41,8 @@ pub struct Doctor {
 
 #[derive(Args)]
 struct Common {
-    /// The age from which an open transaction or an unread record is a problem [default: 1m]
+    /// The age from which an open transaction, an unread record or a connector that keeps failing
+    /// is a problem [default: 1m]
     #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
     older_than: Option<Duration>,
     /// Print JSON

@@ -13,7 +13,7 @@ use crate::secrets::Secrets;
 
 pub const CLASS: &str = "connector.class";
 
-/// Those that have failed come first.
+/// Those that have failed come first, and then those that stand still.
 pub async fn list(call: &Call<'_>) -> Result<Json> {
     let page = Page::of(call)?;
     let connect = Companion::Connect.client(call).await?;
@@ -28,7 +28,10 @@ pub async fn list(call: &Call<'_>) -> Result<Json> {
 
     let mut connectors = Vec::from_iter(all.as_object().into_iter().flatten());
     connectors.retain(|(name, _)| page.matches(name));
-    connectors.sort_by_key(|(name, connector)| (!has_failed(&connector["status"]), *name));
+    connectors.sort_by_key(|(name, connector)| {
+        let status = &connector["status"];
+        (!has_failed(status), stalled_tasks(status) == 0, *name)
+    });
 
     Ok(page.json(&connectors, |(name, connector)| {
         let status = &connector["status"];
@@ -41,6 +44,7 @@ pub async fn list(call: &Call<'_>) -> Result<Json> {
             "state": status["connector"]["state"],
             "tasks": tasks.len(),
             "failed_tasks": failed.count(),
+            "stalled_tasks": stalled_tasks(status),
         })
     }))
 }
@@ -48,6 +52,16 @@ pub async fn list(call: &Call<'_>) -> Result<Json> {
 fn has_failed(status: &Json) -> bool {
     let is_failed = |part: &Json| part["state"] == "FAILED";
     is_failed(&status["connector"]) || items(&status["tasks"]).iter().any(is_failed)
+}
+
+/// The tasks that should run, and keep failing or have not started.
+fn stalled_tasks(status: &Json) -> usize {
+    let is_stalled = |task: &&Json| {
+        task["state"] == "RESTARTING"
+            || task["state"] == "UNASSIGNED"
+            || task["failing_since"].is_i64()
+    };
+    items(&status["tasks"]).iter().filter(is_stalled).count()
 }
 
 pub async fn describe(call: &Call<'_>) -> Result<Json> {
@@ -86,6 +100,7 @@ pub async fn describe(call: &Call<'_>) -> Result<Json> {
             "state": task["state"],
             "worker": task["worker_id"],
             "trace": trace(task),
+            "failing_since": task["failing_since"],
         }));
     }
 
@@ -97,6 +112,7 @@ pub async fn describe(call: &Call<'_>) -> Result<Json> {
         "worker": status["connector"]["worker_id"],
         "trace": trace(&status["connector"]),
         "tasks": tasks,
+        "stalled_tasks": stalled_tasks(&status),
         "settings": settings,
     }))
 }

@@ -3,14 +3,16 @@
 
 use std::time::Duration;
 
-use milena_client::{Client, ClientError, Cluster, FetchOptions, OffsetSpec, TopicInfo};
+use milena_client::{
+    Client, ClientError, Cluster, FetchOptions, GroupFilter, GroupState, OffsetSpec, TopicInfo,
+};
 use milena_types::{Isolation, TopicName};
 
 use super::observer::Observer;
-use crate::rules::connect::{Failures, is_status_topic};
+use crate::rules::connect::{Connectors, is_status_topic};
 
-/// The failed connectors and tasks of each group of workers.
-pub(crate) async fn failures(observer: &Observer, cluster: &Cluster) -> Vec<Failures> {
+/// The connectors and tasks of each group of workers.
+pub(crate) async fn all(observer: &Observer, cluster: &Cluster) -> Vec<Connectors> {
     let mut all = Vec::new();
     for (name, info) in &cluster.topics {
         if is_status_topic(name.as_str()) {
@@ -22,17 +24,32 @@ pub(crate) async fn failures(observer: &Observer, cluster: &Cluster) -> Vec<Fail
     all
 }
 
+/// Whether workers have run here, and all have left. A mirror or a restore copies the status topic,
+/// but not the group of its workers.
+pub(crate) async fn lacks_workers(observer: &Observer) -> bool {
+    let filter = GroupFilter::default();
+    let listing = observer.attempt("groups", observer.client.list_groups(&filter));
+    let mut groups = listing.await.unwrap_or_default();
+    groups.retain(|group| group.protocol_type == "connect");
+
+    if groups.is_empty() {
+        observer.note_unknown("whether connectors run: no group of workers was found".to_owned());
+        return false;
+    }
+    groups.iter().all(|group| group.state == GroupState::Empty)
+}
+
 async fn read(
     client: &Client,
     topic: &TopicName,
     info: &TopicInfo,
-) -> Result<Failures, ClientError> {
+) -> Result<Connectors, ClientError> {
     let options = FetchOptions {
         max_wait: Duration::ZERO,
         ..FetchOptions::default()
     };
 
-    let mut failures = Failures::default();
+    let mut connectors = Connectors::default();
     for &partition in info.partitions.keys() {
         let start = client.list_offsets(
             topic,
@@ -49,10 +66,14 @@ async fn read(
 
             for record in &fetched.records {
                 let key = record.key.as_deref().unwrap_or_default();
-                failures.apply(key, record.value.as_deref().unwrap_or_default());
+                connectors.apply(
+                    key,
+                    record.value.as_deref().unwrap_or_default(),
+                    record.timestamp,
+                );
             }
             offset = fetched.next_offset;
         }
     }
-    Ok(failures)
+    Ok(connectors)
 }

@@ -5,6 +5,7 @@ pub(crate) mod broker;
 pub(crate) mod connect;
 pub(crate) mod dead_letters;
 pub(crate) mod group;
+pub(crate) mod moves;
 pub(crate) mod observer;
 pub(crate) mod topic;
 pub(crate) mod transaction;

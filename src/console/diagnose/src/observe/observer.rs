@@ -5,13 +5,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use milena_client::{Client, ClientError, RpcClient, RpcError};
-use milena_history::{Answer, Event, Question, Subject};
+use milena_history::{Answer, Event, Question, Sample, Subject};
 use milena_runtime::{BoxFuture, Shared};
 use milena_types::{ErrorCode, NodeId, Timestamp, TopicPartition};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::finding::Finding;
+use crate::rules::node::{ClockReading, NodeFacts};
 use crate::viewer::{Right, Viewer};
 
 /// How long a question may take.
@@ -225,6 +226,27 @@ impl Observer {
 
         let answer = answer.and_then(|answer| self.note_if_foreign(answer));
         answer.map(|answer| answer.items).unwrap_or_default()
+    }
+
+    /// What a voter that is no broker says about itself.
+    pub(crate) async fn controller_facts(&self, id: NodeId) -> Option<NodeFacts> {
+        // A voter that is down holds up the connection.
+        let client = self.client.with_own_connections();
+        let question = Question::ControllerMetrics(id);
+        let call = async { send::<Sample>(client.any_connection().await?, &question).await };
+
+        let asked = self.now();
+        let what = format!("the disk, the clock and the certificates of controller {id}");
+        let answer = self.note_if_foreign(self.attempt(&what, Box::pin(call)).await?)?;
+        let reading = ClockReading {
+            asked,
+            theirs: answer.time,
+            answered: self.now(),
+        };
+        Some(NodeFacts {
+            clock: Some(reading),
+            samples: answer.items,
+        })
     }
 
     fn note_if_foreign<T>(&self, answer: Option<T>) -> Option<T> {

@@ -8,14 +8,12 @@ use milena_types::{NodeId, Timestamp, TopicPartition};
 
 use super::events::{RECENT, after_last, last, occurrences, recent};
 use super::node::{self, NodeFacts};
-use super::tiering;
+use super::{cleaner, disk, tiering};
 use crate::finding::Finding;
 use crate::text::span;
 
 /// A broker is unstable if it was recently fenced so often. A restart fences it once.
 const UNSTABLE_FENCINGS: u64 = 3;
-/// A disk is nearly full if fewer percent are free, as for the alert `DiskNearlyFull`.
-const FREE_PERCENT_MIN: u64 = 15;
 /// A disk is full if less is free.
 const FREE_BYTES_MIN: u64 = 1 << 20;
 
@@ -57,10 +55,15 @@ pub(crate) fn findings(facts: &BrokerFacts, now: Timestamp) -> Vec<Finding> {
     findings.extend(contact(facts));
     findings.extend(sidelined(facts));
     findings.extend(tiering::findings(facts.id, &facts.node));
+    findings.extend(cleaner::findings(facts.id, &facts.node));
     findings.extend(unstable(facts, now));
     findings.extend(refused_registration(facts, now));
     findings.extend(facts.log_dirs.iter().filter_map(|dir| log_dir(facts, dir)));
-    findings.extend(node::findings(facts.id, &facts.node, now));
+    findings.extend(node::findings(
+        &format!("broker {}", facts.id),
+        &facts.node,
+        now,
+    ));
     findings
 }
 
@@ -181,10 +184,5 @@ fn log_dir(facts: &BrokerFacts, dir: &LogDir) -> Option<Finding> {
         return Some(Finding::error("disk-full", what, advice));
     }
 
-    let free = dir.usable_bytes?;
-    let percent = free.saturating_mul(100).checked_div(dir.total_bytes?)?;
-    (percent < FREE_PERCENT_MIN).then(|| {
-        let what = format!("{name} has only {percent} % free ({} MiB)", free >> 20);
-        Finding::warning("disk-nearly-full", what, advice)
-    })
+    disk::nearly_full(&name, dir.usable_bytes?, dir.total_bytes?, advice)
 }

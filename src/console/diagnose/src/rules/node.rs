@@ -5,8 +5,9 @@ use std::path::Path;
 use std::time::Duration;
 
 use milena_history::Sample;
-use milena_types::{NodeId, Timestamp};
+use milena_types::Timestamp;
 
+use super::disk;
 use super::events::{RECENT, age};
 use crate::finding::Finding;
 use crate::text::span;
@@ -57,31 +58,33 @@ impl NodeFacts {
     }
 }
 
-pub(crate) fn findings(id: NodeId, facts: &NodeFacts, now: Timestamp) -> Vec<Finding> {
+/// `node` is its name in a sentence, such as `broker 1`.
+pub(crate) fn findings(node: &str, facts: &NodeFacts, now: Timestamp) -> Vec<Finding> {
     let mut findings = Vec::new();
-    findings.extend(facts.clock.and_then(|reading| clock(id, reading)));
-    findings.extend(open_files(id, facts));
+    findings.extend(facts.clock.and_then(|reading| clock(node, reading)));
+    findings.extend(open_files(node, facts));
+    findings.extend(disk::slow_disks(node, facts));
 
     for used in facts.series("milena_limit_used") {
-        findings.extend(limit(id, facts, used));
+        findings.extend(limit(node, facts, used));
     }
     for ended in facts.series("milena_companion_last_failure_timestamp_seconds") {
-        findings.extend(service(id, facts, ended, now));
+        findings.extend(service(node, facts, ended, now));
     }
     for client in facts.series("milena_producer_state_client_entries") {
-        findings.extend(producers(id, facts, client));
+        findings.extend(producers(node, facts, client));
     }
-    for disk in facts.series("milena_disk_info") {
-        findings.extend(file_system(id, disk));
+    for info in facts.series("milena_disk_info") {
+        findings.extend(file_system(node, info));
     }
     for expiry in facts.series("milena_certificate_expiry_timestamp_seconds") {
-        findings.extend(certificate(id, expiry, now));
+        findings.extend(certificate(node, expiry, now));
     }
     findings
 }
 
 /// Only what the round trip cannot account for is a difference.
-fn clock(id: NodeId, reading: ClockReading) -> Option<Finding> {
+fn clock(node: &str, reading: ClockReading) -> Option<Finding> {
     let ahead = age(reading.theirs, reading.answered.get());
     let behind = age(reading.asked, reading.theirs.get());
     let skew = ahead.max(behind);
@@ -91,7 +94,7 @@ fn clock(id: NodeId, reading: ClockReading) -> Option<Finding> {
 
     let direction = if ahead > behind { "ahead of" } else { "behind" };
     let what = format!(
-        "the clock of broker {id} is {} {direction} this machine's",
+        "the clock of {node} is {} {direction} this machine's",
         span(skew)
     );
     let advice =
@@ -99,7 +102,7 @@ fn clock(id: NodeId, reading: ClockReading) -> Option<Finding> {
     Some(Finding::warning("clock-skew", what, advice))
 }
 
-fn open_files(id: NodeId, facts: &NodeFacts) -> Option<Finding> {
+fn open_files(node: &str, facts: &NodeFacts) -> Option<Finding> {
     let mut limits = facts.series("milena_limit_max");
     let room = limits
         .find(|max| label(max, "limit") == CLIENT_DESCRIPTORS)?
@@ -108,7 +111,7 @@ fn open_files(id: NodeId, facts: &NodeFacts) -> Option<Finding> {
         return None;
     }
 
-    let what = format!("the limit of open files of broker {id} allows only {room} connections");
+    let what = format!("the limit of open files of {node} allows only {room} connections");
     let mut counters = facts.series("milena_connections_turned_away_total");
     let cause = counters
         .find(|counter| counter.value > 0.0)
@@ -116,7 +119,7 @@ fn open_files(id: NodeId, facts: &NodeFacts) -> Option<Finding> {
     Some(Finding::warning("open-files", what, RAISE_OPEN_FILES).because(cause))
 }
 
-fn limit(id: NodeId, facts: &NodeFacts, used: &Sample) -> Option<Finding> {
+fn limit(node: &str, facts: &NodeFacts, used: &Sample) -> Option<Finding> {
     // Caches and pools of workers are meant to be full.
     let name = label(used, "limit");
     let may_be_full = name.contains("cache")
@@ -129,10 +132,7 @@ fn limit(id: NodeId, facts: &NodeFacts, used: &Sample) -> Option<Finding> {
         return None;
     }
 
-    let what = format!(
-        "broker {id} uses {} of {max} of its limit {name}",
-        used.value
-    );
+    let what = format!("{node} uses {} of {max} of its limit {name}", used.value);
     let advice = if name.starts_with("descriptors.") {
         RAISE_OPEN_FILES
     } else {
@@ -142,7 +142,7 @@ fn limit(id: NodeId, facts: &NodeFacts, used: &Sample) -> Option<Finding> {
 }
 
 /// A client that has used up its share of the producer state, once half of the budget is in use.
-fn producers(id: NodeId, facts: &NodeFacts, client: &Sample) -> Option<Finding> {
+fn producers(node: &str, facts: &NodeFacts, client: &Sample) -> Option<Finding> {
     let is_budget = |sample: &&Sample| label(sample, "limit") == PRODUCER_ENTRIES;
     let used = facts.series("milena_limit_used").find(is_budget)?.value;
     let max = facts.series("milena_limit_max").find(is_budget)?.value;
@@ -161,10 +161,10 @@ fn producers(id: NodeId, facts: &NodeFacts, client: &Sample) -> Option<Finding> 
          producer.id.expiration.ms, or else raise {PRODUCER_ENTRIES}"
     );
     let finding = if used >= max {
-        let what = format!("broker {id} refuses new producers of {name}");
+        let what = format!("{node} refuses new producers of {name}");
         Finding::error("too-many-producers", what, advice)
     } else {
-        let what = format!("{name} fills the producer state of broker {id}");
+        let what = format!("{name} fills the producer state of {node}");
         Finding::warning("too-many-producers", what, advice)
     };
 
@@ -175,13 +175,13 @@ fn producers(id: NodeId, facts: &NodeFacts, client: &Sample) -> Option<Finding> 
     Some(finding.because(Some(cause)))
 }
 
-fn service(id: NodeId, facts: &NodeFacts, ended: &Sample, now: Timestamp) -> Option<Finding> {
+fn service(node: &str, facts: &NodeFacts, ended: &Sample, now: Timestamp) -> Option<Finding> {
     let time = (ended.value * 1000.0) as i64;
     if age(now, time) > RECENT {
         return None;
     }
 
-    let name = format!("the {} process of broker {id}", label(ended, "service"));
+    let name = format!("the {} process of {node}", label(ended, "service"));
     let advice = "the node starts it again; the node's log says why it has ended";
     let mut states = facts.series("milena_companion_up");
     let finding = if states.any(|up| up.labels == ended.labels && up.value > 0.0) {
@@ -196,7 +196,7 @@ fn service(id: NodeId, facts: &NodeFacts, ended: &Sample, now: Timestamp) -> Opt
     Some(finding.since(Some(time)))
 }
 
-fn file_system(id: NodeId, disk: &Sample) -> Option<Finding> {
+fn file_system(node: &str, disk: &Sample) -> Option<Finding> {
     let name = label(disk, "file_system");
     let risk = match name {
         "tmpfs" | "ramfs" => "is in memory, and loses all records when the machine restarts",
@@ -206,15 +206,15 @@ fn file_system(id: NodeId, disk: &Sample) -> Option<Finding> {
     };
 
     let directory = label(disk, "directory");
-    let what = format!("the directory {directory} of broker {id} is on {name}, which {risk}");
+    let what = format!("the directory {directory} of {node} is on {name}, which {risk}");
     let advice = "put log.dirs on a volume with ext4 or XFS";
     Some(Finding::warning("file-system", what, advice))
 }
 
-fn certificate(id: NodeId, expiry: &Sample, now: Timestamp) -> Option<Finding> {
+fn certificate(node: &str, expiry: &Sample, now: Timestamp) -> Option<Finding> {
     let end = Timestamp((expiry.value * 1000.0) as i64);
     let name = format!(
-        "a certificate in the {} of listener {} of broker {id}",
+        "a certificate in the {} of listener {} of {node}",
         label(expiry, "store"),
         label(expiry, "listener"),
     );

@@ -14,7 +14,7 @@ use milena_wire::messages::describe_quorum_response::{PartitionData, ReplicaStat
 
 use super::broker::{self, BrokerFacts, Contact};
 use super::cluster::{self, ClusterFacts};
-use super::connect::{self, Failures};
+use super::connect::{self, Connectors};
 use super::group::{self, Behind, GroupFacts, StreamsTopics};
 use super::node::{self, ClockReading, NodeFacts};
 use super::queue;
@@ -179,20 +179,46 @@ fn the_time_to_catch_up_follows_from_the_progress() {
 
 #[test]
 fn a_task_counts_as_failed_until_it_runs_or_is_deleted() {
-    let mut failures = Failures::default();
+    let mut connectors = Connectors::default();
     for key in [
         "status-task-a-b-0",
         "status-task-a-b-1",
         "status-connector-c",
     ] {
-        failures.apply(key.as_bytes(), br#"{"state":"FAILED"}"#);
+        connectors.apply(key.as_bytes(), br#"{"state":"FAILED"}"#, NOW);
     }
-    failures.apply(b"status-task-a-b-0", br#"{"state":"RUNNING"}"#);
-    failures.apply(b"status-connector-c", b"");
+    connectors.apply(b"status-task-a-b-0", br#"{"state":"RUNNING"}"#, NOW);
+    connectors.apply(b"status-connector-c", b"", NOW);
 
-    let findings = connect::findings(&failures);
+    let findings = connect::findings(&connectors, NOW, crate::OLDER_THAN);
     assert_eq!(codes(&findings), ["connector-failed"]);
     assert_eq!(findings[0].what, r#"task 1 of connector "a-b" has failed"#);
+}
+
+#[test]
+fn a_task_stands_still_from_its_first_failure_whatever_its_state() {
+    let found = |connector: &str, task: [&str; 2], now| {
+        let mut connectors = Connectors::default();
+        connectors.apply(b"status-connector-c", connector.as_bytes(), Timestamp(0));
+        connectors.apply(b"status-task-c-0", task[0].as_bytes(), Timestamp(0));
+        connectors.apply(b"status-task-c-0", task[1].as_bytes(), Timestamp(50_000));
+        codes(&connect::findings(
+            &connectors,
+            Timestamp(now),
+            crate::OLDER_THAN,
+        ))
+    };
+    let running = r#"{"state":"RUNNING"}"#;
+    let retrying = r#"{"state":"RUNNING","failing_since":0}"#;
+    let unassigned = r#"{"state":"UNASSIGNED"}"#;
+
+    for task in [[running, retrying], [unassigned, unassigned]] {
+        assert_eq!(found(running, task, 60_000), ["connector-stalled"]);
+        assert!(found(running, task, 59_999).is_empty());
+        assert!(found(r#"{"state":"STOPPED"}"#, task, 60_000).is_empty());
+    }
+    assert!(found(running, [retrying, running], 60_000).is_empty());
+    assert!(found(running, [running, unassigned], 60_000).is_empty());
 }
 
 #[test]
@@ -228,7 +254,7 @@ fn a_slow_answer_is_not_a_wrong_clock() {
             clock: Some(reading),
             samples: Vec::new(),
         };
-        node::findings(NodeId(1), &facts, NOW)
+        node::findings("broker 1", &facts, NOW)
             .pop()
             .map(|finding| finding.what)
     };
@@ -273,7 +299,7 @@ fn a_full_cache_is_no_finding_but_another_full_limit_is() {
             sample("milena_limit_max", 100.0),
         ];
         codes(&node::findings(
-            NodeId(1),
+            "broker 1",
             &NodeFacts {
                 clock: None,
                 samples,
@@ -299,7 +325,7 @@ fn a_certificate_is_a_warning_in_its_last_30_days_and_an_error_after_them() {
             clock: None,
             samples: vec![expiry],
         };
-        codes(&node::findings(NodeId(1), &facts, NOW))
+        codes(&node::findings("broker 1", &facts, NOW))
     };
 
     assert!(found(30).is_empty());

@@ -1,11 +1,16 @@
 //! What a broker's metrics say about its tiered storage.
 
+use std::time::Duration;
+
 use milena_history::Sample;
 use milena_types::NodeId;
 
 use super::node::NodeFacts;
 use crate::finding::Finding;
-use crate::text::count;
+use crate::text::{count, span};
+
+/// A large segment takes minutes, so a copy may take this many times as long as a record may wait.
+const COPY_PATIENCE: u32 = 5;
 
 pub(super) fn findings(id: NodeId, facts: &NodeFacts) -> Vec<Finding> {
     let mut findings = Vec::new();
@@ -37,6 +42,25 @@ pub(super) fn findings(id: NodeId, facts: &NodeFacts) -> Vec<Finding> {
         findings.push(Finding::warning("tier-metadata-skipped", what, advice));
     }
     findings
+}
+
+/// Copies that neither fail nor end.
+pub(crate) fn waiting_copies(
+    id: NodeId,
+    facts: &NodeFacts,
+    older_than: Duration,
+) -> Option<Finding> {
+    let seconds = raised(facts, "milena_remote_copy_wait_seconds")?.value;
+    let waited = Duration::from_secs(seconds as u64);
+    (waited > older_than.saturating_mul(COPY_PATIENCE)).then(|| {
+        let what = format!(
+            "broker {id} has segments to tier, and has copied none for {}",
+            span(waited)
+        );
+        let advice = "check remote.log.manager.copy.max.bytes.per.second and the speed of the \
+                      store; until then the disk may fill";
+        Finding::warning("tiering-stalled", what, advice).about("broker", id)
+    })
 }
 
 fn raised<'a>(facts: &'a NodeFacts, metric: &'a str) -> Option<&'a Sample> {

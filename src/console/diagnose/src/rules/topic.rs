@@ -52,6 +52,10 @@ impl Adding {
         Adding(added.collect())
     }
 
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&TopicPartition, &Vec<NodeId>)> {
+        self.0.iter()
+    }
+
     fn replicas(&self, topic: &TopicName, partition: PartitionIndex) -> &[NodeId] {
         let key = TopicPartition {
             topic: topic.clone(),

@@ -354,19 +354,37 @@ impl Server {
             }
         }
 
-        let prefix = format!("{application}-");
-        let internal_topics: Vec<TopicName> = client
-            .list_topics()
-            .await?
-            .topics
-            .into_keys()
-            .filter(|topic| topic.as_str().starts_with(&prefix))
-            .collect();
-        if !internal_topics.is_empty() {
-            client.delete_topics(&internal_topics).await?;
+        let topics = self.internal_topics(&[application.to_owned()]).await?;
+        if topics.is_empty() {
+            return Ok(());
         }
 
-        Ok(())
+        // Another server may have deleted a topic first.
+        let mut refusals = Vec::new();
+        for deleted in client.delete_topics(&topics).await? {
+            if let Err(error) = deleted.result
+                && error.code() != Some(ErrorCode::UnknownTopicOrPartition)
+            {
+                refusals.push(format!("{} was not deleted: {error}", deleted.name));
+            }
+        }
+        if refusals.is_empty() {
+            Ok(())
+        } else {
+            Err(Error::Unavailable(refusals.join("; ")))
+        }
+    }
+
+    pub(super) async fn internal_topics(&self, applications: &[String]) -> Result<Vec<TopicName>> {
+        let prefixes = Vec::from_iter(applications.iter().map(|id| format!("{id}-")));
+        let mut topics =
+            Vec::from_iter(self.cluster.client.list_topics().await?.topics.into_keys());
+        topics.retain(|topic| {
+            prefixes
+                .iter()
+                .any(|prefix| topic.as_str().starts_with(prefix))
+        });
+        Ok(topics)
     }
 
     async fn remove_state(&self, application: &str) -> io::Result<()> {

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use milena_access::Caller;
 use milena_client::registry::RegistryError;
-use milena_client::{Delivery, OffsetSpec, ProducerRecord, Timestamp};
+use milena_client::{Configured, Delivery, OffsetSpec, ProducerRecord, Timestamp, TopicName};
+use milena_config::DELETION_PROTECTION;
 use milena_sql_core::ast::{Name, Statement};
 use milena_sql_core::{Parsed, Value};
 use milena_types::ErrorCode;
@@ -241,6 +242,21 @@ impl Server {
             });
         }
 
+        // Once the source is dropped, the statement cannot be repeated.
+        if let Statement::DropSource {
+            name,
+            delete_topic: true,
+            ..
+        } = &parsed.statement
+        {
+            let topic = &catalogue.source(name)?.topic;
+            if self.is_protected(topic).await {
+                refuse!(
+                    "The topic {topic} is protected by {DELETION_PROTECTION}. Nothing was dropped."
+                );
+            }
+        }
+
         // The query starts where its topics end now, whenever and wherever it first runs.
         if let Some(query) = &prepared.query {
             for source in query.plan.inputs.iter().map(|input| &input.source) {
@@ -292,11 +308,50 @@ impl Server {
             _ => {}
         }
 
-        Ok(status(
-            &applied.message,
-            applied.query_id.as_deref(),
-            sequence,
-        ))
+        let mut answer = status(&applied.message, applied.query_id.as_deref(), sequence);
+        answer["warnings"] = self.warnings_of_leftovers(catalogue).await.into();
+        Ok(answer)
+    }
+
+    /// Names the protected internal topics of the queries that have been terminated since `before`.
+    /// The deletion comes after the answer, so only the log tells of other refusals.
+    async fn warnings_of_leftovers(&self, before: &Catalogue) -> Vec<Json> {
+        let latest = self.log.catalogue();
+        let ended = before
+            .queries
+            .values()
+            .filter(|query| !latest.queries.contains_key(&query.id));
+        let applications = Vec::from_iter(ended.map(|query| self.application_id(query)));
+        if applications.is_empty() {
+            return Vec::new();
+        }
+
+        let mut warnings = Vec::new();
+        for topic in self
+            .internal_topics(&applications)
+            .await
+            .unwrap_or_default()
+        {
+            if self.is_protected(&topic).await {
+                let message =
+                    format!("The topic {topic} remains: {DELETION_PROTECTION} protects it.");
+                warnings.push(json!({ "message": message, "topic": topic.as_str() }));
+            }
+        }
+        warnings
+    }
+
+    /// False if that is not known. The brokers decide in any case.
+    async fn is_protected(&self, topic: &TopicName) -> bool {
+        let settings = self
+            .cluster
+            .client
+            .settings(Configured::Topic(topic.as_str()))
+            .await;
+        settings.iter().flatten().any(|setting| {
+            let value = setting.value.as_deref().unwrap_or_default();
+            setting.name == DELETION_PROTECTION && value.eq_ignore_ascii_case("true")
+        })
     }
 
     /// Waits for the queries that ran in `before` and are now terminated, paused or replaced.

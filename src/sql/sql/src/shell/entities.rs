@@ -168,7 +168,14 @@ pub fn events(entity: &Json) -> Vec<Event> {
     }
 
     match kind.as_str() {
-        "currentStatus" => line(text(&entity["commandStatus"]["message"])),
+        "currentStatus" => {
+            // The other warnings are about properties, and the shell has given those itself.
+            let of_topics =
+                items(&entity["warnings"]).filter(|warning| warning["topic"].is_string());
+            let mut events = line(text(&entity["commandStatus"]["message"]));
+            events.extend(of_topics.map(|warning| Event::Warning(text(&warning["message"]))));
+            events
+        }
         "warning_entity" => vec![Event::Warning(text(&entity["message"]))],
         "sourceDescription" => source(&entity["sourceDescription"]),
         "source_descriptions" => items(&entity["sourceDescriptions"])

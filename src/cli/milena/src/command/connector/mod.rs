@@ -8,11 +8,13 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use milena_admin::connectors::{self, Order, Worker, WorkerError};
+use milena_diagnose::{OLDER_THAN, stalled_connector};
 use milena_http::{HttpClient, HttpError, Method};
 use milena_runtime::Runtime;
 use milena_terminal::input::client_file::{CONNECT_URL, CommandConfig};
 use milena_terminal::input::http_login::HttpLogin;
 use milena_terminal::{Problem, output};
+use milena_types::Timestamp;
 use serde_json::{Value, json};
 
 use self::file::{Definition, Described};
@@ -61,7 +63,8 @@ enum Action {
     Validate(Definition),
     /// List the connectors with their states
     List,
-    /// Show the states of a connector and its tasks; exits with 1 if one has failed
+    /// Show the states of a connector and its tasks; exits with 1 if one has failed, or has kept
+    /// failing for a minute
     Status(Named),
     /// Pause the tasks
     Pause(Named),
@@ -161,7 +164,7 @@ pub async fn run(runtime: &Runtime, connector: Connector) -> Result<(), Problem>
             api.print(&all, show::list);
             Ok(())
         }
-        Action::Status(named) => api.status(&named).await,
+        Action::Status(named) => api.status(&named, runtime.clock.wall()).await,
         Action::Pause(named) => api.order(&named, Order::Pause, "paused").await,
         Action::Resume(named) => api.order(&named, Order::Resume, "resumed").await,
         Action::Stop(named) => api.order(&named, Order::Stop, "stopped").await,
@@ -307,19 +310,27 @@ impl Api {
         }
     }
 
-    async fn status(&self, named: &Named) -> Result<(), Problem> {
+    async fn status(&self, named: &Named, now: Timestamp) -> Result<(), Problem> {
         let status = self.get(&named.path("/status")).await?;
         self.print(&status, show::status);
 
         let is_failed = |part: &Value| part["state"] == "FAILED";
         if is_failed(&status["connector"]) || show::items(&status["tasks"]).any(is_failed) {
-            Err(format!(
+            return Err(format!(
                 "{} has failed; fix the cause and restart it",
                 named.name
-            ))
-        } else {
-            Ok(())
+            ));
         }
+
+        for (number, task) in (0..).zip(show::items(&status["tasks"])) {
+            if let Some(since) = task["failing_since"].as_i64()
+                && let Some(stalled) =
+                    stalled_connector(&named.name, number, since, now, OLDER_THAN)
+            {
+                return Err(format!("{}; {}", stalled.what, stalled.advice));
+            }
+        }
+        Ok(())
     }
 
     async fn logs(&self, named: &Named, task: Option<usize>) -> Result<(), Problem> {

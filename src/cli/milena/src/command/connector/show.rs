@@ -40,13 +40,19 @@ pub fn warnings(answer: &Value) {
     }
 }
 
+/// A task is RUNNING during each of its attempts.
+fn state(part: &Value) -> String {
+    match text(&part["state"]) {
+        state if state == "RUNNING" && part["failing_since"].is_i64() => state + " (retrying)",
+        state => state,
+    }
+}
+
 pub fn list(all: &Value) {
     let mut rows = Vec::new();
     for (name, connector) in all.as_object().into_iter().flatten() {
         let status = &connector["status"];
-        let mut states: Vec<String> = items(&status["tasks"])
-            .map(|task| text(&task["state"]))
-            .collect();
+        let mut states: Vec<String> = items(&status["tasks"]).map(state).collect();
         states.sort();
 
         let counts: Vec<String> = states
@@ -67,7 +73,7 @@ pub fn status(status: &Value) {
     let row = |part: String, status: &Value| {
         vec![
             part,
-            text(&status["state"]),
+            state(status),
             text(&status["worker_id"]),
             refusal(&status["trace"]),
         ]
