@@ -67,7 +67,7 @@ export async function openRecord(page, topic, listed, decoders) {
 }
 
 function details(place, record) {
-  const headers = record.headers.map(({ name, value }) => [code(name), value === null ? faint("null") : code(value.text)]);
+  const headers = record.headers.map(({ name, value }) => [code(name), value === null ? faint("null") : [value.format === "hex" && [badge("hex"), " "], code(value.text)]]);
   const omitted = record.header_count - headers.length;
   const transaction = TRANSACTIONS[record.transaction];
   return [

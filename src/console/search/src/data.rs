@@ -1,10 +1,13 @@
 //! A key or value as a person reads it, and the search for text in it. Pure.
 
+use std::borrow::Cow;
+
 use milena_client::Record;
 use milena_records::to_hex;
+use milena_schema::Schema;
 use milena_text::json::{Json, Syntax};
 
-use crate::avro::AvroData;
+use crate::avro;
 
 /// How deep a search looks into JSON that is itself in a JSON string.
 const QUOTING_LEVELS_MAX: usize = 3;
@@ -25,7 +28,21 @@ pub struct Data<'a> {
     pub bytes: &'a [u8],
     /// What they stand for.
     pub shown: Shown<'a>,
-    pub(crate) avro: Option<AvroData<'a>>,
+    pub(crate) encoded: Option<Encoded<'a>>,
+}
+
+/// Data with a schema. It is decoded a second time for a filter, or for its dates.
+pub(crate) struct Encoded<'a> {
+    pub schema: Schema,
+    pub payload: Cow<'a, [u8]>,
+}
+
+impl Encoded<'_> {
+    /// The full name of its Protobuf message.
+    pub fn message(&self) -> Option<String> {
+        let message = self.schema.message(&mut &self.payload[..]).ok()?;
+        Some(message.full_name().to_owned())
+    }
 }
 
 /// The text of [`Data`], by where it comes from.
@@ -52,7 +69,7 @@ impl<'a> Data<'a> {
         Data {
             bytes,
             shown,
-            avro: None,
+            encoded: None,
         }
     }
 
@@ -77,7 +94,8 @@ impl<'a> Data<'a> {
 
     /// The text with Avro's dates and times in ISO 8601, if it has any.
     pub fn text_with_dates(&self) -> Option<String> {
-        self.avro.as_ref()?.with_dates()
+        let Encoded { schema, payload } = self.encoded.as_ref()?;
+        avro::with_dates(schema, payload)
     }
 
     /// The JSON and its schema, if that is one of the registry.
@@ -90,10 +108,11 @@ impl<'a> Data<'a> {
 
     /// A string with a schema is shown in quotes, which a user may leave out.
     pub fn is(&self, wanted: &str) -> bool {
-        any_spelling(self.text(), |text| {
-            let unquoted = text.strip_prefix('"').and_then(|it| it.strip_suffix('"'));
-            text == wanted || (self.with_schema().is_some() && unquoted == Some(wanted))
-        })
+        self.bytes == wanted.as_bytes()
+            || any_spelling(self.text(), |text| {
+                let unquoted = text.strip_prefix('"').and_then(|it| it.strip_suffix('"'));
+                text == wanted || (self.with_schema().is_some() && unquoted == Some(wanted))
+            })
     }
 
     /// Binary data matches by its digits, and by the words in it.

@@ -1,11 +1,10 @@
 //! Decodes keys and values as the user has chosen, or else by what they look like.
 
 use milena_client::Record;
-use milena_client::registry::{Format, RecordPart, Registry, RegistryError};
+use milena_client::registry::{RecordPart, Registry, RegistryError};
 use milena_types::TopicPartition;
 
-use crate::avro::AvroData;
-use crate::data::{Data, Shown};
+use crate::data::{Data, Encoded, Shown};
 use crate::decoding::Decoding;
 use crate::internal::is_internal;
 
@@ -77,7 +76,7 @@ impl Decoder {
         };
 
         let reason = match decoding.read(&partition.topic, record, part, bytes) {
-            Ok(shown) => return Ok(Some(Data::new(bytes, shown))),
+            Ok(data) => return Ok(Some(data)),
             Err(reason) => reason,
         };
         if !choice.has_warned {
@@ -116,10 +115,8 @@ impl Decoder {
         };
 
         let mut data = Data::new(bytes, Shown::Schema(decoded));
-        if schema.format() == Format::Avro
-            && let Some((_, payload)) = part.split(bytes, &record.headers)
-        {
-            data.avro = Some(AvroData { schema, payload });
+        if let Some((_, payload)) = part.split(bytes, &record.headers) {
+            data.encoded = Some(Encoded { schema, payload });
         }
         Ok(data)
     }

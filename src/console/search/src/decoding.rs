@@ -7,7 +7,7 @@ use milena_schema::{Format, Schema};
 use milena_text::date::iso;
 use milena_types::TopicName;
 
-use crate::data::Shown;
+use crate::data::{Data, Encoded, Shown};
 use crate::internal;
 
 /// How to read the keys or the values of a topic. Numbers are big-endian, as Kafka's serialisers
@@ -103,17 +103,22 @@ impl Decoding {
     }
 
     /// Reads `bytes`, which are this `part` of `record`. The error says why they do not fit.
-    pub(crate) fn read(
+    pub(crate) fn read<'a>(
         &self,
         topic: &TopicName,
         record: &Record,
         part: RecordPart,
-        bytes: &[u8],
-    ) -> Result<Shown<'static>, String> {
-        let shown = |text, is_json| Shown::Chosen {
-            decoding: self.name(),
-            text,
-            is_json,
+        bytes: &'a [u8],
+    ) -> Result<Data<'a>, String> {
+        let shown = |text, is_json| {
+            Data::new(
+                bytes,
+                Shown::Chosen {
+                    decoding: self.name(),
+                    text,
+                    is_json,
+                },
+            )
         };
         let string = |text| shown(text, false);
         let json = |text| shown(text, true);
@@ -142,7 +147,12 @@ impl Decoding {
                     Some((_, payload)) => payload.into_owned(),
                     None => [indexes.as_slice(), bytes].concat(),
                 };
-                json(schema.decode(&payload).map_err(|error| error.to_string())?)
+                let mut data = json(schema.decode(&payload).map_err(|error| error.to_string())?);
+                data.encoded = Some(Encoded {
+                    schema: schema.clone(),
+                    payload: payload.into(),
+                });
+                data
             }
             (Decoding::Internal, _) => json(internal::to_json(topic, record, part)?),
             (_, length) => return Err(format!("it has {length} bytes")),
@@ -157,7 +167,7 @@ fn unsigned(bytes: &[u8]) -> u64 {
 }
 
 /// The number in 1 to 8 bytes.
-pub(crate) fn signed(bytes: &[u8]) -> i64 {
+fn signed(bytes: &[u8]) -> i64 {
     let unused_bits = 64 - 8 * bytes.len();
     (unsigned(bytes) << unused_bits).cast_signed() >> unused_bits
 }

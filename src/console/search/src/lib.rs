@@ -9,7 +9,6 @@ pub mod csv;
 mod data;
 mod decoder;
 mod decoding;
-mod fields;
 mod internal;
 
 pub use condition::Condition;

@@ -32,6 +32,8 @@ mod source;
 mod tests;
 
 pub use error::Error;
+#[doc(hidden)]
+pub use format::filtering;
 pub use query::{Event, ResultColumn};
 pub use sandbox::Sandbox;
 pub use server::Server;

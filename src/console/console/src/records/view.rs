@@ -39,7 +39,7 @@ impl Filter {
         let in_value = |text: &str| record.value.as_ref().is_some_and(|it| it.contains(text));
         let in_header = |text: &str| {
             let mut headers = record.record.headers.iter();
-            headers.any(|header| any_spelling(&header_text(header), |it| it.contains(text)))
+            headers.any(|header| header_contains(header, text))
         };
         let in_any = |text: &str| in_key(text) || in_value(text) || in_header(text);
 
@@ -51,10 +51,15 @@ impl Filter {
     }
 }
 
-fn header_text(header: &Header) -> String {
+/// As in keys and values, binary data matches by its digits, and by the words in it.
+fn header_contains(header: &Header, wanted: &str) -> bool {
     let name = String::from_utf8_lossy(&header.key);
+    let matches =
+        |value: &str| any_spelling(&format!("{name}={value}"), |text| text.contains(wanted));
+
     let value = Data::plain(header.value.as_deref().unwrap_or_default());
-    format!("{name}={}", value.text())
+    let is_binary = matches!(value.shown, Shown::Hex(_));
+    matches(value.text()) || (is_binary && matches(&String::from_utf8_lossy(value.bytes)))
 }
 
 /// How much of a record is shown.

@@ -6,7 +6,7 @@ use milena_text::date::DAY_MS;
 use serde_json::{Value as Json, json};
 
 use super::inference::{Inference, NameCase, decimal};
-use super::json_read::{BytesAs, Parsed, Parser};
+use super::json_read::{BytesAs, Parsed, Parser, time_type};
 
 /// The schema that ksqlDB gives a type. `name` is the full name of the outermost record.
 pub fn schema_of(ty: &SqlType, name: &str) -> Json {
@@ -73,6 +73,11 @@ pub fn sql_type(avro: &Avro, inference: &mut Inference) -> Parsed<SqlType> {
 fn infer(avro: &Avro, id: TypeId, inference: &mut Inference, depth: usize) -> Parsed<SqlType> {
     let depth = inference.enter(depth)?;
     let node = &avro[id];
+    if inference.converts_times
+        && let Some(unit) = node.time_type()
+    {
+        return Ok(time_type(unit));
+    }
 
     Ok(match (&node.kind, node.logical_type()) {
         (Kind::Union(branches), _) => match avro.only_branch(branches) {

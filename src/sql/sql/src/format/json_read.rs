@@ -47,6 +47,8 @@ pub struct Parser<'a> {
     bytes_as: BytesAs,
     /// The positions of the numbers to which a schema gives a unit of time.
     times: &'a [(usize, TimeType)],
+    /// Whether such a number is a time also where any type is wanted.
+    pub converts_times: bool,
 }
 
 impl<'a> Parser<'a> {
@@ -60,6 +62,7 @@ impl<'a> Parser<'a> {
             reader: Reader::new(bytes, Syntax::Unchecked, DEPTH_MAX),
             bytes_as,
             times: &[],
+            converts_times: false,
         }
     }
 
@@ -171,6 +174,14 @@ impl<'a> Parser<'a> {
                 && let Some(unit) = self.next_unit() =>
             {
                 self.time(unit, ty)
+            }
+            _ if self.converts_times
+                && *ty == SqlType::Any
+                && let Some(unit) = self.next_unit() =>
+            {
+                let time = self.clone().time(unit, &time_type(unit));
+                let number = self.value(&SqlType::BigInt);
+                time.or(number)
             }
             _ => match (self.reader.word().map_err(explain)?, ty) {
                 (b"null", _) => Ok(Value::Null),
@@ -314,6 +325,17 @@ impl<'a> Parser<'a> {
             }
             _ => None,
         })
+    }
+}
+
+/// The type of SQL that is nearest to numbers in `unit`.
+pub fn time_type(unit: TimeType) -> SqlType {
+    if unit.is_time_of_day {
+        SqlType::Time
+    } else if unit.millis_of(1) == Some(DAY_MS) {
+        SqlType::Date
+    } else {
+        SqlType::Timestamp
     }
 }
 

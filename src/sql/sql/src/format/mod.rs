@@ -1,6 +1,7 @@
 //! The formats of keys and values: which columns fit them, and how they are read and written. Pure.
 
 mod avro;
+pub mod filtering;
 mod inference;
 pub mod json_read;
 mod json_schema;
@@ -277,7 +278,14 @@ fn message(
 
 /// The SQL type of the records of `schema`. `name` selects a Protobuf message.
 pub fn infer(schema: &Schema, name: Option<&str>, case: NameCase) -> Result<SqlType> {
-    let inference = &mut inference::Inference::new(case);
+    infer_with(schema, name, &mut inference::Inference::new(case))
+}
+
+fn infer_with(
+    schema: &Schema,
+    name: Option<&str>,
+    inference: &mut inference::Inference,
+) -> Result<SqlType> {
     let ty = if let Some(avro) = schema.avro() {
         avro::sql_type(&avro, inference)
     } else if schema.format() == milena_schema::Format::Json {

@@ -50,7 +50,6 @@ pub fn decode(
 
 /// A key or value without a schema as text for people, with the name of its format.
 pub fn as_text(bytes: &[u8]) -> (&'static str, String) {
-    let is_binary = |character: char| character.is_control() && !character.is_whitespace();
     if let Ok(text) = str::from_utf8(bytes)
         && !text.contains(is_binary)
     {
@@ -219,8 +218,32 @@ pub(super) fn untyped(bytes: &[u8], known: &KnownSchemas) -> Result<Value, Unrea
         }
     }
 
-    Ok(match as_text(bytes) {
-        ("KAFKA_STRING" | "JSON" | "BYTES", text) => Value::string(text),
-        (_, json) => Parser::new(json.as_bytes()).value(&SqlType::Any)?,
-    })
+    Ok(plain_value(bytes))
+}
+
+/// A key, value or header without a schema. Binary data of 4 or 8 bytes is a number. Text stays as
+/// it is, also with control characters. Other bytes are written with escapes such as `\xff`.
+pub fn plain_value(bytes: &[u8]) -> Value {
+    let text = str::from_utf8(bytes)
+        .ok()
+        .filter(|text| !text.contains('\0'));
+    let may_be_number = || text.is_none_or(|text| text.contains(is_binary));
+
+    if let Ok(four) = bytes.try_into()
+        && may_be_number()
+    {
+        Value::BigInt(i32::from_be_bytes(four).into())
+    } else if let Ok(eight) = bytes.try_into()
+        && may_be_number()
+    {
+        Value::BigInt(i64::from_be_bytes(eight))
+    } else if let Some(text) = text {
+        Value::string(text)
+    } else {
+        Value::string(bytes.escape_ascii().to_string())
+    }
+}
+
+fn is_binary(character: char) -> bool {
+    character.is_control() && !character.is_whitespace()
 }

@@ -9,11 +9,11 @@ use std::borrow::Cow;
 use milena_client::registry::RecordPart;
 use milena_client::{Header, TopicName};
 use milena_schema::avro::TimeType;
-use milena_schema::{Form, SchemaId};
+use milena_schema::{Form, Schema, SchemaId};
 use milena_sql_core::Value;
 
 use super::json_read::{BytesAs, Parser, Wanted};
-use super::reader::untyped;
+use super::reader::{plain_value, untyped};
 use super::{Format, KnownSchemas, Unread};
 
 /// The schema id of a value, and its bytes without that. No registry gives out the id 0.
@@ -44,7 +44,7 @@ pub struct TopicReader {
 }
 
 /// A value as JSON.
-struct Decoded<'a> {
+pub(super) struct Decoded<'a> {
     json: Cow<'a, [u8]>,
     bytes_as: BytesAs,
     times: Vec<(usize, TimeType)>,
@@ -53,7 +53,7 @@ struct Decoded<'a> {
 }
 
 impl<'a> Decoded<'a> {
-    fn plain(json: Cow<'a, [u8]>) -> Decoded<'a> {
+    pub fn plain(json: Cow<'a, [u8]>) -> Decoded<'a> {
         Decoded {
             json,
             bytes_as: BytesAs::Base64,
@@ -63,7 +63,29 @@ impl<'a> Decoded<'a> {
     }
 
     #[inline]
-    fn parser(&self) -> Parser<'_> {
+    pub fn with_schema(
+        schema: &Schema,
+        payload: Cow<'a, [u8]>,
+        form: Form,
+    ) -> Result<Decoded<'a>, Unread> {
+        let format = Format::of_schema(schema);
+        if format == Format::JsonSr {
+            return Ok(Decoded::plain(payload));
+        }
+
+        let decoded = schema
+            .decode_as(&payload, form)
+            .map_err(|error| Unread::Invalid(error.to_string().into()))?;
+        Ok(Decoded {
+            json: Cow::Owned(decoded.json.into_bytes()),
+            bytes_as: BytesAs::of(format),
+            times: decoded.times,
+            warning: decoded.warning,
+        })
+    }
+
+    #[inline]
+    pub fn parser(&self) -> Parser<'_> {
         Parser::with_bytes_as(&self.json, self.bytes_as).with_times(&self.times)
     }
 }
@@ -98,7 +120,7 @@ impl TopicReader {
             && let Some(slot) = self.whole_value
         {
             row[slot] = match untyped(value, known) {
-                Err(Unread::Invalid(_)) => as_string(value),
+                Err(Unread::Invalid(_)) => plain_value(value),
                 read => read?,
             };
             return Ok(problem);
@@ -106,8 +128,8 @@ impl TopicReader {
 
         if let Some(slot) = self.whole_value {
             row[slot] = match self.decode(value, headers, known, Form::Lossless) {
-                Ok(decoded) => as_string(&decoded.json),
-                Err(Unread::Invalid(_)) => as_string(value),
+                Ok(decoded) => plain_value(&decoded.json),
+                Err(Unread::Invalid(_)) => plain_value(value),
                 Err(unknown_schema) => return Err(unknown_schema),
             };
         }
@@ -164,20 +186,7 @@ impl TopicReader {
         let schema = schema
             .as_ref()
             .map_err(|why| Unread::Invalid(why.clone()))?;
-        let format = Format::of_schema(schema);
-        if format == Format::JsonSr {
-            return Ok(Decoded::plain(payload));
-        }
-
-        let decoded = schema
-            .decode_as(&payload, form)
-            .map_err(|error| Unread::Invalid(error.to_string().into()))?;
-        Ok(Decoded {
-            json: Cow::Owned(decoded.json.into_bytes()),
-            bytes_as: BytesAs::of(format),
-            times: decoded.times,
-            warning: decoded.warning,
-        })
+        Decoded::with_schema(schema, payload, form)
     }
 
     #[inline]
@@ -206,12 +215,4 @@ fn unparsed(why: &str) -> Box<str> {
 
 fn partly_parsed(why: &str) -> Box<str> {
     format!("has a field that does not parse (ROWVAL shows it): {why}").into()
-}
-
-/// Text as it is. Other bytes are written with escapes such as `\xff`.
-fn as_string(bytes: &[u8]) -> Value {
-    match str::from_utf8(bytes) {
-        Ok(text) => Value::string(text),
-        Err(_) => Value::string(bytes.escape_ascii().to_string()),
-    }
 }
