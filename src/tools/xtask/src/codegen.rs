@@ -3,6 +3,7 @@
 
 mod document;
 mod field;
+mod field_lists;
 mod message;
 mod pair;
 mod shape;
@@ -17,7 +18,8 @@ use std::process::Command;
 use milena_definitions::Message;
 use text::snake_case;
 
-/// Writes or compares `src/protocol/wire/src/generated` and `docs/reference/protocol.md`.
+/// Writes or compares `src/protocol/wire/src/generated`, `docs/reference/protocol.md`, and the
+/// lists of fields for searches.
 pub fn run(root: &Path, check: bool) -> Result<(), String> {
     let wire = root.join("src/protocol/wire");
     let messages = read_definitions(&wire.join("schema"))?;
@@ -25,9 +27,22 @@ pub fn run(root: &Path, check: bool) -> Result<(), String> {
     let target = wire.join("src/generated");
     let present = read_tree(&target)?;
 
-    let table = document::protocol(root, &messages)?;
-    let table_path = root.join("docs/reference/protocol.md");
-    let table_is_stale = fs::read_to_string(&table_path).ok().as_ref() != Some(&table);
+    for (name, text) in [
+        (
+            "docs/reference/protocol.md",
+            document::protocol(root, &messages)?,
+        ),
+        (field_lists::PATH, field_lists::file(&messages)),
+    ] {
+        let path = root.join(name);
+        if fs::read_to_string(&path).is_ok_and(|present| present == text) {
+            continue;
+        }
+        if check {
+            return Err(format!("{name} is out of date: run `cargo xtask codegen`"));
+        }
+        write(&path, &text)?;
+    }
 
     // Stale files are no longer generated, are missing, or differ.
     let mut stale: Vec<&PathBuf> = present
@@ -38,13 +53,6 @@ pub fn run(root: &Path, check: bool) -> Result<(), String> {
         if present.get(path) != Some(text) {
             stale.push(path);
         }
-    }
-
-    if check && table_is_stale {
-        return Err(format!(
-            "{} is out of date: run `cargo xtask codegen`",
-            table_path.display()
-        ));
     }
 
     if check {
@@ -65,10 +73,6 @@ pub fn run(root: &Path, check: bool) -> Result<(), String> {
             Some(text) => write(&target.join(path), text)?,
             None => fs::remove_file(target.join(path)).map_err(|error| error.to_string())?,
         }
-    }
-
-    if table_is_stale {
-        write(&table_path, &table)?;
     }
 
     println!(

@@ -112,7 +112,7 @@ fn decode(out: &mut String, name: &str, topic: &str, keys: &[&Message]) {
 }
 
 /// The name of the record whose key is `key`.
-fn record_name(key: &Message) -> String {
+pub fn record_name(key: &Message) -> String {
     key.name.trim_end_matches("Key").to_owned()
 }
 

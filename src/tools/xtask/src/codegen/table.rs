@@ -188,7 +188,7 @@ pub fn record_enum(name: &str, what: &str, records: &[&Message]) -> String {
 
 /// The enum's name for a record: `TopicRecord` is `MetadataRecord::Topic`. The prefix `Remote` of
 /// tiered storage's records is omitted.
-fn variant(name: &str, record: &Message) -> String {
+pub fn variant(name: &str, record: &Message) -> String {
     let short = record.name.trim_end_matches("Record");
     if name == "MetadataRecord" {
         short.to_owned()

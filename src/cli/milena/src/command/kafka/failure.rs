@@ -101,11 +101,15 @@ fn exception(code: ErrorCode) -> String {
         ErrorCode::NonEmptyGroup => "GroupNotEmpty".to_owned(),
         ErrorCode::InvalidConfig => "InvalidConfiguration".to_owned(),
         ErrorCode::RequestTimedOut => "Timeout".to_owned(),
-        _ => format!("{code:?}")
-            .trim_end_matches("Failed")
-            .trim_end_matches("Exception")
-            .trim_end_matches("Error")
-            .to_owned(),
+        _ => {
+            let name = code
+                .name()
+                .trim_end_matches("_FAILED")
+                .trim_end_matches("_EXCEPTION")
+                .trim_end_matches("_ERROR");
+            let capitalised = |word: &str| word[..1].to_owned() + &word[1..].to_ascii_lowercase();
+            name.split('_').map(capitalised).collect()
+        }
     }
 }
 
