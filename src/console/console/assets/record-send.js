@@ -37,8 +37,7 @@ export function sendAgainButton(page, position, record) {
   return changeButton(page, "Send again", "produce", () => {
     const { letter } = record;
     const topic = el("input", { required: true, spellcheck: "false", value: letter?.topic ?? position.name });
-    const origin = letter?.topic && record.headers.findLast(({ name }) => name === `${letter.header_prefix}partition`);
-    const partition = el("input", { type: "number", min: 0, placeholder: "automatic", value: origin?.value?.text });
+    const partition = el("input", { type: "number", min: 0, placeholder: "automatic", value: letter?.topic && letter.partition });
     const key = new PartEditor("Key", topic.value, lines("", 1)).startFrom(record.key);
     const value = new PartEditor("Value", topic.value, lines("")).startFrom(record.value);
     const newHeaders = lines("source=console", 1);

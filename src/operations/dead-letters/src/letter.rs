@@ -3,22 +3,97 @@
 use milena_client::{Header, Record};
 use milena_types::{Offset, PartitionIndex, TopicName};
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Writer {
-    /// Its letters have the key, the value and the headers of the record (KIP-298).
-    Connect,
-    /// Its letters have the key and the value, and may lack the headers (KIP-1034).
-    Streams,
-    /// Its letters lack the headers, and by default the key and the value too (KIP-1191).
-    ShareGroup,
+/// A program that writes letters, by the names of its headers.
+struct Writer {
+    /// How all names start.
+    prefix: &'static str,
+    /// What stands between that and `topic`, `partition` or `offset`.
+    origin: &'static str,
+    /// The whole name of the header with the reason.
+    reason: &'static str,
+    /// Whether partition and offset are big-endian numbers, and not digits.
+    has_binary_numbers: bool,
+    /// Whether its letters have the key, the value and the headers of the record.
+    copies_all: bool,
 }
 
-/// Each writer with the start of its headers' names, and the header that has the reason.
-const WRITERS: [(Writer, &str, &str); 3] = [
-    (Writer::Connect, "__connect.errors.", "exception.message"),
-    (Writer::Streams, "__streams.errors.", "message"),
-    (Writer::ShareGroup, "__dlq.errors.", "message"),
+/// KIP-298.
+const CONNECT: Writer = Writer {
+    prefix: "__connect.errors.",
+    origin: "",
+    reason: "__connect.errors.exception.message",
+    has_binary_numbers: false,
+    copies_all: true,
+};
+/// Its letters may lack the headers (KIP-1034).
+const STREAMS: Writer = Writer {
+    prefix: "__streams.errors.",
+    reason: "__streams.errors.message",
+    copies_all: false,
+    ..CONNECT
+};
+/// Its letters lack the headers, and by default the key and the value too (KIP-1191).
+const SHARE_GROUP: Writer = Writer {
+    prefix: "__dlq.errors.",
+    reason: "__dlq.errors.message",
+    ..STREAMS
+};
+const SPRING: Writer = Writer {
+    prefix: "kafka_dlt-",
+    origin: "original-",
+    reason: "kafka_dlt-exception-message",
+    has_binary_numbers: true,
+    copies_all: true,
+};
+const SPRING_RETRY_TOPICS: Writer = Writer {
+    prefix: "kafka_original-",
+    origin: "",
+    reason: "kafka_exception-message",
+    ..SPRING
+};
+const SPRING_CLOUD_STREAM: Writer = Writer {
+    prefix: "x-original-",
+    origin: "",
+    reason: "x-exception-message",
+    ..SPRING
+};
+const QUARKUS: Writer = Writer {
+    prefix: "dead-letter-",
+    reason: "dead-letter-reason",
+    ..CONNECT
+};
+
+const WRITERS: [Writer; 7] = [
+    CONNECT,
+    STREAMS,
+    SHARE_GROUP,
+    SPRING,
+    SPRING_RETRY_TOPICS,
+    SPRING_CLOUD_STREAM,
+    QUARKUS,
 ];
+
+impl Writer {
+    /// Kafka reserves names with two underscores. Of others, such as `x-original-host`, the prefix
+    /// proves nothing.
+    fn is_shown_by(&self, header: &Header) -> bool {
+        let Some(rest) = header.key.strip_prefix(self.prefix.as_bytes()) else {
+            return false;
+        };
+        self.prefix.starts_with("__") || rest.strip_prefix(self.origin.as_bytes()) == Some(b"topic")
+    }
+
+    fn number(&self, bytes: &[u8]) -> Option<i64> {
+        // Programs that only borrow Spring's names write digits.
+        if !self.has_binary_numbers || bytes.iter().all(u8::is_ascii_digit) {
+            return str::from_utf8(bytes).ok()?.parse().ok();
+        }
+        match bytes.try_into() {
+            Ok(four) => Some(i32::from_be_bytes(four).into()),
+            Err(_) => bytes.try_into().ok().map(i64::from_be_bytes),
+        }
+    }
+}
 
 /// Where a dead letter comes from. Anyone who may write to its topic can have made this up.
 pub struct Letter {
@@ -28,8 +103,10 @@ pub struct Letter {
     pub reason: Option<String>,
     /// How the names of the writer's headers start.
     pub header_prefix: &'static str,
-    pub(crate) position: Option<(PartitionIndex, Offset)>,
-    pub(crate) writer: Writer,
+    /// Where the record was in its topic.
+    pub position: Option<(PartitionIndex, Offset)>,
+    /// Whether it has the key, the value and the headers of the record.
+    pub(crate) is_whole: bool,
     /// The headers that the writer has not added.
     pub(crate) headers: Vec<Header>,
 }
@@ -38,19 +115,21 @@ impl Letter {
     /// `None` if `record` lacks the headers of a dead letter.
     pub fn of(record: &Record) -> Option<Letter> {
         // A letter can itself be given up. The last headers are then those of the last failure.
-        let (writer, prefix, reason) = record.headers.iter().rev().find_map(|header| {
-            WRITERS
-                .into_iter()
-                .find(|(_, prefix, _)| header.key.starts_with(prefix.as_bytes()))
-        })?;
+        let writer = record
+            .headers
+            .iter()
+            .rev()
+            .find_map(|header| WRITERS.iter().find(|writer| writer.is_shown_by(header)))?;
+        let prefix = writer.prefix;
 
-        let text = |name: &str| {
-            let name = format!("{prefix}{name}");
+        let value = |name: &str| {
             let header = record.headers.iter().rfind(|header| header.key == name)?;
-            str::from_utf8(header.value.as_deref()?).ok()
+            header.value.as_deref()
         };
-        let partition = text("partition").and_then(|digits| digits.parse().ok());
-        let offset = text("offset").and_then(|digits| digits.parse().ok());
+        let origin = |what: &str| value(&format!("{prefix}{}{what}", writer.origin));
+        let partition =
+            origin("partition").and_then(|bytes| i32::try_from(writer.number(bytes)?).ok());
+        let offset = origin("offset").and_then(|bytes| writer.number(bytes));
         let position = match (partition, offset) {
             (Some(partition @ 0..), Some(offset @ 0..)) => {
                 Some((PartitionIndex(partition), Offset(offset)))
@@ -62,11 +141,11 @@ impl Letter {
         headers.retain(|header| !header.key.starts_with(prefix.as_bytes()));
 
         Some(Letter {
-            topic: text("topic").and_then(|name| TopicName::new(name).ok()),
-            reason: text(reason).map(str::to_owned),
+            topic: origin("topic").and_then(|name| TopicName::new(str::from_utf8(name).ok()?).ok()),
+            reason: value(writer.reason).map(|text| String::from_utf8_lossy(text).into_owned()),
             header_prefix: prefix,
             position,
-            writer,
+            is_whole: writer.copies_all,
             headers,
         })
     }

@@ -7,7 +7,7 @@ use milena_client::{Client, ClientError, Header, ProducerRecord, Record};
 use milena_runtime::BoxFuture;
 use milena_types::{ErrorCode, Offset, TopicName, TopicPartition};
 
-use crate::letter::{Letter, Writer};
+use crate::letter::Letter;
 use crate::waiting::{Waiting, fetch};
 
 /// A plan is kept in memory, so it ends at the first of these.
@@ -55,6 +55,8 @@ pub struct Tally {
     pub records: BTreeMap<TopicName, usize>,
     /// How many letters, and the position of the first.
     remarks: BTreeMap<Remark, (usize, String)>,
+    /// How many records go to the fallback although their letters name a topic, by both topics.
+    redirected: BTreeMap<(TopicName, TopicName), usize>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -70,6 +72,11 @@ impl Tally {
     /// Clauses about the letters that do not go back whole, and about the effect of the others.
     pub fn warnings(&self) -> Vec<String> {
         let mut warnings = Vec::new();
+        for ((named, fallback), count) in &self.redirected {
+            warnings.push(format!(
+                "letters of {named}, which cannot take them, go to {fallback} instead: {count}"
+            ));
+        }
         for (remark, (count, first)) in &self.remarks {
             let counted = |what| format!("{what}: {count}, first at {first}");
             warnings.push(match remark {
@@ -226,6 +233,14 @@ impl Planner<'_> {
             return Ok(Some(Remark::Unaddressed));
         };
 
+        if let Some(named) = named.filter(|named| **named != topic) {
+            *self
+                .tally
+                .redirected
+                .entry((named.clone(), topic.clone()))
+                .or_default() += 1;
+        }
+
         // Partition and offset mean nothing in another topic.
         let position = letter
             .as_ref()
@@ -240,7 +255,7 @@ impl Planner<'_> {
         let mut remark = None;
         if let Some(letter) = letter {
             record.headers = letter.headers;
-            if letter.writer != Writer::Connect {
+            if !letter.is_whole {
                 match self.original(position.as_ref()).await? {
                     Some(original) if is_letter_of(&record, &original) => record = original,
                     // An empty letter would arrive as a tombstone.

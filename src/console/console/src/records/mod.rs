@@ -166,6 +166,9 @@ pub async fn one(call: &Call<'_>) -> Result<Response> {
             if let Some(letter) = Letter::of(&record) {
                 let topic = letter.topic.as_ref().map(TopicName::as_str);
                 json["letter"] = json!({ "topic": topic, "header_prefix": letter.header_prefix });
+                if let Some((partition, _)) = letter.position {
+                    json["letter"]["partition"] = partition.get().into();
+                }
             }
             if !decoder.warnings.is_empty() {
                 json["warning"] = decoder.warnings.join(" ").into();

@@ -16,8 +16,9 @@ Examples:
   milena topic send-back dlq.jobs                  only shows what would be sent
   milena topic send-back dlq.jobs --execute
 
-It reads the letters of Connect, Streams and share groups. They stay in their topic, and the group
-milena-dead-letters remembers which were sent. Every group of a topic reads the records again.")]
+It reads the letters of Connect, Streams, share groups, Spring and Quarkus. They stay in their
+topic, and the group milena-dead-letters remembers which were sent. Every group of a topic reads the
+records again.")]
 pub struct SendBack {
     /// The dead-letter topic
     name: String,
