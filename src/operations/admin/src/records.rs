@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use milena_client::{Client, ClientError};
+use milena_client::{Client, ClientError, ConfigSetting};
 pub use milena_config::DELETION_PROTECTION;
 use milena_types::{ErrorCode, NodeId, Offset, TopicPartition};
 use milena_wire::Str;
@@ -15,9 +15,25 @@ use crate::reply::{check, only};
 /// Why a leader refuses an offset.
 pub const PAST_THE_END: &str = "the offset is past the end, which milena topic offsets shows";
 /// Why a leader refuses a topic. Its reply has no message that tells the reasons apart.
-const FORBIDDEN_BY_TOPIC: &str = "records can be deleted only if the topic's cleanup.policy \
+pub const FORBIDDEN_BY_TOPIC: &str = "records can be deleted only if the topic's cleanup.policy \
                                   includes delete, milena.deletion.protection is off, and it is \
                                   not a mirror's copy";
+
+/// Whether brokers refuse to delete a topic with these settings, and its records.
+pub fn is_protected(settings: &[ConfigSetting]) -> bool {
+    has(settings, DELETION_PROTECTION, "true")
+}
+
+/// Whether only compaction removes the records of a topic with these settings.
+pub fn is_only_compacted(settings: &[ConfigSetting]) -> bool {
+    has(settings, "cleanup.policy", "compact")
+}
+
+fn has(settings: &[ConfigSetting], key: &str, wanted: &str) -> bool {
+    let setting = settings.iter().find(|setting| setting.name == key);
+    let value = setting.and_then(|setting| setting.value.as_deref());
+    value.is_some_and(|value| value.trim().eq_ignore_ascii_case(wanted))
+}
 
 /// Compacted records and transaction markers count too, as in a lag.
 pub fn in_words(offsets: &Range<Offset>) -> String {

@@ -4,8 +4,10 @@
 //! each partition, and [`commit`] stores the result. The caller chooses the partitions, and shows
 //! the plan before the last step.
 
+mod effect;
 mod requests;
 mod target;
 
+pub use effect::Effect;
 pub use requests::{commit, look_up};
 pub use target::{Adjustment, LogOffsets, NewOffset, NothingToShift, Target, new_offset};

@@ -83,21 +83,11 @@ impl Deletable {
             info,
             settings,
         };
-        if topic
-            .setting(DELETION_PROTECTION)
-            .eq_ignore_ascii_case("true")
-        {
+        if records::is_protected(&topic.settings) {
             let message = format!("The topic is protected by {DELETION_PROTECTION}.");
             return Err(Error::new(StatusCode::CONFLICT, message));
         }
         Ok(topic)
-    }
-
-    fn setting(&self, key: &str) -> &str {
-        let found = self.settings.iter().find(|setting| setting.name == key);
-        found
-            .and_then(|setting| setting.value.as_deref())
-            .unwrap_or_default()
     }
 
     fn partitions(&self) -> BTreeSet<TopicPartition> {
@@ -199,7 +189,7 @@ pub async fn topic(call: &Call<'_>, body: Topic, applies: bool) -> Result<Report
 pub async fn records(call: &Call<'_>, body: Records, applies: bool) -> Result<Report> {
     let position = Position::parse(&body.before)?;
     let topic = Deletable::find(call, &body.name).await?;
-    if topic.setting("cleanup.policy").trim() == "compact" {
+    if records::is_only_compacted(&topic.settings) {
         return Err(Error::invalid(
             "Records can be deleted only if the topic's cleanup.policy includes delete.",
         ));
@@ -317,16 +307,21 @@ pub async fn group(call: &Call<'_>, body: Group, applies: bool) -> Result<Report
         .map(|partition| partition.topic.clone())
         .collect();
     let visible = permissions::visible_topics(&call.caller, topics).await?;
+    let mut unread: u64 = 0;
     for (partition, state) in &found.partitions {
         if let Some(committed) = &state.committed
             && visible.contains(&partition.topic)
         {
+            unread = unread.saturating_add(state.records().unwrap_or(0));
             report.row(
                 &partition.to_string(),
                 Some(committed.offset.to_string()),
                 None,
             );
         }
+    }
+    if unread > 0 {
+        report.warn(format!("Up to {unread} records still wait for the group."));
     }
     if !applies {
         return Ok(report);

@@ -3,10 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use milena_access::{Need, Operation};
-use milena_client::{GroupLag, GroupType, Lag};
+use milena_admin::records::in_words;
+use milena_client::{GroupLag, GroupType, Lag, OffsetSpec};
 use milena_dead_letters::first_record;
 use milena_http::StatusCode;
-use milena_types::{Offset, PartitionIndex, TopicName, TopicPartition};
+use milena_offsets::Effect;
+use milena_types::{Isolation, Offset, PartitionIndex, TopicName, TopicPartition};
 use serde::Deserialize;
 use serde_json::json;
 
@@ -16,6 +18,7 @@ use crate::call::{Call, valid_name};
 use crate::error::{Error, Result};
 use crate::permissions;
 use crate::position::Position;
+use crate::records::sentence;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -71,9 +74,7 @@ pub async fn reset(call: &Call<'_>, body: Reset, applies: bool) -> Result<Report
 
     let mut report = Report::new(format!("Reset the group {name}{scope} to {}.", body.to));
     let mut offsets = BTreeMap::new();
-    let mut lost: i64 = 0;
-    let mut skipped: i64 = 0;
-    let mut repeated: i64 = 0;
+    let mut effect = Effect::default();
     for (partition, log) in position.locate(call.client(), &partitions).await? {
         let mut log = log?;
         if let Some(previewed) = &body.previewed {
@@ -88,10 +89,7 @@ pub async fn reset(call: &Call<'_>, body: Reset, applies: bool) -> Result<Report
         let before = state.and_then(|state| Some(state.committed.as_ref()?.offset));
 
         if let Some(before) = before {
-            let distance = log.offset.since(before.clamp(log.start, log.end));
-            lost = lost.saturating_add(log.start.since(before.max(Offset::ZERO).min(log.start)));
-            skipped = skipped.saturating_add(distance.max(0));
-            repeated = repeated.saturating_sub(distance.min(0));
+            effect.add(&(log.start..log.end), before, log.offset);
         }
 
         let before = before.map(|offset| offset.to_string());
@@ -111,17 +109,9 @@ pub async fn reset(call: &Call<'_>, body: Reset, applies: bool) -> Result<Report
             "Where a log has no offset {wanted}, its nearest end is taken."
         ));
     }
-    if lost > 0 {
-        report.warn(format!(
-            "Up to {lost} records were deleted before the group read them."
-        ));
-    }
-    if skipped > 0 {
-        report.warn(format!("The group skips up to {skipped} records."));
-    }
-    if repeated > 0 {
-        report.warn(format!("The group reads up to {repeated} records again."));
-    }
+    report
+        .warnings
+        .extend(effect.clauses().into_iter().map(sentence));
 
     if applies {
         commit(call, name, found.group.group_type, &offsets).await?;
@@ -175,8 +165,25 @@ pub async fn skip(call: &Call<'_>, body: Skip, applies: bool) -> Result<Report> 
         committed.map(|offset| offset.to_string()),
         Some(next.to_string()),
     );
-    if from > committed.unwrap_or(Offset::ZERO) {
-        report.warn("The group also skips all records before it that it has not committed.");
+
+    let log_start = call.client().list_offsets(
+        &partition.topic,
+        partition.partition,
+        OffsetSpec::Earliest,
+        Isolation::ReadUncommitted,
+    );
+    let first_unread = log_start
+        .await?
+        .offset
+        .max(committed.unwrap_or(Offset::ZERO));
+    if first_unread < from {
+        let others = in_words(&(first_unread..from));
+        report.summary += &format!(" This also skips up to {others} before it.");
+        report.warn(format!(
+            "The group has not committed {others}. Unless its consumer has processed them, they are \
+             lost to it. To keep them, let it commit up to this record first, for example with \
+             max.poll.records=1."
+        ));
     }
     if skipped > from {
         report.warn(format!(

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use milena_access::{Need, Operation};
 use milena_admin::reply::{check, only};
 use milena_client::{Configured, RpcClient};
-use milena_types::TopicName;
+use milena_types::{Timestamp, TopicName, TopicPartition};
 use milena_wire::Str;
 use milena_wire::messages::create_partitions_request::{
     CreatePartitionsRequest, CreatePartitionsTopic,
@@ -22,6 +22,7 @@ use serde::Deserialize;
 use super::report::Report;
 use crate::call::Call;
 use crate::error::{Error, Result};
+use crate::position::Position;
 
 pub const TIMEOUT_MS: i32 = 4000;
 
@@ -161,7 +162,50 @@ async fn report_settings(
         }
         report.row(key, before, after.clone());
     }
+
+    // The default that replaces a removed setting is not known here.
+    let new_value = |key: &str| match settings.get(key) {
+        Some(value) => value.as_deref(),
+        None => current
+            .iter()
+            .find(|setting| setting.name == key)?
+            .value
+            .as_deref(),
+    };
+    if (settings.contains_key("retention.ms") || settings.contains_key("cleanup.policy"))
+        && new_value("cleanup.policy").is_none_or(|policy| policy.contains("delete"))
+        && let Some(Ok(retention @ 0..)) = new_value("retention.ms").map(str::parse::<i64>)
+    {
+        report.warn(match count_older(call, topic, retention).await {
+            Ok(0) => "No record is older than retention.ms now.".to_owned(),
+            Ok(count) => format!("Up to {count} records are older than retention.ms now."),
+            Err(error) => format!("The expired records cannot be counted: {}", error.message),
+        });
+    }
     Ok(())
+}
+
+async fn count_older(call: &Call<'_>, topic: &TopicName, age_ms: i64) -> Result<i64> {
+    let indexes = call.describe_topic(topic).await?.partitions.into_keys();
+    let partitions = indexes
+        .map(|partition| TopicPartition {
+            topic: topic.clone(),
+            partition,
+        })
+        .collect();
+    let now = call.client().runtime().clock.wall();
+    let oldest_kept = Position::Time(Timestamp(now.get().saturating_sub(age_ms).max(0)));
+
+    let mut count: i64 = 0;
+    for log in oldest_kept
+        .locate(call.client(), &partitions)
+        .await?
+        .into_values()
+    {
+        let log = log?;
+        count = count.saturating_add(log.offset.since(log.start));
+    }
+    Ok(count)
 }
 
 async fn alter_settings(

@@ -3,11 +3,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read;
+use std::ops::Range;
 use std::time::Duration;
 
 use clap::{ArgGroup, Args};
 use milena_client::{Client, GroupFilter, GroupState, GroupType};
-use milena_offsets::{Adjustment, NewOffset, Target, new_offset};
+use milena_offsets::{Adjustment, Effect, NewOffset, Target, new_offset};
 use milena_runtime::Runtime;
 use milena_terminal::input::ambiguity::check_distant_offset;
 use milena_terminal::input::position::{Moment, parse_target};
@@ -81,6 +82,8 @@ pub struct Reset {
 struct Change {
     before: Option<Offset>,
     after: NewOffset,
+    /// The offsets that the log has.
+    stored: Range<Offset>,
 }
 
 /// The current offsets of a group. A share group may have a partition without an offset.
@@ -120,6 +123,7 @@ pub async fn run(runtime: &Runtime, reset: Reset) -> Result<(), Problem> {
     }
 
     if is_printed && !reset.json {
+        print_effects(&plan);
         output::problem("nothing was changed: use --execute to commit these offsets");
     }
 
@@ -387,7 +391,14 @@ async fn plan(
                     if let Some(Adjustment::AfterEnd(offset)) = after.adjustment {
                         check_distant_offset(offset.get())?;
                     }
-                    changes.insert(partition, Change { before, after });
+                    changes.insert(
+                        partition,
+                        Change {
+                            before,
+                            after,
+                            stored: log.start..log.end,
+                        },
+                    );
                 }
                 Err(error)
                     if may_skip && error.code() == Some(ErrorCode::UnknownTopicOrPartition) =>
@@ -402,6 +413,20 @@ async fn plan(
     }
 
     Ok(plan)
+}
+
+fn print_effects(plan: &Plan) {
+    for (group, changes) in plan {
+        let mut effect = Effect::default();
+        for change in changes.values() {
+            if let Some(before) = change.before {
+                effect.add(&change.stored, before, change.after.offset);
+            }
+        }
+        for clause in effect.clauses() {
+            output::problem(format_args!("{group}: {clause}"));
+        }
+    }
 }
 
 fn note(adjustment: Adjustment) -> String {

@@ -7,7 +7,10 @@ mod send_back;
 mod tiered;
 mod trim;
 
+use std::time::Duration;
+
 use clap::{Args, Subcommand};
+use milena_admin::records::{DELETION_PROTECTION, is_protected};
 use milena_client::{Client, Cluster, Configured, NewTopic, TopicInfo};
 use milena_host::Host;
 use milena_terminal::{Problem, output};
@@ -19,6 +22,9 @@ use super::dry_run::DryRun;
 use super::moves::{self, Pace};
 use super::partitions::{self, topic_names};
 use super::{Bootstrap, settings};
+
+/// How long a preview waits for the leaders of a topic.
+const COUNT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How long a broker may take for a change.
 const CHANGE_MS: i32 = 10_000;
@@ -292,11 +298,7 @@ async fn delete(client: &Client, names: &[TopicName], dry_run: DryRun) -> Result
         // As below, a missing topic does not save the others.
         let mut outcome = Ok(());
         for name in names {
-            let found = partitions::describe(client, std::slice::from_ref(name)).await;
-            if found.is_ok() {
-                output::line(format_args!("would delete {name}"));
-            }
-            outcome = outcome.and(found.map(drop));
+            outcome = outcome.and(preview_deletion(client, name).await);
         }
         return outcome;
     }
@@ -318,6 +320,29 @@ async fn delete(client: &Client, names: &[TopicName], dry_run: DryRun) -> Result
         }
     }
     first_error.map_or(Ok(()), Err)
+}
+
+async fn preview_deletion(client: &Client, name: &TopicName) -> Result<(), Problem> {
+    let cluster = partitions::describe(client, std::slice::from_ref(name)).await?;
+    let settings = client.settings(Configured::Topic(name.as_str())).await;
+    if settings.is_ok_and(|settings| is_protected(&settings)) {
+        return Err(format!("{name} is protected by {DELETION_PROTECTION}"));
+    }
+    output::line(format_args!("would delete {name}"));
+
+    // A topic whose leaders are gone can be deleted, too.
+    let all = partitions::select(&cluster, None)?.into_iter().collect();
+    let counting = milena_dead_letters::stored(client, &all);
+    if let Ok(Ok(logs)) = client.runtime().timeout(COUNT_TIMEOUT, counting).await {
+        let records = logs
+            .values()
+            .map(|log| log.end.since(log.start))
+            .fold(0, i64::saturating_add);
+        output::progress(format_args!("{name} holds up to {records} records"));
+    } else {
+        output::progress(format_args!("the records of {name} could not be counted"));
+    }
+    Ok(())
 }
 
 fn list(cluster: &Cluster, json: bool) {

@@ -3,8 +3,10 @@
 use std::ops::Range;
 
 use clap::Args;
-use milena_admin::records::{PAST_THE_END, delete, in_words};
-use milena_client::{Client, Isolation};
+use milena_admin::records::{
+    FORBIDDEN_BY_TOPIC, PAST_THE_END, delete, in_words, is_only_compacted, is_protected,
+};
+use milena_client::{Client, Configured, Isolation};
 use milena_runtime::Runtime;
 use milena_terminal::input::position::{Moment, Position, parse_position};
 use milena_terminal::input::time::show_time;
@@ -50,6 +52,14 @@ pub async fn run(runtime: &Runtime, options: DeleteRecords) -> Result<(), Proble
             "each of the {} partitions of {topic} has its own offsets; choose one with --partition",
             selected.len()
         ));
+    }
+
+    // In a real run, the leaders check this.
+    if options.dry_run.is_on
+        && let Ok(settings) = client.settings(Configured::Topic(topic.as_str())).await
+        && (is_protected(&settings) || is_only_compacted(&settings))
+    {
+        return Err(format!("{topic}: {FORBIDDEN_BY_TOPIC}"));
     }
 
     // An age is the same time in all partitions.
