@@ -5,6 +5,7 @@
 
 pub mod acls;
 pub mod connectors;
+pub mod keys;
 pub mod quotas;
 pub mod records;
 pub mod reply;

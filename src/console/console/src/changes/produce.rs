@@ -5,9 +5,11 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use milena_access::{Need, Operation};
+use milena_admin::keys::{self, Located};
 use milena_client::registry::{RecordPart, Registry};
 use milena_client::{
     Configured, Header, ProduceError, Producer, ProducerConfig, ProducerRecord, Record,
+    partition_of_key,
 };
 use milena_dead_letters::Letter;
 use milena_records::{Encoder, from_hex};
@@ -21,7 +23,7 @@ use crate::call::Call;
 use crate::companions::Companion;
 use crate::error::{Error, Result};
 use crate::records::{self, Decoder, Outcome, sentence};
-use crate::secrets;
+use crate::{permissions, secrets};
 
 const TIMEOUT: Duration = Duration::from_secs(5);
 /// High enough that the limit of the topic decides.
@@ -118,7 +120,7 @@ pub async fn produce(call: &Call<'_>, body: Produce, applies: bool) -> Result<Re
     if info.is_internal {
         return Err(Error::invalid(format!("Only brokers write to {topic}.")));
     }
-    let partition = body.partition();
+    let mut partition = body.partition();
     if let Some(index) = partition
         && !info.partitions.contains_key(&index)
     {
@@ -138,6 +140,18 @@ pub async fn produce(call: &Call<'_>, body: Produce, applies: bool) -> Result<Re
     )
     .await?;
 
+    let is_compacted = may_be_compacted(call, &topic).await;
+    let is_settled = applies && partition.is_some();
+    if let Some(key) = &record.key
+        && let Ok(partitions @ 2..) = i32::try_from(info.partitions.len())
+        && (is_compacted || record.value.is_none())
+        && !is_settled
+    {
+        let chosen = place_key(call, &topic, partitions, key, partition, &mut report).await?;
+        report.pin("partition", chosen.get().into());
+        partition = Some(chosen);
+    }
+
     // The preview decodes the bytes again, so it shows what consumers will get.
     let mut decoder = Decoder::of(call)?;
     let target = TopicPartition {
@@ -151,7 +165,7 @@ pub async fn produce(call: &Call<'_>, body: Produce, applies: bool) -> Result<Re
     };
     compare(before.as_ref(), &after, &mut report);
 
-    if original.is_some() && may_be_compacted(call, &topic).await {
+    if original.is_some() && is_compacted {
         report.warn(
             "In a compacted topic, the copy replaces a newer value of its key, or brings a deleted \
              key back.",
@@ -202,6 +216,43 @@ pub async fn produce(call: &Call<'_>, body: Produce, applies: bool) -> Result<Re
     report.row("partition", None, Some(index.to_string()));
     report.row("offset", None, delivered.offset.map(|it| it.to_string()));
     Ok(report)
+}
+
+/// The partition for a record that is to replace or delete `key`: the `given` one, or else one in
+/// which the key has a value. Warns of the values that stay.
+async fn place_key(
+    call: &Call<'_>,
+    topic: &TopicName,
+    partitions: i32,
+    key: &Bytes,
+    given: Option<PartitionIndex>,
+    report: &mut Report,
+) -> Result<PartitionIndex> {
+    let mut located = Located::default();
+    if permissions::allows(&call.caller, Need::topic(Operation::Read, topic)).await? {
+        let _turn = call.context.scans.acquire().await;
+        located = keys::locate(call.client(), topic, partitions, &[key.clone()].into()).await;
+    }
+
+    let mut holders = located.holders.remove(key).unwrap_or_default();
+    let hashed = partition_of_key(key, partitions);
+    let holder = holders.get(&hashed).or(holders.first()).copied();
+    let chosen = given.or(holder).unwrap_or(hashed);
+
+    holders.remove(&chosen);
+    if !holders.is_empty() {
+        let others = Vec::from_iter(holders.iter().map(ToString::to_string)).join(", ");
+        report.warn(format!("The key keeps its value in other partitions, which need records of their own: {others}."));
+    }
+    if !located.is_complete {
+        report.warn(
+            "Not all of the topic could be searched for the key. Producers hash keys in different \
+             ways, and a value in another partition stays.",
+        );
+    } else if holder.is_none() {
+        report.warn("This key has no value in the topic now.");
+    }
+    Ok(chosen)
 }
 
 /// A record in one of Connect's topics can create a connector, so it needs what that change needs.

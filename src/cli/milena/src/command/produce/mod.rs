@@ -7,6 +7,7 @@ pub(super) mod input;
 mod options;
 mod record;
 mod target;
+mod tombstones;
 
 use std::collections::VecDeque;
 use std::io::{self, IsTerminal};
@@ -19,6 +20,7 @@ use milena_types::TopicName;
 pub use self::options::Produce;
 use self::record::Records;
 use self::target::Target;
+use self::tombstones::Tombstones;
 use super::contact;
 
 /// The maximum number of unacknowledged records. Above it, reading waits for the oldest one.
@@ -39,7 +41,7 @@ pub async fn run(runtime: &Runtime, produce: Produce) -> Result<(), Problem> {
 
     let client = produce.bootstrap.client(runtime).await?;
     let target = Target::find(&client, &topic, produce.partition).await?;
-    let mut records = Records::new(runtime, &produce, topic).await?;
+    let mut records = Records::new(runtime, &produce, topic.clone()).await?;
     let mut sender = Sender {
         runtime,
         produce: &produce,
@@ -56,6 +58,7 @@ pub async fn run(runtime: &Runtime, produce: Produce) -> Result<(), Problem> {
 
     let mut number = 0;
     let mut without_key = 0u64;
+    let mut tombstones = Tombstones::default();
     loop {
         // A failure is reported when it happens, also while no input comes.
         let items = select! {
@@ -92,11 +95,13 @@ pub async fn run(runtime: &Runtime, produce: Produce) -> Result<(), Problem> {
                 }
             }
 
+            tombstones.note(&record);
             sender.send(number, record).await?;
         }
     }
 
     sender.finish().await?;
+    tombstones.check(&client, &topic, target.partitions()).await;
     let summary = sender.summary();
     match without_key {
         0 => output::problem(summary),

@@ -64,6 +64,11 @@ impl Target {
         Ok(target)
     }
 
+    /// How many partitions the topic had at the start; 0 if that is not known.
+    pub fn partitions(&self) -> i32 {
+        self.last.map_or(0, |last| last.get().saturating_add(1))
+    }
+
     /// Fails if the topic is known to lack `partition`.
     pub fn check(&self, partition: Option<PartitionIndex>) -> Result<(), Problem> {
         match (partition, self.last) {
