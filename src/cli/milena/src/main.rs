@@ -8,6 +8,7 @@
 
 mod allocator;
 mod command;
+mod habits;
 
 use std::process::ExitCode;
 
@@ -28,7 +29,8 @@ fn main() -> ExitCode {
     }
 
     let arguments = input::arguments::reorder(&Cli::command(), arguments);
-    let cli = Cli::parse_from(arguments);
+    let cli = Cli::try_parse_from(&arguments)
+        .unwrap_or_else(|error| habits::with_hint(error, &arguments).exit());
     if matches!(
         cli.command,
         Command::Serve(_) | Command::Backup(_) | Command::BackupServer(_)

@@ -1,8 +1,6 @@
 //! The output of commands: tables for people, JSON for programs, and errors on standard error. Only
 //! this module prints.
 
-#![allow(clippy::disallowed_macros, reason = "the command line prints")]
-
 use std::borrow::Cow;
 use std::fmt::Display;
 use std::io::{self, BufWriter, Write};
@@ -54,7 +52,7 @@ fn has_reader(written: io::Result<()>) -> Result<bool, Problem> {
 
 /// Prints an error message on standard error.
 pub fn problem(text: impl Display) {
-    eprintln!("milena: {}", printable(&text.to_string()));
+    progress(format_args!("milena: {text}"));
 }
 
 /// Tells on standard error how far a long command is. A closed standard error does not end it.

@@ -66,7 +66,7 @@ pub struct Consume {
     partition: Option<i32>,
     /// Share the partitions with the other consumers of this group, and commit what was printed.
     /// --from counts only where the group has not committed an offset yet
-    #[arg(long, short = 'g', conflicts_with = "partition")]
+    #[arg(long, short = 'g', short_alias = 'G', conflicts_with = "partition")]
     group: Option<String>,
     /// How the group assigns partitions
     #[arg(
@@ -114,7 +114,13 @@ pub struct Consume {
     #[arg(long, requires = "last", conflicts_with_all = ["exit", "until"])]
     follow: bool,
     /// Stop after this many records
-    #[arg(long, short = 'n')]
+    #[arg(
+        long,
+        short = 'n',
+        short_alias = 'c',
+        alias = "num",
+        alias = "max-messages"
+    )]
     count: Option<u64>,
     /// Stop at the end of the topic as of now
     #[arg(long, short = 'e')]
@@ -124,10 +130,16 @@ pub struct Consume {
     read_committed: bool,
     /// Print each record as a JSON object: partition, offset, timestamp, key, value, headers,
     /// topic if there are several, and delivery_count with --share
-    #[arg(long)]
+    #[arg(long, short_alias = 'J')]
     json: bool,
     /// Print the key and TEXT before the value; \t is a tab, \xNN any byte
-    #[arg(long, short = 'k', value_name = "TEXT", conflicts_with = "json")]
+    #[arg(
+        long,
+        short = 'k',
+        short_alias = 'K',
+        value_name = "TEXT",
+        conflicts_with = "json"
+    )]
     key_separator: Option<Separator>,
     /// Print each record with a format string, such as '%k: %v\n'; see below
     #[arg(long, short = 'f', conflicts_with_all = ["json", "key_separator"])]

@@ -39,6 +39,10 @@ pub async fn run(runtime: &Runtime, produce: Produce) -> Result<(), Problem> {
         return Err("the key separator contains a line end, so no line can contain it".to_owned());
     }
 
+    for warning in produce.warnings() {
+        output::problem(format_args!("warning: {warning}"));
+    }
+
     let client = produce.bootstrap.client(runtime).await?;
     let target = Target::find(&client, &topic, produce.partition).await?;
     let mut records = Records::new(runtime, &produce, topic.clone()).await?;

@@ -27,7 +27,7 @@ pub struct Produce {
     #[arg(long, short = 'p', value_parser = value_parser!(i32).range(0..))]
     pub partition: Option<i32>,
     /// The text between key and value in each line; \t is a tab, \xNN any byte
-    #[arg(long, short = 'k', value_name = "TEXT")]
+    #[arg(long, short = 'k', short_alias = 'K', value_name = "TEXT")]
     pub key_separator: Option<Separator>,
     /// The key of all records
     #[arg(long, value_name = "TEXT", conflicts_with = "key_separator")]
@@ -119,6 +119,30 @@ fn parse_header(text: &str) -> Result<Header, Infallible> {
 }
 
 impl Produce {
+    /// Clauses about options that kcat or rpk would read in another way.
+    pub fn warnings(&self) -> Vec<String> {
+        let mut warnings = Vec::new();
+        if let Some(separator) = &self.key_separator {
+            let text = String::from_utf8_lossy(separator.bytes());
+            if text.contains(char::is_alphanumeric) {
+                warnings.push(format!(
+                    "-k cuts each line into key and value at `{text}`; to send that as the key, as \
+                     in kcat and rpk, use --key"
+                ));
+            }
+        }
+
+        for header in &self.headers {
+            let whole = String::from_utf8_lossy(&header.key);
+            if let Some((name, _)) = whole.split_once(':') {
+                warnings.push(format!(
+                    "the name of a header is `{whole}`; for one named {name}, write -H {name}=VALUE"
+                ));
+            }
+        }
+        warnings
+    }
+
     /// The name of the schema of values, if they are encoded.
     pub fn value_schema(&self) -> Option<String> {
         let is_implied =
