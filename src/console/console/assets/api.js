@@ -1,7 +1,22 @@
 // Calls the console's JSON API. A failure is an Error whose message is a sentence for the user.
 
+/** By default, nginx and Apache take 8 KiB. */
+const MAX_ADDRESS_CHARACTERS = 4000;
+
 export function get(route, parameters, signal) {
-  return call(address(route, parameters), { signal });
+  const url = address(route, parameters);
+  if (url.length <= MAX_ADDRESS_CHARACTERS || !["records", "record"].includes(route)) {
+    return call(url, { signal });
+  }
+
+  // A console that does not know its own origin refuses every POST.
+  const body = Object.fromEntries(new URL(url).searchParams);
+  return post(route, {}, body, signal).catch((error) => {
+    if (error.cause !== 403) {
+      throw error;
+    }
+    return call(url, { signal }).catch(() => Promise.reject(error));
+  });
 }
 
 export function post(route, parameters, body, signal, reviver) {
@@ -32,7 +47,7 @@ async function call(url, options, reviver = keepLargeIntegers) {
   }
 
   if (!response.ok) {
-    throw new Error(reasonOf(text) ?? `The console's server answered with status ${response.status}.`);
+    throw new Error(reasonOf(text) ?? `The console's server answered with status ${response.status}.`, { cause: response.status });
   }
   return JSON.parse(text, reviver);
 }

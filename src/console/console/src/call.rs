@@ -22,6 +22,8 @@ pub struct Settings {
     pub allows_changes: bool,
     /// The Schema Registry, with which records are decoded.
     pub registry: Option<Url>,
+    /// The user of the brokers to whom the login in `registry` belongs.
+    pub registry_owner: Option<String>,
     /// A Connect worker.
     pub connect: Option<Url>,
     /// A server with ksqlDB's REST API.

@@ -41,6 +41,14 @@ impl Companion {
         }
 
         Some(match Credentials::of(call.request.headers())? {
+            // Hosted services give a user one login for the brokers, and another for the registry.
+            Credentials::Password(user)
+                if matches!(self, Companion::Registry)
+                    && url.has_credentials()
+                    && settings.registry_owner.as_ref() == Some(&user.name) =>
+            {
+                url
+            }
             Credentials::Password(user) => url.with_user(&user.name, &user.password),
             Credentials::Token(token) => url.with_token(token.expose()),
         })

@@ -7,6 +7,9 @@ use milena_client::{ClientError, RpcError};
 use milena_http::{HttpError, StatusCode};
 use milena_types::ErrorCode;
 
+const OTHER_LOGIN: &str = "A user of the brokers needs the same login at this service. The users in \
+                           the console's milena.http.users share the login of its client file.";
+
 pub type Result<T> = std::result::Result<T, Error>;
 
 #[derive(Debug)]
@@ -39,7 +42,13 @@ impl Error {
     pub fn of_companion(status: u16, message: impl ToString) -> Error {
         let status = match StatusCode::from_u16(status) {
             // After a 401 the browser would ask for the console's password again, in vain.
-            Ok(StatusCode::UNAUTHORIZED) => StatusCode::FORBIDDEN,
+            Ok(StatusCode::UNAUTHORIZED) => {
+                let message = format!(
+                    "{}. {OTHER_LOGIN}",
+                    message.to_string().trim_end_matches('.')
+                );
+                return Error::new(StatusCode::FORBIDDEN, message);
+            }
             Ok(status) if status.is_client_error() => status,
             _ => StatusCode::BAD_GATEWAY,
         };

@@ -5,28 +5,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-pub const HIDDEN: &str = "[hidden]";
+use milena_text::secret;
+pub use milena_text::secret::HIDDEN;
 
 /// It takes the place of a whole configuration or error.
 pub const WITHHELD: &str = "[hidden, since it can have passwords: see the page of the connector]";
-
-/// Parts of the names of secrets, without punctuation.
-const WORDS: [&str; 14] = [
-    "accesskey",
-    "accountkey",
-    "apikey",
-    "authorization",
-    "connectionstring",
-    "credential",
-    "jaas",
-    "keyfile",
-    "pass",
-    "private",
-    "pwd",
-    "secret",
-    "token",
-    "userinfo",
-];
 
 #[derive(Default)]
 pub struct Secrets {
@@ -40,9 +23,9 @@ impl Secrets {
     pub fn of(config: &BTreeMap<&str, &str>, declared: &BTreeSet<&str>) -> Secrets {
         let mut secrets = Secrets::default();
         for (&key, &value) in config {
-            let embedded = embedded_secrets(value);
+            let embedded = secret::embedded(value);
             let is_secret = declared.contains(key)
-                || names_secret(key)
+                || secret::is_secret_name(key)
                 || key.ends_with(".key")
                 || !embedded.is_empty();
 
@@ -62,22 +45,11 @@ impl Secrets {
         self.keys.contains(key)
     }
 
-    /// `text` without the secrets. The error of a task can quote its configuration.
-    pub fn remove_from(&self, mut text: &str) -> String {
-        let mut result = String::new();
-        while let Some(next) = text.chars().next() {
-            match self.texts.iter().find(|secret| text.starts_with(*secret)) {
-                Some(secret) => {
-                    result.push_str(HIDDEN);
-                    text = &text[secret.len()..];
-                }
-                None => {
-                    result.push(next);
-                    text = &text[next.len_utf8()..];
-                }
-            }
-        }
-        result
+    /// `text` without the secrets. The error of a task can quote its configuration, or an earlier
+    /// one.
+    pub fn remove_from(&self, text: &str) -> String {
+        let known = Vec::from_iter(self.texts.iter().map(String::as_str));
+        secret::hide_embedded(&secret::hide(text, &known))
     }
 }
 
@@ -110,36 +82,6 @@ pub fn names_address(key: &str) -> bool {
     words.any(|word| ADDRESSES.iter().any(|start| word.starts_with(start)))
 }
 
-fn names_secret(name: &str) -> bool {
-    let mut letters = name.to_ascii_lowercase();
-    letters.retain(|letter| letter.is_ascii_alphabetic());
-    WORDS.iter().any(|word| letters.contains(word))
-}
-
-/// The secrets in values such as `postgres://ann:SECRET@db`, `jdbc:…?password=SECRET` and
-/// `Authorization: SECRET`.
-fn embedded_secrets(value: &str) -> Vec<&str> {
-    let mut found = Vec::new();
-
-    // Oracle's URLs have `user/SECRET@`.
-    if let Some((before, _)) = value.rsplit_once('@') {
-        let user = before.split_once("://").map_or(before, |(_, user)| user);
-        found.extend(user.split_once(':').map(|(_, password)| password));
-        found.extend(user.rsplit_once('/').map(|(_, password)| password));
-    }
-
-    for part in value.split(['?', '&', ';', ',', '\n']) {
-        for (index, _) in part.match_indices(['=', ':']) {
-            let name = part[..index].trim_end().rsplit([' ', '=', ':']).next();
-            if name.is_some_and(names_secret) {
-                found.push(part[index + 1..].trim_matches([' ', '"', '\'', '}']));
-                break;
-            }
-        }
-    }
-    found
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -161,6 +103,8 @@ mod tests {
                 "jdbc:postgresql://db/shop?user=ann&password=hunter2",
             ),
             ("connection.url", "jdbc:oracle:thin:ann/hunter2@db"),
+            ("url", "https://hunter2@git.example/a"),
+            ("url", "https://blob.example/c?sv=1&sig=hunter2"),
             ("connection.url", "host=db password = hunter2"),
             ("headers", "Accept: text/plain,Authorization: hunter2"),
         ] {

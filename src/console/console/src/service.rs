@@ -1,12 +1,13 @@
 //! The console of one cluster: its routes, and the headers that protect every response.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use milena_access::{Caller, ClusterLogin};
 use milena_client::ClientConfig;
 use milena_http::header::HeaderValue;
-use milena_http::{Method, Request, Response, Scrape, StatusCode, Target, response};
+use milena_http::{Method, Request, Response, Scrape, StatusCode, Target, encode, response};
 use milena_runtime::Runtime;
 use milena_runtime::sync::Semaphore;
 use serde_json::{Value as Json, json};
@@ -24,6 +25,8 @@ use crate::{assets, changes, records};
 const API_TIMEOUT: Duration = Duration::from_secs(5);
 const SCANS_MAX: usize = 8;
 const CHECKUPS_MAX: usize = 4;
+/// The most bytes of parameters in the body of a search.
+const PARAMETER_BYTES_MAX: usize = 128 << 10;
 
 /// Pages run only the console's own scripts, load nothing from elsewhere, and cannot be framed or
 /// embedded by other sites.
@@ -122,6 +125,18 @@ impl Console {
             ("GET", ["partitions"]) => topics::partitions(call).await?,
             ("GET", ["records"]) => return records::search(call).await,
             ("GET", ["record"]) => return records::one(call).await,
+            ("POST", [route @ ("records" | "record")]) => {
+                let target = with_parameters_of_body(call)?;
+                let call = Call {
+                    target: &target,
+                    caller: call.caller.clone(),
+                    ..*call
+                };
+                return match *route {
+                    "records" => records::search(&call).await,
+                    _ => records::one(&call).await,
+                };
+            }
             ("GET", ["download"]) => return records::download(call).await,
             ("GET", ["groups"]) => groups::list(call).await?,
             ("GET", ["group"]) => groups::describe(call).await?,
@@ -164,6 +179,21 @@ impl Console {
             "has_sql": settings.sql.is_some(),
         })
     }
+}
+
+/// Proxies refuse long addresses, so a search may have its cursor or its `.proto` file in the body.
+fn with_parameters_of_body(call: &Call<'_>) -> Result<Target> {
+    if call.request.body().len() > PARAMETER_BYTES_MAX {
+        return Err(Error::invalid(format!(
+            "A search has at most {PARAMETER_BYTES_MAX} bytes."
+        )));
+    }
+
+    let mut text = format!("?{}", call.request.uri().query().unwrap_or_default());
+    for (name, value) in call.body::<BTreeMap<String, String>>()? {
+        text += &format!("&{}={}", encode(&name), encode(&value));
+    }
+    Target::parse(&text).ok_or_else(|| Error::invalid("The URL is not UTF-8."))
 }
 
 pub(crate) fn refusal(status: StatusCode, message: &str) -> Response {

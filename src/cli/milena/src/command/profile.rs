@@ -319,7 +319,7 @@ fn public_values(profiles: &Profiles, name: &str) -> Result<BTreeMap<String, Str
 
     for (key, value) in &mut values {
         let is_public = PUBLIC_KEYS.contains(&key.as_str()) || key.ends_with(".location");
-        let has_login = key.ends_with(".url") && value.contains('@');
+        let has_login = key.ends_with(".url") && value.contains(['@', '?']);
         if !is_public || has_login {
             *value = "[hidden]".to_owned();
         }

@@ -131,7 +131,8 @@ pub fn service_keys(values: &BTreeMap<String, String>, prefix: &str) -> BTreeMap
     keys
 }
 
-fn sasl_user(file: &ClientFile) -> Option<(String, String)> {
+/// The name and the password with which `file` logs in to the brokers.
+pub fn sasl_user(file: &ClientFile) -> Option<(String, String)> {
     let settings: milena_client::SecuritySettings = file.values.iter().collect();
     let sasl = settings.parse().ok()?.sasl?;
     let client = SaslClient::new(&sasl).ok()?;

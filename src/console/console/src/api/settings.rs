@@ -2,6 +2,7 @@
 
 use milena_access::Need;
 use milena_client::{Configured, SettingSource};
+use milena_text::secret::hide_embedded;
 use serde_json::{Value as Json, json};
 
 use crate::call::Call;
@@ -31,9 +32,13 @@ pub async fn list(call: &Call<'_>, resource: Configured<'_>, need: Need) -> Resu
             SettingSource::Properties => "properties",
             _ => "default",
         };
+        let value = match setting.value {
+            Some(url) if setting.name.ends_with(".url") => Some(hide_embedded(&url)),
+            other => other,
+        };
         all.push(json!({
             "name": setting.name,
-            "value": setting.value,
+            "value": value,
             "is_own": setting.is_own,
             "source": source,
         }));

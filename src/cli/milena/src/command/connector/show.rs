@@ -3,6 +3,7 @@
 use milena_admin::connectors::mistakes;
 use milena_terminal::input::time::show_time;
 use milena_terminal::output::{self, printable};
+use milena_text::secret::hide_embedded;
 use milena_types::Timestamp;
 use serde_json::Value;
 
@@ -21,7 +22,7 @@ pub fn items(array: &Value) -> impl Iterator<Item = &Value> {
 
 /// The message of an error in one line, without the advice that is meant for users of the API.
 pub fn refusal(message: &Value) -> String {
-    let message = text(message);
+    let message = hide_embedded(&text(message));
     let lines: Vec<&str> = message
         .lines()
         .filter(|line| !line.starts_with("You can also find"))
