@@ -103,6 +103,7 @@ def main() -> None:
         write(copy / "SUMMARY.md", table_of_contents())
 
         shutil.copy(DOCS / "tools/book.toml", book)
+        shutil.copy(DOCS / "tools/book.css", book)
         subprocess.run(["mdbook", "build", book, "--dest-dir", site], check=True)
 
     if dead := dead_links(site):
