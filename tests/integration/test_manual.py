@@ -35,6 +35,18 @@ def test_the_chapters_quote_their_scenarios() -> None:
     assert quoted > 0
 
 
+def test_the_plan_to_practise_on_fails_as_shown(tmp_path: Path) -> None:
+    section = (ROOT / "docs/simulate/simulator.md").read_text("utf-8").partition("## Make a seed fail")[2]
+    plan, failure, *_ = re.findall(r"```text\n(.*?)```", section, re.DOTALL)
+    (tmp_path / "lost.plan").write_text(plan, "utf-8")
+
+    command = [os.environ["MILENA_SIM"], "replay", "lost.plan"]
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
+
+    assert done.returncode == 1, done.stdout + done.stderr
+    assert re.search(re.escape(failure).replace("…", ".*"), done.stdout)
+
+
 def test_the_site_builds_without_dead_links(tmp_path: Path) -> None:
     run_tool("book.py", CARGO_TARGET_DIR=str(tmp_path), PATH=str(programs.mdbook()))
 
