@@ -67,6 +67,7 @@ pub use keys::{
 pub use milena_types::{AllowList, ForbiddenPath, PathRules, SecurityProtocol};
 pub use node::connections::ConnectionsConfig;
 pub use node::groups::GroupsConfig;
+pub use node::healing::{HealingConfig, HealingHold, HealingMode};
 pub use node::http::{HttpAuthentication, HttpConfig, HttpUser};
 pub use node::quorum::QuorumConfig;
 pub use node::registry::RegistryConfig;

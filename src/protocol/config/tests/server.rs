@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use milena_config::{
-    ClientAuth, ConfigSources, Dynamic, GroupConfig, NodeSettings, Origin, RunningConfig,
-    ServerConfig, broker_keys, describe_broker, describe_cluster, describe_group, own_keys,
-    parse_properties, parse_set, topic_keys,
+    ClientAuth, ConfigSources, Dynamic, GroupConfig, HealingConfig, NodeSettings, Origin,
+    RunningConfig, ServerConfig, broker_keys, describe_broker, describe_cluster, describe_group,
+    own_keys, parse_properties, parse_set, topic_keys,
 };
 use milena_types::NodeId;
 
@@ -467,6 +467,7 @@ fn overridden_values_are_not_checked() {
 
 /// Values that many keys accept, and that differ from most defaults.
 const SAMPLES: &[&str] = &[
+    "act",
     "true",
     "false",
     "0",
@@ -563,9 +564,10 @@ fn keys_have_an_effect_if_and_only_if_another_value_changes_the_configuration() 
             GroupConfig::new(&config.settings, &own)
         });
 
+        let healing = HealingConfig::new(&config.settings, &BTreeMap::new());
         let mut running = RunningConfig::new(std::mem::take(&mut config.settings));
         running.settings = Default::default();
-        Some((config, running, groups))
+        Some((config, running, groups, healing))
     };
 
     // `milena-security` reads the keys of mechanisms, and a store needs two keys or has no type

@@ -28,6 +28,7 @@ const CONTROLLER_METRICS: &str = "milena.controller.metrics";
 const BROKER_HISTORY: &str = "milena.broker.history";
 const CONTROLLER_HISTORY: &str = "milena.controller.history";
 const METRICS: &str = "milena.metrics";
+const HEALING: &str = "milena.controller.healing";
 
 /// The names of the entries of an answer.
 const NODE: &str = "milena.node";
@@ -44,6 +45,8 @@ pub enum Question {
     ControllerMetrics(NodeId),
     /// [Samples](Sample) of the node's metrics of limits, disks and certificates.
     Metrics,
+    /// What healing plans and does. The broker forwards this question too.
+    Healing,
 }
 
 /// A series of a metric.
@@ -89,6 +92,7 @@ impl Question {
             Question::ControllerHistory(subject) => about(CONTROLLER_HISTORY, subject),
             Question::ControllerMetrics(id) => format!("{CONTROLLER_METRICS}:{id}"),
             Question::Metrics => METRICS.to_owned(),
+            Question::Healing => HEALING.to_owned(),
         };
 
         let resource = DescribeConfigsResource {
@@ -113,8 +117,10 @@ impl Question {
         if resource.resource_type != RESOURCE_BROKER || !resource.resource_name.is_empty() {
             return None;
         }
-        if key.as_str() == METRICS {
-            return Some(Question::Metrics);
+        match key.as_str() {
+            METRICS => return Some(Question::Metrics),
+            HEALING => return Some(Question::Healing),
+            _ => {}
         }
 
         let (source, subject) = key.as_str().split_once(':')?;
@@ -131,7 +137,7 @@ impl Question {
         }
     }
 
-    /// Checks for Describe on the subject. Brokers and metrics need it on the cluster.
+    /// Checks for Describe on the subject. Brokers, metrics and healing need it on the cluster.
     pub fn check(&self, access: &Access) -> Result<(), ErrorCode> {
         let (Question::BrokerHistory(subject) | Question::ControllerHistory(subject)) = self else {
             return access.check_cluster(Operation::Describe);
@@ -224,6 +230,7 @@ mod tests {
     fn any_name_survives_the_request() {
         for question in [
             Question::Metrics,
+            Question::Healing,
             Question::BrokerHistory(Subject::Group("a:b:\n".to_owned())),
             Question::BrokerHistory(Subject::Transaction(String::new())),
             Question::ControllerHistory(Subject::Broker(NodeId(7))),

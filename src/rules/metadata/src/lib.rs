@@ -53,6 +53,7 @@ mod state;
 #[cfg(test)]
 mod tests;
 mod topic_name;
+mod usage;
 
 pub use acls::{acls_disabled, describe_acls};
 pub use api_error::ApiError;
@@ -86,3 +87,4 @@ pub use sickness::{
 };
 pub use state::{CommittedReply, Metadata, RequestInput, Token};
 pub use topic_name::check_topic_name;
+pub use usage::{DiskUsage, Usage};

@@ -24,7 +24,7 @@ use crate::requester::Requester;
 use crate::requests::{Reply, Request};
 use crate::sessions::Sessions;
 use crate::settings::Settings;
-use crate::sickness::{Sidelines, Symptoms};
+use crate::sickness::{Sidelined, Sidelines, Symptoms};
 
 /// Identifies a request until its reply is sent.
 pub type Token = u64;
@@ -145,6 +145,11 @@ impl Metadata {
     /// The image, which may be ahead of the committed records.
     pub fn image(&self) -> &Image {
         &self.image
+    }
+
+    /// The brokers and disks whose replicas are kept out of their ISRs.
+    pub fn sidelined(&self) -> &[Sidelined] {
+        self.sidelines.current()
     }
 
     /// Applies the records of one decision, the first of which is at `base_offset`. Like `apply`

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use milena_machine::exponential_backoff;
-use milena_metadata::{Reply, Request, SYNCS_BEFORE_ACK, Verdict, registered_features};
+use milena_metadata::{Reply, Request, SYNCS_BEFORE_ACK, Usage, Verdict, registered_features};
 use milena_probe::{always, buggify, sometimes};
 use milena_runtime::{Lane, Runtime, select};
 use milena_types::{BrokerEpoch, DirectoryId, ErrorCode, Uuid};
@@ -23,6 +23,7 @@ use crate::metadata_view::MetadataView;
 use crate::placement::assignments::DirectoryReports;
 use crate::registration::Registration;
 use crate::sickness::SicknessWatch;
+use crate::usage_reports::UsageReports;
 
 /// The first wait after a request that no controller answered.
 const RETRY: Duration = Duration::from_millis(20);
@@ -58,6 +59,7 @@ pub(crate) struct Lifecycle {
     pub(crate) registration: Registration,
     pub(crate) reports: Arc<DirectoryReports>,
     pub(crate) sickness: Arc<SicknessWatch>,
+    pub(crate) usage: UsageReports,
 }
 
 impl Lifecycle {
@@ -216,6 +218,10 @@ impl Lifecycle {
             answer = further => answer?,
         };
 
+        if Usage::is_requested(&answer) {
+            self.usage.prepare();
+        }
+
         let verdict = Verdict::of(&answer).unwrap_or_default();
         self.sickness.follow(verdict).await;
         Some(answer)
@@ -229,7 +235,7 @@ impl Lifecycle {
         );
 
         let symptoms = self.sickness.symptoms().map(|symptoms| symptoms.to_tags());
-        let request = BrokerHeartbeatRequest {
+        let mut request = BrokerHeartbeatRequest {
             broker_id: self.registration.node_id.get(),
             broker_epoch: self.registration.epoch().get(),
             current_metadata_offset: self.metadata.offset().get(),
@@ -239,6 +245,9 @@ impl Lifecycle {
             cordoned_log_dirs: self.cordoned(),
             unknown_tagged_fields: symptoms.unwrap_or_default(),
         };
+        if let Some(usage) = self.usage.take() {
+            usage.attach(&mut request);
+        }
 
         let committed = self
             .controller

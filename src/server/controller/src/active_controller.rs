@@ -2,8 +2,10 @@
 //! records, and the replies that wait for commits. It must never be used after its epoch.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 use std::time::Duration;
 
+use milena_healing::{Attendance, Round, View};
 use milena_history::{History, NewEvent};
 use milena_machine::{Decide, Note, Now};
 use milena_metadata::{
@@ -12,8 +14,8 @@ use milena_metadata::{
 use milena_metalog::AppendError;
 use milena_probe::{always, buggify, sometimes};
 use milena_runtime::Shared;
-use milena_runtime::sync::oneshot;
-use milena_types::{ErrorCode, Instant, LeaderEpoch, Offset};
+use milena_runtime::sync::{Notify, oneshot};
+use milena_types::{ErrorCode, Instant, LeaderEpoch, NodeId, Offset};
 use milena_wire::Str;
 use milena_wire::messages::abort_transaction_record::AbortTransactionRecord;
 use milena_wire::messages::begin_transaction_record::BeginTransactionRecord;
@@ -44,6 +46,8 @@ pub(crate) struct ActiveController {
     metadata: Metadata,
     pending: VecDeque<PendingReply>,
     history: Shared<History>,
+    attendance: Attendance,
+    round_due: Arc<Notify>,
 }
 
 impl ActiveController {
@@ -53,6 +57,8 @@ impl ActiveController {
         settings: Settings,
         committed: &Image,
         history: Shared<History>,
+        round_due: Arc<Notify>,
+        now: Instant,
     ) -> ActiveController {
         let metadata = Metadata::new(settings, committed.clone());
         ActiveController {
@@ -60,6 +66,8 @@ impl ActiveController {
             metadata,
             pending: VecDeque::new(),
             history,
+            attendance: Attendance::new(now),
+            round_due,
         }
     }
 
@@ -98,6 +106,16 @@ impl ActiveController {
         always!(outcome.replies.len() == 1, "each decision has one reply");
         let (_, mut reply) = outcome.replies.pop().expect("there is one reply");
         self.report(&outcome.jobs, now);
+
+        if let (Request::Heartbeat(heartbeat), Reply::Heartbeat(answer)) = (&request, &mut reply) {
+            let image = self.metadata.image();
+            if self
+                .attendance
+                .hear(image, heartbeat, answer, now.monotonic)
+            {
+                self.round_due.notify_one();
+            }
+        }
 
         let appended = if is_atomic(&request) {
             self.append(log, outcome.records).await
@@ -187,6 +205,45 @@ impl ActiveController {
              ones are refused"
         );
         self.expire(log, now).await
+    }
+
+    /// What a round of healing looks at. Clients see its result, so it gets the `committed` image.
+    pub(crate) fn view(&self, committed: &Image, now: Instant) -> View {
+        let sidelined = self.metadata.sidelined().iter();
+        View {
+            image: committed.clone(),
+            attendance: self.attendance.clone(),
+            sick: sidelined
+                .map(|sidelined| NodeId(sidelined.broker))
+                .collect(),
+            now,
+        }
+    }
+
+    /// Carries out a round of healing.
+    pub(crate) async fn heal(
+        &mut self,
+        log: &dyn Log,
+        round: Round,
+        now: Now,
+    ) -> Result<(), AppendFailed> {
+        self.attendance.ask_every(round.interval);
+
+        let (records, cancellations) = round.step.decide(&mut self.metadata, now);
+        for event in round.events.into_iter().chain(cancellations) {
+            tracing::info!("{}: {}", event.subject, event.text);
+            self.history
+                .with_now(|history| history.record(now.wall, event));
+        }
+
+        match self.append_all(log, records).await {
+            // The cluster needs its controller more than it needs healing.
+            Err(AppendFailed(error @ (AppendError::TooLarge { .. } | AppendError::Record(_)))) => {
+                tracing::error!("healing cannot write its records: {error}");
+                Ok(())
+            }
+            appended => appended,
+        }
     }
 
     /// Sends the replies that depend only on records in `committed`.

@@ -24,7 +24,7 @@
 //! `broker_liveness.rs` watches the brokers' processes through a connection to each. `service.rs`
 //! and `handler/` serve the controller listener, and `channel.rs` connects to the active controller
 //! on any node. `messages.rs` maps Kafka's messages to requests and replies, and `authorization.rs`
-//! admits them.
+//! admits them. `healing.rs` runs the rounds of healing beside this task.
 
 mod active_controller;
 mod apis;
@@ -33,6 +33,7 @@ mod broker_liveness;
 mod channel;
 mod duplicate_node_id;
 mod handler;
+mod healing;
 mod http_users;
 mod kraft_version;
 mod messages;
@@ -49,13 +50,14 @@ mod tests;
 use std::sync::Arc;
 
 pub use channel::{Channel, ChannelConfig, Unreachable};
+use milena_healing::{Round, View};
 use milena_history::History;
 use milena_metadata::{CommittedReply, Image, Request, Requester, Settings};
 use milena_metalog::MetaLog;
-use milena_runtime::sync::{mpsc, oneshot};
+use milena_runtime::sync::{Notify, mpsc, oneshot};
 use milena_runtime::{Lane, Runtime, Shared};
 use milena_security::sasl::{Credentials, DelegationToken, ScramCredential, ScramMechanism};
-use milena_types::NodeId;
+use milena_types::{LeaderEpoch, NodeId};
 
 use broker_liveness::BrokerLiveness;
 use metrics::ControllerMetrics;
@@ -96,6 +98,10 @@ enum Call {
     },
     /// Reads the committed image.
     Read(Box<dyn FnOnce(&Image) + Send>),
+    /// Takes the view for a round of healing, with the epoch, if this node is the active controller.
+    View(oneshot::Sender<Option<(LeaderEpoch, View)>>),
+    /// Carries out a round, if this node is still the active controller of that epoch.
+    Heal(LeaderEpoch, Box<Round>),
 }
 
 /// The controller of this node. Clones share it. It ends with the metadata log.
@@ -105,6 +111,8 @@ pub struct Controller {
     summary: Shared<Image>,
     history: Shared<History>,
     metrics: ControllerMetrics,
+    /// Notified when healing has something new to look at.
+    round_due: Arc<Notify>,
 }
 
 impl Controller {
@@ -139,12 +147,14 @@ impl Controller {
             liveness,
         );
         let metrics = shell.metrics.clone();
+        let round_due = shell.round_due.clone();
         runtime.spawn(Lane::Control, "controller", shell.run(waiting, ended));
         Controller {
             calls,
             summary,
             history,
             metrics,
+            round_due,
         }
     }
 

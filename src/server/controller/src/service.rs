@@ -24,6 +24,7 @@ use milena_wire::messages::incremental_alter_configs_response::IncrementalAlterC
 use crate::authorization::{Authorization, requester_of};
 use crate::handler::Outcome;
 use crate::handler::refusal::refusal;
+use crate::healing::Healing;
 use crate::metrics::ClusterCounts;
 use crate::service_config::ServiceConfig;
 use crate::{Controller, NotController, apis, duplicate_node_id, handler, kraft_version, messages};
@@ -35,6 +36,7 @@ const SCRAPE_TIMEOUT: Duration = Duration::from_secs(1);
 pub struct ControllerService {
     config: ServiceConfig,
     controller: Controller,
+    healing: Healing,
     runtime: Runtime,
     authorization: Option<Shared<Authorization>>,
     metalog: MetaLog,
@@ -57,6 +59,7 @@ impl ControllerService {
             .map(|authorizer| runtime.shared(Authorization::new(authorizer)));
 
         Arc::new(ControllerService {
+            healing: Healing::start(runtime, &controller, &config.settings),
             config,
             controller,
             runtime: runtime.clone(),
@@ -80,6 +83,7 @@ impl ControllerService {
     /// Adds the controller's metrics. Those of the cluster are missing while its task is stuck.
     pub async fn report_metrics(&self, report: &mut Report) {
         self.controller.metrics.report(report);
+        self.healing.report_metrics(report);
 
         let bytes = self.controller.history.with_now(|history| history.bytes());
         report.add_limit("controller.history.cache.bytes", bytes, History::BYTES_MAX);
@@ -203,15 +207,16 @@ impl ControllerService {
                 return Outcome::Reply(reply.await);
             }
 
-            if let Some(subject) = handler::history::subject_of(&request) {
-                let reply = handler::history::answer(
+            if let Some(question) = handler::questions::question_in(&request) {
+                let response = handler::questions::answer(
                     &self.controller,
+                    &self.healing,
                     self.config.node_id,
                     self.runtime.clock.wall(),
                     &access,
-                    &request,
-                    &subject,
+                    &question,
                 );
+                let reply = Reply::of(&request, &response.await);
 
                 // Only the active controller knows the reasons of its decisions.
                 return if self.leads() {

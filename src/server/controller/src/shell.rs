@@ -4,13 +4,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use milena_healing::MoveEvents;
 use milena_history::History;
-use milena_metadata::{DecisionEvents, Image, Request, RequestInput, Settings};
+use milena_metadata::{ConfigResource, DecisionEvents, Image, Request, RequestInput, Settings};
 use milena_metalog::{AppendError, MetaEvent};
 use milena_probe::{always, audit, sometimes};
-use milena_runtime::sync::mpsc;
+use milena_runtime::sync::{Notify, mpsc};
 use milena_runtime::{BoxFuture, Runtime, Shared};
 use milena_types::{Instant, NodeId, Timestamp};
+use milena_wire::metadata_record::MetadataRecord;
 
 use crate::active_controller::{ActiveController, AppendFailed};
 use crate::broker_liveness::{BrokerLiveness, Ended};
@@ -33,6 +35,7 @@ pub(crate) struct Shell {
     history: Shared<History>,
     /// The events of the decision that is being committed, which may take several batches.
     events: DecisionEvents,
+    move_events: MoveEvents,
     /// Set while this node is the active controller.
     active: Option<ActiveController>,
     liveness: BrokerLiveness,
@@ -41,6 +44,7 @@ pub(crate) struct Shell {
     /// The only timer, and the deadline that it was set for.
     timer: Option<(Instant, BoxFuture<'static, ()>)>,
     pub(crate) metrics: ControllerMetrics,
+    pub(crate) round_due: Arc<Notify>,
 }
 
 /// What the task must handle next.
@@ -68,11 +72,13 @@ impl Shell {
             summary,
             history,
             events: DecisionEvents::default(),
+            move_events: MoveEvents::default(),
             active: None,
             liveness,
             leader: None,
             timer: None,
             metrics: ControllerMetrics::default(),
+            round_due: Arc::default(),
         }
     }
 
@@ -222,6 +228,9 @@ impl Shell {
                     self.liveness.update(&self.committed);
                     self.log.offer_snapshot(&self.committed, append_time);
                     self.record_events(append_time);
+                    if records.iter().any(concerns_healing) {
+                        self.follow_healing(append_time);
+                    }
                 }
 
                 Ok(())
@@ -253,7 +262,10 @@ impl Shell {
                     self.settings.clone(),
                     &self.committed,
                     self.history.clone(),
+                    self.round_due.clone(),
+                    self.runtime.clock.now(),
                 );
+                self.round_due.notify_one();
                 let active = self.active.insert(active);
                 active.activate(self.log.as_ref(), self.runtime.now()).await
             }
@@ -264,6 +276,20 @@ impl Shell {
     fn record_events(&mut self, time: Timestamp) {
         for event in std::mem::take(&mut self.events).finish() {
             self.history.with_now(|history| history.record(time, event));
+        }
+    }
+
+    /// Adds the moves that healing has begun to the history, and asks for its next round.
+    fn follow_healing(&mut self, time: Timestamp) {
+        for event in self.move_events.observe(&self.committed) {
+            if self.active.is_some() {
+                tracing::info!("{}: {}", event.subject, event.text);
+            }
+            self.history.with_now(|history| history.record(time, event));
+        }
+
+        if self.active.is_some() {
+            self.round_due.notify_one();
         }
     }
 
@@ -285,6 +311,25 @@ impl Shell {
             Call::Read(read) => {
                 read(&self.committed);
                 return Ok(());
+            }
+            Call::View(answer) => {
+                let now = self.runtime.clock.now();
+                let active = self
+                    .active
+                    .as_ref()
+                    .filter(|_| !self.committed.in_transaction());
+                let view = active.map(|active| (active.epoch, active.view(&self.committed, now)));
+                let _ = answer.send(view);
+                return Ok(());
+            }
+            Call::Heal(epoch, round) => {
+                let Some(active) = self.active.as_mut().filter(|active| active.epoch == epoch)
+                else {
+                    return Ok(());
+                };
+                return active
+                    .heal(self.log.as_ref(), *round, self.runtime.now())
+                    .await;
             }
         };
 
@@ -375,6 +420,7 @@ impl Shell {
                 active.epoch
             );
             active.resign(error);
+            self.round_due.notify_one();
         }
     }
 
@@ -382,5 +428,19 @@ impl Shell {
         NotController {
             leader: self.leader,
         }
+    }
+}
+
+/// Whether healing should look at the cluster after `record`, without waiting for its timer. It sees
+/// nothing during a transaction, so it looks after each.
+fn concerns_healing(record: &MetadataRecord) -> bool {
+    match record {
+        MetadataRecord::Config(config) => config.resource_type == ConfigResource::BROKER,
+        MetadataRecord::PartitionChange(change) => change.replicas.is_some(),
+        MetadataRecord::BrokerRegistrationChange(_)
+        | MetadataRecord::UnregisterBroker(_)
+        | MetadataRecord::EndTransaction(_)
+        | MetadataRecord::AbortTransaction(_) => true,
+        _ => false,
     }
 }

@@ -1,6 +1,6 @@
 //! The table of keys that can only be set dynamically, not in a properties file (KIP-73, KIP-113).
 
-use crate::key::Check::AtLeast;
+use crate::key::Check::{Any, AtLeast, OneOf};
 use crate::key::Default::Text;
 use crate::key::{Key, Kind, key};
 
@@ -28,6 +28,13 @@ pub(super) static KEYS: &[Key] = &[
     .supported(
         "The most bytes per second that this broker sends to followers that are not in sync, for \
          the replicas in leader.replication.throttled.replicas.",
+    ),
+    key("milena.healing.approved", Kind::List, Text(""), Any).supported(
+        "The problems that healing may repair although it would only advise. `milena cluster heal \
+         --apply` sets it, and the controller removes those that it has repaired.",
+    ),
+    key("milena.healing.hold", Kind::Text, Text("none"), OneOf(&["none", "pause", "cancel"])).supported(
+        "With pause, healing starts no moves. With cancel, it also cancels those that it has started.",
     ),
     key(
         "replica.alter.log.dirs.io.max.bytes.per.second",

@@ -73,6 +73,7 @@ pub fn own_keys() -> impl Iterator<Item = &'static Key> {
 pub fn security_keys() -> impl Iterator<Item = &'static Key> {
     const OTHERS: &[&str] = &[
         "http.listeners",
+        "milena.healing.",
         "milena.log.",
         "milena.metrics.max.series",
         "milena.mirror.",

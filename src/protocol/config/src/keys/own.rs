@@ -75,6 +75,17 @@ pub(super) static KEYS: &[Key] = &[
     ),
     key("milena.console.base.path", Kind::Text, Null, Any)
         .supported("The path under which the console answers behind a proxy, such as /kafka."),
+    key("milena.healing.absence.ms", Kind::Long, Text("900000"), AtLeast(1000))
+        .supported("How long a broker may stay away before healing replaces its replicas."),
+    key("milena.healing.bytes.per.second", Kind::Long, Text("50000000"), AtLeast(1))
+        .supported("The most bytes per second that healing copies from and to each broker."),
+    key("milena.healing.disk.percent", Kind::Int, Text("80"), Between(20, 100)).supported(
+        "How full a disk may get before healing relieves it, down to 10 points less.",
+    ),
+    key("milena.healing.mode", Kind::Text, Text("advise"), OneOf(&["off", "advise", "act"])).supported(
+        "Whether the active controller only plans the moves that heal the cluster (advise), makes \
+         them (act), or does neither (off).",
+    ),
     key("milena.http.allowed.hosts", Kind::List, Text(""), Items).supported(
         "The host names besides localhost under which an HTTP listener on a loopback address \
          answers if it has no authentication. * allows every name.",

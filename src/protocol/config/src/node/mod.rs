@@ -2,6 +2,7 @@
 
 pub(crate) mod connections;
 pub(crate) mod groups;
+pub(crate) mod healing;
 pub(crate) mod http;
 pub(crate) mod quorum;
 pub(crate) mod registry;

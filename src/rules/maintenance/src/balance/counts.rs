@@ -46,14 +46,14 @@ pub(super) fn even_out(layout: &mut Layout) -> usize {
 }
 
 /// The broker with the most replicas, and among those with the most bytes.
-fn fullest(layout: &Layout, brokers: &[usize]) -> Option<usize> {
+pub(super) fn fullest(layout: &Layout, brokers: &[usize]) -> Option<usize> {
     let brokers = brokers.iter().copied();
     brokers.max_by_key(|broker| (layout.count(*broker), layout.brokers[*broker].bytes))
 }
 
 /// The partition that should move; `None` if none may. The search goes on at `cursor`, so that the
 /// steps take replicas of all topics.
-fn choose(layout: &Layout, from: usize, to: usize, cursor: &mut usize) -> Option<usize> {
+pub(super) fn choose(layout: &Layout, from: usize, to: usize, cursor: &mut usize) -> Option<usize> {
     // With replicas of this size, the two brokers reach the same bytes with the same count.
     let more_bytes = layout.brokers[from]
         .bytes

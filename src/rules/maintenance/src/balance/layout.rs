@@ -16,12 +16,16 @@ pub(super) struct Layout {
 }
 
 pub(super) struct BrokerSlot {
-    id: NodeId,
+    pub id: NodeId,
     pub rack: usize,
     pub is_open: bool,
     /// The partitions of which it has a replica, in no order.
     pub held: Vec<usize>,
     pub bytes: u128,
+    /// The bytes that the plan has moved to it. Those that leave make room only much later.
+    received: i128,
+    /// The most bytes that it may receive. Below 0, it does not even take an empty replica.
+    pub room: i128,
 }
 
 pub(super) struct PartitionSlot {
@@ -87,6 +91,8 @@ impl Layout {
             is_open,
             held: Vec::new(),
             bytes: 0,
+            received: 0,
+            room: i128::MAX,
         });
         if is_open {
             self.open.push(number);
@@ -108,11 +114,18 @@ impl Layout {
             .count()
     }
 
+    /// Whether `broker` has no replica of `partition` yet, and room for one.
+    pub(super) fn can_take(&self, partition: usize, broker: usize) -> bool {
+        let slot = &self.partitions[partition];
+        let receiver = &self.brokers[broker];
+        receiver.received + i128::from(slot.bytes) <= receiver.room
+            && !slot.replicas.contains(&broker)
+    }
+
     /// Whether the replica of `partition` on `from` may move to `to`. The partition must stay at
     /// least as well spread over the racks as it is.
     pub(super) fn may_move(&self, partition: usize, from: usize, to: usize) -> bool {
-        let slot = &self.partitions[partition];
-        if slot.is_pinned || slot.replicas.contains(&to) {
+        if self.partitions[partition].is_pinned || !self.can_take(partition, to) {
             return false;
         }
 
@@ -127,6 +140,7 @@ impl Layout {
         let position = slot.positions[replica];
         slot.replicas[replica] = to;
         slot.positions[replica] = self.brokers[to].take(partition, slot.bytes);
+        self.brokers[to].received += i128::from(slot.bytes);
 
         let source = &mut self.brokers[from];
         source.bytes -= u128::from(slot.bytes);

@@ -11,6 +11,7 @@
 
 mod bytes;
 mod counts;
+pub(crate) mod healing;
 mod layout;
 mod leaders;
 mod racks;
@@ -58,13 +59,9 @@ pub fn plan_drain<'a>(
 ) -> Result<Vec<PlannedMove>, &'a Placed> {
     let mut layout = Layout::new(brokers, partitions);
     for (partition, placed) in partitions.iter().enumerate() {
-        let Some(replica) = placed.replicas.iter().position(|id| *id == drained) else {
-            continue;
-        };
-
-        let from = layout.partitions[partition].replicas[replica];
-        let to = racks::best_receiver(&layout, partition, from).ok_or(placed)?;
-        layout.move_replica(partition, from, to);
+        if !racks::replace(&mut layout, partition, |id| id == drained) {
+            return Err(placed);
+        }
     }
     Ok(moves_to(&layout, partitions))
 }

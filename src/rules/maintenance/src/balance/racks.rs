@@ -2,15 +2,16 @@
 //! of them as possible.
 
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
+
+use milena_types::NodeId;
 
 use super::layout::Layout;
 
 /// Moves replicas until no rack has two more of a partition than a rack that could take one.
 /// Returns the number of steps.
 pub(super) fn spread(layout: &mut Layout) -> usize {
-    let mut racks = layout.open.iter().map(|open| layout.brokers[*open].rack);
-    let first_rack = racks.next();
-    if racks.all(|rack| Some(rack) == first_rack) {
+    if count(layout) < 2 {
         return 0;
     }
 
@@ -24,9 +25,34 @@ pub(super) fn spread(layout: &mut Layout) -> usize {
     steps
 }
 
+/// The number of racks with an open broker.
+pub(super) fn count(layout: &Layout) -> usize {
+    let racks = layout.open.iter().map(|open| layout.brokers[*open].rack);
+    BTreeSet::from_iter(racks).len()
+}
+
+/// Moves each replica of `partition` whose broker `must_go` to its best receiver. Returns whether
+/// all of them have found one.
+pub(super) fn replace(
+    layout: &mut Layout,
+    partition: usize,
+    must_go: impl Fn(NodeId) -> bool,
+) -> bool {
+    for place in 0..layout.partitions[partition].replicas.len() {
+        let from = layout.partitions[partition].replicas[place];
+        if must_go(layout.brokers[from].id) {
+            let Some(to) = best_receiver(layout, partition, from) else {
+                return false;
+            };
+            layout.move_replica(partition, from, to);
+        }
+    }
+    true
+}
+
 /// The step from the fullest rack to the emptiest. Within a rack, it goes from the broker with the
 /// most replicas to the one with the fewest, which saves later steps.
-fn next_step(layout: &Layout, partition: usize) -> Option<(usize, usize)> {
+pub(super) fn next_step(layout: &Layout, partition: usize) -> Option<(usize, usize)> {
     let in_rack = |broker: usize| layout.in_rack_of(partition, broker);
 
     let replicas = layout.partitions[partition].replicas.iter().copied();
@@ -47,8 +73,7 @@ pub(super) fn best_receiver(layout: &Layout, partition: usize, from: usize) -> O
         layout.in_rack_of(partition, broker) - usize::from(is_same_rack)
     };
 
-    let replicas = &layout.partitions[partition].replicas;
     let open = layout.open.iter().copied();
-    open.filter(|broker| !replicas.contains(broker))
+    open.filter(|broker| layout.can_take(partition, *broker))
         .min_by_key(|broker| (others_in_rack(*broker), layout.count(*broker)))
 }

@@ -136,7 +136,7 @@ impl Image {
 
     /// Whether an operator has cordoned all log directories of a broker (KIP-1066). The broker
     /// reports its cordons too, but only with its next heartbeat, and never while it is down.
-    pub(crate) fn is_cordoned(&self, broker: NodeId) -> bool {
+    pub fn is_cordoned(&self, broker: NodeId) -> bool {
         let overrides = self.overrides(&ConfigResource::broker(broker));
         overrides
             .get(CORDONED_LOG_DIRS)

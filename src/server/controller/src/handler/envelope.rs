@@ -12,7 +12,7 @@ use milena_wire::messages::envelope_request::EnvelopeRequest;
 use milena_wire::messages::envelope_response::EnvelopeResponse;
 use milena_wire::{ApiKey, DecodeError};
 
-use super::{Outcome, history, node_metrics, undecodable};
+use super::{Outcome, node_metrics, questions, undecodable};
 use crate::apis::{self, is_leaders};
 use crate::authorization::requester_of;
 use crate::messages::is_forwarded;
@@ -77,7 +77,7 @@ fn open(outer: &Request, envelope: EnvelopeRequest) -> Result<(Request, Requeste
     };
 
     let is_question =
-        history::subject_of(&inner).is_some() || node_metrics::addressee(&inner).is_some();
+        questions::question_in(&inner).is_some() || node_metrics::addressee(&inner).is_some();
     if !is_forwarded(key) && !is_leaders(key) && !is_question {
         return Err(ErrorCode::InvalidRequest);
     }

@@ -6,7 +6,7 @@ pub(crate) mod describe_cluster;
 pub(crate) mod describe_configs;
 pub(crate) mod describe_security;
 pub(crate) mod envelope;
-pub(crate) mod history;
+pub(crate) mod questions;
 pub(crate) mod node_metrics;
 pub(crate) mod refusal;
 pub(crate) mod sasl;

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use milena_config::{ClientMetricsConfig, InvalidSubscription};
+use milena_config::{ClientMetricsConfig, HealingConfig, InvalidSubscription};
 use milena_probe::sometimes;
 use milena_security::acl::{self, Access};
 use milena_types::ErrorCode;
@@ -324,6 +324,13 @@ fn alter_broker(
     if name.is_empty() {
         let checked = milena_config::check_cluster_wide(changed.keys().map(String::as_str));
         checked.map_err(|error| invalid_request(error.to_string()))?;
+    } else if let Some(key) = changed
+        .keys()
+        .find(|key| key.starts_with(HealingConfig::PREFIX))
+    {
+        return Err(invalid_request(format!(
+            "{key} can only be set for all brokers."
+        )));
     }
     if let Some(value) = changed.get(CORDONED_LOG_DIRS) {
         cordons::check_level(image, before.get(CORDONED_LOG_DIRS), value)?;

@@ -25,7 +25,7 @@ pub(super) async fn handle(
             let time = broker.runtime.clock.wall();
             Answer { node, time, items }.to_response()
         }
-        Question::ControllerHistory(_) | Question::ControllerMetrics(_) => {
+        Question::ControllerHistory(_) | Question::ControllerMetrics(_) | Question::Healing => {
             match broker.controller.pass_on(request.clone()).await {
                 Ok(reply) => return reply.ready(),
                 Err(_) => {

@@ -1,0 +1,82 @@
+//! How full the disks of a broker are, and with what. Controllers have no login at brokers, so the
+//! active one asks in its answer to a heartbeat, and a later heartbeat brings the report. Both travel
+//! in a tagged field, which Apache Kafka ignores.
+
+use bytes::Bytes;
+use milena_wire::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
+use milena_wire::messages::broker_heartbeat_response::BrokerHeartbeatResponse;
+use milena_wire::{TaggedField, UnknownTags};
+use serde::{Deserialize, Serialize};
+
+/// Follows the tag for sickness: the fields of a message must be in order.
+const TAG: u32 = 0x4d11;
+
+/// A report as it travels. It can be large, so the control lane only passes it on.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Usage(Bytes);
+
+/// A working log directory. All sizes are in bytes.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct DiskUsage {
+    /// The size of its volume.
+    pub total: u64,
+    /// What the broker can still write there.
+    pub free: u64,
+    /// The size of the deleted logs that wait for `file.delete.delay.ms`.
+    pub deleted: u64,
+    /// Whether it gets no new replicas.
+    pub is_cordoned: bool,
+    /// For each topic id, the indexes and sizes of the replicas that are not empty.
+    pub topics: Vec<(u128, Vec<(i32, u64)>)>,
+}
+
+impl Usage {
+    /// A broker reports only this many of its largest replicas.
+    pub const REPLICAS_MAX: usize = 20_000;
+    /// A larger report is ignored.
+    const BYTES_MAX: usize = 2 << 20;
+
+    /// The report about `disks`.
+    pub fn new(disks: &[DiskUsage]) -> Usage {
+        let json = serde_json::to_vec(disks).expect("numbers and lists are valid JSON");
+        Usage(json.into())
+    }
+
+    /// The disks; none if the report cannot be read.
+    pub fn disks(&self) -> Vec<DiskUsage> {
+        serde_json::from_slice(&self.0).unwrap_or_default()
+    }
+
+    /// The report in `heartbeat`, if it has one.
+    pub fn of(heartbeat: &BrokerHeartbeatRequest) -> Option<Usage> {
+        let data = find(&heartbeat.unknown_tagged_fields)?;
+        (data.len() <= Usage::BYTES_MAX).then(|| Usage(Bytes::copy_from_slice(data)))
+    }
+
+    /// Adds this report to `heartbeat`.
+    pub fn attach(self, heartbeat: &mut BrokerHeartbeatRequest) {
+        push(&mut heartbeat.unknown_tagged_fields, self.0);
+    }
+
+    /// Lets `answer` ask for a report.
+    pub fn request(answer: &mut BrokerHeartbeatResponse) {
+        push(&mut answer.unknown_tagged_fields, Bytes::new());
+    }
+
+    /// Whether `answer` asks for a report.
+    pub fn is_requested(answer: &BrokerHeartbeatResponse) -> bool {
+        find(&answer.unknown_tagged_fields).is_some()
+    }
+}
+
+fn find(tags: &UnknownTags) -> Option<&Bytes> {
+    let field = tags.iter().find(|field| field.tag == TAG)?;
+    Some(&field.data)
+}
+
+fn push(tags: &mut UnknownTags, data: Bytes) {
+    let mut fields = tags.to_vec();
+    fields.push(TaggedField { tag: TAG, data });
+    *tags = UnknownTags::from(fields);
+}
