@@ -6,6 +6,7 @@ import { brokerPage, clusterPage } from "./cluster.js";
 import { connectorPage, connectorsPage } from "./connectors.js";
 import { el, replace } from "./dom.js";
 import { groupPage, groupsPage } from "./groups.js";
+import { healingPage } from "./healing.js";
 import { listenForKeys, showKeys } from "./keys.js";
 import { badge, select } from "./layout.js";
 import { Page, currentAddress, currentCluster, href } from "./page.js";
@@ -20,6 +21,7 @@ const ROUTES = new Map([
   ["", { build: clusterPage, section: "cluster" }],
   ["cluster", { build: clusterPage, section: "cluster" }],
   ["broker", { build: brokerPage, section: "cluster" }],
+  ["healing", { build: healingPage, section: "cluster" }],
   ["topics", { build: topicsPage, section: "topics" }],
   ["topic", { build: topicPage, section: "topics" }],
   ["groups", { build: groupsPage, section: "groups" }],

@@ -79,7 +79,7 @@ export async function clusterPage(page) {
     problems.node,
     figures,
     plots.node,
-    section("Brokers", brokers.node),
+    section(el("span", {}, "Brokers", el("a", { href: href("healing") }, "Healing")), brokers.node),
     mirrors.node,
     tieringSection(page),
     backupSection(page),

@@ -24,6 +24,7 @@ const ASSETS: &[(&str, &str)] = assets![
     "explain.js",
     "format.js",
     "groups.js",
+    "healing.js",
     "icon.svg",
     "index.html",
     "json.js",

@@ -13,8 +13,8 @@ use milena_runtime::sync::Semaphore;
 use serde_json::{Value as Json, json};
 
 use crate::api::{
-    access, backups, cluster, connectors, explain, groups, problems, schemas, sql, tiering, topics,
-    transactions,
+    access, backups, cluster, connectors, explain, groups, healing, problems, schemas, sql,
+    tiering, topics, transactions,
 };
 use crate::call::{Call, Context, Settings};
 use crate::error::{Error, Result};
@@ -117,6 +117,7 @@ impl Console {
             ("GET", ["session"]) => self.session(call),
             ("GET", ["cluster"]) => cluster::overview(call).await?,
             ("GET", ["problems"]) => problems::list(call).await?,
+            ("GET", ["healing"]) => json!(healing::status(call).await?),
             ("GET", ["tiering"]) => tiering::list(call).await?,
             ("GET", ["backups"]) => backups::list(call).await?,
             ("GET", ["broker"]) => cluster::broker(call).await?,

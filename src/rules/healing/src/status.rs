@@ -1,5 +1,6 @@
 //! What healing plans and does, as the active controller tells its clients.
 
+use milena_config::{HealingHold, HealingMode};
 use serde::{Deserialize, Serialize};
 
 /// The result of the latest round.
@@ -80,6 +81,16 @@ pub enum StatusItem {
 }
 
 impl Status {
+    /// Whether healing makes no plans.
+    pub fn is_off(&self) -> bool {
+        self.mode == HealingMode::Off.name()
+    }
+
+    /// Whether an operator has paused or cancelled it.
+    pub fn is_paused(&self) -> bool {
+        self.hold != HealingHold::None.name()
+    }
+
     /// The items of an answer.
     pub fn into_items(mut self) -> Vec<StatusItem> {
         let problems = std::mem::take(&mut self.problems);

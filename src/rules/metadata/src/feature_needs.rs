@@ -80,7 +80,7 @@ impl Need {
         (actual < *level).then(|| {
             format!(
                 "{capability} need {feature}={level}, but the cluster has level {actual}; raise it \
-                 with `kafka-features upgrade --feature {feature}={level}`"
+                 with `milena cluster features --set {feature}={level} --execute`"
             )
         })
     }

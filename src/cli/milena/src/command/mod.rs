@@ -19,6 +19,7 @@ mod loggers;
 pub mod migrate;
 pub mod mirror;
 pub mod moves;
+mod operator;
 mod partitions;
 pub mod probe;
 pub mod produce;
@@ -26,7 +27,6 @@ pub mod profile;
 pub mod quota;
 #[cfg(all(test, feature = "connect", feature = "sql", feature = "streams"))]
 mod reference;
-mod request;
 mod resource_settings;
 #[cfg(feature = "registry")]
 pub mod schema;
@@ -37,7 +37,6 @@ pub mod shell_help;
 pub mod sql;
 #[cfg(feature = "streams")]
 pub mod streams;
-mod throttle;
 pub mod topic;
 pub mod txn;
 pub mod user;

@@ -6,6 +6,7 @@ pub mod cluster;
 pub mod connectors;
 pub mod explain;
 pub mod groups;
+pub mod healing;
 mod health;
 mod mirrors;
 pub mod problems;

@@ -4,6 +4,7 @@
 mod access;
 mod connectors;
 mod delete;
+mod healing;
 mod produce;
 mod report;
 mod reset;
@@ -45,6 +46,10 @@ pub async fn run(call: &Call<'_>, kind: &str) -> Result<Json> {
         "set-user" => access::set_user(call, call.body()?, applies).await?,
         "delete-user" => access::delete_user(call, call.body()?, applies).await?,
         "set-quota" => access::set_quota(call, call.body()?, applies).await?,
+        "apply-healing" => healing::apply(call, call.body()?, applies).await?,
+        "pause-healing" => healing::pause(call, applies).await?,
+        "resume-healing" => healing::resume(call, applies).await?,
+        "cancel-healing" => healing::cancel(call, applies).await?,
         _ => return Err(Error::not_found("The console has no such change.")),
     };
 

@@ -2,13 +2,14 @@
 //! contents of brokers, and the restart of all nodes.
 
 mod addresses;
+mod aside;
 mod balance;
-pub(super) mod brokers;
-pub(super) mod cordon;
-pub(super) mod drain;
-pub(super) mod quorum;
+mod disks;
+pub(super) mod features;
+mod heal;
 pub(super) mod recover;
 mod roll;
+mod sizes;
 
 use clap::{Args, Subcommand};
 use milena_client::{Client, Configured};
@@ -18,6 +19,8 @@ use milena_metadata::UNREGISTER_CONTROLLER_SINCE;
 use milena_runtime::Runtime;
 use milena_terminal::{Problem, output};
 use milena_types::{ErrorCode, NodeId};
+use milena_upkeep::request::{ask_any, check, metadata_version};
+use milena_upkeep::{cordon, drain, quorum};
 use milena_wire::Str;
 use milena_wire::messages::add_raft_voter_request::{AddRaftVoterRequest, Listener};
 use milena_wire::messages::describe_quorum_response::{PartitionData as Quorum, ReplicaState};
@@ -28,7 +31,7 @@ use serde_json::{Value, json};
 
 use super::dry_run::DryRun;
 use super::moves::Pace;
-use super::request::{ask_any, check, metadata_version};
+use super::operator::Terminal;
 use super::{Bootstrap, settings};
 
 /// The controllers' listener name if no voter has one.
@@ -105,6 +108,17 @@ enum Action {
         #[command(flatten)]
         bootstrap: Bootstrap,
     },
+    /// Show how the controller would repair lost brokers, full disks and racks; apply or stop that
+    Heal(heal::Heal),
+    /// List the log directories of the brokers, or the replicas in them
+    Disks(disks::Disks),
+    /// Move replicas to another log directory of the same broker
+    MoveToDisk(disks::MoveToDisk),
+    /// Show or change the feature levels, such as metadata.version
+    Features(features::Features),
+    /// List and read the records that a node on this machine has set aside
+    #[command(subcommand)]
+    Aside(aside::Aside),
     /// Change settings of running brokers
     #[command(after_help = "Examples:
   milena cluster alter --set log.retention.ms=86400000
@@ -181,7 +195,7 @@ pub async fn run(host: &Host, cluster: Cluster) -> Result<(), Problem> {
             bootstrap,
         } => remove(runtime, &bootstrap, id, dry_run).await,
         Action::UpgradeQuorum { bootstrap } => {
-            quorum::upgrade(&bootstrap.client(runtime).await?).await
+            features::upgrade_quorum(&bootstrap.client(runtime).await?).await
         }
         Action::Recover(options) => recover::run(runtime, options).await,
         Action::Roll(options) => Box::pin(roll::run(host, options)).await,
@@ -190,7 +204,15 @@ pub async fn run(host: &Host, cluster: Cluster) -> Result<(), Problem> {
             id,
             pace,
             bootstrap,
-        } => drain::run(host, &bootstrap.client(runtime).await?, id, pace).await,
+        } => {
+            let client = bootstrap.client(runtime).await?;
+            drain::run(&client, &Terminal(host), id, pace.into()).await
+        }
+        Action::Heal(options) => heal::run(runtime, options).await,
+        Action::Disks(options) => disks::list(runtime, options).await,
+        Action::MoveToDisk(options) => disks::move_replicas(host, options).await,
+        Action::Features(options) => features::run(runtime, options).await,
+        Action::Aside(options) => aside::run(options),
         Action::Alter {
             broker,
             settings,

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use clap::Args;
 use milena_runtime::Runtime;
 use milena_terminal::output;
+use milena_upkeep::request;
 use milena_wire::messages::api_versions_response::ApiVersion;
 use milena_wire::messages::describe_cluster_response::DescribeClusterBroker;
 use milena_wire::{ApiKey, ApiListener};
@@ -12,7 +13,7 @@ use milena_wire::{ApiKey, ApiListener};
 use super::failure::{Outcome, check};
 use super::java::{join, or_null};
 use super::session::{Brokers, Session};
-use crate::command::{contact, request};
+use crate::command::contact;
 
 /// Shows the versions of each API that each broker serves.
 #[derive(Args)]

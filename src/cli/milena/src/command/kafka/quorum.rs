@@ -7,6 +7,7 @@ use milena_runtime::Runtime;
 use milena_terminal::input::sources::{self, LocalSources};
 use milena_terminal::output;
 use milena_types::Uuid;
+use milena_upkeep::quorum;
 use milena_wire::Str;
 use milena_wire::messages::add_raft_voter_request::{AddRaftVoterRequest, Listener};
 use milena_wire::messages::describe_quorum_response::{Node, PartitionData, ReplicaState};
@@ -17,7 +18,6 @@ use super::java::join;
 use super::session::{CHANGE_MS, Nodes, Session};
 use super::table::Table;
 use super::table::Width::AtLeast;
-use crate::command::cluster::quorum;
 
 /// Describes the controllers' quorum, and changes its voters.
 #[derive(Args)]

@@ -5,11 +5,11 @@ use std::time::Duration;
 use milena_client::Client;
 use milena_runtime::Runtime;
 use milena_terminal::{Problem, output};
+use milena_upkeep::quorum;
 
 use super::node::{CLIENT_FILE, write};
 use super::release::options;
 use crate::command::Bootstrap;
-use crate::command::cluster::quorum;
 
 const RETRY_DELAY: Duration = Duration::from_secs(2);
 /// Longer than an election, and than the session of a broker that was killed.

@@ -6,15 +6,17 @@
 use milena_host::Host;
 use milena_terminal::{Problem, output};
 use milena_types::NodeId;
+use milena_upkeep::moves::{Pace, all_partitions, reassignments, settled};
+use milena_upkeep::{brokers, cordon, drain};
 use serde_json::json;
 
 use super::api::{Api, CLAIM};
 use super::cluster::{Cluster, patiently};
 use super::live::{Claim, Live, ROLE};
 use super::release::{Member, Release};
-use crate::command::cluster::{add, brokers, cordon, drain, forget, remove};
+use crate::command::cluster::{add, forget, remove};
 use crate::command::dry_run::DryRun;
-use crate::command::moves::{Pace, all_partitions, reassignments, settled};
+use crate::command::operator::Terminal;
 
 const VOTER: &str = "voter";
 const BROKER: &str = "broker";
@@ -98,14 +100,14 @@ impl Members<'_> {
                 self.note(claim, DRAINING).await?;
                 patiently(runtime, async || {
                     let registered = brokers::survey(&cluster.client).await?;
-                    cordon::set(&cluster.client, &registered, NodeId(id)).await
+                    cordon::set(&cluster.client, &Terminal(host), &registered, NodeId(id)).await
                 })
                 .await?;
             }
 
             for &(id, _) in &leaving {
                 patiently(runtime, async || {
-                    drain::run(host, &cluster.client, id, Pace::WAIT).await
+                    drain::run(&cluster.client, &Terminal(host), id, Pace::WAIT).await
                 })
                 .await?;
             }

@@ -19,7 +19,7 @@ use super::release::{CLIENT_PROPERTIES, Group, Release, SERVER_PROPERTIES, varia
 use super::rollout::{self, Start};
 use super::volumes::Change;
 use super::{declared, node, state};
-use crate::command::cluster::quorum;
+use crate::command::cluster::features::upgrade_quorum;
 
 /// How long a pod may take to restart before it counts as down.
 const RESTART_MAX: Duration = Duration::from_secs(30);
@@ -142,7 +142,7 @@ pub async fn run(host: &Host) -> Result<(), Problem> {
 
     if let Ok(cluster) = &cluster {
         if has_fixed_voters {
-            patiently(runtime, async || quorum::upgrade(&cluster.client).await).await?;
+            patiently(runtime, async || upgrade_quorum(&cluster.client).await).await?;
         }
         members.shrink(host, cluster).await?;
     }

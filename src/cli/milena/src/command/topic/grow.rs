@@ -5,13 +5,13 @@ use milena_client::Client;
 use milena_runtime::Runtime;
 use milena_terminal::{Problem, output};
 use milena_types::TopicName;
+use milena_upkeep::request::{ask_any, check};
 use milena_wire::Str;
 use milena_wire::messages::create_partitions_request::{
     CreatePartitionsRequest, CreatePartitionsTopic,
 };
 
 use super::CHANGE_MS;
-use crate::command::request::{ask_any, check};
 use crate::command::{Bootstrap, partitions};
 
 /// The options of `milena topic add-partitions`.

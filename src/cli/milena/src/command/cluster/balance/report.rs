@@ -3,9 +3,11 @@
 use milena_maintenance::{BalancePlan, Broker, Load, PlannedMove};
 use milena_terminal::output;
 use milena_types::NodeId;
+use milena_upkeep::balance::{Progress, Proposal, Watcher};
+use milena_upkeep::brokers::Brokers;
 use serde_json::{Value, json};
 
-use crate::command::cluster::brokers::Brokers;
+use crate::command::cluster::sizes::size;
 
 /// The most moves that the text lists. JSON has all.
 const MOVES_SHOWN: usize = 50;
@@ -17,23 +19,22 @@ pub struct Report {
     pub as_json: bool,
 }
 
-/// How far the moves are.
-#[derive(Clone, Copy)]
-pub struct Progress {
-    /// The moves that are complete.
-    pub moved: usize,
-    /// All moves.
-    pub moves: usize,
-    /// The bytes that have been copied.
-    pub copied_bytes: u64,
-    /// All bytes to copy.
-    pub bytes: u64,
+impl Watcher for Report {
+    fn review(&self, proposal: &mut Proposal) {
+        self.plan(proposal);
+    }
+
+    fn progress(&self, progress: Progress) {
+        self.show_progress(progress);
+    }
 }
 
 impl Report {
-    /// The plan, the number of moves that are in progress already, and the number of partitions
-    /// that their preferred replica does not lead.
-    pub fn plan(self, brokers: &Brokers, plan: &BalancePlan, under_way: usize, elections: usize) {
+    /// The plan, and what is under way already.
+    pub fn plan(self, proposal: &Proposal) {
+        let Proposal { brokers, plan, .. } = proposal;
+        let under_way = proposal.under_way.len();
+        let elections = proposal.elections;
         let sizes = plan.moves.iter().map(PlannedMove::copied_bytes);
         let bytes = sizes.fold(0, u64::saturating_add);
 
@@ -60,6 +61,14 @@ impl Report {
 
         show_brokers(brokers, plan);
         output::line("");
+        for broker in &brokers.all {
+            if state(brokers, broker) == "fenced" && plan.after[&broker.id].replicas > 0 {
+                let id = broker.id;
+                output::line(format_args!(
+                    "broker {id} keeps its replicas: if it is gone, see milena cluster heal"
+                ));
+            }
+        }
         if under_way > 0 {
             output::line(format_args!(
                 "{under_way} partitions are on their way already"
@@ -96,7 +105,7 @@ impl Report {
     }
 
     /// One line of progress.
-    pub fn progress(self, progress: Progress) {
+    fn show_progress(self, progress: Progress) {
         let Progress {
             moved,
             moves,
@@ -211,14 +220,4 @@ fn move_json(planned: &PlannedMove) -> Value {
         "to": numbers(&planned.to),
         "bytes": planned.copied_bytes(),
     })
-}
-
-/// A number of bytes for people, such as `1.5 GB`.
-fn size(bytes: u64) -> String {
-    for (unit, name) in [(1e12, "TB"), (1e9, "GB"), (1e6, "MB"), (1e3, "kB")] {
-        if bytes as f64 >= unit {
-            return format!("{:.1} {name}", bytes as f64 / unit);
-        }
-    }
-    format!("{bytes} B")
 }

@@ -1,33 +1,21 @@
-//! `milena cluster roll`: restarts one node at a time. For each node it waits until the others can
-//! do without it, has it restarted, and waits until it is in sync and leads again.
+//! `milena cluster roll`: its options and its output.
 
-mod health;
-mod node;
 mod restart_command;
-mod watch;
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use clap::Args;
-use milena_client::Client;
 use milena_host::Host;
 use milena_maintenance::{StopVerdict, summarize};
-use milena_runtime::select;
+use milena_runtime::{BoxFuture, Runtime};
 use milena_terminal::input::time::parse_duration;
 use milena_terminal::{Problem, output};
-use milena_types::NodeId;
+use milena_upkeep::roll::{self, Node, Restarter};
 use serde_json::json;
 
-use self::node::Node;
 use self::restart_command::RestartCommand;
-use self::watch::Watch;
 use crate::command::Bootstrap;
-
-/// The time between two looks at the cluster.
-const POLL_INTERVAL: Duration = Duration::from_millis(250);
-/// A step that takes this long says what it waits for, and does so again after each such time.
-const NOTICE_INTERVAL: Duration = Duration::from_secs(10);
+use crate::command::operator::Terminal;
 
 /// The options.
 #[derive(Args)]
@@ -62,61 +50,22 @@ pub struct Roll {
 /// Runs the command.
 pub async fn run(host: &Host, options: Roll) -> Result<(), Problem> {
     let client = &options.bootstrap.client(&host.runtime()).await?;
-    let nodes = selected(node::in_order(client).await?, &options.nodes)?;
-    let verdicts = health::verdicts(client, &nodes).await?;
     if options.dry_run {
+        let (nodes, verdicts) = roll::survey(client, &options.nodes).await?;
         preview(&nodes, &verdicts, options.json);
         return Ok(());
     }
 
-    // What no waiting can change ends the command before the first restart.
-    for (node, verdict) in nodes.iter().zip(&verdicts) {
-        let id = node.id;
-        if !node.is_running && options.nodes.is_empty() {
-            return Err(format!(
-                "node {id} is not running: start it, or choose the nodes with --nodes"
-            ));
-        }
-        check_avoidable(verdict, &options)
-            .map_err(|problem| format!("node {id} cannot be spared: {problem}"))?;
-    }
-
-    let mut signals = host
-        .shutdown_signal()
-        .map_err(|error| format!("cannot wait for signals: {error}"))?;
-    let mut rolling = Rolling {
-        steps: Steps {
-            client,
-            options: &options,
-        },
-        left: nodes.iter().map(|node| node.id).collect(),
+    let shell = Shell {
+        runtime: host.runtime(),
+        options: &options,
     };
-
-    let done = select! {
-        _ = signals.next() => Err("interrupted".to_owned()),
-        done = rolling.restart_all() => done,
+    let choices = roll::Options {
+        nodes: options.nodes.clone(),
+        timeout: options.timeout,
+        allow_downtime: options.allow_downtime,
     };
-    done.map_err(|problem| format!("{problem}; {}", rolling.how_to_resume()))
-}
-
-fn selected(mut nodes: Vec<Node>, ids: &[i32]) -> Result<Vec<Node>, Problem> {
-    for id in ids {
-        if !nodes.iter().any(|node| node.id.get() == *id) {
-            return Err(format!("node {id} is neither a broker nor a voter"));
-        }
-    }
-
-    nodes.retain(|node| ids.is_empty() || ids.contains(&node.id.get()));
-    Ok(nodes)
-}
-
-fn check_avoidable(verdict: &StopVerdict, options: &Roll) -> Result<(), Problem> {
-    match summarize(&verdict.unavoidable) {
-        Some(risks) if !options.allow_downtime => Err(format!(
-            "{risks}; add replicas or voters, or accept that with --allow-downtime"
-        )),
-        _ => Ok(()),
-    }
+    roll::run(client, &Terminal(host), &shell, &choices).await
 }
 
 fn preview(nodes: &[Node], verdicts: &[StopVerdict], as_json: bool) {
@@ -160,175 +109,34 @@ fn preview(nodes: &[Node], verdicts: &[StopVerdict], as_json: bool) {
     }
 }
 
-/// A rolling restart in progress.
-struct Rolling<'a> {
-    steps: Steps<'a>,
-    /// The nodes that are not known to have restarted and recovered.
-    left: BTreeSet<NodeId>,
-}
-
-impl Rolling<'_> {
-    async fn restart_all(&mut self) -> Result<(), Problem> {
-        let count = self.left.len();
-        while !self.left.is_empty() {
-            let node = self.steps.next_to_stop(&self.left).await?;
-            let id = node.id;
-            self.steps
-                .restart(&node)
-                .await
-                .map_err(|problem| format!("node {id}: {problem}"))?;
-            self.left.remove(&id);
-        }
-
-        let text = format!("{count} nodes have restarted");
-        self.steps.tell("done", None, &text);
-        Ok(())
-    }
-
-    fn how_to_resume(&self) -> String {
-        let ids: Vec<String> = self.left.iter().map(NodeId::to_string).collect();
-        format!(
-            "to resume, run the command again with --nodes {}",
-            ids.join(",")
-        )
-    }
-}
-
-/// The steps for one node.
-struct Steps<'a> {
-    client: &'a Client,
+/// Restarts nodes with the user's command, or asks the user to.
+struct Shell<'a> {
+    runtime: Runtime,
     options: &'a Roll,
 }
 
-impl Steps<'_> {
-    /// Waits until the first of the nodes that are `left` may stop. Which one that is can change,
-    /// because another controller may become active.
-    async fn next_to_stop(&self, left: &BTreeSet<NodeId>) -> Result<Node, Problem> {
-        self.until(None, "the next node may not stop", async || {
-            let nodes = node::in_order(self.client).await?;
-            let node = nodes
-                .into_iter()
-                .find(|node| left.contains(&node.id))
-                .ok_or("it has left the cluster")?;
-
-            for verdict in health::verdicts(self.client, std::slice::from_ref(&node)).await? {
-                let without = |risks| format!("without node {}, {risks}", node.id);
-                if let Some(risks) = summarize(&verdict.temporary) {
-                    return Err(without(risks));
-                }
-                check_avoidable(&verdict, self.options).map_err(without)?;
-            }
-            Ok(node)
-        })
-        .await
-    }
-
-    async fn restart(&self, node: &Node) -> Result<(), Problem> {
-        let id = node.id;
-        let watch = Watch::begin(self.client, node).await?;
-        if watch.is_indirect() {
-            output::problem(format_args!(
-                "the listener of controller {id} cannot be used from here, so its restart is seen \
-                 only if it stays down for 3 s"
-            ));
-        }
-
-        let name = format!("node {id} ({} on {})", node.roles(), node.host());
-        let command = match &self.options.restart_command {
-            Some(script) => {
-                self.tell("restarting", Some(node), &format!("restarting {name}"));
-                Some(RestartCommand::start(script, node)?)
-            }
-            None => {
+impl Restarter for Shell<'_> {
+    fn restart<'a>(&'a self, node: &'a Node) -> BoxFuture<'a, Result<(), Problem>> {
+        Box::pin(async move {
+            let name = format!("node {} ({} on {})", node.id, node.roles(), node.host());
+            let Some(script) = &self.options.restart_command else {
                 self.tell("restart", Some(node), &format!("restart {name} now"));
-                None
-            }
-        };
+                return Ok(());
+            };
 
-        // The node is watched while the command runs, and a command that fails ends the wait.
-        let ended = async {
-            let check = async || watch.check_ended(self.client).await;
-            self.until(Some(node), "it has not restarted", check).await
-        };
-        let mut finished = std::pin::pin!(self.until_finished(command));
-        let mut ended = std::pin::pin!(ended);
-        select! {
-            outcome = &mut finished => {
-                outcome?;
-                ended.await?;
-            }
-            outcome = &mut ended => {
-                outcome?;
-                finished.await?;
-            }
-        }
+            self.tell("restarting", Some(node), &format!("restarting {name}"));
+            let mut command = RestartCommand::start(script, node)?;
 
-        let mut since = None;
-        self.until(Some(node), "it has not recovered", async || {
-            if node.is_voter {
-                health::check_voter(self.client, id, &mut since).await?;
-            }
-            if node.is_broker {
-                health::check_broker(self.client, id).await?;
+            let timeout = self.options.timeout;
+            let start = self.runtime.clock.now();
+            while !command.has_ended()? {
+                if self.runtime.clock.now().since(start) >= timeout {
+                    return Err(format!("the restart command still runs after {timeout:?}"));
+                }
+                self.runtime.sleep(roll::POLL_INTERVAL).await;
             }
             Ok(())
         })
-        .await?;
-
-        self.tell(
-            "restarted",
-            Some(node),
-            &format!("node {id} is back and in sync"),
-        );
-        Ok(())
-    }
-
-    async fn until_finished(&self, command: Option<RestartCommand>) -> Result<(), Problem> {
-        let Some(mut command) = command else {
-            return Ok(());
-        };
-
-        let runtime = self.client.runtime();
-        let timeout = self.options.timeout;
-        let start = runtime.clock.now();
-        while !command.has_ended()? {
-            if runtime.clock.now().since(start) >= timeout {
-                return Err(format!("the restart command still runs after {timeout:?}"));
-            }
-            runtime.sleep(POLL_INTERVAL).await;
-        }
-        Ok(())
-    }
-
-    /// Repeats `check` until it passes. After the timeout, it fails with `failure` and the last
-    /// objection. Errors of requests count as objections, because nodes come and go here.
-    async fn until<T>(
-        &self,
-        node: Option<&Node>,
-        failure: &str,
-        mut check: impl AsyncFnMut() -> Result<T, Problem>,
-    ) -> Result<T, Problem> {
-        let runtime = self.client.runtime();
-        let timeout = self.options.timeout;
-        let start = runtime.clock.now();
-        let mut noticed_at = start;
-        loop {
-            let objection = match check().await {
-                Ok(found) => return Ok(found),
-                Err(objection) => objection,
-            };
-
-            let now = runtime.clock.now();
-            if now.since(start) >= timeout {
-                return Err(format!("after {timeout:?}, {failure}: {objection}"));
-            }
-            if now.since(noticed_at) >= NOTICE_INTERVAL {
-                noticed_at = now;
-                self.tell("waiting", node, &format!("waiting: {objection}"));
-            }
-
-            runtime.sleep(POLL_INTERVAL).await;
-        }
     }
 
     fn tell(&self, event: &str, node: Option<&Node>, text: &str) {

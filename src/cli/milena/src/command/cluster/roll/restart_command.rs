@@ -10,8 +10,7 @@ use std::io;
 use std::process::{Child, Command};
 
 use milena_terminal::Problem;
-
-use super::node::Node;
+use milena_upkeep::roll::Node;
 
 /// A restart command that was started. It is never killed, because that could leave the node down.
 pub struct RestartCommand(Child);

@@ -2,10 +2,11 @@
 
 use milena_client::Client;
 use milena_metadata::METADATA_VERSION;
-use milena_terminal::Problem;
 use milena_types::ErrorCode;
 use milena_wire::messages::api_versions_request::ApiVersionsRequest;
 use milena_wire::{Request, Str};
+
+use crate::operator::Problem;
 
 /// Sends `request` once, to any node.
 pub async fn ask_any<R: Request>(client: &Client, request: &R) -> Result<R::Response, Problem> {

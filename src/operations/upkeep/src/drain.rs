@@ -3,19 +3,23 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use milena_client::{Client, Cluster, Move, Reassignment};
-use milena_host::Host;
 use milena_maintenance::{Broker, plan_drain};
-use milena_terminal::{Problem, output};
 use milena_types::{NodeId, TopicPartition};
 
 use super::{brokers, cordon};
-use crate::command::moves::{POLL_INTERVAL, Pace, at_pace, placed, reassignments, settled};
+use crate::moves::{POLL_INTERVAL, Pace, at_pace, placed, reassignments, settled};
+use crate::operator::{Operator, Problem};
 
 /// How often the metadata may show replicas on the broker although nothing moves any more.
 const IDLE_ROUNDS_MAX: u32 = 60;
 
 /// Cordons broker `id` so that it gets no new partitions, and moves those that it has.
-pub async fn run(host: &Host, client: &Client, id: i32, pace: Pace) -> Result<(), Problem> {
+pub async fn run(
+    client: &Client,
+    operator: &dyn Operator,
+    id: i32,
+    pace: Pace,
+) -> Result<(), Problem> {
     let broker = NodeId(id);
     let registered = brokers::survey(client).await?;
     let is_registered = registered.all.iter().any(|known| known.id == broker);
@@ -26,7 +30,7 @@ pub async fn run(host: &Host, client: &Client, id: i32, pace: Pace) -> Result<()
         return Err(format!("there is no broker {id}"));
     }
 
-    cordon::set(client, &registered, broker).await?;
+    cordon::set(client, operator, &registered, broker).await?;
 
     // Until now, new topics could get replicas on the broker. So the moves are planned again, and
     // with `--wait` until nothing is left.
@@ -39,7 +43,7 @@ pub async fn run(host: &Host, client: &Client, id: i32, pace: Pace) -> Result<()
             mut moves,
         } = plan(client, &registered.all, broker).await?;
         if leaving.is_empty() && !holds_any(&cluster, broker) {
-            output::line(format_args!("broker {id} holds nothing"));
+            operator.say(&format!("broker {id} holds nothing"));
             return Ok(());
         }
 
@@ -57,12 +61,12 @@ pub async fn run(host: &Host, client: &Client, id: i32, pace: Pace) -> Result<()
         }
 
         if !moves.is_empty() {
-            at_pace(host, client, &cluster, moves, pace).await?;
+            at_pace(client, operator, &cluster, moves, pace).await?;
         }
 
         if !pace.wait {
             if !leaving.is_empty() {
-                output::line(format_args!(
+                operator.say(&format!(
                     "{} partitions were on their way from it before",
                     leaving.len()
                 ));

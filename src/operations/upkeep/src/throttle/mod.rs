@@ -2,8 +2,7 @@
 //!
 //! A throttle has two parts: rates for all brokers, and for each topic lists of the replicas to
 //! which they apply. We mark our share of both, so that a later command can remove what an
-//! interrupted one has left, and nothing else. Our entries of a list stand between two entries for a
-//! partition that cannot exist.
+//! interrupted one has left, and nothing else.
 
 mod owner;
 mod rates;
@@ -12,26 +11,12 @@ use std::collections::BTreeMap;
 
 use milena_client::{Client, ConfigChange, Configured};
 use milena_maintenance::PlannedMove;
-use milena_terminal::Problem;
+use milena_maintenance::throttle::{LISTS, Marks, START_WITH_RATES, entries_for, entries_of};
 use milena_types::{ErrorCode, TopicName};
 
+use crate::operator::Problem;
 pub use owner::while_in_use;
 use rates::{ClusterRate, Rates};
-
-/// The topic settings that select the throttled replicas, on the sending and on the receiving side.
-const LISTS: [&str; 2] = [
-    "leader.replication.throttled.replicas",
-    "follower.replication.throttled.replicas",
-];
-
-/// The entry before ours.
-const START: &str = "2147483647:0";
-/// The entry after ours. Earlier releases wrote none.
-const END: &str = "2147483647:2";
-/// What earlier releases wrote in place of [`START`] if the rates were theirs too.
-const START_WITH_RATES: &str = "2147483647:1";
-/// The list that selects all replicas. It takes no further entries.
-const ALL: &str = "*";
 
 /// The throttle of some moves.
 pub struct Throttle {
@@ -44,14 +29,7 @@ pub struct Throttle {
 impl Throttle {
     /// The throttle of those `moves` that copy data.
     pub fn new(moves: &[PlannedMove], rate: Option<u64>) -> Throttle {
-        let mut entries: BTreeMap<TopicName, [Vec<String>; 2]> = BTreeMap::new();
-        for planned in moves.iter().filter(|planned| planned.added().count() > 0) {
-            let index = planned.partition.partition;
-            let topic = planned.partition.topic.clone();
-            let [senders, receivers] = entries.entry(topic).or_default();
-            senders.extend(planned.from.iter().map(|id| format!("{index}:{id}")));
-            receivers.extend(planned.added().map(|id| format!("{index}:{id}")));
-        }
+        let entries = entries_for(moves);
 
         // Without entries, rates would throttle nothing of ours.
         let rate = rate.filter(|_| !entries.is_empty());
@@ -68,7 +46,7 @@ impl Throttle {
 
             let mut changes = Vec::new();
             for ((key, list), ours) in LISTS.into_iter().zip(&lists).zip(entries) {
-                changes.push(change(key, with_ours(list, ours)));
+                changes.push(change(key, Marks::COMMAND.replace(list, ours)));
             }
             alter(client, Configured::Topic(topic.as_str()), &changes).await?;
         }
@@ -98,26 +76,17 @@ impl Throttle {
 
 /// Whether there is a throttle of a command that still runs.
 pub async fn is_in_use(client: &Client) -> Result<bool, Problem> {
-    let cluster = client
-        .list_topics()
-        .await
-        .map_err(|error| error.to_string())?;
-    let topics: Vec<TopicName> = cluster.topics.keys().cloned().collect();
-
-    let has_entries = read_lists(client, &topics).await?.values().any(has_ours);
+    let has_entries = read_all_lists(client).await?.values().any(has_ours);
     if !has_entries && !Rates::read(client).await?.has_ours() {
         return Ok(false);
     }
     owner::answers(client).await
 }
 
-/// Removes the rates that an interrupted command has left, and its entries for any of `topics`.
+/// Removes the rates and the entries that an interrupted command has left.
 /// Returns a rate that stays because it is a user's.
-pub async fn remove_leftovers(
-    client: &Client,
-    topics: &[TopicName],
-) -> Result<Option<ClusterRate>, Problem> {
-    let all_lists = read_lists(client, topics).await?;
+pub async fn remove_leftovers(client: &Client) -> Result<Option<ClusterRate>, Problem> {
+    let all_lists = read_all_lists(client).await?;
     let mut rates = Rates::read(client).await?;
     if all_lists
         .values()
@@ -140,6 +109,15 @@ pub async fn remove_leftovers(
 /// One of the rates that are set for all brokers, if there is any.
 pub async fn cluster_rate(client: &Client) -> Result<Option<ClusterRate>, Problem> {
     Ok(Rates::read(client).await?.first())
+}
+
+async fn read_all_lists(client: &Client) -> Result<BTreeMap<TopicName, [String; 2]>, Problem> {
+    let cluster = client
+        .list_topics()
+        .await
+        .map_err(|error| error.to_string())?;
+    let topics: Vec<TopicName> = cluster.topics.into_keys().collect();
+    read_lists(client, &topics).await
 }
 
 /// Both lists of each topic that exists.
@@ -171,7 +149,7 @@ async fn remove_entries(
 ) -> Result<(), Problem> {
     let mut changes = Vec::new();
     for (key, list) in LISTS.into_iter().zip(lists) {
-        changes.push(change(key, users_entries(list).join(",")));
+        changes.push(change(key, Marks::COMMAND.replace(list, &[])));
     }
     alter(client, Configured::Topic(topic.as_str()), &changes).await
 }
@@ -198,48 +176,13 @@ fn change(key: &str, value: String) -> ConfigChange {
     }
 }
 
-fn entries_of(list: &str) -> impl Iterator<Item = &str> {
-    let entries = list.split(',').map(str::trim);
-    entries.filter(|entry| !entry.is_empty())
-}
-
 fn has_entry(lists: &[String; 2], wanted: &str) -> bool {
     let mut entries = lists.iter().flat_map(|list| entries_of(list));
     entries.any(|entry| entry == wanted)
 }
 
 fn has_ours(lists: &[String; 2]) -> bool {
-    has_entry(lists, START) || has_entry(lists, START_WITH_RATES)
-}
-
-/// The entries of `list` outside our marks.
-fn users_entries(list: &str) -> Vec<&str> {
-    let mut users = Vec::new();
-    let mut is_ours = false;
-    for entry in entries_of(list) {
-        match entry {
-            START | START_WITH_RATES => is_ours = true,
-            END => is_ours = false,
-            _ if is_ours => {}
-            _ => users.push(entry),
-        }
-    }
-    users
-}
-
-/// The user's part of `list`, then `ours` between the marks.
-fn with_ours(list: &str, ours: &[String]) -> String {
-    let users = users_entries(list);
-    if users == [ALL] {
-        return ALL.to_owned();
-    }
-
-    let mut entries = users.clone();
-    entries.push(START);
-    let ours = ours.iter().map(String::as_str);
-    entries.extend(ours.filter(|entry| !users.contains(entry)));
-    entries.push(END);
-    entries.join(",")
+    lists.iter().any(|list| Marks::COMMAND.are_in(list))
 }
 
 #[cfg(test)]
@@ -267,23 +210,5 @@ mod tests {
 
         assert_eq!(Throttle::new(&moves, Some(9)).rate, Some(9));
         assert_eq!(Throttle::new(&moves[1..], Some(9)).rate, None);
-    }
-
-    #[test]
-    fn the_entries_of_a_user_are_kept() {
-        let ours = ["0:1".to_owned(), "0:2".to_owned()];
-        for (users, both) in [
-            ("", "2147483647:0,0:1,0:2,2147483647:2"),
-            ("7:1,0:2", "7:1,0:2,2147483647:0,0:1,2147483647:2"),
-            ("*", "*"),
-        ] {
-            assert_eq!(with_ours(users, &ours), both);
-            assert_eq!(with_ours(both, &ours), both);
-            assert_eq!(users_entries(both).join(","), users);
-        }
-
-        let appended = with_ours("7:1", &ours) + ",8:1";
-        assert_eq!(users_entries(&appended), ["7:1", "8:1"]);
-        assert_eq!(users_entries("7:1,2147483647:1,0:1"), ["7:1"]);
     }
 }

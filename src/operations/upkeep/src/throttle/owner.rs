@@ -9,8 +9,9 @@ use std::time::Duration;
 
 use milena_client::{Client, ClientError, ConfigChange, Configured};
 use milena_runtime::select;
-use milena_terminal::Problem;
 use milena_types::ErrorCode;
+
+use crate::operator::Problem;
 
 const QUESTION: &str = "milena.throttle.question";
 /// How often the owner looks for the question.

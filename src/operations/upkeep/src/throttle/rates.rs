@@ -7,13 +7,10 @@
 use std::collections::BTreeSet;
 
 use milena_client::{Client, ConfigChange, ConfigSetting, Configured};
-use milena_terminal::Problem;
+use milena_maintenance::throttle::RATES;
 
-/// The settings for the sending and for the receiving side.
-const RATES: [&str; 2] = [
-    "leader.replication.throttled.rate",
-    "follower.replication.throttled.rate",
-];
+use crate::operator::Problem;
+
 const NOTE_PREFIX: &str = "milena.throttle.rate.";
 
 /// What is set for all brokers.

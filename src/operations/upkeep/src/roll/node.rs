@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use milena_client::{Client, HostPort};
 use milena_maintenance::Voter;
-use milena_terminal::Problem;
 use milena_types::NodeId;
 
-use crate::command::cluster::quorum;
+use crate::operator::Problem;
+use crate::quorum;
 
 /// A broker, a voter of the controllers' quorum, or both.
 #[derive(Clone)]

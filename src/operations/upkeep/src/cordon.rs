@@ -7,14 +7,14 @@ use std::time::Duration;
 
 use milena_client::{Client, ConfigChange, Configured};
 use milena_metadata::CORDONED_SINCE;
-use milena_terminal::{Problem, output};
 use milena_types::{ErrorCode, NodeId};
 use milena_wire::Str;
 use milena_wire::messages::create_topics_request::{CreatableTopic, CreateTopicsRequest};
 
 use super::brokers::{ALL, Brokers, CORDONED};
-use crate::command::moves::POLL_INTERVAL;
-use crate::command::request::{ask_any, metadata_version};
+use crate::moves::POLL_INTERVAL;
+use crate::operator::{Operator, Problem};
+use crate::request::{ask_any, metadata_version};
 
 /// How long the controller may take to learn of a cordon.
 const CORDON_MAX: Duration = Duration::from_secs(30);
@@ -22,7 +22,12 @@ const CORDON_MAX: Duration = Duration::from_secs(30);
 const PROBE_TOPIC: &str = "milena-drain-probe";
 
 /// Cordons `broker`. In a cluster that cannot do that, it warns instead.
-pub async fn set(client: &Client, brokers: &Brokers, broker: NodeId) -> Result<(), Problem> {
+pub async fn set(
+    client: &Client,
+    operator: &dyn Operator,
+    brokers: &Brokers,
+    broker: NodeId,
+) -> Result<(), Problem> {
     let obstacle = obstacle(client, broker).await?;
 
     let cordon = ConfigChange::Set(CORDONED.to_owned(), ALL.to_owned());
@@ -30,14 +35,14 @@ pub async fn set(client: &Client, brokers: &Brokers, broker: NodeId) -> Result<(
         Ok(()) => {
             let others = brokers.all.iter().filter(|other| other.id != broker);
             let usable = others.filter(|other| !brokers.cordoned.contains(&other.id));
-            controller_knows(client, usable.count(), obstacle.is_none()).await
+            controller_knows(client, operator, usable.count(), obstacle.is_none()).await
         }
         Err(error) if obstacle.is_some() && error.code().is_some_and(is_unsupported) => false,
         Err(error) => return Err(error.to_string()),
     };
 
     if is_cordoned {
-        output::line(format_args!(
+        operator.say(&format!(
             "broker {broker} takes no new partitions, until milena cluster alter --broker {broker} \
              --unset {CORDONED}"
         ));
@@ -50,7 +55,7 @@ pub async fn set(client: &Client, brokers: &Brokers, broker: NodeId) -> Result<(
              nothing was moved: check that the broker runs"
         ));
     };
-    output::problem(format_args!(
+    operator.warn(&format!(
         "broker {broker} cannot be cordoned, because {obstacle}. It may get partitions again until \
          it is stopped and forgotten"
     ));
@@ -88,7 +93,12 @@ fn is_unsupported(code: ErrorCode) -> bool {
 
 /// Whether the controller places new replicas on at most `usable` brokers. No request shows what it
 /// knows. But it then refuses a topic with one more replica, even one that it should only validate.
-async fn controller_knows(client: &Client, usable: usize, awaits_heartbeat: bool) -> bool {
+async fn controller_knows(
+    client: &Client,
+    operator: &dyn Operator,
+    usable: usize,
+    awaits_heartbeat: bool,
+) -> bool {
     let probe = CreatableTopic {
         name: Str::from(PROBE_TOPIC),
         num_partitions: 1,
@@ -112,7 +122,7 @@ async fn controller_knows(client: &Client, usable: usize, awaits_heartbeat: bool
             Some(ErrorCode::InvalidReplicationFactor) => return true,
             Some(ErrorCode::None) if !awaits_heartbeat => return false,
             Some(code) if code.is_error() && !code.is_retriable() => {
-                output::problem(format_args!(
+                operator.warn(&format!(
                     "cannot check that the controller knows of the cordon ({})",
                     code.name()
                 ));

@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 
 use milena_client::{Client, ClientError, Configured};
 use milena_maintenance::Broker;
-use milena_terminal::Problem;
 use milena_types::NodeId;
+
+use crate::operator::Problem;
 
 /// The log directories of a broker that get no new partitions (KIP-1066).
 pub const CORDONED: &str = "cordoned.log.dirs";

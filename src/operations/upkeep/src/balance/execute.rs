@@ -2,17 +2,18 @@
 //! leaders.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::iter::repeat;
 use std::time::Duration;
 
 use milena_client::{Client, Cluster, Move};
 use milena_maintenance::PlannedMove;
-use milena_terminal::Problem;
 use milena_types::{ErrorCode, NodeId, TopicPartition};
 
-use super::report::{Progress, Report};
-use crate::command::cluster::brokers;
-use crate::command::moves::{self, POLL_INTERVAL, partition_in, reassignments};
-use crate::command::throttle::Throttle;
+use super::watcher::{Progress, Watcher};
+use crate::brokers;
+use crate::moves::{self, POLL_INTERVAL, partition_in, reassignments};
+use crate::operator::Problem;
+use crate::throttle::Throttle;
 
 /// The most partitions that move at once. Each has a replica too many until it arrives, and an entry
 /// for each replica in a setting of its topic, whose length is limited.
@@ -28,7 +29,7 @@ pub async fn run(
     earlier: Vec<PlannedMove>,
     planned: Vec<PlannedMove>,
     rate: Option<u64>,
-    report: Report,
+    watcher: &dyn Watcher,
 ) -> Result<(), Problem> {
     let all = earlier.iter().chain(&planned);
     let mut progress = Progress {
@@ -38,8 +39,8 @@ pub async fn run(
         bytes: copied_bytes(all),
     };
 
-    let earlier_batches = earlier.chunks(BATCH).map(|batch| (batch, false));
-    let planned_batches = planned.chunks(BATCH).map(|batch| (batch, true));
+    let earlier_batches = earlier.chunks(BATCH).zip(repeat(false));
+    let planned_batches = planned.chunks(BATCH).zip(repeat(true));
     for (batch, is_new) in earlier_batches.chain(planned_batches) {
         if is_new {
             check_unchanged(client, batch).await?;
@@ -49,18 +50,16 @@ pub async fn run(
         let throttle = Throttle::new(batch, rate);
         throttle.set(client).await?;
         begin(client, batch).await?;
-        until_arrived(client, batch, progress, report).await?;
+        until_arrived(client, batch, progress, watcher).await?;
         throttle.remove(client).await?;
 
         until_shown(client, batch).await?;
         progress.moved += batch.len();
         progress.copied_bytes += copied_bytes(batch);
-        report.progress(progress);
+        watcher.progress(progress);
     }
 
-    restore_leaders(client).await?;
-    report.balanced();
-    Ok(())
+    restore_leaders(client).await
 }
 
 fn copied_bytes<'a>(moves: impl IntoIterator<Item = &'a PlannedMove>) -> u64 {
@@ -71,9 +70,9 @@ fn copied_bytes<'a>(moves: impl IntoIterator<Item = &'a PlannedMove>) -> u64 {
 /// Checks that nobody has moved the partitions of `batch` since the plan. Their planned moves would
 /// undo that, and could bring replicas back to a broker that was drained.
 async fn check_unchanged(client: &Client, batch: &[PlannedMove]) -> Result<(), Problem> {
-    until_metadata(client, async |cluster| {
+    until_metadata(client, |cluster| async move {
         for planned in batch {
-            let info = partition_in(cluster, &planned.partition);
+            let info = partition_in(&cluster, &planned.partition);
             if info.is_some_and(|info| info.replicas != planned.from) {
                 let partition = &planned.partition;
                 return Err(format!("{partition} was moved after the plan was made"));
@@ -122,7 +121,7 @@ async fn until_arrived(
     client: &Client,
     batch: &[PlannedMove],
     before: Progress,
-    report: Report,
+    watcher: &dyn Watcher,
 ) -> Result<(), Problem> {
     let runtime = client.runtime();
     let mut last_report = None;
@@ -144,7 +143,7 @@ async fn until_arrived(
             last_report = Some((now, left.len()));
             let moved = before.moved + arrived.len();
             let in_batch = copied_bytes(arrived) + copied_so_far(client, &left).await;
-            report.progress(Progress {
+            watcher.progress(Progress {
                 moved,
                 copied_bytes: before.bytes.min(before.copied_bytes + in_batch),
                 ..before
@@ -183,9 +182,9 @@ async fn copied_so_far(client: &Client, moves: &[&PlannedMove]) -> u64 {
 /// Waits until the partitions of `batch` are where they should be. A move also ends when it is
 /// cancelled, and then this run must not go on.
 async fn until_shown(client: &Client, batch: &[PlannedMove]) -> Result<(), Problem> {
-    until_metadata(client, async |cluster| {
+    until_metadata(client, |cluster| async move {
         for planned in batch {
-            let info = partition_in(cluster, &planned.partition);
+            let info = partition_in(&cluster, &planned.partition);
             if info.is_some_and(|info| info.replicas != planned.to) {
                 let partition = &planned.partition;
                 return Err(format!("the move of {partition} was cancelled or changed"));
@@ -197,9 +196,9 @@ async fn until_shown(client: &Client, batch: &[PlannedMove]) -> Result<(), Probl
 }
 
 async fn restore_leaders(client: &Client) -> Result<(), Problem> {
-    let open = open_brokers(client).await?;
-    until_metadata(client, async |cluster| {
-        let partitions = moves::led_by_others(cluster, |id| open.contains(&id));
+    let open = &open_brokers(client).await?;
+    until_metadata(client, |cluster| async move {
+        let partitions = moves::led_by_others(&cluster, |id| open.contains(&id));
         let Some(first) = partitions.first() else {
             return Ok(());
         };
@@ -211,9 +210,9 @@ async fn restore_leaders(client: &Client) -> Result<(), Problem> {
 }
 
 /// Repeats `check` with fresh metadata until it passes, or fails with its last objection.
-async fn until_metadata(
+async fn until_metadata<Checked: Future<Output = Result<(), Problem>>>(
     client: &Client,
-    check: impl AsyncFn(&Cluster) -> Result<(), Problem>,
+    check: impl Fn(Cluster) -> Checked,
 ) -> Result<(), Problem> {
     let runtime = client.runtime();
     let deadline = runtime.clock.now().after(METADATA_MAX);
@@ -222,7 +221,7 @@ async fn until_metadata(
             .list_topics()
             .await
             .map_err(|error| error.to_string())?;
-        let checked = check(&cluster).await;
+        let checked = check(cluster).await;
         if checked.is_ok() || runtime.clock.now() >= deadline {
             return checked;
         }

@@ -1,17 +1,16 @@
-//! Asks for the state of the controllers' quorum, and makes its voters changeable.
+//! Asks for the state of the controllers' quorum.
 
 use std::time::Duration;
 
 use milena_client::Client;
-use milena_terminal::{Problem, output};
 use milena_types::ErrorCode;
 use milena_wire::Str;
 use milena_wire::messages::describe_quorum_response::{
     DescribeQuorumResponse, PartitionData as Quorum,
 };
-use milena_wire::messages::update_features_request::{FeatureUpdateKey, UpdateFeaturesRequest};
 
-use crate::command::request::{ask_any, check};
+use crate::operator::Problem;
+use crate::request::check;
 
 /// The timeout for the state of the quorum.
 const STATUS_MAX: Duration = Duration::from_secs(5);
@@ -46,26 +45,4 @@ pub async fn describe(client: &Client) -> Result<(DescribeQuorumResponse, Quorum
     };
     check(quorum.error_code, message.as_ref())?;
     Ok((response, quorum))
-}
-
-/// Raises `kraft.version` to 1 (KIP-853), for which every voter must run. It can be repeated.
-pub async fn upgrade(client: &Client) -> Result<(), Problem> {
-    let update = FeatureUpdateKey {
-        feature: Str::from("kraft.version"),
-        max_version_level: 1,
-        ..Default::default()
-    };
-    let request = UpdateFeaturesRequest {
-        feature_updates: vec![update],
-        ..Default::default()
-    };
-
-    let response = ask_any(client, &request).await?;
-    check(response.error_code, response.error_message.as_ref())?;
-    for result in &response.results {
-        check(result.error_code, result.error_message.as_ref())?;
-    }
-
-    output::line("the voters are in the metadata log");
-    Ok(())
 }

@@ -7,14 +7,13 @@ use std::time::Duration;
 
 use milena_client::{Client, RpcClient, RpcConfig};
 use milena_maintenance::Voter;
-use milena_terminal::Problem;
 use milena_types::{LeaderEpoch, TopicPartition};
-use milena_wire::Str;
-use milena_wire::messages::api_versions_request::ApiVersionsRequest;
 
 use super::node::Node;
-use crate::command::cluster::quorum;
-use crate::command::moves::{all_partitions, partition_in};
+use crate::moves::{all_partitions, partition_in};
+use crate::operator::Problem;
+use crate::quorum;
+use crate::request::api_versions;
 
 /// The timeout for connecting to the node, and for its answers.
 const ANSWER_MAX: Duration = Duration::from_secs(5);
@@ -40,7 +39,8 @@ impl Watch {
             .map_err(|error| error.to_string())?;
         let led = all_partitions(&cluster)
             .filter(|(_, info)| info.leader == node.id)
-            .map(|(partition, info)| (partition, info.leader_epoch));
+            .map(|(partition, info)| (partition, info.leader_epoch))
+            .collect();
 
         let connection = connect(client, node).await;
         if let Err(problem) = &connection
@@ -53,7 +53,7 @@ impl Watch {
         Ok(Watch {
             node: node.clone(),
             connection: connection.ok(),
-            led: led.collect(),
+            led,
             quorum_epoch: quorum.leader_epoch,
         })
     }
@@ -74,12 +74,7 @@ impl Watch {
             return self.check_left_quorum(client).await;
         };
 
-        let hello = ApiVersionsRequest {
-            client_software_name: Str::from("milena"),
-            client_software_version: Str::from(env!("CARGO_PKG_VERSION")),
-            ..Default::default()
-        };
-        if connection.call(&hello).await.is_ok() {
+        if connection.call(&api_versions()).await.is_ok() {
             return Err("the same process still answers".to_owned());
         }
 

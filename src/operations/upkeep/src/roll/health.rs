@@ -6,12 +6,13 @@ use std::time::Duration;
 
 use milena_client::{Client, Cluster};
 use milena_maintenance::{PartitionState, StopVerdict, Voter, check_stop};
-use milena_terminal::Problem;
+use milena_runtime::Shared;
 use milena_types::{NodeId, TopicName};
 
 use super::node::Node;
-use crate::command::cluster::quorum;
-use crate::command::moves::{self, all_partitions};
+use crate::moves::{self, all_partitions};
+use crate::operator::Problem;
+use crate::quorum;
 
 const MIN_INSYNC_REPLICAS: &str = "min.insync.replicas";
 /// A broker that does not answer within this time counts as down.
@@ -134,7 +135,7 @@ pub struct QuorumTime {
 pub async fn check_voter(
     client: &Client,
     id: NodeId,
-    since: &mut Option<QuorumTime>,
+    since: &Shared<Option<QuorumTime>>,
 ) -> Result<(), Problem> {
     let (_, quorum) = quorum::describe(client).await?;
     let caught_up_at = |id: i32| {
@@ -149,10 +150,10 @@ pub async fn check_voter(
         epoch: quorum.leader_epoch,
         timestamp: caught_up_at(quorum.leader_id),
     };
-    let start = since
-        .filter(|since| since.epoch == now.epoch)
-        .unwrap_or(now);
-    *since = Some(start);
+    let start = since.with_now(|since| {
+        since.take_if(|since| since.epoch != now.epoch);
+        *since.get_or_insert(now)
+    });
 
     if caught_up_at(id.get()) > start.timestamp {
         Ok(())
@@ -185,11 +186,12 @@ pub async fn check_broker(client: &Client, id: NodeId) -> Result<(), Problem> {
     let arriving = under_way.iter().filter(|begun| begun.adding.contains(&id));
     let arriving: BTreeSet<_> = arriving.map(|begun| &begun.partition).collect();
 
-    let mut behind = all_partitions(&cluster).filter(|(partition, info)| {
+    let mut behind = Vec::from_iter(all_partitions(&cluster));
+    behind.retain(|(partition, info)| {
         info.replicas.contains(&id) && !info.isr.contains(&id) && !arriving.contains(partition)
     });
-    if let Some((first, _)) = behind.next() {
-        let count = 1 + behind.count();
+    if let Some((first, _)) = behind.first() {
+        let count = behind.len();
         return Err(format!(
             "{count} of its replicas are not in sync, such as {first}"
         ));

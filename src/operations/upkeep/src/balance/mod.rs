@@ -1,0 +1,194 @@
+//! `milena cluster balance`: plans the moves that even out the brokers, makes them, or cancels them.
+
+mod execute;
+mod watcher;
+
+use std::collections::BTreeMap;
+
+use milena_client::{Client, Cluster, Move, Reassignment};
+use milena_maintenance::{PlannedMove, plan_balance};
+use milena_runtime::{BoxFuture, select};
+use milena_types::{ErrorCode, NodeId, TopicPartition};
+
+pub use self::watcher::{Progress, Proposal, Watcher};
+use crate::brokers::{self, Brokers};
+use crate::moves::{self, led_by_others, placed, reassignments, settled};
+use crate::operator::{Operator, Problem};
+use crate::throttle;
+
+/// The bytes per second if neither `--throttle` nor the cluster has a rate.
+const DEFAULT_RATE: u64 = 50_000_000;
+
+/// What a user can do after a run has stopped.
+const HOW_TO_GO_ON: &str = "moves that have begun go on under their throttle. Continue with milena \
+    cluster balance --execute, or use --cancel; both remove the throttle";
+
+/// Plans a balance, and changes nothing.
+pub async fn propose(client: &Client) -> Result<Proposal, Problem> {
+    let brokers = brokers::survey(client).await?;
+    let under_way = reassignments(client).await?;
+    let cluster = client
+        .list_topics()
+        .await
+        .map_err(|error| error.to_string())?;
+
+    // The plan starts where the moves in progress end.
+    let sizes = sizes(client, &cluster).await?;
+    let cluster = settled(cluster, &under_way);
+    let is_open = |id| {
+        brokers
+            .all
+            .iter()
+            .any(|broker| broker.id == id && broker.is_open)
+    };
+
+    Ok(Proposal {
+        plan: plan_balance(&brokers.all, &placed(&cluster, &sizes)),
+        under_way: under_way
+            .iter()
+            .map(|begun| as_move(begun, &sizes))
+            .collect(),
+        elections: led_by_others(&cluster, is_open).len(),
+        brokers,
+    })
+}
+
+/// Plans a balance, makes its moves at `rate` bytes per second, and waits for them.
+pub fn run<'a>(
+    client: &'a Client,
+    operator: &'a dyn Operator,
+    watcher: &'a dyn Watcher,
+    rate: Option<u64>,
+) -> BoxFuture<'a, Result<(), Problem>> {
+    Box::pin(async move {
+        if throttle::is_in_use(client).await? {
+            return Err(
+                "another command is moving partitions under its throttle: wait until it has \
+                ended, or stop it"
+                    .to_owned(),
+            );
+        }
+
+        let mut proposal = propose(client).await?;
+        watcher.review(&mut proposal);
+
+        // This comes first, so that a refusal leaves the moves in progress under their throttle.
+        execute::check_receivers(client, &proposal.under_way)
+            .await
+            .map_err(|problem| format!("{problem}; {HOW_TO_GO_ON}"))?;
+
+        let interruption = operator.interruption()?;
+        let rate = take_over_throttle(client, operator, rate).await?;
+
+        let work = execute::run(
+            client,
+            proposal.under_way,
+            proposal.plan.moves,
+            rate,
+            watcher,
+        );
+        let done = select! {
+            done = throttle::while_in_use(client, work) => done,
+            () = interruption => Err("interrupted".to_owned()),
+        };
+        done.map_err(|problem| format!("{problem}; {HOW_TO_GO_ON}"))
+    })
+}
+
+/// Cancels the moves in progress, except those of a drain, and removes their throttle. Returns their
+/// number.
+pub async fn cancel(client: &Client, operator: &dyn Operator) -> Result<usize, Problem> {
+    let is_throttle_in_use = throttle::is_in_use(client).await?;
+    let brokers = brokers::survey(client).await?;
+    let under_way = reassignments(client).await?;
+    let cancelled = cancel_moves(client, &brokers, &under_way).await?;
+
+    if is_throttle_in_use {
+        operator.warn("another command still runs, and removes its throttle itself");
+    } else {
+        throttle::remove_leftovers(client).await?;
+    }
+    Ok(cancelled)
+}
+
+/// Removes the throttle of an interrupted run. Returns the rate to set; `None` if a user has set
+/// one.
+async fn take_over_throttle(
+    client: &Client,
+    operator: &dyn Operator,
+    requested: Option<u64>,
+) -> Result<Option<u64>, Problem> {
+    match throttle::remove_leftovers(client).await? {
+        None => Ok(Some(requested.unwrap_or(DEFAULT_RATE))),
+        Some(known) if requested.is_some() => Err(known.conflict()),
+        Some(known) => {
+            operator.warn(&format!("{known}, so the moves use that throttle"));
+            Ok(None)
+        }
+    }
+}
+
+/// The size of the largest replica of each partition.
+async fn sizes(
+    client: &Client,
+    cluster: &Cluster,
+) -> Result<BTreeMap<TopicPartition, u64>, Problem> {
+    let mut sizes = BTreeMap::new();
+    for &broker in cluster.brokers.keys() {
+        let directories = client
+            .log_dirs(broker, None)
+            .await
+            .map_err(|error| format!("broker {broker}: {error}"))?;
+
+        for (partition, bytes) in directories
+            .into_iter()
+            .flat_map(|directory| directory.replicas)
+        {
+            let largest: &mut u64 = sizes.entry(partition).or_default();
+            *largest = bytes.max(*largest);
+        }
+    }
+    Ok(sizes)
+}
+
+fn as_move(begun: &Reassignment, sizes: &BTreeMap<TopicPartition, u64>) -> PlannedMove {
+    let without = |left_out: &[NodeId]| {
+        let replicas = begun.replicas.iter().copied();
+        replicas.filter(|id| !left_out.contains(id)).collect()
+    };
+    PlannedMove {
+        partition: begun.partition.clone(),
+        from: without(&begun.adding),
+        to: without(&begun.removing),
+        bytes: sizes.get(&begun.partition).copied().unwrap_or(0),
+    }
+}
+
+/// Cancels the moves in progress, except those that leave a cordoned broker. Returns their number.
+async fn cancel_moves(
+    client: &Client,
+    brokers: &Brokers,
+    under_way: &[Reassignment],
+) -> Result<usize, Problem> {
+    let mut cancellations = Vec::new();
+    for begun in under_way {
+        if !begun
+            .removing
+            .iter()
+            .any(|id| brokers.cordoned.contains(id))
+        {
+            cancellations.push(Move {
+                partition: begun.partition.clone(),
+                to: None,
+            });
+        }
+    }
+
+    // A move may have been completed in the meantime.
+    let refused = moves::reassign(client, &cancellations).await?;
+    let completed = Some(ErrorCode::NoReassignmentInProgress);
+    match refused.iter().find(|error| error.code() != completed) {
+        Some(error) => Err(error.to_string()),
+        None => Ok(cancellations.len() - refused.len()),
+    }
+}

@@ -1,0 +1,84 @@
+//! Reads and changes the feature levels of a cluster (KIP-584).
+
+use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
+
+use milena_client::Client;
+use milena_wire::Str;
+use milena_wire::messages::update_features_request::{FeatureUpdateKey, UpdateFeaturesRequest};
+
+use crate::operator::Problem;
+use crate::request::{api_versions, ask_any, check};
+
+/// Kafka's types of a change.
+const UPGRADE: i8 = 1;
+const SAFE_DOWNGRADE: i8 = 2;
+
+/// A feature.
+#[derive(Default)]
+#[non_exhaustive]
+pub struct Feature {
+    /// Its level in the cluster; 0 if it is off.
+    pub level: i16,
+    /// The levels of the node that was asked, if it names them.
+    pub supported: Option<RangeInclusive<i16>>,
+}
+
+/// A new level of a feature.
+pub struct Update {
+    /// The feature.
+    pub name: String,
+    /// The level.
+    pub level: i16,
+    /// Whether that is below the present one. The controller refuses if metadata would be lost.
+    pub is_downgrade: bool,
+}
+
+/// All features by name.
+pub async fn list(client: &Client) -> Result<BTreeMap<String, Feature>, Problem> {
+    let versions = ask_any(client, &api_versions()).await?;
+    check(versions.error_code, None)?;
+
+    let mut features: BTreeMap<String, Feature> = BTreeMap::new();
+    for supported in &versions.supported_features {
+        let feature = features.entry(supported.name.to_string()).or_default();
+        feature.supported = Some(supported.min_version..=supported.max_version);
+    }
+    for finalized in &versions.finalized_features {
+        features
+            .entry(finalized.name.to_string())
+            .or_default()
+            .level = finalized.max_version_level;
+    }
+    Ok(features)
+}
+
+/// Makes the `updates`, or with `validate_only` lets the controller check them.
+pub async fn update(
+    client: &Client,
+    updates: &[Update],
+    validate_only: bool,
+) -> Result<(), Problem> {
+    let keys = updates.iter().map(|update| FeatureUpdateKey {
+        feature: Str::copy_from(&update.name),
+        max_version_level: update.level,
+        upgrade_type: if update.is_downgrade {
+            SAFE_DOWNGRADE
+        } else {
+            UPGRADE
+        },
+        ..Default::default()
+    });
+    let request = UpdateFeaturesRequest {
+        feature_updates: keys.collect(),
+        validate_only,
+        ..Default::default()
+    };
+
+    let response = ask_any(client, &request).await?;
+    check(response.error_code, response.error_message.as_ref())?;
+    for result in &response.results {
+        check(result.error_code, result.error_message.as_ref())?;
+    }
+    Ok(())
+}
