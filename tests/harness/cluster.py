@@ -49,6 +49,14 @@ class Cluster:
         for service in services:
             self.nodes[1].until_printed(f"milena: {service} at")
 
+    def add_node(self, node: int, settings_of: Callable[["Cluster", int], Settings]) -> None:
+        """Starts a further node, which is no voter."""
+        for kind in ("client", "controller"):
+            self.addresses[f"{kind}{node}"] = f"127.0.0.1:{free_port()}"
+        file = self._format(node, settings_of(self, node))
+        self.nodes[node] = Process(self.lab, f"node{node}", self._serve_command(file))
+        self.nodes[node].until_printed(self.READY)
+
     def url(self, service: str) -> str:
         return f"http://{self.addresses[service]}"
 

@@ -10,9 +10,17 @@ use milena_wire::messages::update_features_request::{FeatureUpdateKey, UpdateFea
 use crate::operator::Problem;
 use crate::request::{api_versions, ask_any, check};
 
-/// Kafka's types of a change.
-const UPGRADE: i8 = 1;
-const SAFE_DOWNGRADE: i8 = 2;
+/// How a level may change, with Kafka's numbers.
+#[derive(Clone, Copy)]
+#[non_exhaustive]
+pub enum Direction {
+    /// It rises.
+    Upgrade = 1,
+    /// It falls, unless metadata would be lost.
+    SafeDowngrade = 2,
+    /// It falls even then, if the controller supports that.
+    UnsafeDowngrade = 3,
+}
 
 /// A feature.
 #[derive(Default)]
@@ -30,8 +38,8 @@ pub struct Update {
     pub name: String,
     /// The level.
     pub level: i16,
-    /// Whether that is below the present one. The controller refuses if metadata would be lost.
-    pub is_downgrade: bool,
+    /// How it may change.
+    pub direction: Direction,
 }
 
 /// All features by name.
@@ -62,11 +70,7 @@ pub async fn update(
     let keys = updates.iter().map(|update| FeatureUpdateKey {
         feature: Str::copy_from(&update.name),
         max_version_level: update.level,
-        upgrade_type: if update.is_downgrade {
-            SAFE_DOWNGRADE
-        } else {
-            UPGRADE
-        },
+        upgrade_type: update.direction as i8,
         ..Default::default()
     });
     let request = UpdateFeaturesRequest {

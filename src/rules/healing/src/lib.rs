@@ -18,6 +18,8 @@ mod round;
 mod status;
 mod step;
 mod survey;
+#[cfg(test)]
+mod tests;
 mod throttle;
 mod wording;
 

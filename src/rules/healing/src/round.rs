@@ -175,7 +175,9 @@ impl Situation<'_> {
         for (cause, mut problem) in problems {
             self.add_planned(cause, &mut problem, &mut load, round);
             self.add_events(cause, &problem, round);
-            if problem.planned + problem.moving > 0 {
+
+            // A new controller waits for an absent broker again, and has no moves for it until then.
+            if problem.planned + problem.moving > 0 || problem.waits.is_some() {
                 self.keep(cause, &mut round.step);
             }
             round.status.problems.push(problem);

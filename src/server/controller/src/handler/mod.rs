@@ -6,8 +6,8 @@ pub(crate) mod describe_cluster;
 pub(crate) mod describe_configs;
 pub(crate) mod describe_security;
 pub(crate) mod envelope;
-pub(crate) mod questions;
 pub(crate) mod node_metrics;
+pub(crate) mod questions;
 pub(crate) mod refusal;
 pub(crate) mod sasl;
 

@@ -1,6 +1,7 @@
 //! `milena cluster features`: shows and changes feature levels. Most changes cannot be undone, so
 //! the controller only checks them unless the user adds `--execute`.
 
+use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
 use clap::Args;
@@ -8,7 +9,7 @@ use milena_client::Client;
 use milena_metadata::{KRAFT_VERSION, levels_of_release};
 use milena_runtime::Runtime;
 use milena_terminal::{Problem, output};
-use milena_upkeep::features::{self, Feature, Update};
+use milena_upkeep::features::{self, Direction, Feature, Update};
 use serde_json::json;
 
 use crate::command::Bootstrap;
@@ -29,6 +30,9 @@ pub struct Features {
     /// Let --set lower a level, if no metadata is lost
     #[arg(long, requires = "set")]
     downgrade: bool,
+    /// Lower it even if metadata may be lost
+    #[arg(long = "unsafe", requires = "downgrade")]
+    is_unsafe: bool,
     /// Make the change, instead of only checking it
     #[arg(long, requires = "change")]
     execute: bool,
@@ -63,19 +67,22 @@ pub async fn run(runtime: &Runtime, options: Features) -> Result<(), Problem> {
         }
 
         let present = level_of(&name);
-        let is_downgrade = level < present;
-        if is_downgrade && !options.downgrade {
-            return Err(format!(
-                "{name} is at level {present}: add --downgrade to lower it"
-            ));
-        }
-        if level != present {
-            updates.push(Update {
-                name,
-                level,
-                is_downgrade,
-            });
-        }
+        let direction = match level.cmp(&present) {
+            Ordering::Equal => continue,
+            Ordering::Greater => Direction::Upgrade,
+            Ordering::Less if options.is_unsafe => Direction::UnsafeDowngrade,
+            Ordering::Less if options.downgrade => Direction::SafeDowngrade,
+            Ordering::Less => {
+                return Err(format!(
+                    "{name} is at level {present}: add --downgrade to lower it"
+                ));
+            }
+        };
+        updates.push(Update {
+            name,
+            level,
+            direction,
+        });
     }
     if updates.is_empty() {
         output::line("no level needs to change");
@@ -99,7 +106,7 @@ pub async fn upgrade_quorum(client: &Client) -> Result<(), Problem> {
     let update = Update {
         name: KRAFT_VERSION.to_owned(),
         level: 1,
-        is_downgrade: false,
+        direction: Direction::Upgrade,
     };
     features::update(client, &[update], false).await?;
 

@@ -1,0 +1,307 @@
+//! The rules of healing, in examples and in random clusters.
+
+mod lab;
+
+use milena_machine::{Choose, SplitMix64};
+use milena_maintenance::throttle::{LISTS, RATES};
+use milena_metadata::ConfigResource;
+use milena_types::NodeId;
+
+use self::lab::{Lab, TOPIC};
+
+const NOTHING: [&str; 0] = [];
+
+/// A cluster whose broker 1 has just died, and in which no move ends.
+fn after_death(mode: &str, racks: &str, partitions: &[impl AsRef<[i32]>]) -> Lab {
+    let mut lab = Lab::new(mode, racks);
+    lab.create(TOPIC, partitions);
+    lab.run(3);
+    lab.copies = false;
+    lab.running.remove(&1);
+    lab
+}
+
+#[test]
+fn an_absent_broker_is_replaced_in_its_rack_and_the_next_controller_cleans_up() {
+    let mut lab = after_death("act", "abcba", &[[1, 2, 3]]);
+    lab.run(29);
+    assert_eq!(lab.written, 0);
+
+    lab.run(1);
+    assert_eq!(lab.targets(), [[5, 2, 3]]);
+    assert!(
+        lab.leftovers()
+            .contains(&format!("5 {}=50000000", RATES[1]))
+    );
+    assert_eq!(
+        lab.history[0],
+        "topic t: healing moves partition 0 from broker 1 to broker 5, because broker 1 stayed \
+         away for longer than milena.healing.absence.ms"
+    );
+
+    lab.fail_over();
+    lab.copies = true;
+    lab.run(3);
+    assert_eq!(lab.leftovers(), NOTHING);
+    assert_eq!(lab.status.problems, []);
+}
+
+#[test]
+fn short_absences_do_not_add_up() {
+    let mut lab = after_death("act", "abca", &[[1, 2, 3]]);
+    for _ in 0..3 {
+        lab.run(25);
+        lab.running.insert(1);
+        lab.pass(1);
+        lab.running.remove(&1);
+        lab.pass(2);
+    }
+    assert_eq!(lab.written, 0);
+}
+
+#[test]
+fn advice_writes_nothing_and_an_approval_outlasts_a_failover_but_not_its_problem() {
+    let mut lab = after_death("advise", "abca", &[[1, 2, 3]; 50]);
+    lab.run(40);
+    assert_eq!((lab.written, lab.status.problems[0].planned), (0, 50));
+
+    lab.set("milena.healing.approved", "absent:1");
+    lab.fail_over();
+    lab.copies = true;
+    lab.run(40);
+    assert_eq!(lab.count_on(4), 50);
+    assert_eq!(lab.leftovers(), NOTHING);
+}
+
+#[test]
+fn if_several_brokers_are_away_a_person_must_accept_each() {
+    let mut lab = after_death("act", "aaaaa", &[[1, 2, 3]]);
+    lab.running.remove(&2);
+    lab.run(40);
+    lab.set("milena.healing.approved", "absent:1");
+    lab.run(5);
+    assert_eq!(lab.written, 0);
+
+    lab.set("milena.healing.approved", "absent:1,absent:2");
+    lab.run(1);
+    assert_eq!(lab.targets(), [[4, 5, 3]]);
+}
+
+#[test]
+fn a_move_that_a_person_begins_or_changes_is_left_alone() {
+    let mut lab = after_death("act", "aaaaa", &[[1, 2, 3]; 3]);
+    lab.pass(30);
+
+    // This one begins while the round is planning.
+    let round = lab.plan();
+    lab.reassign(0, &[1, 2, 5]);
+    lab.carry_out(round);
+    lab.reassign(1, &[2, 4, 5]);
+    assert_eq!(lab.targets(), [[1, 2, 5], [2, 4, 5], [4, 2, 3]]);
+
+    lab.set("milena.healing.hold", "cancel");
+    lab.run(3);
+    assert_eq!(lab.targets(), [[1, 2, 5], [2, 4, 5], [2, 3, 1]]);
+    assert!(
+        lab.leftovers()
+            .iter()
+            .all(|left| left.ends_with("ledger=absent:1"))
+    );
+}
+
+#[test]
+fn a_pause_overtakes_a_round() {
+    let mut lab = after_death("act", "aaaa", &[[1, 2, 3]]);
+    lab.pass(30);
+    let round = lab.plan();
+    lab.set("milena.healing.hold", "pause");
+    lab.carry_out(round);
+    lab.run(3);
+    assert_eq!(lab.written, 0);
+
+    lab.set("milena.healing.hold", "");
+    lab.run(1);
+    assert_eq!(lab.targets(), [[4, 2, 3]]);
+}
+
+#[test]
+fn a_move_whose_target_dies_gets_another() {
+    let mut lab = after_death("act", "aaaaa", &[[1, 2, 3]]);
+    lab.run(30);
+    assert_eq!(lab.targets(), [[4, 2, 3]]);
+
+    lab.running.remove(&4);
+    lab.run(32);
+    assert_eq!(lab.targets(), [[5, 2, 3]]);
+}
+
+#[test]
+fn a_partition_without_a_leader_or_without_room_does_not_hold_up_the_others() {
+    let partitions: [&[i32]; 3] = [&[1], &[1, 2, 3], &[1, 2]];
+    let mut lab = after_death("act", "aaa", &partitions);
+    lab.kafka.insert(3);
+    lab.run(30);
+
+    assert_eq!(lab.targets(), [vec![1], vec![1, 2, 3], vec![3, 2]]);
+    assert_eq!(lab.status.problems[0].obstacles.len(), 2);
+    assert_eq!(lab.status.unmeasured, [3]);
+}
+
+#[test]
+fn moves_in_progress_take_room_and_room_outranks_racks() {
+    let mut lab = after_death("act", "abcab", &[[1, 2, 3]; 50]);
+    lab.other_files.insert(4, 50);
+    lab.run(35);
+    lab.copies = true;
+    lab.run(5);
+    assert_eq!((lab.count_on(1), lab.count_on(4)), (0, 30));
+}
+
+#[test]
+fn a_disk_is_relieved_from_above_80_to_70_percent() {
+    let mut lab = Lab::new("act", "aaa");
+    lab.disk_size = 1_000;
+    lab.create(TOPIC, &[[[1]; 300], [[2]; 300], [[3]; 300]].concat());
+    lab.other_files.insert(1, 500);
+    lab.run(5);
+    assert_eq!(lab.written, 0);
+
+    // The first moves take it below the limit, and then the controller changes.
+    lab.other_files.insert(1, 510);
+    lab.run(1);
+    lab.fail_over();
+    lab.run(40);
+    assert_eq!(lab.count_on(1), 190);
+    assert_eq!(lab.leftovers(), NOTHING);
+}
+
+#[test]
+fn racks_and_a_new_broker_wait_until_the_cluster_is_quiet() {
+    let mut lab = Lab::new("act", "aab");
+    lab.create(TOPIC, &[[1, 2, 3]; 30]);
+    lab.run(40);
+    lab.add_broker('c');
+    lab.add_broker('b');
+    lab.run(29);
+    assert_eq!(lab.written, 0);
+
+    lab.run(15);
+    assert_eq!(
+        [1, 2, 3, 4, 5].map(|id| lab.count_on(id)),
+        [15, 15, 15, 30, 15]
+    );
+    assert_eq!(lab.leftovers(), NOTHING);
+}
+
+#[test]
+fn the_throttles_of_users_stay() {
+    let mut lab = after_death("act", "aaaa", &[[1, 2, 3]]);
+    lab.set_for(&ConfigResource::topic(TOPIC), LISTS[0], "0:2");
+    lab.set(RATES[0], "7");
+    lab.run(30);
+    assert!(
+        !lab.leftovers()
+            .contains(&format!("2 {}=50000000", RATES[0]))
+    );
+
+    lab.set_for(&ConfigResource::broker(NodeId(4)), RATES[1], "9");
+    lab.set("milena.healing.mode", "off");
+    lab.copies = true;
+    lab.run(2);
+    assert_eq!(
+        lab.leftovers(),
+        [
+            format!("t {}=0:2", LISTS[0]),
+            format!(" {}=7", RATES[0]),
+            format!("4 {}=9", RATES[1])
+        ]
+    );
+}
+
+#[test]
+fn after_any_trouble_healing_comes_to_rest_with_all_replicas() {
+    for seed in 0..60 {
+        let mut random = SplitMix64::new(seed);
+        let rack = |random: &mut SplitMix64| ['a', 'b', 'c'][random.index(3)];
+        let mut lab = Lab::new("act", &String::from_iter((0..5).map(|_| rack(&mut random))));
+        lab.set("milena.healing.absence.ms", "4000");
+
+        let mut brokers = [1, 2, 3, 4, 5];
+        let mut partitions = Vec::new();
+        for _ in 0..random.between(1, 30) {
+            random.shuffle(&mut brokers);
+            partitions.push(brokers[..2 + random.index(2)].to_vec());
+        }
+        lab.create(TOPIC, &partitions);
+
+        // The first three brokers always have room for everything.
+        for _ in 0..12 {
+            let id = random.between(1, 5) as i32;
+            match random.below(7) {
+                0 | 1 => lab.running.retain(|running| *running != id),
+                2 => lab.running.extend(1..=5),
+                3 => lab
+                    .other_files
+                    .extend([(id.max(4), random.between(50, 90))]),
+                4 => lab.fail_over(),
+                5 => lab.copies = !lab.copies,
+                _ => lab.add_broker(rack(&mut random)),
+            }
+            lab.run(random.below(8));
+        }
+
+        lab.running.extend(1..=5);
+        lab.copies = true;
+        lab.run(2);
+        lab.running.remove(&5);
+        lab.run(30);
+
+        let written = lab.written;
+        lab.run(10);
+        assert_eq!(lab.written, written, "seed {seed}");
+        assert_eq!(lab.leftovers(), NOTHING, "seed {seed}");
+        for (partition, first) in lab.partitions().zip(&partitions) {
+            assert_eq!(partition.replicas.len(), first.len(), "seed {seed}");
+            assert_eq!(partition.isr.len(), first.len(), "seed {seed}");
+        }
+    }
+}
+
+#[test]
+#[ignore = "a measurement"]
+#[allow(
+    clippy::disallowed_methods,
+    clippy::disallowed_types,
+    clippy::disallowed_macros,
+    reason = "it prints real times"
+)]
+fn a_hundred_brokers() {
+    let mut lab = Lab::new("act", &"abc".repeat(33));
+    lab.disk_size = 20_000;
+    lab.copies = false;
+    let partitions = (0..2_000).map(|index| [0, 1, 2].map(|replica| (index + replica) % 99 + 1));
+    let partitions = Vec::from_iter(partitions);
+    for topic in 0..100 {
+        lab.create(&format!("t{topic}"), &partitions);
+    }
+    lab.run(1);
+
+    lab.running.remove(&1);
+    lab.other_files.insert(2, 11_000);
+    lab.add_broker('c');
+    lab.pass(30);
+
+    let start = std::time::Instant::now();
+    let round = lab.plan();
+    let planning = start.elapsed();
+    lab.carry_out(round);
+    println!(
+        "the round: {planning:?}; its step in the controller's task: {:?}",
+        start.elapsed() - planning
+    );
+
+    for problem in &lab.status.problems {
+        println!("{}: {} moves", problem.id, problem.planned);
+    }
+    assert_eq!(lab.status.problems.len(), 3);
+}
