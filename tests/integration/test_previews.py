@@ -97,11 +97,12 @@ def test_the_letters_of_frameworks_go_to_their_own_topics(user: User, prefix: st
     for topic in topics:
         user.run("topic", "create", topic, "-p", "3")
         headers = {prefix + name: value for name, value in {"topic": topic, **position}.items()}
-        user.produce(f"{prefix}DLT", {"value": topic, "headers": headers})
+        user.produce(f"{prefix}DLT", {"value": topic, "headers": headers | {"x-original-host": "a"}}, {"value": None, "headers": headers})
 
     user.run("topic", "send-back", f"{prefix}DLT", "--to", topics[0], "--execute")
     for topic in topics:
-        assert [(record["partition"], record["value"], record["headers"]) for record in user.cluster.records(topic)] == [(2, topic, [])]
+        [record] = user.cluster.records(topic)
+        assert (record["partition"], record["value"], record["headers"]) == (2, topic, [{"key": "x-original-host", "value": "a"}])
 
 
 def test_a_preview_names_the_letters_of_another_topic(user: User) -> None:

@@ -5,8 +5,10 @@ use milena_types::{Offset, PartitionIndex, TopicName};
 
 /// A program that writes letters, by the names of its headers.
 struct Writer {
-    /// How all names start.
+    /// How the names of the record's origin start.
     prefix: &'static str,
+    /// How the names of all headers start that it adds. Users' own may share `prefix`.
+    added: &'static [&'static str],
     /// What stands between that and `topic`, `partition` or `offset`.
     origin: &'static str,
     /// The whole name of the header with the reason.
@@ -20,6 +22,7 @@ struct Writer {
 /// KIP-298.
 const CONNECT: Writer = Writer {
     prefix: "__connect.errors.",
+    added: &["__connect.errors."],
     origin: "",
     reason: "__connect.errors.exception.message",
     has_binary_numbers: false,
@@ -28,6 +31,7 @@ const CONNECT: Writer = Writer {
 /// Its letters may lack the headers (KIP-1034).
 const STREAMS: Writer = Writer {
     prefix: "__streams.errors.",
+    added: &["__streams.errors."],
     reason: "__streams.errors.message",
     copies_all: false,
     ..CONNECT
@@ -35,11 +39,13 @@ const STREAMS: Writer = Writer {
 /// Its letters lack the headers, and by default the key and the value too (KIP-1191).
 const SHARE_GROUP: Writer = Writer {
     prefix: "__dlq.errors.",
+    added: &["__dlq.errors."],
     reason: "__dlq.errors.message",
     ..STREAMS
 };
 const SPRING: Writer = Writer {
     prefix: "kafka_dlt-",
+    added: &["kafka_dlt-"],
     origin: "original-",
     reason: "kafka_dlt-exception-message",
     has_binary_numbers: true,
@@ -47,18 +53,41 @@ const SPRING: Writer = Writer {
 };
 const SPRING_RETRY_TOPICS: Writer = Writer {
     prefix: "kafka_original-",
+    added: &[
+        "kafka_original-",
+        "kafka_exception-",
+        "kafka_dlt-",
+        "retry_topic-",
+    ],
     origin: "",
     reason: "kafka_exception-message",
     ..SPRING
 };
 const SPRING_CLOUD_STREAM: Writer = Writer {
     prefix: "x-original-",
+    added: &[
+        "x-original-topic",
+        "x-original-partition",
+        "x-original-offset",
+        "x-original-timestamp",
+        "x-exception-fqcn",
+        "x-exception-message",
+        "x-exception-stacktrace",
+    ],
     origin: "",
     reason: "x-exception-message",
     ..SPRING
 };
 const QUARKUS: Writer = Writer {
     prefix: "dead-letter-",
+    added: &[
+        "dead-letter-topic",
+        "dead-letter-partition",
+        "dead-letter-offset",
+        "dead-letter-reason",
+        "dead-letter-cause",
+        "dead-letter-exception-class-name",
+    ],
     reason: "dead-letter-reason",
     ..CONNECT
 };
@@ -83,6 +112,12 @@ impl Writer {
         self.prefix.starts_with("__") || rest.strip_prefix(self.origin.as_bytes()) == Some(b"topic")
     }
 
+    fn has_added(&self, header: &Header) -> bool {
+        self.added
+            .iter()
+            .any(|start| header.key.starts_with(start.as_bytes()))
+    }
+
     fn number(&self, bytes: &[u8]) -> Option<i64> {
         // Programs that only borrow Spring's names write digits.
         if !self.has_binary_numbers || bytes.iter().all(u8::is_ascii_digit) {
@@ -101,7 +136,9 @@ pub struct Letter {
     pub topic: Option<TopicName>,
     /// Why the record was given up.
     pub reason: Option<String>,
-    /// How the names of the writer's headers start.
+    /// How the names of all headers start that the writer has added.
+    pub added_headers: &'static [&'static str],
+    /// How the names of the record's origin start.
     pub header_prefix: &'static str,
     /// Where the record was in its topic.
     pub position: Option<(PartitionIndex, Offset)>,
@@ -138,14 +175,19 @@ impl Letter {
         };
 
         let mut headers = record.headers.clone();
-        headers.retain(|header| !header.key.starts_with(prefix.as_bytes()));
+        headers.retain(|header| !writer.has_added(header));
+
+        // Only Connect is known to write no letters of headers alone.
+        let has_content =
+            record.key.is_some() || record.value.is_some() || prefix == CONNECT.prefix;
 
         Some(Letter {
             topic: origin("topic").and_then(|name| TopicName::new(str::from_utf8(name).ok()?).ok()),
             reason: value(writer.reason).map(|text| String::from_utf8_lossy(text).into_owned()),
             header_prefix: prefix,
             position,
-            is_whole: writer.copies_all,
+            is_whole: writer.copies_all && has_content,
+            added_headers: writer.added,
             headers,
         })
     }

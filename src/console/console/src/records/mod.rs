@@ -166,6 +166,7 @@ pub async fn one(call: &Call<'_>) -> Result<Response> {
             if let Some(letter) = Letter::of(&record) {
                 let topic = letter.topic.as_ref().map(TopicName::as_str);
                 json["letter"] = json!({ "topic": topic, "header_prefix": letter.header_prefix });
+                json["letter"]["added_headers"] = json!(letter.added_headers);
                 if let Some((partition, _)) = letter.position {
                     json["letter"]["partition"] = partition.get().into();
                 }
