@@ -4,7 +4,7 @@ import json
 import os
 from typing import Any
 
-from harness import programs
+from harness import programs, web
 from harness.browser import Browser, expect
 from harness.cluster import Cluster
 from harness.lab import Lab, Settings, free_port, run
@@ -58,7 +58,8 @@ def test_a_connector_that_keeps_retrying(lab: Lab, browser: Browser) -> None:
     until_gone(cluster, "connector-stalled")
 
 
-def test_a_running_task_whose_converter_retries_and_a_dead_worker(cluster: Cluster) -> None:
+def test_a_running_task_whose_converter_retries_and_a_dead_worker(lab: Lab) -> None:
+    cluster = Cluster(lab, settings={"offsets.retention.check.interval.ms": 500})
     worker = Worker(cluster, {"session.timeout.ms": 6000, "heartbeat.interval.ms": 1000})
     registry = f"127.0.0.1:{free_port()}"
     file = cluster.lab.folder / "lines"
@@ -81,7 +82,12 @@ def test_a_running_task_whose_converter_retries_and_a_dead_worker(cluster: Clust
     assert len(cluster.records("lines")) == 1
 
     worker.kill()
-    until_found(cluster, "connector-stalled", "no group of Connect has a worker")
+    until("the empty group expires", lambda: "connect" not in cluster.milena("group", "list"))
+    until_found(cluster, "connector-stalled", "0 groups of workers")
+
+    port = free_port()
+    console = cluster.start("console", "console", "--listen", f"127.0.0.1:{port}", "--connect", f"http://127.0.0.1:{worker.port}")
+    console.until("misses the worker", lambda: b"service-unreachable" in web.send(port, "GET", "/api/problems", {}).body)
 
 
 def test_a_query_that_does_not_run_and_the_topics_that_it_leaves(lab: Lab) -> None:

@@ -172,6 +172,11 @@ impl Reports {
         self.recovering.insert(id.clone(), deadline);
     }
 
+    /// The task has work, so only a commit shows that it has recovered.
+    pub fn cancel_recovery(&mut self, id: &TaskId) {
+        self.recovering.remove(id);
+    }
+
     pub fn finish_recoveries(&mut self, now: Instant) {
         let recovered = self
             .recovering
@@ -206,6 +211,10 @@ impl Reports {
             let stored = stored.tasks.get(id);
             let is_new = self.new.remove(id);
             if is_new && let Some(stored) = stored {
+                if status.state == Phase::Unassigned || status.failing_since.is_some() {
+                    status.failing_since = stored.failing_since.or(status.failing_since);
+                }
+
                 let own_lines = std::mem::replace(&mut status.log, stored.log.clone());
                 for line in own_lines {
                     status.append(line.time, line.message);

@@ -1,6 +1,6 @@
 //! Checks a whole cluster.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -86,9 +86,9 @@ fn check(observer: Observer, older_than: Duration) -> BoxFuture<'static, Result<
         }
 
         // A topic tells no offsets while a restore fills it.
-        let (of_mirrors, restoring) = mirrors(observer, reached.first().copied()).await;
+        let (of_mirrors, copies) = mirrors(observer, reached.first().copied()).await;
         let mut led = observe::topic::led_by(&cluster, &reached);
-        led.retain(|partition| !restoring.contains(partition.topic.as_str()));
+        led.retain(|partition| copies.get(partition.topic.as_str()) != Some(&Phase::Restoring));
         let broken = observe::topic::take_out_of_service(observer, &cluster, &mut led).await;
         findings.extend(broken.iter().map(rules::topic::out_of_service));
 
@@ -122,7 +122,7 @@ fn check(observer: Observer, older_than: Duration) -> BoxFuture<'static, Result<
 
         let (of_groups, of_connectors, of_queues, of_moves) = join4(
             groups(observer, older_than),
-            connectors(observer, &facts.cluster, older_than),
+            connectors(observer, &facts.cluster, &brokers, &copies, older_than),
             queues(observer, &brokers),
             observe::moves::stalled(observer, &facts.cluster, &brokers, older_than),
         )
@@ -218,7 +218,9 @@ async fn groups(observer: &Observer, older_than: Duration) -> CheckedGroups {
         if rules::group::is_idle(&group) && !found.is_empty() {
             let losses = [rules::group::OUT_OF_RANGE, rules::group::REWOUND];
             found.retain(|finding| losses.contains(&finding.code));
-            if let Some(query) = rules::services::query_of(&group.id) {
+            if let Some(query) = rules::services::query_of(&group.id)
+                && !group.late.is_empty()
+            {
                 let since = group.late_since.map(Timestamp::get);
                 found.push(rules::services::stalled_query(query).since(since));
             } else if found.is_empty() {
@@ -240,20 +242,39 @@ async fn groups(observer: &Observer, older_than: Duration) -> CheckedGroups {
     CheckedGroups { findings, idle }
 }
 
-async fn connectors(observer: &Observer, cluster: &Cluster, older_than: Duration) -> Vec<Finding> {
+/// The connectors in `copies` of status topics run on another cluster.
+async fn connectors(
+    observer: &Observer,
+    cluster: &Cluster,
+    brokers: &[BrokerFacts],
+    copies: &BTreeMap<String, Phase>,
+    older_than: Duration,
+) -> Vec<Finding> {
     let mut findings = Vec::new();
-    let mut needs_workers = false;
-    for connectors in observe::connect::all(observer, cluster).await {
+    let mut need_workers = Vec::new();
+    for (topic, connectors) in observe::connect::all(observer, cluster).await {
         findings.extend(rules::connect::findings(
             &connectors,
             observer.now(),
             older_than,
         ));
-        needs_workers |= connectors.any_should_run();
+        if connectors.any_should_run() && !copies.contains_key(topic.as_str()) {
+            need_workers.push(topic);
+        }
+    }
+    if need_workers.is_empty() {
+        return findings;
     }
 
-    if needs_workers && observe::connect::lacks_workers(observer).await {
-        findings.push(rules::connect::no_workers());
+    // A broker lists all its groups only to those who may also see its log directories.
+    let living = observe::connect::living_groups(observer).await;
+    if let Some(living) = living.filter(|living| *living < need_workers.len()) {
+        if brokers.iter().all(|broker| !broker.log_dirs.is_empty()) {
+            findings.push(rules::connect::no_workers(&need_workers, living));
+        } else {
+            observer
+                .note_unknown("whether Connect has workers: not all groups are known".to_owned());
+        }
     }
     findings
 }
@@ -271,21 +292,24 @@ async fn queues(observer: &Observer, brokers: &[BrokerFacts]) -> Vec<Finding> {
     join_all(looks).await.concat()
 }
 
-/// The findings, and the topics that a restore is filling. `broker` is one that answers.
-async fn mirrors(observer: &Observer, broker: Option<NodeId>) -> (Vec<Finding>, BTreeSet<String>) {
+/// The findings, and the topics of mirrors and restores. `broker` is one that answers.
+async fn mirrors(
+    observer: &Observer,
+    broker: Option<NodeId>,
+) -> (Vec<Finding>, BTreeMap<String, Phase>) {
     let Some(broker) = broker else {
         return Default::default();
     };
     let call = Box::pin(async { Ok(control::list_if_used(&observer.client, broker).await) });
 
     let mut findings = Vec::new();
-    let mut restoring = BTreeSet::new();
+    let mut copies = BTreeMap::new();
     match observer.attempt("the mirrors", call).await {
         Some(Ok(mirrors)) => {
             for (name, report) in &mirrors {
                 findings.extend(rules::mirror::findings(name, report));
-                if report.mirror.phase == Phase::Restoring {
-                    restoring.extend(report.topics.keys().cloned());
+                for topic in report.topics.keys() {
+                    copies.insert(topic.clone(), report.mirror.phase);
                 }
             }
         }
@@ -294,7 +318,7 @@ async fn mirrors(observer: &Observer, broker: Option<NodeId>) -> (Vec<Finding>, 
     }
 
     observer.withhold_causes("mirrors", &mut findings).await;
-    (findings, restoring)
+    (findings, copies)
 }
 
 async fn backup_findings(observer: &Observer) -> Vec<Finding> {

@@ -46,6 +46,18 @@ pub fn path(name: &str, rest: &str) -> String {
     format!("/connectors/{}{rest}", encode(name))
 }
 
+/// The tasks in a connector's `status` that should run, and keep failing or have not started.
+pub fn tasks_not_working(status: &Value) -> impl Iterator<Item = &Value> {
+    let should_run =
+        status["connector"]["state"] != "PAUSED" && status["connector"]["state"] != "STOPPED";
+    let tasks = status["tasks"].as_array().filter(|_| should_run);
+    tasks.into_iter().flatten().filter(|task| {
+        task["state"] == "RESTARTING"
+            || task["state"] == "UNASSIGNED"
+            || task["failing_since"].is_i64()
+    })
+}
+
 /// The keys and their errors in the answer to [`Worker::validate`].
 pub fn mistakes(validation: &Value) -> Vec<(&str, &str)> {
     let mut mistakes = Vec::new();

@@ -279,7 +279,12 @@ impl Task {
     }
 
     fn works_again(&self) {
-        let deadline = self.runtime().clock.now().after(STABLE);
+        // A sink gets no records before the session of its last consumer has ended.
+        let deadline = self
+            .runtime()
+            .clock
+            .now()
+            .after(STABLE + self.worker.config.session_timeout);
         self.worker
             .local
             .with_now(|local| local.reports.begin_recovery(&self.id, deadline));

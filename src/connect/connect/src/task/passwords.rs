@@ -17,11 +17,11 @@ impl Passwords {
     pub fn of(config: &Config, keys: &[Key]) -> Passwords {
         let mut found = Vec::new();
         for (name, value) in &config.0 {
-            let is_password = match keys.iter().find(|key| key.name == name) {
-                Some(key) => key.kind == KeyType::Password,
-                None => secret::is_secret_name(name),
-            };
-            if is_password {
+            let is_declared = keys
+                .iter()
+                .any(|key| key.name == name && key.kind == KeyType::Password);
+            let is_flag = value == "true" || value == "false";
+            if (is_declared || secret::is_secret_name(name) || name.ends_with(".key")) && !is_flag {
                 found.push(value.trim());
             }
             found.extend(secret::embedded(value));
@@ -41,15 +41,17 @@ impl Passwords {
     }
 }
 
-/// The password `shop` leaves the name `shop_orders` readable.
+/// A plain word such as `shop` leaves the name `shop_orders` readable.
 fn hide_word(text: &str, word: &str) -> String {
+    let may_be_part = word.bytes().all(|byte| byte.is_ascii_lowercase());
     let is_in_word = |character: char| character.is_alphanumeric() || character == '_';
 
     let mut shown = String::new();
     let mut copied = 0;
     for (start, _) in text.match_indices(word) {
         let end = start + word.len();
-        if !text[..start].ends_with(is_in_word) && !text[end..].starts_with(is_in_word) {
+        let is_part = text[..start].ends_with(is_in_word) || text[end..].starts_with(is_in_word);
+        if !(is_part && may_be_part) {
             shown.extend([&text[copied..start], HIDDEN]);
             copied = end;
         }

@@ -195,6 +195,11 @@ impl<'t> Running<'t> {
             self.stages
                 .begin(sink, &self.consumer, &partition, first.offset)
                 .await?;
+        } else {
+            let task = self.task;
+            task.worker
+                .local
+                .with_now(|local| local.reports.cancel_recovery(&task.id));
         }
 
         let first_uncommitted = *self

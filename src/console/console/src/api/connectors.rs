@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use milena_admin::connectors::tasks_not_working;
 use milena_http::{HttpClient, StatusCode, encode};
 use serde_json::{Value as Json, json};
 
@@ -30,7 +31,11 @@ pub async fn list(call: &Call<'_>) -> Result<Json> {
     connectors.retain(|(name, _)| page.matches(name));
     connectors.sort_by_key(|(name, connector)| {
         let status = &connector["status"];
-        (!has_failed(status), stalled_tasks(status) == 0, *name)
+        (
+            !has_failed(status),
+            tasks_not_working(status).count() == 0,
+            *name,
+        )
     });
 
     Ok(page.json(&connectors, |(name, connector)| {
@@ -44,7 +49,7 @@ pub async fn list(call: &Call<'_>) -> Result<Json> {
             "state": status["connector"]["state"],
             "tasks": tasks.len(),
             "failed_tasks": failed.count(),
-            "stalled_tasks": stalled_tasks(status),
+            "stalled_tasks": tasks_not_working(status).count(),
         })
     }))
 }
@@ -52,16 +57,6 @@ pub async fn list(call: &Call<'_>) -> Result<Json> {
 fn has_failed(status: &Json) -> bool {
     let is_failed = |part: &Json| part["state"] == "FAILED";
     is_failed(&status["connector"]) || items(&status["tasks"]).iter().any(is_failed)
-}
-
-/// The tasks that should run, and keep failing or have not started.
-fn stalled_tasks(status: &Json) -> usize {
-    let is_stalled = |task: &&Json| {
-        task["state"] == "RESTARTING"
-            || task["state"] == "UNASSIGNED"
-            || task["failing_since"].is_i64()
-    };
-    items(&status["tasks"]).iter().filter(is_stalled).count()
 }
 
 pub async fn describe(call: &Call<'_>) -> Result<Json> {
@@ -112,7 +107,7 @@ pub async fn describe(call: &Call<'_>) -> Result<Json> {
         "worker": status["connector"]["worker_id"],
         "trace": trace(&status["connector"]),
         "tasks": tasks,
-        "stalled_tasks": stalled_tasks(&status),
+        "stalled_tasks": tasks_not_working(&status).count(),
         "settings": settings,
     }))
 }

@@ -11,32 +11,28 @@ use milena_types::{Isolation, TopicName};
 use super::observer::Observer;
 use crate::rules::connect::{Connectors, is_status_topic};
 
-/// The connectors and tasks of each group of workers.
-pub(crate) async fn all(observer: &Observer, cluster: &Cluster) -> Vec<Connectors> {
+/// The connectors and tasks in each status topic.
+pub(crate) async fn all(observer: &Observer, cluster: &Cluster) -> Vec<(TopicName, Connectors)> {
     let mut all = Vec::new();
     for (name, info) in &cluster.topics {
         if is_status_topic(name.as_str()) {
             let what = format!("the connectors in {name}");
             let reading = Box::pin(read(&observer.client, name, info));
-            all.extend(observer.attempt(&what, reading).await);
+            if let Some(connectors) = observer.attempt(&what, reading).await {
+                all.push((name.clone(), connectors));
+            }
         }
     }
     all
 }
 
-/// Whether workers have run here, and all have left. A mirror or a restore copies the status topic,
-/// but not the group of its workers.
-pub(crate) async fn lacks_workers(observer: &Observer) -> bool {
+/// How many groups of workers have members. An empty one is soon deleted.
+pub(crate) async fn living_groups(observer: &Observer) -> Option<usize> {
     let filter = GroupFilter::default();
     let listing = observer.attempt("groups", observer.client.list_groups(&filter));
-    let mut groups = listing.await.unwrap_or_default();
-    groups.retain(|group| group.protocol_type == "connect");
-
-    if groups.is_empty() {
-        observer.note_unknown("whether connectors run: no group of workers was found".to_owned());
-        return false;
-    }
-    groups.iter().all(|group| group.state == GroupState::Empty)
+    let mut groups = listing.await?;
+    groups.retain(|group| group.protocol_type == "connect" && group.state != GroupState::Empty);
+    Some(groups.len())
 }
 
 async fn read(

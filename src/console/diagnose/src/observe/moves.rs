@@ -6,7 +6,9 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use milena_client::Cluster;
 use milena_types::{ErrorCode, NodeId, PartitionIndex, TopicName, TopicPartition};
-use milena_wire::messages::describe_log_dirs_request::DescribeLogDirsRequest;
+use milena_wire::messages::describe_log_dirs_request::{
+    DescribableLogDirTopic, DescribeLogDirsRequest,
+};
 
 use super::observer::Observer;
 use super::topic;
@@ -34,18 +36,14 @@ pub(crate) async fn stalled(
     older_than: Duration,
 ) -> Vec<Finding> {
     let watch_time = older_than.clamp(PAUSE, WATCH_TIME);
-    let mut standing = look(observer, cluster, brokers).await;
+    let mut standing = look(observer, cluster, brokers, None).await;
     let mut watched = Duration::ZERO;
     while !standing.is_empty() && watched < watch_time {
         observer.client.runtime().sleep(PAUSE).await;
         watched += PAUSE;
 
-        let later = look(observer, cluster, brokers).await;
-        standing.retain(|destination, earlier| {
-            later
-                .get(destination)
-                .is_some_and(|later| !moves::has_progressed(earlier, later))
-        });
+        let later = look(observer, cluster, brokers, Some(&standing)).await;
+        moves::keep_standing(&mut standing, &later);
     }
 
     let findings = standing
@@ -54,55 +52,56 @@ pub(crate) async fn stalled(
     findings.collect()
 }
 
-/// The moves of the topics in `cluster`. None if a broker withholds its sizes.
-async fn look(observer: &Observer, cluster: &Cluster, brokers: &[BrokerFacts]) -> Moves {
+/// The moves of the topics in `cluster`. After an `earlier` look, it finds no new ones between disks.
+async fn look(
+    observer: &Observer,
+    cluster: &Cluster,
+    brokers: &[BrokerFacts],
+    earlier: Option<&Moves>,
+) -> Moves {
     let leader_of = |partition: &TopicPartition| {
         let topic = cluster.topics.get(&partition.topic)?;
         Some(topic.partitions.get(&partition.partition)?.leader)
     };
 
     let adding = topic::adding(observer, cluster).await;
-    let mut involved = BTreeSet::new();
+    let mut wanted: BTreeMap<NodeId, BTreeSet<&TopicPartition>> = BTreeMap::new();
     for (partition, added) in adding.iter() {
-        involved.extend(leader_of(partition));
-        involved.extend(added.iter().copied());
-    }
-
-    let mut questions = Vec::new();
-    for broker in brokers
-        .iter()
-        .filter(|broker| broker.contact == Contact::Reached)
-    {
-        if involved.contains(&broker.id) || broker.log_dirs.len() > 1 {
-            questions.push(sizes_of(observer, broker.id));
+        for broker in added.iter().copied().chain(leader_of(partition)) {
+            wanted.entry(broker).or_default().insert(partition);
         }
     }
-    let sizes: Option<BTreeMap<NodeId, Sizes>> = join_all(questions).await.into_iter().collect();
-    let Some(sizes) = sizes else {
-        return Moves::new();
-    };
+    for (destination, missing) in earlier.into_iter().flatten() {
+        if let Destination::OtherDisk(broker) = destination {
+            wanted.entry(*broker).or_default().extend(missing.keys());
+        }
+    }
+
+    // Only the list of all its logs tells which ones a broker moves between its disks.
+    let mut reached = BTreeSet::new();
+    let mut questions = Vec::new();
+    for broker in brokers {
+        if broker.contact != Contact::Reached {
+            continue;
+        }
+        reached.insert(broker.id);
+        if earlier.is_none() && broker.log_dirs.len() > 1 {
+            questions.push(sizes_of(observer, broker.id, None));
+        } else if let Some(partitions) = wanted.get(&broker.id) {
+            questions.push(sizes_of(observer, broker.id, Some(by_topic(partitions))));
+        }
+    }
+    let sizes: BTreeMap<NodeId, Sizes> = join_all(questions).await.into_iter().flatten().collect();
     let size_at = |broker: NodeId, partition: &TopicPartition| {
-        Some(
-            sizes
-                .get(&broker)?
-                .current
-                .get(partition)
-                .copied()
-                .unwrap_or(0),
-        )
+        let logs = &sizes.get(&broker)?.current;
+        Some(logs.get(partition).copied().unwrap_or(0))
     };
 
     let mut moves = Moves::new();
-    let mut add =
-        |destination, partition: &TopicPartition, whole: Option<u64>, copied: Option<u64>| {
-            let missing = whole
-                .zip(copied)
-                .map(|(whole, copied)| whole.saturating_sub(copied));
-            moves
-                .entry(destination)
-                .or_default()
-                .insert(partition.clone(), missing);
-        };
+    let mut add = |destination, partition: &TopicPartition, bytes| {
+        let missing = moves.entry(destination).or_default();
+        missing.insert(partition.clone(), bytes);
+    };
     for (partition, added) in adding.iter() {
         let Some(leader) = leader_of(partition) else {
             continue;
@@ -110,28 +109,33 @@ async fn look(observer: &Observer, cluster: &Cluster, brokers: &[BrokerFacts]) -
 
         // A new replica that has caught up waits for the other new ones.
         let whole = size_at(leader, partition);
-        let lags = |broker: NodeId| whole.is_none() || size_at(broker, partition) < whole;
+        let any_lags = added
+            .iter()
+            .any(|broker| size_at(*broker, partition) < whole);
         let isr = &cluster.topics[&partition.topic].partitions[&partition.partition].isr;
-        let any_lags = added.iter().copied().any(lags);
-        for &broker in added {
-            if !isr.contains(&broker) && (lags(broker) || !any_lags) {
+        for &broker in added.iter().filter(|broker| !isr.contains(broker)) {
+            if !reached.contains(&broker) || !reached.contains(&leader) {
+                add(Destination::Blocked(broker), partition, 0);
+            } else if let Some((whole, copied)) = whole.zip(size_at(broker, partition))
+                && (copied < whole || !any_lags)
+            {
                 add(
                     Destination::Broker(broker),
                     partition,
-                    whole,
-                    size_at(broker, partition),
+                    whole.saturating_sub(copied),
                 );
             }
         }
     }
     for (&broker, own) in &sizes {
         for (partition, &copied) in &own.future {
-            if cluster.topics.contains_key(&partition.topic) {
+            if let Some(whole) = own.current.get(partition)
+                && cluster.topics.contains_key(&partition.topic)
+            {
                 add(
                     Destination::OtherDisk(broker),
                     partition,
-                    size_at(broker, partition),
-                    Some(copied),
+                    whole.saturating_sub(copied),
                 );
             }
         }
@@ -139,11 +143,27 @@ async fn look(observer: &Observer, cluster: &Cluster, brokers: &[BrokerFacts]) -
     moves
 }
 
+fn by_topic(partitions: &BTreeSet<&TopicPartition>) -> Vec<DescribableLogDirTopic> {
+    let mut topics = Vec::new();
+    for same in Vec::from_iter(partitions).chunk_by(|one, next| one.topic == next.topic) {
+        topics.push(DescribableLogDirTopic {
+            topic: (&same[0].topic).into(),
+            partitions: same.iter().map(|each| each.partition.get()).collect(),
+            ..Default::default()
+        });
+    }
+    topics
+}
+
 /// `Client::log_dirs` leaves out the future replicas.
-async fn sizes_of(observer: &Observer, broker: NodeId) -> Option<(NodeId, Sizes)> {
+async fn sizes_of(
+    observer: &Observer,
+    broker: NodeId,
+    topics: Option<Vec<DescribableLogDirTopic>>,
+) -> Option<(NodeId, Sizes)> {
     let what = format!("the moves of broker {broker}");
     let request = DescribeLogDirsRequest {
-        topics: None,
+        topics,
         ..Default::default()
     };
     let call = async {

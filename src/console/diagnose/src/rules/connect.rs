@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use milena_types::Timestamp;
+use milena_types::{Timestamp, TopicName};
 use serde::Deserialize;
 
 use super::events::age;
 use crate::finding::Finding;
-use crate::text::{last_argument, quoted};
+use crate::text::{count, last_argument, list, quoted};
 
 const STALLED: &str = "connector-stalled";
 
@@ -116,8 +116,12 @@ pub fn stalled_connector(
 }
 
 /// A worker that is killed leaves its tasks RUNNING in the status topic.
-pub(crate) fn no_workers() -> Finding {
-    let what = "connectors should run, but no group of Connect has a worker".to_owned();
+pub(crate) fn no_workers(topics: &[TopicName], living_groups: usize) -> Finding {
+    let what = format!(
+        "the connectors in {} should run, but Connect has {} of workers",
+        list(topics),
+        count(living_groups, "group")
+    );
     Finding::error(
         STALLED,
         what,

@@ -330,6 +330,12 @@ impl Api {
                 return Err(format!("{}; {}", stalled.what, stalled.advice));
             }
         }
+        for task in connectors::tasks_not_working(&status) {
+            output::problem(format_args!(
+                "warning: task {} is not working now",
+                task["id"]
+            ));
+        }
         Ok(())
     }
 

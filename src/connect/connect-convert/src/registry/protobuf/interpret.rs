@@ -186,10 +186,19 @@ impl Interpreter<'_> {
                 });
 
                 // The parameter keeps the encoding of an integer such as `sint32`.
-                let is_special = matches!(schema.kind, Type::Int32 | Type::Int64)
-                    && !matches!(kind, Kind::Int32 | Kind::Int64);
-                if is_special {
-                    schema = schema.with_parameter(TYPE, format!("{kind:?}"));
+                let encoding = match kind {
+                    Kind::Uint32 => "uint32",
+                    Kind::Uint64 => "uint64",
+                    Kind::Sint32 => "sint32",
+                    Kind::Sint64 => "sint64",
+                    Kind::Fixed32 => "fixed32",
+                    Kind::Fixed64 => "fixed64",
+                    Kind::Sfixed32 => "sfixed32",
+                    Kind::Sfixed64 => "sfixed64",
+                    _ => return Ok(schema),
+                };
+                if matches!(schema.kind, Type::Int32 | Type::Int64) {
+                    schema = schema.with_parameter(TYPE, encoding.to_owned());
                 }
                 Ok(schema)
             }
