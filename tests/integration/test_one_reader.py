@@ -16,6 +16,8 @@ BYTES = [
     *(number.to_bytes(8, "big", signed=True) for number in NUMBERS),
     (4711).to_bytes(4, "big"),
     b"\x12\x67",
+    "Zürich, in C\0".encode(),
+    b"\x1b[31mERR",
     b"Z\xfcrich",
     b"\0\x07",
     b'{"n": 7',
@@ -102,7 +104,8 @@ def test_bytes_without_a_schema(user: User) -> None:
     for condition in OF_BYTES:
         assert filtered(user, "blobs", condition.format("ROWHEADERS['h']")) == filtered(user, "blobs", condition.format("ROWKEY"))
     assert [BYTES[offset] for offset in filtered(user, "blobs", "ROWHEADERS['h'] = 1267")] == [b"1267"]
-    assert len(filtered(user, "blobs", "ROWVAL LIKE '%Zürich%'")) == 2
+    assert len(filtered(user, "blobs", "ROWVAL LIKE '%Zürich%'")) == 3
+    assert len(filtered(user, "blobs", "ROWVAL LIKE '%ERR'")) == 1
 
 
 def test_json_among_other_bytes(user: User) -> None:

@@ -226,8 +226,9 @@ pub(super) fn untyped(bytes: &[u8], known: &KnownSchemas) -> Result<Value, Unrea
 pub fn plain_value(bytes: &[u8]) -> Value {
     let text = str::from_utf8(bytes)
         .ok()
-        .filter(|text| !text.contains('\0'));
-    let may_be_number = || text.is_none_or(|text| text.contains(is_binary));
+        .filter(|text| !text.starts_with('\0'));
+    let may_be_number =
+        || text.is_none_or(|text| text.contains(is_binary) && !text.starts_with("\x1b["));
 
     if let Ok(four) = bytes.try_into()
         && may_be_number()

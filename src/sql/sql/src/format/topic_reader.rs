@@ -13,7 +13,7 @@ use milena_schema::{Form, Schema, SchemaId};
 use milena_sql_core::Value;
 
 use super::json_read::{BytesAs, Parser, Wanted};
-use super::reader::{plain_value, untyped};
+use super::reader::untyped;
 use super::{Format, KnownSchemas, Unread};
 
 /// The schema id of a value, and its bytes without that. No registry gives out the id 0.
@@ -120,7 +120,7 @@ impl TopicReader {
             && let Some(slot) = self.whole_value
         {
             row[slot] = match untyped(value, known) {
-                Err(Unread::Invalid(_)) => plain_value(value),
+                Err(Unread::Invalid(_)) => as_string(value),
                 read => read?,
             };
             return Ok(problem);
@@ -128,8 +128,8 @@ impl TopicReader {
 
         if let Some(slot) = self.whole_value {
             row[slot] = match self.decode(value, headers, known, Form::Lossless) {
-                Ok(decoded) => plain_value(&decoded.json),
-                Err(Unread::Invalid(_)) => plain_value(value),
+                Ok(decoded) => as_string(&decoded.json),
+                Err(Unread::Invalid(_)) => as_string(value),
                 Err(unknown_schema) => return Err(unknown_schema),
             };
         }
@@ -215,4 +215,12 @@ fn unparsed(why: &str) -> Box<str> {
 
 fn partly_parsed(why: &str) -> Box<str> {
     format!("has a field that does not parse (ROWVAL shows it): {why}").into()
+}
+
+/// Text as it is. Other bytes are written with escapes such as `\xff`.
+fn as_string(bytes: &[u8]) -> Value {
+    match str::from_utf8(bytes) {
+        Ok(text) => Value::string(text),
+        Err(_) => Value::string(bytes.escape_ascii().to_string()),
+    }
 }

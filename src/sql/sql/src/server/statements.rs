@@ -350,7 +350,7 @@ impl Server {
             .await;
         settings.iter().flatten().any(|setting| {
             let value = setting.value.as_deref().unwrap_or_default();
-            setting.name == DELETION_PROTECTION && value.eq_ignore_ascii_case("true")
+            setting.name == DELETION_PROTECTION && value.trim().eq_ignore_ascii_case("true")
         })
     }
 
