@@ -14,7 +14,7 @@ use milena_runtime::Runtime;
 use milena_terminal::input::client_file::{
     CONNECT_URL, ClientFile, CommandConfig, REGISTRY_URL, SQL_URL, or_local,
 };
-use milena_terminal::input::http_login::{HttpLogin, sasl_user};
+use milena_terminal::input::http_login::HttpLogin;
 use milena_terminal::input::profiles::Profiles;
 use milena_terminal::input::sources::{self, LocalSources};
 use milena_terminal::{Problem, output};
@@ -184,7 +184,7 @@ impl RunConsole {
         let settings = milena_console::Settings {
             allows_changes: (self.allow_changes || http.console_allows_changes) && !is_read_only,
             registry: url("--registry", &self.registry, REGISTRY_URL)?,
-            registry_owner: sasl_user(file).map(|(name, _)| name),
+            registry_owner: self.login.owner(file).filter(|_| self.registry.is_none()),
             connect: url("--connect", &self.connect, CONNECT_URL)?,
             sql: url("--sql", &self.sql, SQL_URL)?,
             connect_topics: Vec::new(),

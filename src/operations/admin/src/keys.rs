@@ -7,12 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
-use milena_client::{Client, ClientError, FetchOptions, OffsetSpec, partition_of_key};
+use milena_client::{Client, ClientError, Configured, FetchOptions, OffsetSpec, partition_of_key};
 use milena_runtime::BoxFuture;
 use milena_types::{Isolation, PartitionIndex, TopicName};
-
-/// Someone waits for the search.
-const TIME_MAX: Duration = Duration::from_secs(3);
 
 /// The result of [`locate`].
 #[derive(Default)]
@@ -23,12 +20,25 @@ pub struct Located {
     pub is_complete: bool,
 }
 
-/// Reads the committed records of a topic with so many `partitions`, for a few seconds at most.
+/// Whether the records of `topic` replace those with the same key; `None` if that is not known.
+pub async fn is_compacted(client: &Client, topic: &TopicName) -> Option<bool> {
+    let settings = client
+        .settings(Configured::Topic(topic.as_str()))
+        .await
+        .ok()?;
+    let policy = settings
+        .iter()
+        .find(|setting| setting.name == "cleanup.policy")?;
+    Some(policy.value.as_ref()?.contains("compact"))
+}
+
+/// Reads the committed records of a topic with so many `partitions`, for `time_max` at most.
 pub fn locate<'a>(
     client: &'a Client,
     topic: &'a TopicName,
     partitions: i32,
     keys: &'a BTreeSet<Bytes>,
+    time_max: Duration,
 ) -> BoxFuture<'a, Located> {
     Box::pin(async move {
         // The partitions that Java and librdkafka would choose come first.
@@ -50,7 +60,7 @@ pub fn locate<'a>(
             }
             Ok::<(), ClientError>(())
         };
-        let outcome = client.runtime().timeout(TIME_MAX, reading).await;
+        let outcome = client.runtime().timeout(time_max, reading).await;
         located.is_complete = matches!(outcome, Ok(Ok(())));
         located
     })

@@ -34,6 +34,12 @@ pub struct HttpSettings {
 }
 
 impl HttpLogin {
+    /// The user of the brokers in `file`, unless `--user` replaces that file's login for services.
+    pub fn owner(&self, file: &ClientFile) -> Option<String> {
+        let (name, _) = sasl_user(file)?;
+        self.user.is_none().then_some(name)
+    }
+
     /// Asks for the password if necessary.
     pub fn settings(&self, file: &ClientFile) -> Result<HttpSettings, Problem> {
         let mut keys = service_keys(&file.values, "schema.registry.");
@@ -131,8 +137,7 @@ pub fn service_keys(values: &BTreeMap<String, String>, prefix: &str) -> BTreeMap
     keys
 }
 
-/// The name and the password with which `file` logs in to the brokers.
-pub fn sasl_user(file: &ClientFile) -> Option<(String, String)> {
+fn sasl_user(file: &ClientFile) -> Option<(String, String)> {
     let settings: milena_client::SecuritySettings = file.values.iter().collect();
     let sasl = settings.parse().ok()?.sasl?;
     let client = SaslClient::new(&sasl).ok()?;

@@ -8,8 +8,7 @@ use milena_access::{Need, Operation};
 use milena_admin::keys::{self, Located};
 use milena_client::registry::{RecordPart, Registry};
 use milena_client::{
-    Configured, Header, ProduceError, Producer, ProducerConfig, ProducerRecord, Record,
-    partition_of_key,
+    Header, ProduceError, Producer, ProducerConfig, ProducerRecord, Record, partition_of_key,
 };
 use milena_dead_letters::Letter;
 use milena_records::{Encoder, from_hex};
@@ -26,6 +25,7 @@ use crate::records::{self, Decoder, Outcome, sentence};
 use crate::{permissions, secrets};
 
 const TIMEOUT: Duration = Duration::from_secs(5);
+const KEY_SEARCH_TIME: Duration = Duration::from_secs(3);
 /// High enough that the limit of the topic decides.
 const REQUEST_BYTES_MAX: usize = 32 << 20;
 /// How much of a text the preview repeats.
@@ -140,11 +140,12 @@ pub async fn produce(call: &Call<'_>, body: Produce, applies: bool) -> Result<Re
     )
     .await?;
 
-    let is_compacted = may_be_compacted(call, &topic).await;
-    let is_settled = applies && partition.is_some();
+    let is_compacted = keys::is_compacted(call.client(), &topic).await;
+    // A value leaves the partition of Java's hash only if a preview has shown that.
+    let is_settled = applies && (partition.is_some() || record.value.is_some());
     if let Some(key) = &record.key
         && let Ok(partitions @ 2..) = i32::try_from(info.partitions.len())
-        && (is_compacted || record.value.is_none())
+        && (is_compacted == Some(true) || record.value.is_none())
         && !is_settled
     {
         let chosen = place_key(call, &topic, partitions, key, partition, &mut report).await?;
@@ -165,7 +166,7 @@ pub async fn produce(call: &Call<'_>, body: Produce, applies: bool) -> Result<Re
     };
     compare(before.as_ref(), &after, &mut report);
 
-    if original.is_some() && is_compacted {
+    if original.is_some() && is_compacted != Some(false) {
         report.warn(
             "In a compacted topic, the copy replaces a newer value of its key, or brings a deleted \
              key back.",
@@ -231,13 +232,22 @@ async fn place_key(
     let mut located = Located::default();
     if permissions::allows(&call.caller, Need::topic(Operation::Read, topic)).await? {
         let _turn = call.context.scans.acquire().await;
-        located = keys::locate(call.client(), topic, partitions, &[key.clone()].into()).await;
+        located = keys::locate(
+            call.client(),
+            topic,
+            partitions,
+            &[key.clone()].into(),
+            KEY_SEARCH_TIME,
+        )
+        .await;
     }
 
     let mut holders = located.holders.remove(key).unwrap_or_default();
     let hashed = partition_of_key(key, partitions);
     let holder = holders.get(&hashed).or(holders.first()).copied();
-    let chosen = given.or(holder).unwrap_or(hashed);
+    let chosen = given
+        .or(holder.filter(|_| located.is_complete))
+        .unwrap_or(hashed);
 
     holders.remove(&chosen);
     if !holders.is_empty() {
@@ -445,20 +455,6 @@ fn shown(data: &Data) -> String {
         Shown::Schema(decoded) => format!("{text} (schema {})", decoded.schema.to_json()),
         Shown::Text(_) | Shown::Chosen { .. } => text,
     }
-}
-
-async fn may_be_compacted(call: &Call<'_>, topic: &TopicName) -> bool {
-    let settings = call
-        .client()
-        .settings(Configured::Topic(topic.as_str()))
-        .await;
-    let policy = settings
-        .iter()
-        .flatten()
-        .find(|setting| setting.name == "cleanup.policy");
-    policy
-        .and_then(|policy| policy.value.as_ref())
-        .is_none_or(|policy| policy.contains("compact"))
 }
 
 async fn has_schema(call: &Call<'_>, topic: &TopicName) -> bool {

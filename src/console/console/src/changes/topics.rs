@@ -156,9 +156,15 @@ async fn report_settings(
         let before = before.and_then(|setting| setting.value.clone());
 
         if RETENTION_KEYS.contains(&key.as_str()) && before != *after {
-            let warning =
-                format!("The broker deletes the records that the new {key} does not keep.");
-            report.warnings.push(warning);
+            let is_counted = key == "retention.ms" && after.is_some();
+            let remark = if is_counted {
+                ""
+            } else {
+                " The preview does not count all of them."
+            };
+            report.warn(format!(
+                "The broker deletes the records that the new {key} does not keep.{remark}"
+            ));
         }
         report.row(key, before, after.clone());
     }

@@ -134,7 +134,9 @@ impl Produce {
 
         for header in &self.headers {
             let whole = String::from_utf8_lossy(&header.key);
-            if let Some((name, _)) = whole.split_once(':') {
+            if let Some((name, _)) = whole.split_once(':')
+                && (header.value.is_none() || whole.contains([' ', '?']))
+            {
                 warnings.push(format!(
                     "the name of a header is `{whole}`; for one named {name}, write -H {name}=VALUE"
                 ));

@@ -1,6 +1,7 @@
 //! Checks that tombstones have reached the partitions of their keys.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use bytes::Bytes;
 use milena_admin::keys;
@@ -10,6 +11,7 @@ use milena_types::TopicName;
 
 /// The first keys stand for the others.
 const KEYS_MAX: usize = 100;
+const SEARCH_TIME: Duration = Duration::from_secs(1);
 
 /// The keys of the tombstones whose partition the producer has chosen.
 #[derive(Default)]
@@ -24,11 +26,14 @@ impl Tombstones {
 
     /// Warns of each key that has a value in another partition.
     pub async fn check(self, client: &Client, topic: &TopicName, partitions: i32) {
-        if self.0.is_empty() || partitions < 2 {
+        if self.0.is_empty()
+            || partitions < 2
+            || keys::is_compacted(client, topic).await != Some(true)
+        {
             return;
         }
 
-        let located = keys::locate(client, topic, partitions, &self.0).await;
+        let located = keys::locate(client, topic, partitions, &self.0, SEARCH_TIME).await;
         for (key, mut holders) in located.holders {
             holders.remove(&partition_of_key(&key, partitions));
             for partition in holders {
@@ -38,6 +43,11 @@ impl Tombstones {
                     String::from_utf8_lossy(&key)
                 ));
             }
+        }
+        if self.0.len() == KEYS_MAX {
+            output::problem(format_args!(
+                "only the first {KEYS_MAX} deleted keys were looked for in other partitions"
+            ));
         }
         if !located.is_complete {
             output::problem(
