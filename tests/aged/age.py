@@ -7,8 +7,6 @@ tests/data/stored/kafka-aged is such a folder.
 """
 
 import sys
-import tempfile
-from contextlib import closing
 from pathlib import Path
 
 from aged_cluster import (
@@ -61,7 +59,7 @@ def migrate(cluster: Cluster) -> None:
     cluster.stop("broker")
 
     controller = KRAFT_CONTROLLER | MIGRATION
-    path = cluster.configure("controller", controller)
+    path = cluster.properties("controller", controller)
     storage = [*java(BRIDGE, "format.log"), "kafka.tools.StorageTool"]
     cluster.run(*storage, "format", "--config", path, f"--cluster-id={cluster.cluster_id()}")
 
@@ -97,7 +95,7 @@ def upgrade_and_save(cluster: Cluster, result: Path) -> None:
 
 
 def age(result: Path) -> None:
-    with tempfile.TemporaryDirectory() as folder, closing(Cluster(Path(folder))) as cluster:
+    with Cluster() as cluster:
         live_on_zookeeper(cluster)
         migrate(cluster)
         upgrade_and_save(cluster, result)

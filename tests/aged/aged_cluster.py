@@ -1,10 +1,15 @@
 """The processes of one cluster, in any release of Kafka or in Milena, and what clients see of it."""
 
 import os
+import signal
 import subprocess
-import time
-from collections.abc import Callable
+import sys
 from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+
+from harness import programs
+from harness.lab import Lab, Process, run
 
 HERE = Path(__file__).resolve().parent
 PEER = HERE.parent / "peer-kafka"
@@ -21,7 +26,6 @@ BROKER = "127.0.0.1:24812"
 SECOND_BROKER = "127.0.0.1:24813"
 
 TOPICS = ["compacted", "mixed", "payments", "trimmed", "v0", "v1"]
-PATIENCE_SECONDS = 300
 
 Settings = dict[str, str]
 
@@ -61,8 +65,7 @@ KRAFT_CONTROLLER = KRAFT | {
 def jars(release: str) -> str:
     """The class path of a release. Missing jars are downloaded."""
     if release == NEWEST:
-        environment = os.environ | {"KAFKA_VERSION": release}
-        return subprocess.check_output([PEER / "fetch"], env=environment, text=True).strip() + "/*"
+        return f"{programs.kafka_jars(release)}/*"
 
     folder = CACHE / release / "libs-zookeeper"
     if not (folder / ".whole").exists():
@@ -80,58 +83,30 @@ def java(release: str, log: str) -> list[str]:
     return ["java", *small, logging, f"-Dpeer.log={log}", "-cp", f"{jars(release)}:."]
 
 
-def wait_until(what: str, holds: Callable[[], bool]) -> None:
-    deadline = time.monotonic() + PATIENCE_SECONDS
-    while not holds():
-        assert time.monotonic() < deadline, f"waited in vain for {what}"
-        time.sleep(0.5)
-
-
-class Cluster:
+class Cluster(Lab):
     """Each process has a name, and NAME.properties and NAME.log in the folder."""
 
-    def __init__(self, folder: Path) -> None:
-        self.folder = folder
-        self.processes: dict[str, subprocess.Popen[bytes]] = {}
+    def __init__(self) -> None:
+        super().__init__()
+        self.processes: dict[str, Process] = {}
         self.run("javac", "-cp", jars(BRIDGE), "-d", ".", str(HERE / "Clients.java"))
 
-    def run(self, *command: str) -> str:
-        return subprocess.check_output(command, cwd=self.folder, text=True, timeout=PATIENCE_SECONDS)
-
-    def configure(self, name: str, settings: Settings) -> str:
-        path = self.folder / f"{name}.properties"
-        path.write_text("".join(f"{key}={value}\n" for key, value in settings.items()))
-        return path.name
+    def run(self, *command: str | Path) -> str:
+        return run(command, cwd=self.folder)
 
     def start(self, name: str, release: str, settings: Settings, main: str = "kafka.Kafka") -> None:
-        log = self.folder / f"{name}.log"
-        log.unlink(missing_ok=True)
         if release == MILENA:
             command = [os.environ["MILENA"], "serve", "--set=http.listeners=", "--config"]
         else:
-            command = [*java(release, log.name), main]
-
-        command.append(self.configure(name, settings))
-        with log.open("a") as output:
-            self.processes[name] = subprocess.Popen(command, cwd=self.folder, stdout=output, stderr=output)
+            command = [*java(release, f"{name}.log"), main]
+        self.processes[name] = Process(self, name, [*command, self.properties(name, settings)], cwd=self.folder)
 
     def wait_for(self, name: str, text: str) -> None:
-        def is_logged() -> bool:
-            log = (self.folder / f"{name}.log").read_text()
-            assert self.processes[name].poll() is None, f"{name} has ended:\n{log[-3000:]}"
-            return text in log
-
-        wait_until(f"{text!r} in {name}.log", is_logged)
+        self.processes[name].until_printed(text)
 
     def stop(self, *names: str) -> None:
         for name in names:
-            self.processes[name].terminate()
-            self.processes[name].wait(PATIENCE_SECONDS)
-
-    def close(self) -> None:
-        for process in self.processes.values():
-            process.kill()
-            process.wait()
+            self.processes[name].kill(signal.SIGTERM)
 
     def cluster_id(self) -> str:
         return (self.folder / "broker/meta.properties").read_text().split("cluster.id=")[1].split()[0]

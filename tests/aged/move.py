@@ -8,7 +8,6 @@ import difflib
 import os
 import sys
 import tempfile
-from contextlib import closing
 from pathlib import Path
 
 from age import age
@@ -22,8 +21,8 @@ from aged_cluster import (
     TOPICS,
     Cluster,
     Settings,
-    wait_until,
 )
+from harness.waiting import until
 
 SECOND = KRAFT_BROKER | {"broker.id": "2", "node.id": "2", "log.dirs": "second", "listeners": f"PLAINTEXT://{SECOND_BROKER}"}
 READY = {MILENA: "listening on", NEWEST: "Kafka Server started"}
@@ -53,7 +52,7 @@ def reassign(cluster: Cluster, broker: str) -> None:
 def replicate_both_ways(cluster: Cluster, aged: Path) -> None:
     """A broker of Milena takes all partitions from Kafka's, and gives them back."""
     start(cluster, NEWEST, KRAFT_BROKER)
-    config = cluster.configure("second", SECOND)
+    config = cluster.properties("second", SECOND)
     cluster.run(os.environ["MILENA"], "format", "--config", config, f"--cluster-id={cluster.cluster_id()}")
     cluster.start("second", MILENA, SECOND)
     cluster.wait_for("second", READY[MILENA])
@@ -74,7 +73,7 @@ def take_over_and_go_back(cluster: Cluster, aged: Path) -> None:
     cluster.stop("broker", "controller")
 
     start(cluster, MILENA, KRAFT_BROKER | {"log.cleaner.enable": "true", "log.cleaner.backoff.ms": "200"})
-    wait_until("compaction", lambda: "shared-0 0.10" not in cluster.records("compacted"))
+    until("compaction", lambda: "shared-0 0.10" not in cluster.records("compacted"))
     records = {topic: cluster.records(topic) for topic in TOPICS}
     assert set(records["compacted"].splitlines()) < set(uncompacted.splitlines())
     state = cluster.clients("show")
@@ -88,7 +87,7 @@ def take_over_and_go_back(cluster: Cluster, aged: Path) -> None:
 
 def move(aged: Path) -> None:
     for check in [replicate_both_ways, take_over_and_go_back]:
-        with tempfile.TemporaryDirectory() as folder, closing(Cluster(Path(folder))) as cluster:
+        with Cluster() as cluster:
             cluster.run("tar", "--zstd", "-xf", str(aged / "cluster.tar.zst"))
             check(cluster, aged)
             print(f"ok: {check.__doc__}", flush=True)

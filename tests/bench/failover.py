@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
 """Measures how long a partition accepts no records after its leader is killed or frozen.
 
-    tests/bench/failover.py [--milena target/release/milena] [--kafka] [--rounds 10] [--freeze] [--json]
-    tests/bench/failover.py --milena target/release/milena --pauses 1,3,9 [--prop broker.session.timeout.ms=3000]
-    tests/bench/failover.py [--milena target/release/milena] [--kafka] --controller
+    tests/bench/failover.py [target/release/milena] [--kafka] [--rounds 10] [--freeze] [--json]
+    tests/bench/failover.py target/release/milena --pauses 1,3,9 [--prop broker.session.timeout.ms=3000]
+    tests/bench/failover.py [target/release/milena] [--kafka] --controller
 
 There are three nodes, each broker and controller, and a topic with three replicas and min.insync.replicas=2. Each round kills
 the leader's process with SIGKILL (or freezes it with SIGSTOP for --frozen seconds). Then it does what a client does: it asks the
@@ -20,20 +20,18 @@ import argparse
 import contextlib
 import json
 import os
-import shutil
 import signal
 import statistics
 import struct
-import subprocess
 import sys
-import tempfile
 import threading
 import time
 
 import first_ack
-from first_ack import METADATA, PEER_KAFKA, TOPIC, Connection, NotYet, free_ports, string
+from first_ack import METADATA, TOPIC, Connection, NotYet, string
+from harness import waiting
+from harness.servers import running
 
-LIMIT_SECONDS = 120
 CREATE_TOPICS, DESCRIBE_QUORUM = 19, 55
 ALREADY_EXISTS = 36
 # a frozen node accepts connections but never responds
@@ -121,110 +119,11 @@ def make_topic(port, name):
 
 
 def until(what, look):
-    deadline = time.monotonic() + LIMIT_SECONDS
-    last = None
-    while time.monotonic() < deadline:
-        try:
-            found = look()
-            if found is not None:
-                return found
-        except (OSError, NotYet) as error:
-            last = error
-        time.sleep(0.002)
-    raise RuntimeError(f"{what}: timed out after {LIMIT_SECONDS} s; last error: {last}")
+    def attempt():
+        with contextlib.suppress(OSError, NotYet):
+            return look()
 
-
-class Milena:
-    """Three Milena nodes with properties files."""
-
-    name = "Milena"
-
-    def __init__(self, binary, directory, properties):
-        self.binary, self.directory, self.processes = binary, directory, {}
-        ports = free_ports(6)
-        self.ports = dict(zip((1, 2, 3), ports))
-        controllers = dict(zip((1, 2, 3), ports[3:]))
-        bootstrap = ",".join(f"127.0.0.1:{port}" for port in controllers.values())
-        voters = ",".join(f"{node}@127.0.0.1:{port}:{self.random_id()}" for node, port in controllers.items())
-        cluster = self.random_id()
-        for node in self.ports:
-            with open(self.file(node), "w", encoding="ascii") as file:
-                file.write(
-                    f"process.roles=broker,controller\nnode.id={node}\n"
-                    f"listeners=PLAINTEXT://127.0.0.1:{self.ports[node]},CONTROLLER://127.0.0.1:{controllers[node]}\n"
-                    f"controller.quorum.bootstrap.servers={bootstrap}\nlog.dirs={directory}/{node}\n"
-                    "default.replication.factor=3\nmin.insync.replicas=2\n"
-                    + "".join(f"{line}\n" for line in properties)
-                )
-            self.run("format", "--config", self.file(node), "--cluster-id", cluster, "--initial-controllers", voters)
-        for node in self.ports:
-            self.start(node)
-
-    def file(self, node):
-        return os.path.join(self.directory, f"{node}.properties")
-
-    def run(self, *arguments):
-        return subprocess.run([self.binary, *arguments], check=True, stdout=subprocess.PIPE).stdout.decode()
-
-    def random_id(self):
-        return self.run("random-uuid").strip()
-
-    def start(self, node):
-        with open(os.path.join(self.directory, f"{node}.log"), "ab") as log:
-            argv = [self.binary, "serve", "--config", self.file(node)]
-            self.processes[node] = subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
-
-    def pid(self, node):
-        return self.processes[node].pid
-
-    def restart(self, node):
-        self.processes[node].wait()
-        self.start(node)
-
-    def end(self):
-        for process in self.processes.values():
-            process.kill()
-            process.wait()
-
-
-class ApacheKafka:
-    """Three Kafka nodes, run by ../peer-kafka."""
-
-    name = "Apache Kafka"
-
-    def __init__(self, directory, heap="512m", properties=()):
-        self.directory = os.path.join(directory, "kafka")
-        base = free_ports(1)[0]
-        self.ports = {node: base + 10 * (node - 1) for node in (1, 2, 3)}
-        flags = [word for line in ("min.insync.replicas=2", *properties) for word in ("--prop", line)]
-        self.kafka("up", "--nodes", "3", "--base-port", str(base), "--heap", heap, *flags)
-
-    def kafka(self, what, *more):
-        subprocess.run([PEER_KAFKA, what, "--dir", self.directory, *more], check=True, stdout=subprocess.DEVNULL)
-
-    def pid(self, node):
-        with open(os.path.join(self.directory, f"node{node}", "pid"), encoding="ascii") as file:
-            return int(file.read())
-
-    def restart(self, node):
-        self.kafka("restart", str(node))
-
-    def end(self):
-        self.kafka("down")
-
-
-@contextlib.contextmanager
-def running(make):
-    """Starts a cluster with `make` in a new directory, and always stops it."""
-    directory = tempfile.mkdtemp(prefix="cluster-")
-    cluster = None
-    try:
-        cluster = make(directory)
-        yield cluster
-    finally:
-        if cluster is not None:
-            cluster.end()
-        shutil.rmtree(directory, ignore_errors=True)
+    return waiting.until(what, attempt, pause=0.002)
 
 
 def measure(cluster, rounds, pause):
@@ -270,7 +169,7 @@ def measure(cluster, rounds, pause):
             # start the next round after a heartbeat, which Kafka's brokers send every 2 s
             time.sleep(2.5)
         else:
-            cluster.restart(leader)
+            cluster.start(leader)
     return gaps
 
 
@@ -293,7 +192,7 @@ def measure_controller(cluster, rounds):
         until("creating a topic", lambda: make_topic(others[int(time.monotonic() * 1000) % 2], f"made-{len(gaps)}"))
         gaps.append(time.monotonic() - began)
         print(f"{cluster.name}: round {number + 1} of {rounds}: {gaps[-1]:.3f} s", file=sys.stderr)
-        cluster.restart(active)
+        cluster.start(active)
     return gaps
 
 
@@ -311,7 +210,7 @@ def print_pauses(results):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--milena", metavar="BINARY", help="measure this binary")
+    parser.add_argument("milena", nargs="?", metavar="BINARY", help="measure this binary")
     parser.add_argument("--kafka", action="store_true", help="measure Apache Kafka")
     parser.add_argument("--rounds", type=int, default=10)
     parser.add_argument("--controller", action="store_true", help="kill the active controller, and create a topic")
@@ -321,17 +220,17 @@ def main():
     parser.add_argument("--prop", action="append", default=[], metavar="KEY=VALUE", help="a setting of Milena's nodes")
     parser.add_argument("--json", action="store_true", help="print JSON instead of a table")
     options = parser.parse_args()
-    makers = []
+    servers = []
     if options.milena:
-        makers.append(lambda directory: Milena(os.path.abspath(options.milena), directory, options.prop))
+        servers.append((options.milena, options.prop))
     if options.kafka:
-        makers.append(ApacheKafka)
-    if not makers or options.rounds < 1:
+        servers.append(("kafka", []))
+    if not servers or options.rounds < 1:
         parser.error("name at least one server, and one round")
     first_ack.VALUE = b"x" * 100
     results = {}
-    for make in makers:
-        with running(make) as cluster:
+    for server, properties in servers:
+        with running(server, 3, properties, "512m") as cluster:
             if options.controller:
                 results[cluster.name] = measure_controller(cluster, options.rounds)
             elif options.pauses:

@@ -17,24 +17,24 @@ import argparse
 import json
 import os
 import platform
-import random
 import shlex
-import shutil
-import signal
 import socket
 import statistics
 import struct
 import subprocess
 import sys
-import tempfile
 import time
 
-PEER_KAFKA = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "peer-kafka", "kafka")
+sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+
+from harness.lab import Lab, Process, free_port  # noqa: E402
+from harness.servers import PEER_KAFKA  # noqa: E402
+from harness.usage import cpu_seconds, resident_mib  # noqa: E402
+
 RETRY_SECONDS = 0.001
 TOPIC = "first-ack"
 VALUE = b"the first record"
 PRODUCE, METADATA, API_VERSIONS = 0, 3, 18
-CLOCK_TICKS = os.sysconf("SC_CLK_TCK")
 
 
 # --- the parts of Kafka's protocol that are needed here ------------------------------------------------------------
@@ -276,35 +276,6 @@ def first_ack(process, port, deadline):
     raise RuntimeError(f"no record was acknowledged in time; last error: {last}")
 
 
-def resident_mib(pid):
-    with open(f"/proc/{pid}/status", encoding="ascii") as status:
-        for line in status:
-            if line.startswith("VmRSS:"):
-                return int(line.split()[1]) / 1024
-    raise RuntimeError("the process has no resident memory")
-
-
-def cpu_seconds(pid):
-    with open(f"/proc/{pid}/stat", encoding="ascii") as stat:
-        fields = stat.read().rpartition(")")[2].split()
-    return (int(fields[11]) + int(fields[12])) / CLOCK_TICKS
-
-
-def free_ports(count):
-    """Free ports below the range for outgoing connections, which could otherwise use them first. TEST_PORTS=LOW-HIGH sets the range."""
-    low, high = map(int, os.environ.get("TEST_PORTS", "10000-32000").split("-"))
-    ports = []
-    while len(ports) < count:
-        port = random.randrange(low, high)
-        try:
-            socket.create_server(("127.0.0.1", port)).close()
-        except OSError:
-            continue
-        if port not in ports:
-            ports.append(port)
-    return ports
-
-
 class Server:
     """A server that is started on an empty directory for each run."""
 
@@ -332,7 +303,7 @@ class ApacheKafka(Server):
     def ports(self):
         # the controller uses the port after that for clients
         while True:
-            port = free_ports(1)[0]
+            port = free_port()
             try:
                 socket.create_server(("127.0.0.1", port + 1)).close()
                 return port, port + 1
@@ -341,21 +312,17 @@ class ApacheKafka(Server):
 
 
 def ports_for(server):
-    return server.ports() if isinstance(server, ApacheKafka) else tuple(free_ports(2))
+    return server.ports() if isinstance(server, ApacheKafka) else (free_port(), free_port())
 
 
 def run_once(server, idle, limit):
-    directory = tempfile.mkdtemp(prefix="first-ack-")
-    process = None
-    log_path = os.path.join(directory, "output.log")
-    try:
-        data = os.path.join(directory, "data")
+    with Lab() as lab:
+        data = os.path.join(lab.folder, "data")
         os.mkdir(data)
         port, port2 = ports_for(server)
         argv = server.argv(data, port, port2)
-        with open(log_path, "wb") as log:
-            began = time.monotonic()
-            process = subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True)
+        began = time.monotonic()
+        process = Process(lab, server.name, argv).process
         acknowledged = first_ack(process, port, began + limit)
         cpu = cpu_seconds(process.pid)
         time.sleep(idle)
@@ -370,16 +337,6 @@ def run_once(server, idle, limit):
         process.wait(timeout=limit)
         result["stop_s"] = time.monotonic() - began
         return result
-    except (RuntimeError, subprocess.SubprocessError) as error:
-        with open(log_path, "a+b") as log:
-            log.seek(max(0, log.seek(0, os.SEEK_END) - 2000))
-            tail = log.read().decode(errors="replace")
-        sys.exit(f"{server.name}: {error}\n{tail}")
-    finally:
-        if process is not None and process.poll() is None:
-            process.kill()
-            process.wait()
-        shutil.rmtree(directory, ignore_errors=True)
 
 
 # --- all runs ----------------------------------------------------------------------------------------------------
@@ -428,8 +385,6 @@ def main():
     if not servers or options.runs < 1:
         parser.error("nothing to measure: give --server or --kafka, and at least one run")
 
-    # SIGTERM must also stop the server that this script has started
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit("stopped"))
     runs = {server.name: [] for server in servers}
     for number in range(options.runs):
         for server in servers:

@@ -14,8 +14,8 @@ import resource
 import subprocess
 import time
 
-from first_ack import cpu_seconds, resident_mib
 from paired import clients, compare, parser
+from harness.usage import cpu_seconds, resident_mib
 from support import PARTITIONS, PATIENCE_SECONDS, Consumer, Fault
 
 TOPIC = "load"

@@ -12,26 +12,18 @@ time does. Needs Python's standard library, and prlimit of util-linux.
 
 import argparse
 import json
-import shutil
 import struct
-import subprocess
 import sys
-import tempfile
 import time
-import urllib.request
 from collections.abc import Callable, Iterable
-from pathlib import Path
 from typing import NamedTuple
 
-from first_ack import (
-    Connection,
-    Reader,
-    cpu_seconds,
-    free_ports,
-    record_batch,
-    resident_mib,
-    string,
-)
+from first_ack import Connection, Reader, record_batch, string
+from harness.lab import Lab, free_port
+from harness.standalone import DefaultNode
+from harness.usage import cpu_seconds, resident_mib
+from harness.waiting import until
+from harness.web import send
 
 PRODUCE, FETCH, CREATE_TOPICS, DELETE_TOPICS = 0, 1, 19, 20
 NOT_LEADER_OR_FOLLOWER = 6
@@ -146,41 +138,21 @@ def contents_of(records: bytes) -> list[bytes]:
     return contents
 
 
-class Node:
-    """The process under test, and its directory."""
+class Node(DefaultNode):
+    """The process under test."""
 
-    def __init__(self, binary: str, files: int, has_metrics: bool) -> None:
-        self.directory = Path(tempfile.mkdtemp(prefix="many-partitions-"))
-        self.output = self.directory / "output.log"
-        self.port, self.metrics_port = free_ports(2)
-        self.command = ["prlimit", f"--nofile={files}", binary, "serve", "--set=http.listeners="]
-        self.command += ["--data", str(self.directory / "data")]
-        self.command += ["--listen", f"127.0.0.1:{self.port}"]
-        if has_metrics:
-            listener = f"metrics://127.0.0.1:{self.metrics_port}"
-            self.command += ["--set", f"http.listeners={listener}"]
-        self.process = self.launch()
-
-    def launch(self) -> "subprocess.Popen[bytes]":
-        with self.output.open("ab") as output:
-            return subprocess.Popen(self.command, stdout=output, stderr=output)
+    def __init__(self, lab: Lab, binary: str, files: int, has_metrics: bool) -> None:
+        self.metrics_port = free_port()
+        flags = [f"--set=http.listeners=metrics://127.0.0.1:{self.metrics_port}"] if has_metrics else []
+        super().__init__(lab, *flags, program=["prlimit", f"--nofile={files}", binary])
 
     def connect(self) -> Client:
-        while self.process.poll() is None:
-            try:
-                return Client(self.port)
-            except ConnectionRefusedError:
-                time.sleep(RETRY_SECONDS)
-        raise Failure(f"the node ended with status {self.process.returncode}")
-
-    def kill(self) -> None:
-        self.process.kill()
-        self.process.wait()
+        return Client(self.port)
 
     def stop(self) -> None:
         self.process.terminate()
         status = self.process.wait(LIMIT_SECONDS)
-        if status != 0 or not (self.directory / "data/.kafka_cleanshutdown").exists():
+        if status != 0 or not (self.data / ".kafka_cleanshutdown").exists():
             raise Failure(f"the stop was not clean; its status is {status}")
 
     def resident_kib(self) -> float:
@@ -190,17 +162,9 @@ class Node:
         return float(cpu_seconds(self.process.pid))
 
     def scrape(self) -> bytes:
-        direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-        with direct.open(f"http://127.0.0.1:{self.metrics_port}/metrics") as response:
-            return bytes(response.read())
-
-
-def until(what: str, is_done: Callable[[], bool]) -> None:
-    deadline = time.monotonic() + LIMIT_SECONDS
-    while not is_done():
-        if time.monotonic() > deadline:
-            raise Failure(f"{what} has not ended after {LIMIT_SECONDS} s")
-        time.sleep(RETRY_SECONDS)
+        response = send(self.metrics_port, "GET", "/metrics", {})
+        assert response.status == 200, response
+        return response.body
 
 
 class Run:
@@ -240,7 +204,7 @@ class Run:
                 log.append(left.pop(index)[BATCH_CONTENT:])
             return not left
 
-        until(f"writing {topic}", attempt)
+        until(f"writing {topic}", attempt, LIMIT_SECONDS, RETRY_SECONDS)
 
     def read(self, topic: str, indexes: Iterable[int]) -> None:
         left = set(indexes)
@@ -252,7 +216,7 @@ class Run:
                 left.remove(index)
             return not left
 
-        until(f"reading {topic}", attempt)
+        until(f"reading {topic}", attempt, LIMIT_SECONDS, RETRY_SECONDS)
 
     def read_all(self) -> None:
         for topic, logs in self.written.items():
@@ -302,7 +266,7 @@ class Run:
         batch = record_batch(after.encode())
 
         began = time.monotonic()
-        self.node.process = self.node.launch()
+        self.node.start()
         self.client = self.node.connect()
         self.write(to_write, {last_written: batch})
         self.figures[f"{after}: s to the first produce"] = time.monotonic() - began
@@ -335,15 +299,9 @@ class Run:
 
 
 def measure(binary: str, case: Case, topic_size: int, has_metrics: bool) -> Figures:
-    node = Node(binary, case.files, has_metrics)
-    try:
+    with Lab() as lab:
+        node = Node(lab, binary, case.files, has_metrics)
         return Run(node, case.partitions, topic_size).measure(has_metrics)
-    except (Failure, OSError, subprocess.TimeoutExpired) as error:
-        last_lines = node.output.read_text(errors="replace")[-3000:]
-        sys.exit(f"{case}: {error}\n{last_lines}")
-    finally:
-        node.kill()
-        shutil.rmtree(node.directory)
 
 
 def case_of(text: str) -> Case:

@@ -20,7 +20,6 @@ import itertools
 import math
 import random
 import re
-import shutil
 import statistics
 import struct
 import subprocess
@@ -28,7 +27,9 @@ import time
 from pathlib import Path
 
 from first_ack import Connection, record_batch, string
-from many_partitions import PRODUCE, Failure, Node, array, until
+from harness.lab import Lab
+from harness.waiting import until
+from many_partitions import PRODUCE, Failure, Node, array
 
 TOPIC = "metrics-cost"
 PARTITIONS = 6
@@ -161,7 +162,7 @@ def is_counting(stack: list[str]) -> bool:
 
 
 def print_counting_share(node: Node, load: Load) -> None:
-    data = str(node.directory / "perf.data")
+    data = str(node.data.parent / "perf.data")
     record = ["perf", "record", "-q", "-F", "5000", "--call-graph", "dwarf,1024"]
     record += ["-o", data, "-p", str(node.process.pid)]
     with subprocess.Popen([*record, "--", "sleep", str(PROFILE_SECONDS)]):
@@ -207,12 +208,8 @@ def main() -> None:
 
     for name, value_bytes in BATCHES.items():
         print(f"{name} in each request", flush=True)
-        node = Node(options.milena, files=1024, has_metrics=True)
-        try:
-            measure(node, value_bytes, options)
-        finally:
-            node.kill()
-            shutil.rmtree(node.directory)
+        with Lab() as lab:
+            measure(Node(lab, options.milena, files=1024, has_metrics=True), value_bytes, options)
 
 
 if __name__ == "__main__":

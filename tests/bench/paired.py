@@ -24,12 +24,10 @@ def parser(description):
 
 def compare(measure, options, properties=()):
     """`measure` yields pairs of a title and a number. Apache Kafka has the heap that its start script gives it."""
-    # as peer-kafka sets it
     own = ["group.initial.rebalance.delay.ms=0", *properties]
-    makers = [lambda directory: servers.OneMilena(options.milena, directory, own), lambda directory: servers.OneKafka(directory, "1g", properties)]
     rows = {}
-    for make in makers[: 1 if options.alone else 2]:
-        with running("bench", make) as cluster:
+    for server in [options.milena] if options.alone else [options.milena, "kafka"]:
+        with running("bench", servers.running(server, 1, own, "1g")) as cluster:
             for title, number in measure(cluster, options):
                 print(f"  {title}: {number:,.2f}", flush=True)
                 rows.setdefault(title, []).append(number)

@@ -18,23 +18,16 @@ import subprocess
 import sys
 import time
 
-from failover import ApacheKafka, Milena, running
+sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+
+from harness import waiting  # noqa: E402
+from harness.servers import running  # noqa: E402
+from harness.usage import cpu_seconds, resident_mib  # noqa: E402
 
 EACH = 1000
 IDLE_SECONDS = 20
 LIMIT_SECONDS = 600
 KILLED = 2
-
-
-def resident_kib(pid):
-    with open(f"/proc/{pid}/status", encoding="ascii") as file:
-        return next(int(line.split()[1]) for line in file if line.startswith("VmRSS"))
-
-
-def processor_seconds(pid):
-    with open(f"/proc/{pid}/stat", encoding="ascii") as file:
-        fields = file.read().rsplit(")", 1)[1].split()
-    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
 
 class Client:
@@ -63,10 +56,7 @@ class Client:
 def until(what, look):
     """The seconds until `look` returns true."""
     began = time.monotonic()
-    while not look():
-        if time.monotonic() - began > LIMIT_SECONDS:
-            raise RuntimeError(f"{what}: timed out after {LIMIT_SECONDS} s")
-        time.sleep(0.02)
+    waiting.until(what, look, LIMIT_SECONDS, 0.02)
     return time.monotonic() - began
 
 
@@ -75,7 +65,7 @@ def measure(cluster, binary, partitions):
     until("a topic on all three nodes", lambda: client.create("first", 1))
     time.sleep(5)
     nodes = sorted(cluster.ports)
-    before = {node: resident_kib(cluster.pid(node)) for node in nodes}
+    before = {node: 1024 * resident_mib(cluster.pid(node)) for node in nodes}
     topics = [f"topic-{number}" for number in range(partitions // EACH)]
 
     def all_are(held):
@@ -87,17 +77,19 @@ def measure(cluster, binary, partitions):
     until("all replicas are in sync", all_are(lambda _, whole: whole == partitions))
     created = time.monotonic() - began
     time.sleep(5)
-    used = {node: processor_seconds(cluster.pid(node)) for node in nodes}
+    used = {node: cpu_seconds(cluster.pid(node)) for node in nodes}
     time.sleep(IDLE_SECONDS)
-    idle = [(processor_seconds(cluster.pid(node)) - used[node]) * 100 / IDLE_SECONDS for node in nodes]
-    held = [(resident_kib(cluster.pid(node)) - before[node]) / partitions for node in nodes]
+    idle = [(cpu_seconds(cluster.pid(node)) - used[node]) * 100 / IDLE_SECONDS for node in nodes]
+    held = [(1024 * resident_mib(cluster.pid(node)) - before[node]) / partitions for node in nodes]
     led = client.led(topics)[0][KILLED]
     os.kill(cluster.pid(KILLED), signal.SIGKILL)
     moved = until(
         "new leaders",
         all_are(lambda leaders, _: leaders[KILLED] + leaders[-1] == 0 and sum(leaders.values()) == partitions),
     )
-    cluster.restart(KILLED)
+    cluster.start(KILLED)
+    if cluster.kafkas:
+        cluster.wait(KILLED)
     back = until("the node is in sync again", all_are(lambda _, whole: whole == partitions))
     return {
         "partitions": partitions,
@@ -121,12 +113,9 @@ def main():
     if options.partitions < EACH or options.partitions % EACH:
         parser.error(f"--partitions must be a multiple of {EACH}")
     binary = os.path.abspath(options.milena)
-    makers = [lambda directory: Milena(binary, directory, [])]
-    if options.kafka:
-        makers.append(lambda directory: ApacheKafka(directory, options.heap))
     results = {}
-    for make in makers:
-        with running(make) as cluster:
+    for server in [binary, "kafka"] if options.kafka else [binary]:
+        with running(server, 3, heap=options.heap) as cluster:
             results[cluster.name] = measure(cluster, binary, options.partitions)
             print(f"{cluster.name}: {results[cluster.name]}", file=sys.stderr)
     if options.json:

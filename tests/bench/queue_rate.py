@@ -10,8 +10,8 @@ Kafka acknowledges in memory and Milena on disk. Each job must be accepted once.
 import os
 import subprocess
 
-from first_ack import cpu_seconds
 from paired import clients, compare, parser
+from harness.usage import cpu_seconds
 from support import Fault
 
 # title, workers, jobs a poll, jobs in a round, jobs a second (0: a backlog)

@@ -5,13 +5,16 @@ Each subject gets ten versions of an Avro record with 15 to 24 fields, about 1 K
 
 import http.client
 import json
+import os
 import statistics
 import sys
 import time
 
-import processes
+sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 
-PORT = processes.BASE_PORT + 2
+from harness.lab import Lab  # noqa: E402
+from harness.standalone import Companion, DefaultNode  # noqa: E402
+from harness.usage import peak_mib  # noqa: E402
 
 
 def call(connection, method, path, body=None):
@@ -22,9 +25,8 @@ def call(connection, method, path, body=None):
     return answer
 
 
-def peak_mb(process):
-    with open(f"/proc/{process.pid}/status", encoding="ascii") as status:
-        return next(int(line.split()[1]) for line in status if line.startswith("VmHWM")) * 1024 / 1e6
+def peak_mb(server):
+    return peak_mib(server.process.pid) * 2**20 / 1e6
 
 
 def register(connection, number):
@@ -36,20 +38,22 @@ def register(connection, number):
     return (time.perf_counter() - began) * 1000
 
 
-def restart(count):
+def restart(registry, count):
+    registry.kill()
     began = time.perf_counter()
-    with processes.registry(PORT) as registry:
-        call(http.client.HTTPConnection("127.0.0.1", PORT), "GET", f"/schemas/ids/{count}")
-        return time.perf_counter() - began, peak_mb(registry)
+    registry.start()
+    call(http.client.HTTPConnection("127.0.0.1", registry.port), "GET", f"/schemas/ids/{count}")
+    return time.perf_counter() - began, peak_mb(registry)
 
 
 def main(count):
-    with processes.broker() as broker:
-        with processes.registry(PORT) as registry:
-            connection = http.client.HTTPConnection("127.0.0.1", PORT)
-            times = [register(connection, number) for number in range(count)]
-            written = peak_mb(registry)
-        starts, loaded = zip(*(restart(count) for _ in range(5)))
+    with Lab() as lab:
+        broker = DefaultNode(lab)
+        registry = Companion(lab, "registry", broker.address)
+        connection = http.client.HTTPConnection("127.0.0.1", registry.port)
+        times = [register(connection, number) for number in range(count)]
+        written = peak_mb(registry)
+        starts, loaded = zip(*(restart(registry, count) for _ in range(5)))
         median, tenth = statistics.median, max(count // 10, 1)
         print(f"{count} schemas")
         print(f"register: median {median(times):.2f} ms, 99th percentile {sorted(times)[count * 99 // 100]:.2f} ms")

@@ -29,11 +29,11 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, NamedTuple
 
-sys.path.append(str(Path(__file__).resolve().parent.parent / "groups"))
+sys.path.append(str(Path(__file__).resolve().parent.parent))
 
-from failover import ApacheKafka, Milena, running
-from first_ack import PEER_KAFKA, cpu_seconds
-from servers import OneKafka, OneMilena
+from harness.servers import PEER_KAFKA, running
+from harness.usage import cpu_seconds
+from harness.waiting import until
 
 KAFKA, MILENA = "Kafka", "Milena"
 # as in Kafka's start script
@@ -152,7 +152,7 @@ class Cluster:
         self.client = client
         self.directory = Path(nodes.directory)
         self.pids = [nodes.pid(node) for node in nodes.ports]
-        self.bootstrap = ",".join(f"127.0.0.1:{port}" for port in nodes.ports.values())
+        self.bootstrap = nodes.bootstrap()
         self.topics = 0
         self.warm_kinds: set[str] = set()
 
@@ -161,16 +161,8 @@ class Cluster:
 
     def until_ready(self) -> None:
         probe = f"bench -r {len(self.pids)} --warm-up 0 --duration 1s --rate 1000"
-        deadline = time.monotonic() + PATIENCE_SECONDS
-        while True:
-            done = subprocess.run(
-                self.command(*probe.split()), capture_output=True, text=True, check=False
-            )
-            if done.returncode == 0:
-                return
-            if time.monotonic() > deadline:
-                raise RuntimeError(f"{self.server.name} does not start: {done.stderr}")
-            time.sleep(0.2)
+        command = self.command(*probe.split())
+        until(f"{self.server.name} starts", lambda: subprocess.run(command, capture_output=True, check=False).returncode == 0)
 
     def watch(self, command: list[str]) -> Finished:
         """Runs a client to its end, and meanwhile notes the CPU time of the nodes."""
@@ -294,21 +286,10 @@ class Cluster:
 def started(server: Server, nodes: int, client: str) -> Iterator[Cluster]:
     settings = [*PROMPT_DELETION, *server.settings]
 
-    def start(directory: str) -> Any:
-        if server.binary is None:
-            return (OneKafka if nodes == 1 else ApacheKafka)(directory, KAFKA_HEAP, settings)
-        return (OneMilena if nodes == 1 else Milena)(server.binary, directory, settings)
-
-    with running(start) as processes:
+    with running(server.binary or "kafka", nodes, settings, KAFKA_HEAP) as processes:
         cluster = Cluster(server, processes, client)
-        try:
-            cluster.until_ready()
-            yield cluster
-        finally:
-            # A clean stop of the last nodes would wait for their lost quorum.
-            for pid in cluster.pids:
-                with contextlib.suppress(ProcessLookupError):
-                    os.kill(pid, signal.SIGKILL)
+        cluster.until_ready()
+        yield cluster
 
 
 class Results:

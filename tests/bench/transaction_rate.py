@@ -9,8 +9,8 @@ record for each commit. Needs Java, Maven, pip and Go.
 import os
 import subprocess
 
-from first_ack import cpu_seconds
 from paired import clients, compare, numbers, parser
+from harness.usage import cpu_seconds
 from support import PARTITIONS, Fault, until
 
 

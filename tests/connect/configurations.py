@@ -12,15 +12,12 @@ import re
 import sys
 import urllib.parse
 
-from support import Broker, Postgres, Process, Worker, expect, free_ports, milena, scratch, until
+from support import Broker, Postgres, Worker, expect
+from harness.lab import Lab
+from harness.standalone import Companion
+from harness.waiting import until
 
 AVRO = "io.confluent.connect.avro.AvroConverter"
-
-
-class Registry(Process):
-    def __init__(self, stack, broker):
-        self.port = free_ports(1)[0]
-        super().__init__(stack, [os.environ.get("BROKER") or milena(), "registry", "-b", broker.address, "--listen", f"127.0.0.1:{self.port}"])
 
 
 class Example:
@@ -28,7 +25,7 @@ class Example:
 
     def __init__(self, stack, path):
         self.postgres, self.broker = Postgres(stack), Broker(stack)
-        self.worker, self.registry = Worker(stack, self.broker), f"http://127.0.0.1:{Registry(stack, self.broker).port}"
+        self.worker, self.registry = Worker(self.broker), Companion(stack, "registry", self.broker.address).url
         with open(path, encoding="utf-8") as file:
             posted = json.load(file)
         config = self.config = posted.get("config", posted)
@@ -126,6 +123,6 @@ if "DEBEZIUM_EXAMPLES" not in os.environ or not set(sys.argv[1:]) <= set(EXAMPLE
     sys.exit(__doc__)
 for file_name, check in EXAMPLES.items():
     if file_name in sys.argv[1:] or len(sys.argv) == 1:
-        with scratch() as processes:
+        with Lab() as processes:
             check(Example(processes, os.path.join(os.environ["DEBEZIUM_EXAMPLES"], file_name)))
         print(f"ok: {file_name}", flush=True)

@@ -11,21 +11,17 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from support import JSON, PEER, Broker, Worker, expect, milena, scratch, until
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+
+from harness.lab import Lab
+from harness.programs import milena
+from harness.waiting import until
+from support import JSON, Broker, Stock, Worker, expect
 
 DATAGEN = "io.confluent.kafka.connect.datagen.DatagenConnector"
 FILE_SOURCE = "org.apache.kafka.connect.file.FileStreamSourceConnector"
 PLAIN_JSON = {"value.converter": JSON, "value.converter.schemas.enable": "false", "key.converter": JSON, "key.converter.schemas.enable": "false"}
 RECORDS = 200_000
-
-
-class JavaWorker(Worker):
-    name = "Apache Kafka"
-
-    def command(self, file: str) -> list[str]:
-        libs = subprocess.check_output([f"{PEER}/fetch"], text=True).strip()
-        logging = f"-Dlog4j2.configurationFile={PEER}/log4j2-tools.properties"
-        return ["java", "-Xmx512m", "-XX:TieredStopAtLevel=1", logging, "-cp", f"{libs}/*", "org.apache.kafka.connect.cli.ConnectDistributed", file]
 
 
 def schema_file(broker: Broker, worker: Worker, allowed: Path) -> None:
@@ -51,7 +47,7 @@ def kills(broker: Broker, worker: Worker) -> None:
 
     for victim in (worker, broker, worker, broker):
         before = broker.end_offset("orders")
-        until("progress", lambda before=before: broker.end_offset("orders") > before + 10_000, 0.05)
+        until("progress", lambda before=before: broker.end_offset("orders") > before + 10_000, pause=0.05)
         end = broker.end_offset("orders")
         expect("records are left", end < RECORDS, True)
         victim.kill()
@@ -61,7 +57,7 @@ def kills(broker: Broker, worker: Worker) -> None:
     def keys() -> list[int]:
         return [int(key) for key in broker.kcat("-Ce", "-t", "orders", "-f", "%k\n").stdout.split()]
 
-    until("all records", lambda: worker.check("orders") and len(keys()) >= RECORDS, 3)
+    until("all records", lambda: worker.check("orders") and len(keys()) >= RECORDS, pause=3)
     expect("each record once and in order", keys() == list(range(RECORDS)), True)
 
 
@@ -80,7 +76,7 @@ def java_worker(stack: Any, broker: Broker, worker: Worker) -> None:
     expect(f"Milena's answer {answer}", (is_created, DATAGEN in answer, "docs/use/connect.md" in answer), (False, True, True))
 
     topics = {f"{what}_storage_topic": f"java-connect-{what}" for what in ("config", "offset", "status")}
-    java = JavaWorker(stack, broker, group_id="java-connect", plugin_discovery="service_load", **topics)
+    java = Stock(broker, group_id="java-connect", **topics)
     until("the Java worker starts", lambda: java.call("GET", "/health")[0] == 200)
     expect("create", command(java, "create", str(file)), (True, "created lines\n"))
     until("its records", lambda: java.check("lines") and [record["value"] for record in broker.read("lines")] == ["a", "b"])
@@ -92,7 +88,7 @@ def main(stack: Any) -> None:
     allowed.mkdir()
     broker = Broker(stack)
     limits = {"milena_connect_allowed_paths": allowed, "milena_disabled_connectors": FILE_SOURCE}
-    worker = Worker(stack, broker, session_timeout_ms=6000, heartbeat_interval_ms=1000, **limits)
+    worker = Worker(broker, session_timeout_ms=6000, heartbeat_interval_ms=1000, **limits)
     until("the worker starts", lambda: worker.call("GET", "/connectors")[0] == 200)
 
     checks: dict[str, Callable[[], None]] = {
@@ -105,5 +101,5 @@ def main(stack: Any) -> None:
         print(f"ok: {name}", flush=True)
 
 
-with scratch() as processes:
+with Lab() as processes:
     main(processes)

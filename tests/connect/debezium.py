@@ -13,7 +13,10 @@ import sys
 import time
 
 import changes
-from support import HERE, Broker, Debezium, Postgres, Worker, expect, milena, scratch, until
+from support import HERE, Broker, Debezium, Postgres, Worker, expect
+from harness.lab import Lab
+from harness.programs import milena
+from harness.waiting import until
 
 KEEP_NULLS = {"value.converter": "org.apache.kafka.connect.json.JsonConverter", "value.converter.replace.null.with.default": "false"}
 NO_SCHEMAS = {"key_converter_schemas_enable": "false", "value_converter_schemas_enable": "false"}
@@ -22,7 +25,7 @@ NO_SCHEMAS = {"key_converter_schemas_enable": "false", "value_converter_schemas_
 def record(stack):
     postgres, broker = Postgres(stack), Broker(stack)
     postgres.sql(changes.TABLES)
-    worker = Debezium(stack, broker)
+    worker = Debezium(broker)
     for name, variant in changes.VARIANTS.items():
         worker.put(name, {**postgres.source(name), **variant, **KEEP_NULLS, "snapshot.mode": "initial_only"})
         until(f"{name} has its snapshot", lambda: worker.check(name) and broker.end_offset(f"{name}.public.types") >= changes.ROWS)
@@ -55,12 +58,12 @@ def takeover(stack):
     postgres, broker, rows = Postgres(stack), Broker(stack), 100_000
     postgres.sql("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (0)")
     settings = {"exactly_once_source_support": "enabled", **NO_SCHEMAS}
-    first = Debezium(stack, broker, **settings)
+    first = Debezium(broker, **settings)
     first.put("shop", {**postgres.source("shop"), "max.batch.size": "50", "max.queue.size": "100", "poll.interval.ms": "10"})
     until("Debezium streams", lambda: first.check("shop") and postgres.is_streaming("shop"))
     postgres.sql("INSERT INTO t VALUES (1); COPY t FROM stdin;\n" + "".join(f"{n}\n" for n in range(2, rows)) + "\\.\n")
     reached = 0
-    for make, following in ((lambda: first, "Milena"), (lambda: Worker(stack, broker, **settings), "Milena"), (lambda: Worker(stack, broker, **settings), "Debezium")):
+    for make, following in ((lambda: first, "Milena"), (lambda: Worker(broker, **settings), "Milena"), (lambda: Worker(broker, **settings), "Debezium")):
         worker = make()
         worker.kill_when(f"{worker.name} writes", lambda: broker.end_offset("shop.public.t") > reached + 3000)
         reached, delivered = broker.end_offset("shop.public.t"), len(broker.read("shop.public.t"))
@@ -69,9 +72,9 @@ def takeover(stack):
     # Kafka's worker ends if the group still has a member of Milena
     describe = [milena(), "group", "describe", "connect", "-b", broker.address]
     until("the session of the killed worker ends", lambda: "Empty" in subprocess.check_output(describe, text=True))
-    last = Debezium(stack, broker, **settings)
+    last = Debezium(broker, **settings)
     postgres.sql(f"INSERT INTO t VALUES ({rows})")
-    until("the last row arrives", lambda: last.check("shop") and broker.last_key("shop.public.t") == {"id": rows}, 1)
+    until("the last row arrives", lambda: last.check("shop") and broker.last_key("shop.public.t") == {"id": rows}, pause=1)
     found = [(r["value"]["op"], r["key"]["id"]) for r in broker.read("shop.public.t")]
     wrong = next(((index, pair) for index, pair in enumerate(found) if pair != ("c" if index else "r", index)), None)
     expect("number of events, and the first wrong one", (len(found), wrong), (rows + 1, None))
@@ -130,7 +133,7 @@ def speed(stack):
         postgres.sql(ORDERS.format(table=table, slots=slots, rows=count))
     for kind, options in ((Debezium, {"java": [*Debezium.STOCK, "-XX:-UseDynamicNumberOfCompilerThreads"]}), (Worker, {})):
         broker = Broker(stack)
-        worker = kind(stack, broker, **options, exactly_once_source_support=os.environ.get("EXACTLY_ONCE", "enabled"), **NO_SCHEMAS, **PATIENT)
+        worker = kind(broker, **options, exactly_once_source_support=os.environ.get("EXACTLY_ONCE", "enabled"), **NO_SCHEMAS, **PATIENT)
         for table, count in tables.items():
             for phase in ("snapshot", "stream"):
                 seconds, cpu, _ = figures[worker.name, phase] = copy_table(postgres, broker, worker, table, count, phase)
@@ -147,5 +150,5 @@ def speed(stack):
 
 if __name__ == "__main__":
     for part in sys.argv[1:] or ["takeover", "speed"]:
-        with scratch() as processes:
+        with Lab() as processes:
             {"takeover": takeover, "speed": speed, "record": record}[part](processes)

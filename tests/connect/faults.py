@@ -12,7 +12,9 @@ import sys
 import threading
 import time
 
-from support import JSON, Broker, Postgres, Worker, expect, scratch, until
+from support import JSON, Broker, Postgres, Worker, expect
+from harness.lab import Lab
+from harness.waiting import until
 
 TABLES = """
 CREATE TABLE accounts (id int PRIMARY KEY, owner text NOT NULL, balance numeric(12,2), seen timestamptz, tags text[], story text);
@@ -66,7 +68,7 @@ def main(stack, seconds=600, seed=random.randrange(1 << 32)):
     chance, postgres, broker = random.Random(seed), Postgres(stack), Broker(stack, "--set", "num.partitions=2")
     postgres.sql(TABLES)
     settings = {"exactly_once_source_support": "enabled", "session_timeout_ms": 6000, "heartbeat_interval_ms": 1000, "consumer_session_timeout_ms": 6000}
-    workers = [Worker(stack, broker, **settings) for _ in range(2)]
+    workers = [Worker(broker, **settings) for _ in range(2)]
     converter = {"value.converter": JSON, "value.converter.replace.null.with.default": "false"}
     topics = {"topic.creation.default.partitions": "2", "topic.creation.default.replication.factor": "1", "topic.creation.groups": "one"}
     topics.update({"topic.creation.one.include": ".*ledger", "topic.creation.one.partitions": "1"})
@@ -94,12 +96,12 @@ def main(stack, seconds=600, seed=random.randrange(1 << 32)):
     # the sink learns of a column from a row
     postgres.sql("UPDATE accounts SET owner = 'last' WHERE id = (SELECT min(id) FROM accounts); INSERT INTO ledger (amount) VALUES (0)")
     for table in ("accounts", "ledger"):
-        until(f"{table} is equal", lambda: workers[0].check("source", "sink") and rows(postgres, table, "copy") == rows(postgres, table, "postgres"), 2)
+        until(f"{table} is equal", lambda: workers[0].check("source", "sink") and rows(postgres, table, "copy") == rows(postgres, table, "postgres"), pause=2)
     keys = [line.rsplit(b":", 1)[1].rstrip(b"}").decode() for line in broker.kcat("-Ce", "-t", "bank.public.ledger", "-f", "%k\\n").stdout.splitlines()]
     expect("the ledger has each row once and in order", keys == postgres.sql("SELECT id FROM ledger ORDER BY id").split(), True)
     print(f"equal: {len(rows(postgres, 'accounts', 'copy'))} accounts after {postgres.sql('SELECT max(attnum) - 6 FROM pg_attribute WHERE attrelid = $$accounts$$::regclass')} added columns")
     print(f"each once: {len(keys)} ledger rows; killed in {seconds} s: {dict(kills)}")
 
 
-with scratch() as processes:
+with Lab() as processes:
     main(processes, *map(int, sys.argv[1:]))

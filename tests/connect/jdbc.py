@@ -23,17 +23,9 @@ sys.path.append(str(Path(__file__).resolve().parents[1]))
 
 from harness.lab import Lab
 from harness.mysql import MySql
-from support import (  # type: ignore[attr-defined]
-    Broker,
-    Postgres,
-    Process,
-    Worker,
-    expect,
-    free_ports,
-    milena,
-    scratch,
-    until,
-)
+from harness.standalone import Companion
+from harness.waiting import until
+from support import Broker, Postgres, Worker, expect
 
 Config = dict[str, str]
 Row = dict[str, Any]
@@ -263,7 +255,7 @@ def frozen_sink() -> None:
         worker.process.send_signal(signal.SIGSTOP)
 
     produce("frozen", [{"id": 1, "n": 2}])
-    other = Worker(stack, broker, **SETTINGS)
+    other = Worker(broker, **SETTINGS)
     until("the next owner writes", lambda: sql(mysql, "SELECT n FROM frozen") == "2")
     expect("the former session", sql(mysql, f"SELECT id FROM performance_schema.processlist WHERE id = {session}"), "")
 
@@ -278,7 +270,7 @@ def kill_during(what: str, count: Callable[[], int], server: Any) -> None:
     """Kills the server, the worker and the broker, each after further rows."""
     for victim in (server, worker, broker):
         goal = count() + 20_000
-        until(f"{what} goes on", partial(lambda least: worker.check(what) and count() >= least, min(goal, ROWS)), 0.05)
+        until(f"{what} goes on", partial(lambda least: worker.check(what) and count() >= least, min(goal, ROWS)), pause=0.05)
         reached = count()
         victim.kill()
         victim.start()
@@ -297,7 +289,7 @@ def kills() -> None:
             values = broker.kcat("-Ce", "-t", topic).stdout
             return sorted(map(int, re.findall(rb'"payload":\{"id":(\d+)', values)))
 
-        until(f"{topic} is complete", lambda: worker.check(name) and broker.end_offset(topic) >= ROWS and len(ids()) >= ROWS, 3)
+        until(f"{topic} is complete", lambda: worker.check(name) and broker.end_offset(topic) >= ROWS and len(ids()) >= ROWS, pause=3)
         expect(f"{topic} has each row once", ids() == list(range(1, ROWS + 1)), True)
         stop(name)
 
@@ -315,12 +307,6 @@ def kills() -> None:
     expect_each_once("from-mysql", "m-big")
 
 
-class Registry(Process):
-    def __init__(self) -> None:
-        self.port = free_ports(1)[0]
-        super().__init__(stack, [milena(), "registry", "-b", broker.address, "--listen", f"127.0.0.1:{self.port}"])
-
-
 def public_configuration(path: Path) -> None:
     posted = json.loads(path.read_text("utf-8"))
     config = posted.get("config", posted)
@@ -328,7 +314,7 @@ def public_configuration(path: Path) -> None:
     config["connection.url"] = re.sub("//[^/]*", f"//127.0.0.1:{server.port}", config["connection.url"], count=1)
     for key in config:
         if key.endswith("schema.registry.url"):
-            config[key] = f"http://127.0.0.1:{Registry().port}"
+            config[key] = Companion(stack, "registry", broker.address).url
 
     url = urllib.parse.urlparse(config["connection.url"].strip().removeprefix("jdbc:"))
     parameters = dict(urllib.parse.parse_qsl(url.query))
@@ -394,14 +380,14 @@ class Database(MySql):
 CHECKS = [validation, modes, start_at_present, types, sink_modes, server_defaults, frozen_sink, kills]
 SETTINGS = {"exactly_once_source_support": "enabled", "session_timeout_ms": 6000, "heartbeat_interval_ms": 1000, "consumer_session_timeout_ms": 6000}
 
-with scratch() as stack:
+with Lab() as stack:
     postgres = Postgres(stack)
-    mysql = Database(stack.enter_context(Lab()), "--skip-log-bin", "--mysql-native-password=ON", "--default-time-zone=+00:00")
+    mysql = Database(stack, "--skip-log-bin", "--mysql-native-password=ON", "--default-time-zone=+00:00")
     mysql.sql("""CREATE DATABASE test CHARACTER SET utf8mb4; CREATE USER app IDENTIFIED BY 'hunter'; GRANT ALL ON test.* TO app;
         CREATE USER checks; GRANT ALL ON *.* TO checks WITH GRANT OPTION""")
     mysql.user = "checks"
     broker = Broker(stack)
-    worker = Worker(stack, broker, **SETTINGS)
+    worker = Worker(broker, **SETTINGS)
     until("the worker starts", lambda: worker.call("GET", "/connectors")[0] == 200)
 
     for check in CHECKS:

@@ -24,7 +24,8 @@ sys.path.append(str(Path(__file__).resolve().parents[1]))
 
 from harness.lab import Lab
 from harness.mysql import PASSWORD, MySql
-from support import Broker, Worker, expect, scratch, until
+from harness.waiting import until
+from support import Broker, Worker, expect
 
 GTIDS = ["--gtid-mode=ON", "--enforce-gtid-consistency=ON"]
 SHOP = "CREATE DATABASE shop; CREATE TABLE shop.t (id int PRIMARY KEY, note longtext);"
@@ -42,10 +43,10 @@ class Setup:
     """A server with the table shop.t, a broker and a worker."""
 
     def __init__(self, stack: Any, *flags: str) -> None:
-        self.mysql = MySql(stack.enter_context(Lab()), *flags)
+        self.mysql = MySql(stack, *flags)
         self.mysql.sql(SHOP)
         self.broker = Broker(stack, "--set", "message.max.bytes=30000000")
-        self.worker = Worker(stack, self.broker, **WORKER)
+        self.worker = Worker(self.broker, **WORKER)
         self.server_ids = itertools.count(100)
 
     def run(self, name: str, settings: dict[str, str] | None = None) -> dict[str, str]:
@@ -359,7 +360,7 @@ def kill_during_load(setup: Setup, total: int) -> None:
     for victim in victims:
         goal = allowed[0] + share // 2
         allowed[0] += share
-        until("rows arrive", lambda goal=goal: worker.check("bank") and broker.end_offset(topic) > goal, 0.05)
+        until("rows arrive", lambda goal=goal: worker.check("bank") and broker.end_offset(topic) > goal, pause=0.05)
         victim.kill()
         stored = broker.read("connect-offset") if victim is not broker else []
         within_transaction += bool(stored) and "delivered" in stored[-1]["value"]
@@ -398,9 +399,9 @@ def snapshot(stack: Any) -> None:
 
 def public(stack: Any, paths: list[str]) -> None:
     """Runs each configuration with only its addresses replaced. The server gets its user and its tables."""
-    mysql = MySql(stack.enter_context(Lab()))
+    mysql = MySql(stack)
     broker = Broker(stack)
-    worker = Worker(stack, broker)
+    worker = Worker(broker)
     for path in paths:
         with open(path, encoding="utf-8") as file:
             document = json.load(file)
@@ -438,9 +439,9 @@ PARTS = {"logins": logins, "log": log, "losses": losses, "starts": starts, "kill
 if __name__ == "__main__":
     arguments = sys.argv[1:] or list(PARTS)
     for part in filter(PARTS.__contains__, arguments):
-        with scratch() as processes:
+        with Lab() as processes:
             PARTS[part](processes)
 
     if files := [argument for argument in arguments if argument not in PARTS]:
-        with scratch() as processes:
+        with Lab() as processes:
             public(processes, files)

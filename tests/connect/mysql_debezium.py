@@ -12,7 +12,8 @@ sys.path.append(str(Path(__file__).resolve().parents[1]))
 from debezium import NO_SCHEMAS, PATIENT
 from harness.lab import Lab
 from harness.mysql import MySql
-from support import Broker, Debezium, Worker, expect, scratch, until
+from harness.waiting import until
+from support import Broker, Debezium, Worker, expect
 
 
 def source(mysql: MySql, broker: Broker, name: str, server_id: int) -> dict[str, str]:
@@ -77,10 +78,10 @@ def speed(stack: Any) -> None:
     seconds = []
     megabytes = []
     for kind, options in ((Debezium, {"java": java}), (Worker, {})):
-        mysql = MySql(stack.enter_context(Lab()))
+        mysql = MySql(stack)
         mysql.sql("CREATE DATABASE shop")
         broker = Broker(stack)
-        worker = kind(stack, broker, **options, **settings)
+        worker = kind(broker, **options, **settings)
 
         measure(mysql, broker, worker, "warm", rows // 400 * 100)
         seconds.append(measure(mysql, broker, worker, "orders", rows))
@@ -95,5 +96,5 @@ def speed(stack: Any) -> None:
 
 
 if __name__ == "__main__":
-    with scratch() as processes:
+    with Lab() as processes:
         speed(processes)

@@ -24,21 +24,13 @@ from typing import Any
 
 sys.path.append(str(Path(__file__).resolve().parents[1]))
 
-from harness.lab import Lab
+from harness.lab import Lab, Process
 from harness.minio import SECRET_KEY, Minio
+from harness.standalone import Companion
+from harness.waiting import until
 from harness.web import send
 from minio_relay import Relay
-from support import (  # type: ignore[attr-defined]
-    HERE,
-    Broker,
-    Process,
-    Worker,
-    expect,
-    free_ports,
-    milena,
-    scratch,
-    until,
-)
+from support import HERE, Broker, Worker, expect
 
 Config = dict[str, str]
 Row = dict[str, Any]
@@ -128,7 +120,7 @@ def committed(name: str) -> int:
 
 
 def wait_for(name: str, count: int) -> None:
-    until(f"{name} commits {count} records", lambda: worker.check(name) and committed(name) >= count, 0.2)
+    until(f"{name} commits {count} records", lambda: worker.check(name) and committed(name) >= count, pause=0.2)
 
 
 def validation() -> None:
@@ -153,7 +145,7 @@ def validation() -> None:
 
     produce("waits", numbered(range(10)))
     worker.put("waits", sink("waits", "waits"))
-    until("the task names the missing bucket", lambda: worker.check("waits") and "NoSuchBucket" in worker.trace("waits"), 0.2)
+    until("the task names the missing bucket", lambda: worker.check("waits") and "NoSuchBucket" in worker.trace("waits"), pause=0.2)
     minio.create_bucket("waits")
     wait_for("waits", 10)
     expect_each_once("waits", 10)
@@ -227,7 +219,7 @@ def late_write() -> None:
     relay.delays = True
     produce("late", numbered(range(100)))
     start("late", "late", BY_SECOND, {"store.url": relay.url})
-    until("a write is on its way", lambda: relay.waiting, 0.1)
+    until("a write is on its way", lambda: relay.waiting, pause=0.1)
 
     worker.kill()
     relay.delays = False
@@ -236,7 +228,7 @@ def late_write() -> None:
     wait_for("late", 200)
 
     relay.release.set()
-    until("the late write arrives", lambda: len(relay.late_statuses) == len(relay.waiting), 0.1)
+    until("the late write arrives", lambda: len(relay.late_statuses) == len(relay.waiting), pause=0.1)
     expect("the answers to late writes", set(relay.late_statuses), {200})
     expect_each_once("late", 200)
     stop("late")
@@ -256,7 +248,7 @@ def kills() -> None:
     for name, further in connectors.items():
         start(name, "kills", {"tasks.max": "2"}, *further)
 
-    victims: list[Minio | Process] = [minio, worker, broker, second]
+    victims: list[Process] = [minio, worker, broker, second]
     for number in range(rounds):
         first = max(1, number * per_round)
         for partition in range(PARTITIONS):
@@ -284,11 +276,7 @@ def kills() -> None:
     second.kill(signal.SIGTERM)
 
 
-class Registry(Process):
-    def __init__(self) -> None:
-        self.port: int = free_ports(1)[0]
-        super().__init__(stack, [milena(), "registry", "-b", broker.address, "--listen", f"127.0.0.1:{self.port}"])
-
+class Registry(Companion):
     def produce(self, topic: str, values: list[Row]) -> None:
         """Writes `values`, whose fields are integers, as Confluent's Avro serializer does."""
         schema = {"type": "record", "name": "Row", "fields": [{"name": name, "type": "long"} for name in values[0]]}
@@ -319,7 +307,7 @@ def public(path: str) -> None:
     count = 2 * int(config["flush.size"]) + ("rotate.schedule.interval.ms" in config)
     values = [{"id": number, config.get("timestamp.field", "timestamp"): 1735689600000} for number in range(count)]
     if "AvroConverter" in config.get("value.converter", ""):
-        registry = Registry()
+        registry = Registry(stack, "registry", broker.address)
         config.update({key: f"http://127.0.0.1:{registry.port}" for key in config if key.endswith("schema.registry.url")})
         registry.produce(topic, values)
     else:
@@ -336,14 +324,14 @@ def public(path: str) -> None:
 
 
 def new_worker() -> Worker:
-    return Worker(stack, broker, session_timeout_ms=6000, heartbeat_interval_ms=1000)
+    return Worker(broker, session_timeout_ms=6000, heartbeat_interval_ms=1000)
 
 
 CHECKS: dict[str, Callable[[], None]] = {check.__name__: check for check in (validation, types, odd_records, late_write, kills)}
 
 if __name__ == "__main__":
-    with scratch() as stack:
-        minio = Minio(stack.enter_context(Lab()))
+    with Lab() as stack:
+        minio = Minio(stack)
         broker = Broker(stack, f"--set=num.partitions={PARTITIONS}")
         worker = new_worker()
         until("the worker starts", lambda: worker.call("GET", "/connectors")[0] == 200)

@@ -11,7 +11,10 @@ import time
 from pathlib import Path
 
 import changes
-from support import JSON, Broker, Postgres, Worker, expect, scratch, until
+from support import JSON, Broker, Postgres, Worker, expect
+from harness.lab import Lab
+from harness.programs import milena
+from harness.waiting import until
 
 CONFLUENT = "io.confluent.connect.jdbc.JdbcSinkConnector"
 
@@ -60,7 +63,7 @@ def certificates(folder):
     openssl("pkcs8 -topk8 -in holder.key -outform DER -nocrypt -out plain.pk8")
     openssl("pkcs12 -export -in holder.crt -inkey holder.key -passout pass:hunter -out holder.p12")
     if os.getuid() == 0:
-        shutil.chown(f"{folder}/server.key", "postgres")
+        shutil.chown(f"{folder}/server.key", "nobody")
 
 
 def encryption():
@@ -112,7 +115,7 @@ def quiet_slot():
     for name in ("quiet", "postgres"):
         lsn = postgres.sql("CREATE TABLE noise AS SELECT generate_series(1, 50000); SELECT pg_current_wal_lsn()", name)
         is_released = f"CHECKPOINT; SELECT restart_lsn >= '{lsn}' FROM pg_replication_slots WHERE slot_name = 'quiet'"
-        until("the slot releases the log", lambda: postgres.sql(is_released) == "t", 1)
+        until("the slot releases the log", lambda: postgres.sql(is_released) == "t", pause=1)
     broker.process.send_signal(signal.SIGSTOP)
     lsn = postgres.sql("INSERT INTO t VALUES (2); SELECT pg_current_wal_lsn()", "quiet")
     is_confirmed = f"SELECT confirmed_flush_lsn >= '{lsn}' FROM pg_replication_slots WHERE slot_name = 'quiet'"
@@ -177,7 +180,7 @@ def interrupted_snapshot():
     postgres.sql("DELETE FROM t WHERE id = 1", "again")
     first_attempt = broker.end_offset("again.public.t")
     worker.start()
-    until("the snapshot begins again", lambda: broker.end_offset("again.public.t") > first_attempt + 500, 0.01)
+    until("the snapshot begins again", lambda: broker.end_offset("again.public.t") > first_attempt + 500, pause=0.01)
     postgres.sql("ALTER TABLE u ALTER id TYPE bigint", "again")
     until("the delete arrives", lambda: worker.check("again") and (broker.last_key("again.public.t") or {}).get("payload") == {"id": 1})
     last = {record["key"]["payload"]["id"]: record["value"] for record in broker.read("again.public.t")}
@@ -384,7 +387,7 @@ def confluent_sink(name, **keys):
 def freeze_and_replace(name, config, old_records):
     """A worker is frozen while Postgres blocks its task. Another one writes n = 3, and then the first continues."""
     topics = {f"{what}_storage_topic": f"{name}-{what}" for what in ("config", "offset", "status")}
-    former = Worker(stack, broker, group_id=name, **topics)
+    former = Worker(broker, group_id=name, **topics)
     with subprocess.Popen(postgres.psql(name), stdin=subprocess.PIPE, text=True) as blocker:
         print(f"BEGIN; LOCK TABLE {name};", file=blocker.stdin, flush=True)
         locks = f"SELECT pid FROM pg_locks WHERE relation = '{name}'::regclass AND "
@@ -395,7 +398,7 @@ def freeze_and_replace(name, config, old_records):
         former.process.send_signal(signal.SIGSTOP)
 
     produce(name, [(1, {"n": 3})])
-    present = Worker(stack, broker, group_id=name, **topics)
+    present = Worker(broker, group_id=name, **topics)
     row = f"SELECT n FROM {name}"
     until("the next owner writes", lambda: present.check(name) and postgres.sql(row, name) == "3")
     until("it commits", lambda: f'"kafka_offset": {len(old_records) + 1}' in json.dumps(present.call("GET", f"/connectors/{name}/offsets")))
@@ -434,7 +437,7 @@ def sinks_of_two_clusters():
     database("regions", "CREATE TABLE regions (id int PRIMARY KEY, n int); CREATE TABLE west (LIKE regions INCLUDING ALL)")
     produce("regions", [(1, {"n": 1})])
     west = Broker(stack)
-    west_worker = Worker(stack, west)
+    west_worker = Worker(west)
     records = broker.kcat("-Ce", "-K", "\t", "-t", "regions").stdout
     expect("kcat", west.kcat("-P", "-K", "\t", "-t", "regions", input=records).returncode, 0)
 
@@ -469,7 +472,7 @@ def fence_allows_going_back():
 
     stop("back")
     until("the task has stopped", lambda: not postgres.sql("SELECT 1 FROM pg_stat_activity WHERE datname = 'back' AND application_name = 'milena'"))
-    subprocess.run([broker.argv[0], "topic", "delete", "back", "-b", broker.address], check=True, capture_output=True)
+    subprocess.run([milena(), "topic", "delete", "back", "-b", broker.address], check=True, capture_output=True)
     produce("back", [(1, {"n": 5})])
     worker.put("back", confluent_sink("back"))
     has(5)
@@ -593,9 +596,9 @@ CHECKS += [
     sink_validation, refusals_in_a_large_batch, sinks_of_two_clusters,
 ]  # fmt: skip
 
-with scratch() as stack:
+with Lab() as stack:
     postgres, broker = Postgres(stack), Broker(stack)
-    worker = Worker(stack, broker)
+    worker = Worker(broker)
     for check in CHECKS:
         if check.__name__ in sys.argv[1:] or len(sys.argv) == 1:
             check()

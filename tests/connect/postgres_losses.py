@@ -13,7 +13,11 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from support import SOURCE, Broker, Postgres, Worker, expect, scratch, until
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+
+from harness.lab import Lab
+from harness.waiting import until
+from support import SOURCE, Broker, Postgres, Worker, expect
 
 Config = dict[str, str]
 
@@ -40,26 +44,26 @@ def wait_for_events(name: str, expected: str) -> None:
     def found() -> list[str]:
         return [f"{event['op']}{event['after']['id']}" for event in events(name)]
 
-    until(f"{name} has the events {expected}", lambda: len(found()) >= len(expected.split()) or not worker.check(name), 0.2)
+    until(f"{name} has the events {expected}", lambda: len(found()) >= len(expected.split()) or not worker.check(name), pause=0.2)
     expect(f"the events of {name}", " ".join(found()), expected)
 
 
 def start(server: Postgres, name: str, config: Config) -> None:
     worker.put(name, config)
-    until(f"{name} streams", lambda: worker.check(name) and server.is_streaming(name), 0.2)
+    until(f"{name} streams", lambda: worker.check(name) and server.is_streaming(name), pause=0.2)
 
 
 def stop(server: Postgres, name: str) -> None:
     worker.call("DELETE", f"/connectors/{name}")
     is_active = f"SELECT 1 FROM pg_replication_slots WHERE slot_name = '{name}' AND active"
-    until("the slot is free", lambda: not server.sql(is_active) and worker.call("GET", f"/connectors/{name}/status")[0] == 404, 0.2)
+    until("the slot is free", lambda: not server.sql(is_active) and worker.call("GET", f"/connectors/{name}/status")[0] == 404, pause=0.2)
 
 
 def write_confirmed(server: Postgres, name: str, sql: str) -> None:
     """Returns when the connector has stored an offset after `sql`."""
     lsn = server.sql(f"{sql}; SELECT pg_current_wal_lsn()", name)
     is_confirmed = f"SELECT confirmed_flush_lsn >= '{lsn}' FROM pg_replication_slots WHERE slot_name = '{name}'"
-    until("the slot advances", lambda: worker.check(name) and server.sql(is_confirmed) == "t", 0.2)
+    until("the slot advances", lambda: worker.check(name) and server.sql(is_confirmed) == "t", pause=0.2)
 
 
 def wait_for_failure(server: Postgres, name: str, text: str) -> None:
@@ -69,7 +73,7 @@ def wait_for_failure(server: Postgres, name: str, text: str) -> None:
         status, body = worker.call("GET", f"/connectors/{name}/status")
         return status == 200 and [task["state"] for task in body["tasks"]] == ["FAILED"] and text in worker.trace(name)
 
-    until(f"{name} fails with: {text}", has_failed, 0.2)
+    until(f"{name} fails with: {text}", has_failed, pause=0.2)
     stop(server, name)
 
 
@@ -78,21 +82,17 @@ def noise(rows: int) -> str:
     return f"DROP TABLE IF EXISTS noise; CREATE TABLE noise AS SELECT generate_series(1, {rows}); "
 
 
-def data_of(server: Postgres) -> Path:
-    return Path(server.argv[2])
-
-
 def copy_disk(server: Postgres, target: Path) -> None:
     server.kill(signal.SIGINT)
     shutil.rmtree(target, ignore_errors=True)
-    subprocess.run(["cp", "-a", data_of(server), target], check=True)
+    subprocess.run(["cp", "-a", server.data, target], check=True)
     server.start()
 
 
 def restore(server: Postgres, copy: Path) -> None:
     server.kill()
-    shutil.rmtree(data_of(server))
-    copy.rename(data_of(server))
+    shutil.rmtree(server.data)
+    copy.rename(server.data)
     server.start()
 
 
@@ -177,7 +177,7 @@ def other_cluster() -> None:
 
 def new_primary() -> Postgres:
     primary = Postgres(stack)
-    with open(data_of(primary) / "pg_hba.conf", "a", encoding="ascii") as file:
+    with open(primary.data / "pg_hba.conf", "a", encoding="ascii") as file:
         file.write("host replication postgres 127.0.0.1/32 trust\n")
     primary.sql("SELECT pg_reload_conf(); SELECT pg_create_physical_replication_slot('standby', true)")
     return primary
@@ -187,7 +187,7 @@ def new_standby(primary: Postgres, has_slots: bool, *settings: str) -> Postgres:
     """With `has_slots` it keeps the slots as they are now, which is how older failover tools copy them."""
     standby = Postgres(stack, "hot_standby_feedback=on", *settings)
     standby.kill()
-    data = data_of(standby)
+    data = standby.data
     copy_disk(primary, data)
     for slot in (data / "pg_replslot").iterdir():
         if not has_slots or slot.name == "standby":
@@ -206,11 +206,11 @@ def new_standby(primary: Postgres, has_slots: bool, *settings: str) -> Postgres:
 
 def wait_for_replay(primary: Postgres, standby: Postgres) -> None:
     lsn = primary.sql("SELECT pg_current_wal_flush_lsn()")
-    until("the standby catches up", lambda: standby.sql(f"SELECT pg_last_wal_replay_lsn() >= '{lsn}'") == "t", 0.2)
+    until("the standby catches up", lambda: standby.sql(f"SELECT pg_last_wal_replay_lsn() >= '{lsn}'") == "t", pause=0.2)
 
 
 def promote(standby: Postgres) -> None:
-    subprocess.run([f"{standby.bin}/pg_ctl", "-s", "-w", "-D", data_of(standby), "promote"], check=True, **standby.options)
+    subprocess.run([f"{standby.bin}/pg_ctl", "-s", "-w", "-D", standby.data, "promote"], check=True, **standby.options)
 
 
 def moved_to(server: Postgres, config: Config) -> Config:
@@ -447,10 +447,10 @@ CHECKS: dict[Callable[[], None], int] = {
     validation: 10,
 }
 
-with scratch() as stack:
+with Lab() as stack:
     postgres = Postgres(stack)
     broker = Broker(stack)
-    worker = Worker(stack, broker)
+    worker = Worker(broker)
     version = int(postgres.sql("SHOW server_version_num")) // 10000
     for check, oldest in CHECKS.items():
         if len(sys.argv) > 1 and check.__name__ not in sys.argv[1:]:

@@ -23,7 +23,11 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Any
 
-from support import JSON, Broker, Process, Worker, expect, free_ports, scratch, until  # type: ignore[attr-defined]
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+
+from harness.lab import Lab, Process, free_port
+from harness.waiting import until
+from support import JSON, Broker, Worker, expect
 
 Config = dict[str, Any]
 
@@ -44,7 +48,7 @@ def installed() -> Path:
 
 class OpenSearch(Process):
     def __init__(self, stack: Any) -> None:
-        self.port, transport = free_ports(2)
+        self.port, transport = free_port(), free_port()
         prefix = installed()
         home = Path(stack.folder) / "opensearch"
         shutil.copytree(prefix / "libexec" / "opensearch", home, symlinks=False)
@@ -59,16 +63,10 @@ class OpenSearch(Process):
         if os.getuid() == 0:
             subprocess.run(["chown", "-R", "nobody", home], check=True)
             options.update(user="nobody", extra_groups=[])
-        super().__init__(stack, argv, **options)
+        super().__init__(stack, "opensearch", argv, **options)
 
-    def start(self) -> None:
-        super().start()
-
-        def is_ready() -> bool:
-            expect("OpenSearch runs", self.process and self.process.poll(), None)
-            return self.call("GET", "/_cluster/health?wait_for_status=yellow&timeout=1s")[0] == 200
-
-        until("OpenSearch starts", is_ready, 1)
+    def is_ready(self) -> bool:
+        return self.call("GET", "/_cluster/health?wait_for_status=yellow&timeout=1s")[0] == 200
 
     def send(self, method: str, path: str, body: bytes | None) -> tuple[int, bytes]:
         with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.port, timeout=100)) as connection:
@@ -176,7 +174,7 @@ def produce(topic: str, records: Iterable[tuple[str, Any]], *flags: str) -> None
 
 def wait_for(name: str, expected: dict[str, Any]) -> None:
     """The connector and its index have the same name."""
-    until(f"the documents of {name}", lambda: worker.check(name) and search.count(name) == len(expected) and search.documents(name) == expected, 1)
+    until(f"the documents of {name}", lambda: worker.check(name) and search.count(name) == len(expected) and search.documents(name) == expected, pause=1)
 
 
 def problems(config: Config) -> str:
@@ -339,7 +337,7 @@ def kills() -> None:
     expected = sorted(value["n"] for _, value in records if value)
     for victim in (worker, search, broker, worker):
         before = search.count("each")
-        until("progress", lambda before=before: worker.check(*configs) and search.count("each") > before + 10_000, 0.2)
+        until("progress", lambda before=before: worker.check(*configs) and search.count("each") > before + 10_000, pause=0.2)
         count = search.count("each")
         expect("records are left", count < len(expected), True)
         victim.kill()
@@ -347,7 +345,7 @@ def kills() -> None:
         time.sleep(2)
         victim.start()
 
-    until("each record", lambda: worker.check(*configs) and search.count("each") >= len(expected), 2)
+    until("each record", lambda: worker.check(*configs) and search.count("each") >= len(expected), pause=2)
     expect("each record is there once", sorted(document["n"] for document in search.documents("each").values()), expected)
     wait_for("replaced", replaced)
     wait_for("merged", merged)
@@ -384,11 +382,11 @@ def public(path: str) -> None:
 
 CHECKS: list[Callable[[], None]] = [validation, late_requests, rejections, blocked_index, mappings, data_streams, stream_ids, upserts, kills]
 
-with scratch() as stack:
+with Lab() as stack:
     search = OpenSearch(stack)
     front = start_front()
     broker = Broker(stack, "--set", "num.partitions=4")
-    worker = Worker(stack, broker, session_timeout_ms=6000, heartbeat_interval_ms=1000)
+    worker = Worker(broker, session_timeout_ms=6000, heartbeat_interval_ms=1000)
     until("the worker starts", lambda: worker.call("GET", "/connectors")[0] == 200)
 
     by_name = {check.__name__: check for check in CHECKS}

@@ -11,20 +11,16 @@ import subprocess
 import sys
 import time
 
-from support import HERE, PEER, Broker, Debezium, Process, Worker, expect, free_ports, milena, scratch, until
+from support import HERE, Broker, Stock, Worker, expect
+from harness.lab import Lab, Process, free_port
+from harness.programs import milena
+from harness.servers import running
+from harness.waiting import until
 
 STRING = "org.apache.kafka.connect.storage.StringConverter"
 VALIDATE_SOURCE, VALIDATE_SINK = (f"/connector-plugins/FileStream{kind}/config/validate" for kind in ("Source", "Sink"))
 BROKER_FLAGS = ["--set", "group.initial.rebalance.delay.ms=0"]
 SETTINGS = {"exactly_once_source_support": "enabled", "offset_storage_partitions": 5, "value_converter": STRING}
-
-
-class Stock(Worker):
-    name, command = "Kafka Connect", Debezium.command
-
-    def __init__(self, stack, broker, **settings):
-        self.java, self.libs = Debezium.QUICK_START, subprocess.check_output([f"{PEER}/fetch"], text=True).strip()
-        super().__init__(stack, broker, plugin_discovery="service_load", **settings)
 
 
 def is_ready(worker):
@@ -104,12 +100,12 @@ def conversation(worker, folder):
 
 
 def compare_answers():
-    with scratch() as stack:
+    with Lab() as stack:
         with open(f"{stack.folder}/in.txt", "w", encoding="ascii") as file:
             file.write("a\nb\n")
         answers = []
         for kind in (Worker, Stock):
-            worker = kind(stack, Broker(stack, *BROKER_FLAGS), **SETTINGS)
+            worker = kind(Broker(stack, *BROKER_FLAGS), **SETTINGS)
             until(f"{worker.name} starts", lambda: is_ready(worker))
             answers.append(list(conversation(worker, stack.folder)))
             worker.kill()
@@ -121,7 +117,7 @@ def compare_answers():
 
 def hand_over():
     """The source copies each line once, although it changes the worker three times, twice after a kill."""
-    with scratch() as stack:
+    with Lab() as stack:
         broker, path, lines = Broker(stack, *BROKER_FLAGS), f"{stack.folder}/in.txt", []
         source = {"connector.class": "FileStreamSource", "file": path, "topic": "lines"}
         sink = {"connector.class": "FileStreamSink", "file": f"{stack.folder}/out.txt", "topics": "lines", "consumer.override.session.timeout.ms": 10000}
@@ -134,7 +130,7 @@ def hand_over():
             lines += new
             with open(path, "a", encoding="ascii") as file:
                 file.writelines(f"{line}\n" for line in new)
-            worker = kind(stack, broker, **SETTINGS)
+            worker = kind(broker, **SETTINGS)
             until(f"{worker.name} starts", lambda: is_ready(worker))
             if turn == 0:
                 worker.put("in", source)
@@ -155,17 +151,15 @@ def hand_over():
 
 class Kafka(Broker):
     def __init__(self, stack):
-        self.port, data = free_ports(1)[0], os.path.join(stack.folder, "kafka")
-        self.address = f"127.0.0.1:{self.port}"
-        stack.callback(subprocess.run, [f"{PEER}/kafka", "down", "--dir", data], check=False)
-        subprocess.run([f"{PEER}/kafka", "up", "--dir", data, "--base-port", str(self.port), "--heap", "400m"], check=True, stdout=subprocess.DEVNULL)
+        self.lab = stack
+        self.address = self.bootstrap = stack.enter_context(running("kafka")).bootstrap()
 
 
 def beside_kafka():
     """Two workers on Apache Kafka's broker. The one with the source's task is frozen for longer than its session, twice."""
-    with scratch() as stack:
+    with Lab() as stack:
         broker, path, lines = Kafka(stack), f"{stack.folder}/in.txt", []
-        workers = [Worker(stack, broker, session_timeout_ms=6000, heartbeat_interval_ms=1000, **SETTINGS) for _ in range(2)]
+        workers = [Worker(broker, session_timeout_ms=6000, heartbeat_interval_ms=1000, **SETTINGS) for _ in range(2)]
         workers[0].put("in", {"connector.class": "FileStreamSource", "file": path, "topic": "lines"})
 
         def owner(asked):
@@ -201,17 +195,17 @@ class Example(Process):
     call = Worker.call
 
     def __init__(self, stack, broker):
-        root, self.port = os.path.join(HERE, "..", ".."), free_ports(1)[0]
+        root, self.port = os.path.join(HERE, "..", ".."), free_port()
         self.url, program = f"http://127.0.0.1:{self.port}", os.environ.get("EXAMPLE_WORKER")
         if not program:
             subprocess.run(["cargo", "build", "--quiet", "-p", "milena-connect", "--example", "worker"], cwd=root, check=True)
             program = os.path.join(os.environ.get("CARGO_TARGET_DIR", f"{root}/target"), "debug", "examples", "worker")
-        super().__init__(stack, [program, f"bootstrap.servers={broker.address}", f"listeners={self.url}"])
+        super().__init__(stack, "example", [program, f"bootstrap.servers={broker.address}", f"listeners={self.url}"])
 
 
 def own_worker():
     """The commands in the header of the example work, and its source goes on counting after a kill."""
-    with scratch() as stack:
+    with Lab() as stack:
         broker = Broker(stack, *BROKER_FLAGS)
         worker, numbers = Example(stack, broker), lambda: [record["value"]["payload"] for record in broker.read("numbers")]
         until("the example starts", lambda: is_ready(worker))
@@ -233,9 +227,9 @@ def append(path, text):
 
 def topic_pattern():
     """The pattern matches whole names, and also topics that appear later."""
-    with scratch() as stack:
+    with Lab() as stack:
         broker, path = Broker(stack, *BROKER_FLAGS), f"{stack.folder}/out.txt"
-        worker, lines = Worker(stack, broker, **SETTINGS), lambda: sorted(open(path, encoding="ascii").read().split())
+        worker, lines = Worker(broker, **SETTINGS), lambda: sorted(open(path, encoding="ascii").read().split())
         append(path, "")
         worker.put("out", {"connector.class": "FileStreamSink", "file": path, "topics.regex": r"log-\d"})
         for topics, expected in ((["log-1x", "a-log-1", "log-1"], ["log-1"]), (["log-2"], ["log-1", "log-2"])):
@@ -248,9 +242,9 @@ def topic_pattern():
 
 def administration():
     """The command line controls a source that has its own topic for offsets."""
-    with scratch() as stack:
+    with Lab() as stack:
         broker, path = Broker(stack, *BROKER_FLAGS), f"{stack.folder}/in.txt"
-        worker, lines = Worker(stack, broker, **SETTINGS), lambda: "".join(record["value"] for record in broker.read("lines"))
+        worker, lines = Worker(broker, **SETTINGS), lambda: "".join(record["value"] for record in broker.read("lines"))
         starts = lambda: command(worker, "logs", "in").count("started")
 
         def order(action, *states):

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Makes faults on purpose. `milena explain` or `milena doctor` must name the cause of each, and nothing before it.
 
-    tests/diagnose/faults.py [--binary target/release/milena] [SCENE ...]
+    tests/diagnose/faults.py [SCENE ...]
 
 Needs kcat, openssl, prlimit and libfaketime. The scene `full_disk` needs root, and `apache_kafka` needs Java.
 """
@@ -13,11 +13,14 @@ import signal
 import socket
 import subprocess
 import sys
-import tempfile
 import time
 from pathlib import Path
 
 sys.dont_write_bytecode = True
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+
+from harness import programs
+from harness.servers import FEW_PARTITIONS, running
 from nodes import CLUSTER_ID, Lab, Process, Settings, check, until
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -185,7 +188,7 @@ def wrong_addresses(lab: Lab) -> None:
 
     # The port is ours, and refuses connections because nothing listens on it.
     closed = lab.enter_context(socket.socket())
-    closed.bind(("127.0.0.1", lab.port("closed")))
+    closed.bind(("127.0.0.1", lab.ports["closed"]))
     lab.restart(2, f"advertised.listeners=PLAINTEXT://{lab.address('closed')}")
     lab.expect("doctor", "unreachable", "broker 2", lab.address("closed"), "refused")
 
@@ -327,7 +330,7 @@ def machines(lab: Lab) -> None:
 
     lab.restart(1, "max.connections=100")
     for _ in range(92):
-        lab.enter_context(socket.create_connection(("127.0.0.1", lab.port("client1"))))
+        lab.enter_context(socket.create_connection(("127.0.0.1", lab.ports["client1"])))
     lab.expect("doctor", "limit", "of 100", "max.connections")
 
 
@@ -379,7 +382,7 @@ def secured_node(lab: Lab) -> None:
             "sasl.username": user,
             "sasl.password": "secret",
         }
-        lab.login = ["--command-config", lab.properties(user, settings)]
+        lab.login = ["--command-config", str(lab.properties(user, settings))]
 
     settings: Settings = {
         "ssl.keystore.location": store,
@@ -410,14 +413,8 @@ def secured_node(lab: Lab) -> None:
 
 
 def apache_kafka(lab: Lab) -> None:
-    script = ROOT / "tests/peer-kafka/kafka"
-    directory = ["--dir", str(lab.folder / "kafka")]
-    lab.callback(lambda: subprocess.run([script, "down", *directory], check=False))
-    options = ["--heap", "256m", "--base-port", str(lab.port("client1"))]
-    for topic in ("offsets.topic", "transaction.state.log", "share.coordinator.state.topic"):
-        options += ["--prop", f"{topic}.num.partitions=1"]
-    subprocess.run([script, "up", *directory, *options], check=True)
-    lab.bootstrap = lab.address("client1")
+    settings = [f"{key}=1" for key in FEW_PARTITIONS]
+    lab.bootstrap = lab.enter_context(running("kafka", properties=settings)).bootstrap()
 
     create(lab, "orders", 1)
     for command in ("doctor", "explain topic orders", "explain broker 1"):
@@ -462,23 +459,15 @@ SCENES = [
 def main() -> None:
     scenes = {scene.__name__: scene for scene in SCENES}
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--binary", default=os.environ.get("MILENA"), help="default: $MILENA, or a release build")
     parser.add_argument("scenes", nargs="*", metavar="SCENE", help=", ".join(scenes))
     options = parser.parse_args()
-    if not options.binary:
-        subprocess.run(["cargo", "build", "--release", "-p", "milena"], cwd=ROOT, check=True)
 
     # /tmp may be in memory, which is a finding.
     (ROOT / "target/tmp").mkdir(parents=True, exist_ok=True)
-    binary = options.binary or str(ROOT / "target/release/milena")
     for name in options.scenes or scenes:
         began = time.monotonic()
-        with tempfile.TemporaryDirectory(dir=ROOT / "target/tmp") as folder, Lab(binary, Path(folder)) as lab:
-            try:
-                scenes[name](lab)
-            except (AssertionError, SystemExit):
-                lab.print_logs()
-                raise
+        with Lab(programs.milena(), ROOT / "target/tmp") as lab:
+            scenes[name](lab)
         print(f"passed: {name} ({time.monotonic() - began:.0f} s)", flush=True)
 
 

@@ -1,24 +1,23 @@
 """Nodes and clients on this machine for `faults.py`. Leaving a `Lab` ends all of its processes."""
 
-import contextlib
 import json
 import os
-import random
-import socket
 import subprocess
 import sys
 import time
+from collections import defaultdict
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
 sys.path.append(str(Path(__file__).resolve().parents[1]))
 
+import harness.lab
+from harness.cluster import CLUSTER_ID, replication
 from harness.waiting import until
 
 __all__ = ["CLUSTER_ID", "Lab", "Process", "Settings", "check", "until"]
 
-CLUSTER_ID = "ZGlhZ25vc2VkLWNsdXN0ZQ"
 PATIENCE_SECONDS = 90
 
 Process = subprocess.Popen[bytes]
@@ -31,51 +30,26 @@ def check(is_so: object, sentence: str) -> None:
     print(f"ok: {sentence}", flush=True)
 
 
-class Lab(contextlib.ExitStack):
-    def __init__(self, binary: str, folder: Path) -> None:
-        super().__init__()
+class Lab(harness.lab.Lab):
+    def __init__(self, binary: str, parent: Path | None = None) -> None:
+        super().__init__(parent)
         self.binary = binary
-        self.folder = folder
         self.bootstrap = ""
         self.login: list[str] = []
         self.nodes: dict[int, Process] = {}
-        self.ports: dict[str, int] = {}
-
-    def port(self, name: str) -> int:
-        """The free port that has this name. TEST_PORTS=LOW-HIGH chooses the range."""
-        low, high = map(int, os.environ.get("TEST_PORTS", "20000-21000").split("-"))
-        while name not in self.ports:
-            candidate = random.randrange(low, high)
-            with contextlib.suppress(OSError), socket.socket() as probe:
-                probe.bind(("127.0.0.1", candidate))
-                if candidate not in self.ports.values():
-                    self.ports[name] = candidate
-        return self.ports[name]
+        self.ports: dict[str, int] = defaultdict(harness.lab.free_port)
 
     def address(self, name: str) -> str:
-        return f"127.0.0.1:{self.port(name)}"
-
-    def print_logs(self) -> None:
-        for log in sorted(self.folder.glob("*.log")):
-            print(f"--- the end of {log.name}:", *log.read_text().splitlines()[-5:], sep="\n")
+        return f"127.0.0.1:{self.ports[name]}"
 
     def spawn(self, name: str, command: Sequence[str]) -> Process:
-        with open(self.folder / f"{name}.log", "wb") as log:
-            process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=log, stderr=log)
-        self.callback(process.wait)
-        self.callback(process.kill)
-        return process
-
-    def properties(self, name: str, settings: Settings) -> str:
-        file = self.folder / f"{name}.properties"
-        file.write_text("".join(f"{key}={value}\n" for key, value in settings.items()))
-        return str(file)
+        (self.folder / f"{name}.log").unlink(missing_ok=True)
+        return harness.lab.Process(self, name, command, stdin=subprocess.PIPE).process
 
     def format(self, node: int, settings: Settings, *options: str) -> None:
         defaults: Settings = {"node.id": node, "log.dirs": self.folder / f"data{node}"}
         file = self.properties(f"node{node}", defaults | settings)
-        command = [self.binary, "format", "--config", file, "--cluster-id", CLUSTER_ID, *options]
-        subprocess.run(command, check=True, stdout=subprocess.DEVNULL)
+        harness.lab.run([self.binary, "format", "--config", file, "--cluster-id", CLUSTER_ID, *options])
 
     def start(self, node: int, *settings: str, under: Sequence[str] = ()) -> None:
         """Starts a node with further settings, as the argument of the command `under`."""
@@ -100,15 +74,10 @@ class Lab(contextlib.ExitStack):
             "listeners": f"{protocol}://{self.bootstrap},CONTROLLER://{self.address('controller1')}",
             "group.initial.rebalance.delay.ms": 0,
             "offsets.topic.num.partitions": 1,
-            "offsets.topic.replication.factor": 1,
             "transaction.state.log.num.partitions": 1,
-            "transaction.state.log.replication.factor": 1,
-            "transaction.state.log.min.isr": 1,
             "share.coordinator.state.topic.num.partitions": 1,
-            "share.coordinator.state.topic.replication.factor": 1,
-            "share.coordinator.state.topic.min.isr": 1,
         }
-        self.format(1, own | settings, "--standalone", *options)
+        self.format(1, replication(1) | own | settings, "--standalone", *options)
         self.start(1)
         self.until_serving(1)
 

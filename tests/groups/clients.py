@@ -4,11 +4,13 @@ import functools
 import json
 import os
 import subprocess
+import sys
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 ROOT = os.path.join(HERE, "..", "..")
 TARGET = os.path.abspath(os.path.join(os.environ.get("CARGO_TARGET_DIR", os.path.join(ROOT, "target")), "groups"))
 MEMBERS = os.path.join(HERE, "members")
+sys.path.append(os.path.dirname(HERE))
 
 # Java's client has the version of tests/peer-kafka/pom.xml
 VERSIONS = {

@@ -12,7 +12,6 @@ confluent-rust and milena. history.py has the rules. Needs Java, Maven, pip, npm
 
 import argparse
 import collections
-import contextlib
 import os
 import signal
 import subprocess
@@ -23,13 +22,12 @@ import unittest
 
 import clients
 import history
-import servers
+from harness import servers
+from harness.waiting import PATIENCE_SECONDS, until
 
 PARTITIONS = 6
 # kafkajs's member commits each record, and must keep up on a busy machine
 RECORDS_A_SECOND = 30
-# without progress for this long, a group is stuck; a killed member's session ends after 6 s
-PATIENCE_SECONDS = 300
 MIXED = "java+librdkafka+milena"
 JOURNEYS = {
     "classic": ["java", "librdkafka", "kafkajs", "franz-go", "milena", MIXED],
@@ -39,7 +37,7 @@ JOURNEYS = {
 SESSIONS = [f"group.consumer.{limit}{setting}" for limit in ("", "min.") for setting in ("session.timeout.ms=6000", "heartbeat.interval.ms=1000")]
 
 
-class Fault(Exception):
+class Fault(AssertionError):
     """The journey has failed."""
 
 
@@ -131,13 +129,7 @@ class Group:
                 raise Fault(f"{member} ended by itself with status {process.returncode}")
 
     def until(self, what, reached):
-        deadline = time.monotonic() + PATIENCE_SECONDS
-        self.follow()
-        while not reached():
-            if time.monotonic() > deadline:
-                raise Fault(f"{what}: not within {PATIENCE_SECONDS} s; next offsets: {dict(sorted(self.history.next.items()))}")
-            time.sleep(0.001)
-            self.follow()
+        until(what, lambda: self.follow() or reached(), pause=0.001)
 
     def settle(self):
         """Waits until all members read, and all partitions are read."""
@@ -231,7 +223,7 @@ def kill_coordinator(cluster, admin, group):
     group.note("unsettled")
     os.kill(cluster.pid(node), signal.SIGKILL)
     group.settle()
-    cluster.restart(node)
+    cluster.start(node)
     group.until("all replicas are in sync", lambda: admin.replicated(len(cluster.ports)))
     group.settle()
     # a member whose session has ended meanwhile still processes the records that it has
@@ -285,7 +277,7 @@ def journey(name, bootstrap, folder, cluster):
             flush=True,
         )
         return True
-    except Fault as fault:
+    except AssertionError as fault:
         print(f"  {name}: FAILED: {fault}\n    the members' lines and errors: {group.path('*')}", flush=True)
         return False
     finally:
@@ -313,14 +305,12 @@ def main():
     if ":" in options.server:
         passed = [journey(name, options.server, folder, None) for name in options.family]
     else:
-        with servers.running(servers.maker(options.server, options.nodes, SESSIONS)) as cluster:
+        with servers.running(options.server, options.nodes, SESSIONS) as cluster:
             print(f"{cluster.name}, nodes: {len(cluster.ports)}", flush=True)
-            bootstrap = ",".join(f"127.0.0.1:{port}" for port in cluster.ports.values())
-            passed = [journey(name, bootstrap, folder, cluster) for name in options.family]
+            passed = [journey(name, cluster.bootstrap(), folder, cluster) for name in options.family]
     print(f"{sum(passed)} passed, {len(passed) - sum(passed)} failed")
     sys.exit(not all(passed))
 
 
 if __name__ == "__main__":
-    with contextlib.suppress(KeyboardInterrupt):
-        main()
+    main()

@@ -13,18 +13,18 @@ import os
 import subprocess
 import sys
 import threading
-import time
-from collections.abc import Callable
 from pathlib import Path
 from typing import IO, Any
 
-import servers
+sys.path.append(str(Path(__file__).resolve().parents[1]))
 
-PEER_KAFKA = str(Path(__file__).parent.parent / "peer-kafka" / "kafka")
+from harness.lab import run
+from harness.servers import PEER_KAFKA, running
+from harness.waiting import PATIENCE_SECONDS, until
+
 PARTITIONS = 8
 RECORDS_A_SECOND = 200
 PADDING = "x" * 500
-PATIENCE_SECONDS = 180
 
 
 def expect(condition: object, problem: str) -> None:
@@ -32,16 +32,8 @@ def expect(condition: object, problem: str) -> None:
         sys.exit(f"FAILED: {problem}")
 
 
-def until(what: str, is_done: Callable[[], object]) -> None:
-    deadline = time.monotonic() + PATIENCE_SECONDS
-    while not is_done():
-        expect(time.monotonic() < deadline, f"{what}: not within {PATIENCE_SECONDS} s")
-        time.sleep(0.2)
-
-
 def milena(cluster: Any, *arguments: str) -> str:
-    output: str = cluster.run(*arguments, "-b", servers.bootstrap(cluster))
-    return output
+    return run([cluster.binary, *arguments, "-b", cluster.bootstrap()])
 
 
 def start(stack: contextlib.ExitStack, command: list[str], **streams: Any) -> "subprocess.Popen[str]":
@@ -107,7 +99,7 @@ class Traffic:
 
 
 def start_traffic(stack: contextlib.ExitStack, cluster: Any) -> list[Traffic]:
-    brokers = servers.bootstrap(cluster)
+    brokers = cluster.bootstrap()
     # without -E, kcat ends at the first error that librdkafka reports, even one from which it recovers
     kcat = ["kcat", "-E", "-b", brokers]
     java = ["--bootstrap-server", brokers, "--topic", "java"]
@@ -137,7 +129,7 @@ def roll(stack: contextlib.ExitStack, cluster: Any) -> None:
     active = json.loads(milena(cluster, "cluster", "status", "--json"))["leader"]
 
     stop = 'kill "$(cat "$MILENA_NODE_ID.pid")"'
-    options = ["--json", "--restart-command", stop, "--timeout", f"{PATIENCE_SECONDS}s", "-b", servers.bootstrap(cluster)]
+    options = ["--json", "--restart-command", stop, "--timeout", f"{PATIENCE_SECONDS}s", "-b", cluster.bootstrap()]
     rolling = start(stack, [cluster.binary, "cluster", "roll", *options], cwd=cluster.directory, stdout=subprocess.PIPE)
 
     restarted = []
@@ -145,7 +137,7 @@ def roll(stack: contextlib.ExitStack, cluster: Any) -> None:
         event = json.loads(line)
         print(event["message"], flush=True)
         if event["event"] == "restarting":
-            cluster.restart(event["node"])
+            cluster.start(event["node"])
             restarted.append(event["node"])
 
     expect(rolling.wait() == 0, "the roll has failed")
@@ -160,7 +152,7 @@ def add_broker(cluster: Any) -> None:
 
     identity = Path(cluster.directory, "1", "meta.properties").read_text()
     cluster_id = identity.split("cluster.id=")[1].split()[0]
-    cluster.run("format", "--config", cluster.file(4), f"--cluster-id={cluster_id}")
+    run([cluster.binary, "format", "--config", cluster.file(4), f"--cluster-id={cluster_id}"])
     cluster.start(4)
     until("the fourth broker runs", lambda: [broker["state"] for broker in plan(cluster)["brokers"]] == ["running"] * 4)
 
@@ -184,8 +176,8 @@ def balance(cluster: Any) -> None:
 
 def main() -> None:
     properties = ["offsets.topic.replication.factor=3", "offsets.topic.num.partitions=4"]
-    with servers.running(servers.maker(sys.argv[1], 3, properties)) as cluster, contextlib.ExitStack() as stack:
-        status = [cluster.binary, "cluster", "balance", "-b", servers.bootstrap(cluster)]
+    with running(sys.argv[1], 3, properties) as cluster, contextlib.ExitStack() as stack:
+        status = [cluster.binary, "cluster", "balance", "-b", cluster.bootstrap()]
         until("three brokers run", lambda: subprocess.run(status, capture_output=True, check=False).stdout.count(b"running") == 3)
 
         all_traffic = start_traffic(stack, cluster)
@@ -196,7 +188,7 @@ def main() -> None:
 
         for traffic in all_traffic:
             traffic.until_flowing()
-            traffic.check(servers.bootstrap(cluster))
+            traffic.check(cluster.bootstrap())
 
 
 if __name__ == "__main__":

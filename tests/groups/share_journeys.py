@@ -8,13 +8,12 @@ continued instead while its nodes change from Apache Kafka to Milena and back; t
 KAFKA_VERSION chooses the release of the client. Needs Java and Maven.
 """
 
-import functools
 import os
 import subprocess
 import sys
 
 import clients
-import servers
+from harness import servers
 
 KAFKAS_JOURNEYS = ["implicit", "explicit", "recordLimit", "renew", "expiredLock", "readCommitted"]
 OWN_JOURNEYS = ["orderPerKey", "deadLetters"]
@@ -23,22 +22,20 @@ SETTINGS = ["group.share.min.record.lock.duration.ms=1000", "share.coordinator.s
 
 def run(cluster, *journeys):
     program = clients.java(os.path.join(clients.HERE, "Queues.java"), "error")
-    if subprocess.run([*program, servers.bootstrap(cluster), *journeys], check=False).returncode:
+    if subprocess.run([*program, cluster.bootstrap(), *journeys], check=False).returncode:
         sys.exit("FAILED")
 
 
 def change(cluster, node):
     """Hands `node` to the other server."""
-    cluster.processes[node].terminate()
-    cluster.processes[node].wait()
+    cluster.processes[node].process.terminate()
     cluster.kafkas ^= {node}
     cluster.start(node)
     print(f"node {node} has changed; Apache Kafka runs {sorted(cluster.kafkas)}", flush=True)
 
 
 def take_over(binary, nodes):
-    make = functools.partial(servers.Mixed, os.path.abspath(binary), nodes=nodes, kafkas=range(1, nodes + 1))
-    with servers.running(make) as cluster:
+    with servers.mixed(binary, nodes) as cluster:
         run(cluster, "handOver")
         change(cluster, 1)
         run(cluster, "takeOver")
@@ -59,7 +56,7 @@ def main():
         take_over(server, int(sys.argv[2]))
         return
 
-    with servers.running(servers.maker(server, properties=SETTINGS)) as cluster:
+    with servers.running(server, properties=SETTINGS) as cluster:
         run(cluster, *KAFKAS_JOURNEYS, *([] if server == "kafka" else OWN_JOURNEYS))
 
 

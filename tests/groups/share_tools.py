@@ -8,6 +8,7 @@ tools.py describes the arguments and what is masked.
 
 import os
 import time
+from pathlib import Path
 
 import tools
 
@@ -60,13 +61,7 @@ def without_members(operator):
 
 
 def wait_for_jobs(path, count):
-    deadline = time.monotonic() + tools.PATIENCE_SECONDS
-    while time.monotonic() < deadline:
-        with open(path, encoding="utf-8") as file:
-            if file.read().count("job-") >= count:
-                return
-        time.sleep(0.1)
-    raise RuntimeError(f"the worker has not received {count} jobs")
+    tools.until(f"the worker receives {count} jobs", lambda: Path(path).read_text("utf-8").count("job-") >= count)
 
 
 if __name__ == "__main__":

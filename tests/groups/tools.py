@@ -15,11 +15,12 @@ import subprocess
 import sys
 import tempfile
 import time
+from pathlib import Path
 
 import clients
-import servers
+from harness.servers import PEER_KAFKA, running
+from harness.waiting import until
 
-PEER_KAFKA = os.path.join(clients.ROOT, "tests/peer-kafka/kafka")
 TOOLS = {
     "consumer-groups": "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand",
     "groups": "org.apache.kafka.tools.GroupsCommand",
@@ -119,15 +120,7 @@ def write(address, topic, partition, values):
 
 
 def wait_for(path, event, times):
-    deadline = time.monotonic() + PATIENCE_SECONDS
-    while True:
-        with open(path, encoding="utf-8") as file:
-            found = file.read()
-        if found.count(f'"{event}"') >= times:
-            return
-        if time.monotonic() > deadline:
-            raise RuntimeError(f"no {event} ({times}) within {PATIENCE_SECONDS} s: {found}")
-        time.sleep(0.05)
+    until(f"{event} ({times}) in {path}", lambda: Path(path).read_text("utf-8").count(f'"{event}"') >= times, pause=0.05)
 
 
 def without_members(operator):
@@ -245,7 +238,7 @@ def administer(name, address, parts):
 def transcript(server, parts):
     if ":" in server:
         return administer(server, server, parts)
-    with servers.running(servers.maker(server)) as cluster:
+    with running(server) as cluster:
         return administer(server, f"127.0.0.1:{cluster.ports[1]}", parts)
 
 

@@ -1,27 +1,15 @@
 """What piles up in the Schema Registry and in Connect. Their own processes are measured."""
 
 import json
-from http import HTTPStatus
 from pathlib import Path
 
-from harness import programs
-from harness.cluster import Cluster
-from harness.lab import Lab, Process, free_port
+from harness.lab import Lab
+from harness.standalone import Companion
 from harness.web import send
 from harness.worker import Worker
 
 from .dimension import Dimension
 from .messages import produce
-
-
-class Registry(Process):
-    def __init__(self, cluster: Cluster) -> None:
-        self.port = free_port()
-        command = [programs.milena(), "registry", "--bootstrap", cluster.bootstrap, "--listen", f"127.0.0.1:{self.port}"]
-        super().__init__(cluster.lab, "registry", command)
-
-    def is_ready(self) -> bool:
-        return send(self.port, "GET", "/config", {}).status == HTTPStatus.OK
 
 
 class Schemas(Dimension):
@@ -31,7 +19,7 @@ class Schemas(Dimension):
 
     def __init__(self, lab: Lab, size: int) -> None:
         super().__init__(lab, size)
-        self.measured = self.registry = Registry(self.cluster)
+        self.measured = self.registry = Companion(self.cluster.lab, "registry", self.cluster.bootstrap)
 
     def register(self, number: int) -> None:
         schema = {"type": "record", "name": "Event", "fields": [{"name": f"field_{number}", "type": "int", "default": 0}]}

@@ -15,6 +15,18 @@ ALL_SERVICES = ("console", "registry", "connect", "sql")
 Record = dict[str, Any]
 
 
+def replication(nodes: int) -> dict[str, object]:
+    """The settings that give each topic a replica on every node."""
+    return {
+        "default.replication.factor": nodes,
+        "offsets.topic.replication.factor": nodes,
+        "transaction.state.log.replication.factor": nodes,
+        "share.coordinator.state.topic.replication.factor": nodes,
+        "transaction.state.log.min.isr": min(2, nodes),
+        "share.coordinator.state.topic.min.isr": min(2, nodes),
+    }
+
+
 class Cluster:
     """Each node is broker and controller, and node 1 also runs `services`. A lab holds one cluster."""
 
@@ -104,12 +116,7 @@ class Cluster:
             "log.dirs": self.lab.folder / f"node{node}",
             "listeners": f"PLAINTEXT://{self.addresses[f'client{node}']},CONTROLLER://{self.addresses[f'controller{node}']}",
             "controller.quorum.voters": ",".join(f"{voter}@{self.addresses[f'controller{voter}']}" for voter in self.ids),
-            "default.replication.factor": len(self.ids),
-            "offsets.topic.replication.factor": len(self.ids),
-            "transaction.state.log.replication.factor": len(self.ids),
-            "share.coordinator.state.topic.replication.factor": len(self.ids),
-            "transaction.state.log.min.isr": min(2, len(self.ids)),
-            "share.coordinator.state.topic.min.isr": min(2, len(self.ids)),
+            **replication(len(self.ids)),
             "offsets.topic.num.partitions": 3,
             "transaction.state.log.num.partitions": 3,
             "group.initial.rebalance.delay.ms": 0,

@@ -14,7 +14,7 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from .waiting import PATIENCE_SECONDS, until
+from .waiting import LONGEST_PAUSE_SECONDS, PATIENCE_SECONDS, until
 
 Command = Sequence[str | Path]
 Settings = Mapping[str, object]
@@ -26,20 +26,24 @@ LOG_LINES_SHOWN = 40
 
 _chosen_ports: set[int] = set()
 
+# Like Ctrl-C, SIGTERM must end the processes of a test too.
+signal.signal(signal.SIGTERM, signal.default_int_handler)
+
 
 class Lab(contextlib.ExitStack):
-    """A temporary folder. Leaving the lab ends its processes, and removes the folder."""
+    """A temporary folder. Leaving the lab ends its processes, and removes the folder. KEEP_FAILED=1 keeps it after a failure."""
 
-    def __init__(self) -> None:
+    def __init__(self, parent: str | Path | None = None) -> None:
         super().__init__()
-        self.folder = Path(tempfile.mkdtemp(prefix="milena-test-"))
+        self.folder = Path(tempfile.mkdtemp(prefix="milena-test-", dir=parent))
         # Postgres may run as another user.
         self.folder.chmod(0o711)
         self.push(self._remove_folder)
 
     def properties(self, name: str, settings: Settings) -> Path:
+        """A key whose value is None is left out."""
         file = self.folder / f"{name}.properties"
-        file.write_text("".join(f"{key}={value}\n" for key, value in settings.items()))
+        file.write_text("".join(f"{key}={value}\n" for key, value in settings.items() if value is not None))
         return file
 
     def logs(self) -> str:
@@ -53,12 +57,17 @@ class Lab(contextlib.ExitStack):
     def _remove_folder(self, failure: object, *_: object) -> None:
         if failure:
             print(self.logs(), file=sys.stderr)
+            if os.environ.get("KEEP_FAILED"):
+                print(f"kept: {self.folder}", file=sys.stderr)
+                return
         # The child of a killed process may still be writing.
         shutil.rmtree(self.folder, ignore_errors=True)
 
 
 class Process:
     """A running program that can be killed and started again. `options` are those of Popen."""
+
+    poll_seconds = LONGEST_PAUSE_SECONDS
 
     def __init__(self, lab: Lab, name: str, command: Command, **options: Any) -> None:
         self.name = name
@@ -98,7 +107,7 @@ class Process:
             assert self.process.poll() is None, f"{self.name} has ended:\n{self.output()}"
             return look()
 
-        until(f"{self.name} {what}", checked_look)
+        until(f"{self.name} {what}", checked_look, pause=self.poll_seconds)
 
     def until_printed(self, text: str) -> None:
         self.until(f"prints `{text}`", lambda: text in self.output())
@@ -106,9 +115,8 @@ class Process:
     def _spawn(self) -> None:
         with self.log.open("ab") as log:
             self._output_start = log.tell()
-            self.process = subprocess.Popen(
-                self.command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True, **self.options
-            )
+            options = {"stdin": subprocess.DEVNULL, "stdout": log, "stderr": log, **self.options}
+            self.process: subprocess.Popen[Any] = subprocess.Popen(self.command, start_new_session=True, **options)
 
 
 def run(command: Command, stdin: str = "", check: bool = True, **options: Any) -> str:

@@ -14,6 +14,8 @@ PASSWORD = "pass word"
 class Postgres(Process):
     """`postgres` needs no password. Connectors log in as `cdc`, with SCRAM. `settings` are KEY=VALUE."""
 
+    LOGIN_METHODS: tuple[tuple[str, str], ...] = (("postgres", "trust"), ("all", "scram-sha-256"))
+
     def __init__(self, lab: Lab, *settings: str) -> None:
         self.bin = programs.postgres()
         self.port = free_port()
@@ -27,8 +29,8 @@ class Postgres(Process):
             options["user"] = "nobody"
 
         run([self.bin / "initdb", "--no-sync", "--username=postgres", "--encoding=UTF8", self.data], **options)
-        logins = "host all postgres 127.0.0.1/32 trust\nhost all all 127.0.0.1/32 scram-sha-256\n"
-        (self.data / "pg_hba.conf").write_text(logins)
+        logins = [f"host all {user} 127.0.0.1/32 {method}\n" for user, method in self.LOGIN_METHODS]
+        (self.data / "pg_hba.conf").write_text("".join(logins))
 
         network = ["listen_addresses=127.0.0.1", f"port={self.port}", "unix_socket_directories="]
         defaults = ["wal_level=logical", "fsync=off", "timezone=UTC", "password_encryption=scram-sha-256"]

@@ -20,6 +20,9 @@ class MissingProgram(Exception):
 
 
 def milena() -> str:
+    """$MILENA, or else a release build."""
+    if not os.environ.get("MILENA"):
+        os.environ["MILENA"] = subprocess.check_output([ROOT / "tests/harness/milena"], text=True).strip()
     return os.environ["MILENA"]
 
 

@@ -13,13 +13,21 @@ LONGEST_PAUSE_SECONDS = 0.5
 T = TypeVar("T")
 
 
-def until(what: str, look: Callable[[], T | None], seconds: float = PATIENCE_SECONDS) -> T:
-    """Returns the first true result of `look`. An exception from `look` ends the wait."""
+def until(what: str, look: Callable[..., T | None], seconds: float = PATIENCE_SECONDS, pause: float = LONGEST_PAUSE_SECONDS) -> T:
+    """Returns the first true result of `look`. An exception from `look` ends the wait. The pauses grow up to `pause`."""
     deadline = time.monotonic() + seconds
-    pause = FIRST_PAUSE_SECONDS
+    next_pause = min(FIRST_PAUSE_SECONDS, pause)
 
     while not (result := look()):
         assert time.monotonic() < deadline, f"{what}: not within {seconds} s"
-        time.sleep(pause)
-        pause = min(2 * pause, LONGEST_PAUSE_SECONDS)
+        time.sleep(next_pause)
+        next_pause = min(2 * next_pause, pause)
     return result
+
+
+def until_equal(what: str, look: Callable[[], object], expected: object) -> None:
+    """A failure shows what `look` returns instead."""
+    try:
+        until(what, lambda: look() == expected)
+    except AssertionError as failure:
+        raise AssertionError(f"{failure}: {look()}, expected {expected}") from None

@@ -57,6 +57,9 @@ class Worker(Process):
         """The status and the parsed body of a request to the REST API."""
         data = b"" if body is None else json.dumps(body).encode()
         response = send(self.port, method, path, {"Content-Type": "application/json"}, data)
+        # While it starts, Apache Kafka's worker answers in HTML.
+        if response.body.startswith(b"<"):
+            return response.status, None
         return response.status, json.loads(response.body or "null")
 
     def put(self, connector: str, config: Settings) -> None:

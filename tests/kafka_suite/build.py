@@ -23,11 +23,7 @@ JARS_WITH_CLUSTERS = ["kafka_2.13", "kafka-*-integration-tests", "kafka-tools", 
 
 
 def milena() -> Path:
-    if binary := os.environ.get("MILENA"):
-        return Path(binary).resolve(strict=True)
-
-    subprocess.run(["cargo", "build", "--quiet", "--release", "-p", "milena"], cwd=programs.ROOT, check=True)
-    return TARGET / "release/milena"
+    return Path(programs.milena()).resolve(strict=True)
 
 
 def jars() -> Path:

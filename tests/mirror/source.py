@@ -3,6 +3,7 @@
 import re
 
 from aged_cluster import NEWEST, java
+from harness.cluster import replication
 from harness.lab import Lab, Process, free_port, run
 
 
@@ -25,18 +26,15 @@ class Kafka(Broker):
         self.bootstrap = f"127.0.0.1:{free_port()}"
         port = free_port()
         settings: dict[str, object] = {
+            **replication(replicas),
             "broker.id": 1,
             "listeners": f"PLAINTEXT://{self.bootstrap}",
-            "default.replication.factor": replicas,
             "group.initial.rebalance.delay.ms": 0,
             "log.cleaner.backoff.ms": 1000,
             "offsets.topic.num.partitions": 1,
-            "offsets.topic.replication.factor": replicas,
-            "share.coordinator.state.topic.replication.factor": replicas,
             "share.coordinator.state.topic.min.isr": 1,
             "share.coordinator.state.topic.num.partitions": 1,
             "transaction.state.log.num.partitions": 1,
-            "transaction.state.log.replication.factor": replicas,
             "transaction.state.log.min.isr": 1,
         }
 

@@ -7,7 +7,6 @@ RECORDS sets the number of records, which have 1,000 bytes.
 import json
 import os
 import time
-from pathlib import Path
 
 import pytest
 from aged_cluster import CACHE, NEWEST, jars
@@ -15,6 +14,7 @@ from harness import programs
 from harness.cluster import Cluster
 from harness.java import LOGGING, Java
 from harness.lab import Lab, Process, run
+from harness.usage import cpu_seconds, peak_mib
 from harness.waiting import until
 
 from .source import Kafka
@@ -55,25 +55,17 @@ def records_in(cluster: Cluster | Kafka) -> int:
     return sum(partition["end"] or 0 for partition in json.loads(listed or "[]"))
 
 
-def cpu_seconds(process: Process) -> float:
-    fields = Path(f"/proc/{process.process.pid}/stat").read_text().rpartition(")")[2].split()
-    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
-
-
-def peak_mib(process: Process) -> int:
-    return int(Path(f"/proc/{process.process.pid}/status").read_text().split("VmHWM:")[1].split()[0]) >> 10
-
-
 def measure(target: Cluster, processes: list[Process]) -> str:
     megabytes = (RECORDS - until("the copying begins", lambda: records_in(target))) / 1000
     assert megabytes > 0, "too few RECORDS to measure"
     began = time.monotonic()
-    cpu_before = sum(map(cpu_seconds, processes))
+    pids = [process.process.pid for process in processes]
+    cpu_before = sum(map(cpu_seconds, pids))
 
     until("the copying ends", lambda: records_in(target) >= RECORDS, seconds=3600)
     rate = megabytes / (time.monotonic() - began)
-    cpu = (sum(map(cpu_seconds, processes)) - cpu_before) / megabytes * 1000
-    return f"{rate:.0f} MB/s, {cpu:.1f} CPU seconds per GB, {sum(map(peak_mib, processes))} MiB"
+    cpu = (sum(map(cpu_seconds, pids)) - cpu_before) / megabytes * 1000
+    return f"{rate:.0f} MB/s, {cpu:.1f} CPU seconds per GB, {sum(map(peak_mib, pids)):.0f} MiB"
 
 
 @pytest.mark.parametrize("partitions", [100, 1000], ids=["hundred", "thousand"])

@@ -15,7 +15,6 @@ import json
 import math
 import os
 import re
-import shutil
 import signal
 import socket
 import subprocess
@@ -25,7 +24,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-sys.path.insert(0, str(Path(__file__).parents[1] / "connect"))
+sys.path += [str(Path(__file__).resolve().parents[1] / folder) for folder in (".", "connect")]
 
 from deployment import (
     CONNECTIONS_MAX,
@@ -37,8 +36,11 @@ from deployment import (
     USER,
     Deployment,
 )
+from harness.lab import Lab
+from harness.programs import as_root
+from harness.waiting import until
 from prometheus import SECONDS_PER_MINUTE, Labels, Prometheus, programs
-from support import expect, install, scratch, until
+from support import expect
 
 MONITORING = Path(__file__).parents[2] / "deploy/monitoring"
 JOB = "milena"
@@ -285,7 +287,7 @@ class Proof:
         segment = next(self.cluster.disk(node).glob("*/orders-0/*.log"))
         injection = ["-e", "trace=fsync,fdatasync", "-e", f"inject=fsync,fdatasync:{fault}", "-P", str(segment)]
         injection += ["-P", str(segment.parents[1] / ".milena-journal")]
-        strace = self.cluster.background("strace", "-qq", "-f", "-o", os.devnull, *injection, "-p", str(self.cluster.nodes[node].pid))
+        strace = self.cluster.background("strace", "-qq", "-f", "-o", os.devnull, *injection, "-p", str(self.cluster.nodes[node].process.pid))
         yield
         strace.terminate()
         strace.wait()
@@ -300,9 +302,9 @@ class Proof:
     def restarting_node(self) -> None:
         instance = self.cluster.address("metrics3")
         for _ in range(2):
-            self.cluster.kill(3)
+            self.cluster.nodes[3].kill()
             killed = time.time()
-            self.cluster.start(3)
+            self.cluster.nodes[3].start()
             has_started = f'process_start_time_seconds{{instance="{instance}"}} > {killed - 2}'
             until("node 3 is scraped again", lambda query=has_started: self.prometheus.query(query))
             time.sleep(3)
@@ -315,7 +317,7 @@ class Proof:
         # Three partitions with one replica each are on three brokers.
         self.cluster.milena("topic", "create", "single", "--partitions", "3", "--replication-factor", "1")
         self.cluster.milena("topic", "create", "strict", "--set", "min.insync.replicas=3")
-        self.cluster.kill(3)
+        self.cluster.nodes[3].kill()
 
         self.fires("MilenaTargetDown", instance=self.cluster.address("metrics3"))
         self.fires("MilenaUnderReplicatedPartitions")
@@ -324,15 +326,15 @@ class Proof:
         self.fires("MilenaOfflinePartitions")
 
     def lost_quorum(self) -> None:
-        self.cluster.kill(2)
+        self.cluster.nodes[2].kill()
         self.fires("MilenaNoSingleController")
 
         # Node 1 may lead all that its services read. They outlive it only if it is frozen.
-        self.cluster.nodes[1].send_signal(signal.SIGSTOP)
+        self.cluster.nodes[1].process.send_signal(signal.SIGSTOP)
         for service in SERVICES:
             self.fires("MilenaServiceNotReady", instance=self.cluster.address(service))
 
-        self.cluster.kill(1)
+        self.cluster.nodes[1].kill()
         self.fires("MilenaAllNodesDown")
 
     def small_cluster(self) -> None:
@@ -385,18 +387,15 @@ def main() -> None:
     parser.add_argument("--dashboard", type=Path, action="append", default=[], help="a further dashboard")
     options = parser.parse_args()
 
-    install("strace", shutil.which("strace"))
+    as_root("strace", "strace")
     subprocess.run([programs() / "promtool", "check", "rules", MONITORING / "alerts.yml"], check=True)
 
-    with scratch() as stack:
-        folder = Path(stack.folder)
-        cluster = Deployment(stack, folder, options.binary)
+    with Lab() as stack:
+        cluster = Deployment(stack, options.binary)
         cluster.start_load()
 
         rules = [MONITORING / "alerts.yml", *options.rules]
-        prometheus = Prometheus(folder, cluster.ports["prometheus"], scrape_job(cluster), rules)
-        stack.callback(prometheus.stop)
-        until("Prometheus starts", prometheus.is_ready)
+        prometheus = Prometheus(stack, scrape_job(cluster), rules)
 
         proof = Proof(cluster, prometheus)
         proof.healthy_cluster()

@@ -6,15 +6,15 @@ import json
 import subprocess
 import sys
 import threading
-import urllib.error
 import urllib.parse
-import urllib.request
 from pathlib import Path
 from typing import Any
 
-sys.path.insert(0, str(Path(__file__).parents[1] / "connect"))
+sys.path += [str(Path(__file__).resolve().parents[1] / folder) for folder in (".", "connect")]
 
-from support import Postgres, free_ports, until  # type: ignore[attr-defined]
+from harness.lab import Lab, Process, free_port, run
+from harness.web import send
+from support import Postgres
 
 CLUSTER_ID = "bW9uaXRvcmVkLWNsdXN0ZQ"
 USER, PASSWORD = "prometheus", "secret"
@@ -28,32 +28,26 @@ GROUP = 'a "group"\\n\\\nkafka_brokers{a="b"} 7'
 SINK = 'a "sink"\\n\\ {a="b"} 7'
 
 
-def write_properties(file: Path, settings: dict[str, Any]) -> None:
-    file.write_text("".join(f"{key}={value}\n" for key, value in settings.items()))
-
-
 class Deployment:
-    def __init__(self, stack: contextlib.ExitStack, folder: Path, binary: str) -> None:
+    def __init__(self, stack: Lab, binary: str) -> None:
+        folder = stack.folder
         self.stack, self.folder, self.binary = stack, folder, binary
-        self.nodes: dict[int, subprocess.Popen[bytes]] = {}
+        self.nodes: dict[int, Process] = {}
         self.stopped = threading.Event()
 
         names = [f"{kind}{node}" for kind in ("client", "tls", "controller", "metrics") for node in NODES]
-        names += [*SERVICES, "prometheus"]
-        self.ports: dict[str, int] = dict(zip(names, free_ports(len(names)), strict=True))
+        self.ports = {name: free_port() for name in [*names, *SERVICES]}
 
         self.issue_certificate(days=365)
         (folder / "files").mkdir()
         self.configure_worker()
-        write_properties(folder / "sql.properties", {"ksql.streams.state.dir": folder / "sql-state"})
+        stack.properties("sql", {"ksql.streams.state.dir": folder / "sql-state"})
         for node in NODES:
-            self.format(node)
+            self.start_on_small_disk(node)
 
-        stack.callback(self.stop)
-        for node in NODES:
-            self.start(node)
+        stack.callback(self.stopped.set)
         for service in SERVICES:
-            until(f"{service} starts", lambda name=service: f"milena: {name} at" in self.log(1))
+            self.nodes[1].until_printed(f"milena: {service} at")
         self.postgres = Postgres(stack)
 
     def address(self, name: str) -> str:
@@ -61,9 +55,6 @@ class Deployment:
 
     def disk(self, node: int, name: str = "data") -> Path:
         return self.folder / f"node{node}-{name}"
-
-    def log(self, node: int) -> str:
-        return (self.folder / f"node{node}.log").read_text(errors="replace")
 
     def issue_certificate(self, days: int) -> None:
         request = f"openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=localhost -days {days} -keyout - -out -"
@@ -76,9 +67,9 @@ class Deployment:
 
     def configure_worker(self, disabled_classes: str = "") -> None:
         settings = {"offset.storage.partitions": 1, "status.storage.partitions": 1, "offset.flush.interval.ms": 1000}
-        write_properties(self.folder / "worker.properties", {**settings, "milena.disabled.connectors": disabled_classes})
+        self.stack.properties("worker", {**settings, "milena.disabled.connectors": disabled_classes})
 
-    def format(self, node: int) -> None:
+    def start_on_small_disk(self, node: int) -> None:
         """Each node gets a small file system of its own, so that no alert depends on the disk of this machine."""
         disk = self.disk(node)
         disk.mkdir()
@@ -90,7 +81,6 @@ class Deployment:
         if node == 1:
             http += [f"{service}://{self.address(service)}" for service in SERVICES]
 
-        file = self.folder / f"node{node}.properties"
         settings = {
             "node.id": node,
             "process.roles": "broker,controller",
@@ -117,25 +107,23 @@ class Deployment:
             "milena.connect.allowed.paths": self.folder / "files",
             "milena.sql.config": self.folder / "sql.properties",
         }
-        write_properties(file, settings)
-        subprocess.run([self.binary, "format", "--config", file, "--cluster-id", CLUSTER_ID], check=True, stdout=subprocess.DEVNULL)
+        self.start(node, settings)
 
-    def start(self, node: int) -> None:
-        with open(self.folder / f"node{node}.log", "ab") as log:
-            command = [self.binary, "serve", "--config", f"{self.folder}/node{node}.properties"]
-            self.nodes[node] = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+    def start(self, node: int, settings: dict[str, object]) -> None:
+        file = self.stack.properties(f"node{node}", settings)
+        run([self.binary, "format", "--config", file, "--cluster-id", CLUSTER_ID])
+        self.nodes[node] = Process(self.stack, f"node{node}", [self.binary, "serve", "--config", file])
 
     def start_small_cluster(self) -> None:
         """Takes the place of the dead nodes: one voter, too few brokers for the topic of share groups, and a failing backup."""
         backup = self.folder / "backup.properties"
-        write_properties(backup, {"url": backup})
+        self.stack.properties("backup", {"url": backup})
 
         for node, roles in ((1, "broker,controller"), (2, "broker")):
             listeners = f"PLAINTEXT://{self.address(f'client{node}')}"
             if "controller" in roles:
                 listeners += f",CONTROLLER://{self.address('controller1')}"
 
-            file = self.folder / f"node{node}.properties"
             settings = {
                 "node.id": node,
                 "process.roles": roles,
@@ -148,23 +136,11 @@ class Deployment:
                 "milena.backup.config": backup,
                 "http.listeners": f"metrics://{self.address(f'metrics{node}')}",
             }
-            write_properties(file, settings)
-            subprocess.run([self.binary, "format", "--config", file, "--cluster-id", CLUSTER_ID], check=True, stdout=subprocess.DEVNULL)
-            self.start(node)
-
-    def kill(self, node: int) -> None:
-        process = self.nodes.pop(node)
-        process.kill()
-        process.wait()
-
-    def stop(self) -> None:
-        self.stopped.set()
-        for node in list(self.nodes):
-            self.kill(node)
+            self.start(node, settings)
 
     def pid_of(self, service: str) -> int:
         """The child process of node 1 that runs `service`."""
-        for children in Path(f"/proc/{self.nodes[1].pid}/task").glob("*/children"):
+        for children in Path(f"/proc/{self.nodes[1].process.pid}/task").glob("*/children"):
             for child in children.read_text().split():
                 if service in Path(f"/proc/{child}/cmdline").read_text().split("\0")[1]:
                     return int(child)
@@ -183,15 +159,9 @@ class Deployment:
         if has_login:
             headers["Authorization"] = "Basic " + base64.b64encode(f"{USER}:{PASSWORD}".encode()).decode()
 
-        data = None if body is None else json.dumps(body).encode()
-        request = urllib.request.Request(f"http://{self.address(listener)}{path}", data, headers, method=method)
-        try:
-            with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=60) as response:
-                return int(response.status)
-        except urllib.error.HTTPError as refusal:
-            if has_login:
-                sys.exit(f"FAILED: {method} {path}: {refusal.read().decode()}")
-            return refusal.code
+        response = send(self.ports[listener], method, path, headers, b"" if body is None else json.dumps(body).encode())
+        assert 200 <= response.status < 300 or not has_login, f"{method} {path}: {response}"
+        return response.status
 
     def put_connector(self, name: str, config: dict[str, str]) -> None:
         self.http("connect", "PUT", f"/connectors/{urllib.parse.quote(name, safe='')}/config", config)
@@ -201,11 +171,7 @@ class Deployment:
 
     def background(self, *command: str) -> subprocess.Popen[bytes]:
         """A process that ends with the deployment."""
-        with open(self.folder / "clients.log", "ab") as log:
-            process = subprocess.Popen(command, bufsize=0, stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, stderr=log)
-        self.stack.callback(process.wait)
-        self.stack.callback(process.kill)
-        return process
+        return Process(self.stack, "clients", command, bufsize=0, stdin=subprocess.PIPE, stdout=subprocess.DEVNULL).process
 
     def consume(self, *arguments: str) -> subprocess.Popen[bytes]:
         return self.background(self.binary, "consume", *arguments, "-b", self.address("client1"))

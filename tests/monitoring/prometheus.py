@@ -12,6 +12,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from harness.lab import Lab, Process, free_port
+
 Labels = dict[str, str]
 
 # Each minute of a range such as [5m] becomes this many seconds.
@@ -57,9 +59,10 @@ def shortened(rules: str) -> str:
     return re.sub(r"^( +interval:) \w+$", r"\1 1s", rules, flags=re.MULTILINE)
 
 
-class Prometheus:
-    def __init__(self, folder: Path, port: int, job: dict[str, Any], rules: list[Path]) -> None:
+class Prometheus(Process):
+    def __init__(self, lab: Lab, job: dict[str, Any], rules: list[Path]) -> None:
         """Scrapes `job`, which is an entry of `scrape_configs`, every two seconds."""
+        folder = lab.folder
         copies = []
         for number, file in enumerate(rules):
             copy = folder / f"rules-{number}.yml"
@@ -71,14 +74,9 @@ class Prometheus:
         config = folder / "prometheus.yml"
         config.write_text(json.dumps({"global": intervals, "rule_files": copies, "scrape_configs": [job]}))
 
-        self.address = f"127.0.0.1:{port}"
+        self.address = f"127.0.0.1:{free_port()}"
         flags = [f"--config.file={config}", f"--storage.tsdb.path={folder}/tsdb", f"--web.listen-address={self.address}"]
-        with open(folder / "prometheus.log", "ab") as log:
-            self.process = subprocess.Popen([programs() / "prometheus", *flags], stdout=log, stderr=log)
-
-    def stop(self) -> None:
-        self.process.kill()
-        self.process.wait()
+        super().__init__(lab, "prometheus", [programs() / "prometheus", *flags])
 
     def get(self, path: str, **parameters: str) -> Any:
         url = f"http://{self.address}/api/v1/{path}?{urllib.parse.urlencode(parameters)}"

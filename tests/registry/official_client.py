@@ -18,29 +18,33 @@ from confluent_kafka.schema_registry.rule_registry import RuleRegistry
 from confluent_kafka.serialization import MessageField, SerializationContext
 from google.protobuf import descriptor_pb2, descriptor_pool, message_factory, timestamp_pb2
 
-import processes
-from processes import BASE_PORT, BOOTSTRAP
+from harness.lab import Lab, free_port
+from harness.servers import running
+from harness.standalone import Companion, DefaultNode
 
 BESIDE_KAFKA = os.environ.get("BROKER") == "kafka"
-FIRST, SECOND, THIRD = range(BASE_PORT + 2, BASE_PORT + 5)
 USERS = ("--set", "milena.http.users=ann:secret")
 LATEST = {"auto.register.schemas": False, "use.latest.version": True}
 LOOK_UP = {"auto.register.schemas": False}
 
 
 def setUpModule():
-    start = unittest.enterModuleContext
+    global BOOTSTRAP, FIRST, SECOND
+    lab = unittest.enterModuleContext(Lab())
     if BESIDE_KAFKA:
-        start(processes.apache_kafka())
-        start(processes.registry(FIRST, *USERS))
+        BOOTSTRAP = lab.enter_context(running("kafka")).bootstrap()
+        FIRST = Companion(lab, "registry", BOOTSTRAP, *USERS).port
     else:
-        start(processes.broker("registry at", "--set", f"http.listeners=registry://127.0.0.1:{FIRST}", *USERS))
-    start(processes.registry(SECOND, *USERS))
+        FIRST = free_port()
+        node = DefaultNode(lab, "--set", f"http.listeners=registry://127.0.0.1:{FIRST}", *USERS)
+        node.until_printed("registry at")
+        BOOTSTRAP = node.address
+    SECOND = Companion(lab, "registry", BOOTSTRAP, *USERS).port
 
 
-def client(port=FIRST, path="", user="ann:secret"):
+def client(port=None, path="", user="ann:secret"):
     """A new client, so that no answer comes from a cache."""
-    return SchemaRegistryClient({"url": f"http://127.0.0.1:{port}{path}", "basic.auth.user.info": user, "max.retries": 0})
+    return SchemaRegistryClient({"url": f"http://127.0.0.1:{port or FIRST}{path}", "basic.auth.user.info": user, "max.retries": 0})
 
 
 def context(topic, headers=None):
@@ -172,8 +176,8 @@ class OfficialClient(unittest.TestCase):
         register = lambda n: clients[n % 2].register_schema(f"race{n}", Schema(record(name=f"R{n}")))
         with ThreadPoolExecutor(8) as pool:
             ids = list(pool.map(register, range(200)))
-        with processes.registry(THIRD):
-            fresh = client(THIRD)
+        with Lab() as lab:
+            fresh = client(Companion(lab, "registry", BOOTSTRAP).port)
             names = [json.loads(fresh.get_schema(one).schema_str)["name"] for one in ids]
         self.assertEqual(names, [f"R{n}" for n in range(200)])
 

@@ -21,7 +21,7 @@ def one_round(cluster, listener, ca, topic, options):
     """CPU seconds per GB and MB per second, for produce and for fetch."""
     tls = [f"-Xssl.ca.location={ca.certificate}"] if listener == "SSL" else []
     kcat = ["kcat", "-q", "-b", cluster.bootstrap(listener), "-t", topic, f"-Xsecurity.protocol={listener}", *tls]
-    pid, records = cluster.processes[1].pid, options.mb * 1_000_000 // RECORD_BYTES
+    pid, records = cluster.pid(1), options.mb * 1_000_000 // RECORD_BYTES
     steps = {
         "produce": ["-P", "-l", options.input, "-Xacks=all", "-Xlinger.ms=20", f"-Xbatch.size={options.batch_bytes}"],
         "fetch": ["-C", "-o", "beginning", "-c", str(records), "-f", "."] + ["-Xqueued.min.messages=1000000", "-Xqueued.max.messages.kbytes=524288"],

@@ -77,7 +77,7 @@ class Journey:
     def shows(self, node, listener, issued):
         """Whether a new connection to the listener gets the certificate `issued`."""
         context = ssl.create_default_context(cafile=self.both)
-        with socket.create_connection(("127.0.0.1", self.cluster.ports[node][listener])) as plain:
+        with socket.create_connection(("127.0.0.1", self.cluster.listener_ports[node][listener])) as plain:
             with context.wrap_socket(plain, server_hostname="localhost") as secured, open(issued.certificate, encoding="ascii") as file:
                 return secured.getpeercert(binary_form=True) == ssl.PEM_cert_to_DER_cert(file.read())
 
@@ -109,10 +109,10 @@ class Journey:
         until("the changed files", lambda: all(self.shows(node, name, self.new[node]) for node in NODES for name in ("BROKERS", "CLIENT", "CONTROLLER")))
         print("ok: every listener serves its changed file")
         # only now do the nodes make new connections to each other
-        self.cluster.kill(3)
+        self.cluster.processes[3].kill()
         until("node 3 to leave the ISR", lambda: not self.all_in_sync())
         self.cluster.start(3)
-        self.cluster.wait(3, starts=2)
+        self.cluster.wait(3)
         until("node 3 to be in sync", self.all_in_sync)
         print("ok: a node that has only known the new CA since its restart rejoins")
 

@@ -26,7 +26,7 @@ sys.path += [os.path.join(HERE, "journeys"), os.path.join(HERE, "..", "groups")]
 
 from drivers import OAUTH, Client, Login, for_java  # noqa: E402
 from issuer import AUDIENCE, ISSUER, SECRET, Issuer  # noqa: E402
-from support import AUTHORIZER, CLUSTER_ID, QUICK_JVM, Authority, Cluster, jaas, plain, run, tool, until, workspace, write_properties  # noqa: E402
+from support import AUTHORIZER, CLUSTER_ID, QUICK_JVM, Authority, Cluster, jaas, milena, plain, run, tool, until, workspace, write_properties  # noqa: E402
 
 RECORDS = 20
 SESSION_SECONDS, LOAD_SECONDS = 5, 16
@@ -282,13 +282,13 @@ ONLY_MILENA = ("command_line", "rotation", "cluster")
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--server", default=os.environ.get("MILENA"), required="MILENA" not in os.environ)
+    parser.add_argument("--server")
     parser.add_argument("parts", nargs="*", metavar="PART", help=", ".join(PARTS))
     asked = parser.parse_args()
     if unknown := set(asked.parts) - set(PARTS):
         parser.error(f"no such part: {', '.join(unknown)}")
     with workspace() as directory, contextlib.ExitStack() as stack:
-        world = World(stack, asked.server, directory)
+        world = World(stack, asked.server or milena(), directory)
         for name in asked.parts or [name for name in PARTS if asked.server != "kafka" or name not in ONLY_MILENA]:
             PARTS[name](world)
         no_secrets(world.cluster.log(), world.secrets + world.issuer.issued)

@@ -213,7 +213,7 @@ def stock_tool(cluster, clients, ids):
 def answers_of(server, directory, further=()):
     """The answers by request, and the number of failures of the `further` checks."""
     with Cluster(server, directory, {"INTERNAL": "PLAINTEXT", "CLIENT": "SASL_PLAINTEXT"}, SETTINGS) as cluster:
-        clients = {user: Client(cluster.ports[1]["CLIENT"], user) for user in ["admin", "ann", "bob", *USERS]}
+        clients = {user: Client(cluster.listener_ports[1]["CLIENT"], user) for user in ["admin", "ann", "bob", *USERS]}
         ids = cases.prepare(clients["admin"])
         names, answers = {topic_id: f"id of {name}" for name, topic_id in ids.items()}, {}
         for step in send_all, change_topics, change_permissions, state:

@@ -199,7 +199,7 @@ def measure(server, milena):
         concurrent.futures.ThreadPoolExecutor(20) as pool,
         support.Cluster(server, folder, {"CLIENT": "SASL_PLAINTEXT"}, settings) as cluster,
     ):
-        port = cluster.ports[1]["CLIENT"]
+        port = cluster.listener_ports[1]["CLIENT"]
         tools = Tools(port, folder)
         admin = wire.Client(port, "admin", "a")
         for topic in ("sink", "full", "java", "kcat", "milena"):

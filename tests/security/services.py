@@ -17,9 +17,9 @@ import subprocess
 import sys
 import time
 
-from support import AUTHORIZER, PASSWORD, Authority, Cluster, free_ports, jaas, plain, run, until, workspace, write_properties
+from support import AUTHORIZER, PASSWORD, Authority, Cluster, free_port, jaas, milena, plain, run, until, workspace, write_properties
 
-MILENA = os.path.abspath(os.environ.get("MILENA", "target/release/milena"))
+MILENA = os.path.abspath(milena())
 SCRAM = "SCRAM-SHA-512"
 SERVICES = ("registry", "connect", "sql")
 SCHEMA = {"schema": json.dumps({"type": "record", "name": "R", "fields": [{"name": "N", "type": ["null", "int"], "default": None}]})}
@@ -307,7 +307,7 @@ HTTP = {"milena.http.users": "listed:listed-pw-9", "milena.http.login.cache.ms":
 
 def served(directory, ca, nodes):
     """The services get no login. Their certificate does not name 127.0.0.1, at which SQL reaches the other two."""
-    ports = {node: dict(zip(SERVICES, free_ports(3))) for node in range(1, min(nodes, 2) + 1)}
+    ports = {node: {service: free_port() for service in SERVICES} for node in range(1, min(nodes, 2) + 1)}
     shared, certificate = broker_settings(ca), ca.issue("web", hosts="DNS:localhost")
 
     def settings(node):
@@ -349,7 +349,7 @@ GRANTS = [
 
 def standalone(directory, ca, server):
     """Each service has the keys of its original, and a user that is no super user."""
-    ports, web = dict(zip(SERVICES, free_ports(3))), ca.issue("web").stores()
+    ports, web = {service: free_port() for service in SERVICES}, ca.issue("web").stores()
     with new_cluster(server, directory, broker_settings(ca)) as cluster, contextlib.ExitStack() as stack:
         site, brokers = Site(directory, ca, cluster, ports), cluster.bootstrap("CLIENT")
         until("the administrator", lambda: "USER" in site.admin("user list", check=False))

@@ -9,25 +9,21 @@
 
 import contextlib
 import os
-import shutil
-import signal
-import socket
 import subprocess
 import sys
-import tempfile
-import time
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "bench"))
+sys.path += [os.path.join(os.path.dirname(os.path.abspath(__file__)), folder) for folder in ("..", "../bench")]
 
-from first_ack import PEER_KAFKA, cpu_seconds, free_ports  # noqa: E402, F401
-
-# SIGTERM must also stop the servers that a script has started
-signal.signal(signal.SIGTERM, lambda *_: sys.exit("stopped"))
+from harness.cluster import CLUSTER_ID  # noqa: E402, F401
+from harness.java import Java  # noqa: E402
+from harness.lab import Lab, free_port  # noqa: E402, F401
+from harness.programs import milena  # noqa: E402, F401
+from harness.servers import FEW_PARTITIONS, PEER_KAFKA, QUICK_JVM, Servers  # noqa: E402
+from harness.usage import cpu_seconds  # noqa: E402, F401
+from harness.waiting import until  # noqa: E402, F401
 
 PASSWORD = "store-secret"
 AUTHORIZER = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"}
-CLUSTER_ID = "c2VjdXJlZC1jbHVzdGVyIQ"
-QUICK_JVM = {"JAVA_TOOL_OPTIONS": "-XX:TieredStopAtLevel=1"}
 
 
 def run(*argv, stdin="", timeout=300, check=True, env=None):
@@ -46,32 +42,13 @@ def tool(name, *arguments, **options):
 
 def java(source, *arguments, **options):
     """Runs a Java source file with Apache Kafka's jars."""
-    jars = subprocess.check_output([os.path.join(os.path.dirname(PEER_KAFKA), "fetch")], text=True).strip()
-    logging = "-Dlog4j2.configurationFile=" + os.path.join(os.path.dirname(PEER_KAFKA), "log4j2-tools.properties")
-    flags = ["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"]
-    return run("java", *flags, "-Dpeer.level=off", logging, "-cp", f"{jars}/*", source, *arguments, **options)
-
-
-def until(what, look, seconds=120):
-    """Waits until `look` returns something true, and returns that."""
-    deadline = time.monotonic() + seconds
-    while not (found := look()):
-        if time.monotonic() > deadline:
-            raise RuntimeError(f"waited {seconds} s for {what}")
-        time.sleep(0.1)
-    return found
+    return run(*Java().command, "-Dpeer.level=off", source, *arguments, **options)
 
 
 @contextlib.contextmanager
 def workspace():
-    """A new directory. It is kept after a failure, for its logs."""
-    directory = tempfile.mkdtemp(prefix="security-")
-    try:
-        yield directory
-    except BaseException:
-        print(f"the logs are in {directory}", file=sys.stderr)
-        raise
-    shutil.rmtree(directory, ignore_errors=True)
+    with Lab() as lab:
+        yield str(lab.folder)
 
 
 def write_properties(path, settings):
@@ -135,98 +112,11 @@ class Issued:
         return {"ssl.keystore.type": "PKCS12", "ssl.keystore.location": self.p12, "ssl.keystore.password": PASSWORD, **self.authority.trust()}
 
 
-class Cluster:
-    """Combined nodes of `server`: `kafka`, or the path of a milena binary.
-
-    `listeners` maps names to protocols. Brokers use the first among themselves, and CONTROLLER is PLAINTEXT unless it is
-    named. `settings` is a dictionary, or a function from the node id to one. `scram` has arguments of --add-scram.
-    """
-
-    def __init__(self, server, directory, listeners, settings, nodes=1, scram=(), env=None):
-        self.is_kafka = server == "kafka"
-        self.binary = None if self.is_kafka else os.path.abspath(server)
-        self.directory = tempfile.mkdtemp(prefix="kafka-" if self.is_kafka else "milena-", dir=directory)
-        self.listeners = {**listeners, "CONTROLLER": listeners.get("CONTROLLER", "PLAINTEXT")}
-        self.env, self.processes = {**os.environ, **(QUICK_JVM if env is None else env)}, {}
-        ports = iter(free_ports(nodes * len(self.listeners)))
-        self.ports = {node: {name: next(ports) for name in self.listeners} for node in range(1, nodes + 1)}
-        for node in self.ports:
-            write_properties(self.file(node), {**self.basics(node), **(settings(node) if callable(settings) else settings)})
-            arguments = ["format", f"--cluster-id={CLUSTER_ID}", "--config", self.file(node), *[f"--add-scram={one}" for one in scram]]
-            if self.is_kafka:
-                tool("kafka-storage", *arguments)
-            else:
-                run(self.binary, *arguments)
-
+class Cluster(Servers):
     def basics(self, node):
-        nodes = len(self.ports)
-        return {
-            "process.roles": "broker,controller",
-            "node.id": node,
-            "log.dirs": f"{self.directory}/{node}",
-            "listeners": ",".join(f"{name}://127.0.0.1:{port}" for name, port in self.ports[node].items()),
-            "listener.security.protocol.map": ",".join(f"{name}:{protocol}" for name, protocol in self.listeners.items()),
-            "inter.broker.listener.name": next(iter(self.listeners)),
-            "controller.listener.names": "CONTROLLER",
-            "controller.quorum.voters": ",".join(f"{voter}@127.0.0.1:{ports['CONTROLLER']}" for voter, ports in self.ports.items()),
-            "min.insync.replicas": min(nodes, 2),
-            "default.replication.factor": nodes,
-            "group.initial.rebalance.delay.ms": 0,
-            "offsets.topic.replication.factor": nodes,
-            "offsets.topic.num.partitions": 3,
-            "transaction.state.log.replication.factor": nodes,
-            "transaction.state.log.num.partitions": 3,
-            "transaction.state.log.min.isr": min(nodes, 2),
-        }
+        return {**super().basics(node), **FEW_PARTITIONS, "group.initial.rebalance.delay.ms": 0}
 
-    def file(self, node):
-        return f"{self.directory}/{node}.properties"
-
-    def log(self, node=1):
-        """Everything that the node has written."""
-        with open(f"{self.directory}/{node}.log", encoding="utf-8", errors="replace") as log:
-            return log.read()
-
-    def bootstrap(self, listener):
-        return ",".join(f"127.0.0.1:{ports[listener]}" for ports in self.ports.values())
-
-    def start(self, node):
-        """Starts the process; see `wait`."""
-        argv = [PEER_KAFKA, "tool", "kafka-server-start", self.file(node)] if self.is_kafka else [self.binary, "serve", "--config", self.file(node)]
-        with open(f"{self.directory}/{node}.log", "ab") as log:
-            process = subprocess.Popen(argv, env=self.env, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
-        self.processes[node] = process
-
-    def wait(self, node, starts=1):
-        """Waits until the node serves clients, for the time number `starts`."""
-
-        def is_ready():
-            if self.processes[node].poll() is not None:
-                raise RuntimeError(f"node {node} has ended:\n{self.log(node)[-3000:]}")
-            if not self.is_kafka:
-                return self.log(node).count("milena: listening on") >= starts
-            # Kafka opens its ports when it is ready
-            with socket.socket() as probe:
-                return probe.connect_ex(("127.0.0.1", next(iter(self.ports[node].values())))) == 0
-
-        until(f"node {node}", is_ready, 300)
-
-    def kill(self, node):
-        process = self.processes.pop(node)
-        process.kill()
-        process.wait()
-
-    def __enter__(self):
-        try:
-            for node in self.ports:
-                self.start(node)
-            for node in self.ports:
-                self.wait(node)
-        except BaseException:
-            self.__exit__()
-            raise
-        return self
-
-    def __exit__(self, *_):
-        for node in list(self.processes):
-            self.kill(node)
+    def format(self, node, *options):
+        # again, with the escapes that keys and rules need
+        write_properties(self.file(node), {**self.basics(node), **self.settings})
+        super().format(node, *options)

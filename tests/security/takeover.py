@@ -11,14 +11,14 @@
 import contextlib
 import glob
 import os
-import shutil
+import signal
 import subprocess
 import sys
 
-from support import AUTHORIZER, CLUSTER_ID, PEER_KAFKA, Cluster, cpu_seconds, plain, run, until, workspace
+from support import AUTHORIZER, Cluster, Java, cpu_seconds, milena, plain, until, workspace
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-MILENA = os.path.abspath(os.environ.get("MILENA", os.path.join(HERE, "../../target/release/milena")))
+MILENA = os.path.abspath(milena())
 ADMIN = "SCRAM-SHA-512=[name=admin,password=admin-secret]"
 SETTINGS = {
     **AUTHORIZER,
@@ -50,13 +50,13 @@ class Node(Cluster):
     """One node that either server can run. `controller` makes it a broker; `is_broker=False` a controller."""
 
     def __init__(self, server, directory, settings, is_broker=True, controller=None):
-        self.is_broker, self.controller, self.starts = is_broker, controller, 0
+        self.is_broker, self.controller = is_broker, controller
         listeners = {"CLIENT": "SASL_PLAINTEXT"} if is_broker else {}
         super().__init__(server, directory, {**listeners, "CONTROLLER": "SASL_PLAINTEXT"}, {**SETTINGS, **settings}, scram=[ADMIN])
-        if not self.is_kafka:
-            # Apache Kafka 4.3 cannot read the newest metadata.version
-            shutil.rmtree(f"{self.directory}/1")
-            run(MILENA, "format", f"--cluster-id={CLUSTER_ID}", "--config", self.file(1), "--release-version=4.3", f"--add-scram={ADMIN}")
+
+    def format(self, node, *options):
+        # Apache Kafka 4.3 cannot read the newest metadata.version
+        super().format(node, "--release-version=4.3", *options)
 
     def basics(self, node):
         basics = super().basics(node)
@@ -71,16 +71,14 @@ class Node(Cluster):
 
     @contextlib.contextmanager
     def served_by(self, server):
-        self.is_kafka, self.binary = server == "kafka", MILENA
-        self.starts += not self.is_kafka
+        self.kafkas, self.binary = {1} if server == "kafka" else set(), MILENA
         self.start(1)
         try:
-            self.wait(1, self.starts)
-            yield self.processes[1]
-            self.processes[1].terminate()
-            self.processes[1].wait(120)
+            self.wait(1)
+            yield self.processes[1].process
+            self.processes[1].kill(signal.SIGTERM)
         finally:
-            self.kill(1)
+            self.processes[1].kill()
 
     def has_snapshot(self):
         return any(not os.path.basename(path).startswith(("0" * 20, "bootstrap")) for path in glob.glob(f"{self.directory}/1/__cluster_metadata-0/*.checkpoint"))
@@ -90,10 +88,7 @@ class Client:
     """Takeover.java, in one process for all commands."""
 
     def __init__(self):
-        home = os.path.dirname(PEER_KAFKA)
-        jars = run(f"{home}/fetch").split()[-1]
-        flags = ["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dpeer.level=off", f"-Dlog4j2.configurationFile={home}/log4j2-tools.properties"]
-        argv = ["java", *flags, "-Dfile.encoding=UTF-8", "-cp", f"{jars}/*", f"{HERE}/Takeover.java"]
+        argv = [*Java().command, "-Dpeer.level=off", "-Dfile.encoding=UTF-8", f"{HERE}/Takeover.java"]
         self.process = subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE, encoding="utf-8", errors="replace")
 
     def ask(self, node, command, *arguments):

@@ -116,7 +116,7 @@ def check_start(binary, directory, ca, expired):
 def check_open_listener(binary, directory):
     for host, warnings in ("127.0.0.1", 0), ("0.0.0.0", 1):
         cluster = Cluster(binary, directory, {"CLIENT": "PLAINTEXT"}, {})
-        ports, basics = cluster.ports[1], cluster.basics(1)
+        ports, basics = cluster.listener_ports[1], cluster.basics(1)
         listeners = ",".join(f"{name}://{host}:{port}" for name, port in ports.items())
         write_properties(cluster.file(1), {**basics, "listeners": listeners, "advertised.listeners": basics["listeners"]})
         with cluster:

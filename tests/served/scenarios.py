@@ -17,7 +17,6 @@ import shutil
 import subprocess
 import sys
 import threading
-import time
 import urllib.error
 import urllib.request
 from collections.abc import Callable, Iterator
@@ -29,6 +28,7 @@ HERE = Path(__file__).resolve().parent
 sys.path.append(str(HERE.parent / "groups"))
 
 import clients
+from harness.waiting import until
 
 sys.path.insert(0, clients.librdkafka())
 
@@ -49,13 +49,6 @@ PIPELINES: dict[str, Callable[[], list[str]]] = {
 def check(is_true: object, what: str) -> None:
     if not is_true:
         raise SystemExit(f"FAILED: {what}")
-
-
-def until(what: str, is_true: Callable[[], object]) -> None:
-    deadline = time.monotonic() + PATIENCE_SECONDS
-    while not is_true():
-        check(time.monotonic() < deadline, f"{what}: not within {PATIENCE_SECONDS} s")
-        time.sleep(0.2)
 
 
 @contextmanager

@@ -16,7 +16,8 @@ import sys
 import tempfile
 import time
 
-from support import bootstrap, expect, install, maker, running
+from support import expect, install, running
+from harness.usage import cpu_seconds
 
 QUERIES = {
     "group": "SELECT status, COUNT(*) AS n, SUM(cents) AS total FROM {} GROUP BY status ORDER BY status",
@@ -26,11 +27,6 @@ DUCKDB = "import csv, duckdb, sys; duckdb.sql('SET enable_progress_bar=false'); 
 LINE = """json_object('id', i, 'status', ['paid', 'open', 'sent', 'lost'][1 + (hash(i) % 4)::INT], 'cents', hash(i, 1) % 100000,
     'customer', 'c' || (hash(i, 2) % 10000), 'country', ['CZ', 'AT', 'DE'][1 + (hash(i, 3) % 3)::INT], 'note', md5(i::VARCHAR),
     'address', json_object('city', 'Praha', 'zip', 11000 + i % 900))"""
-
-
-def cpu_seconds(pid):
-    with open(f"/proc/{pid}/stat", encoding="ascii") as file:
-        return sum(map(int, file.read().rpartition(")")[2].split()[11:13])) / os.sysconf("SC_CLK_TCK")
 
 
 def measure(argv, broker):
@@ -52,8 +48,8 @@ def main():
     os.environ["PYTHONPATH"] = install("duckdb", "duckdb==1.*")
     duckdb = [sys.executable, "-c", DUCKDB]
     print("DuckDB", subprocess.check_output([*duckdb, "SELECT version()"], text=True).strip())
-    with running(maker(asked.milena)) as cluster, tempfile.TemporaryDirectory() as folder:
-        brokers, pid = ["-b", bootstrap(cluster)], cluster.processes[1].pid
+    with running(asked.milena) as cluster, tempfile.TemporaryDirectory() as folder:
+        brokers, pid = ["-b", cluster.bootstrap()], cluster.pid(1)
         for count in (asked.records // 10, asked.records):
             topic, path = f"orders{count}", f"{folder}/{count}.json"
             export = f"import duckdb; duckdb.sql('SET enable_progress_bar=false'); duckdb.sql('''COPY (SELECT {LINE} FROM range({count}) t(i)) TO '{path}' (FORMAT csv, HEADER false, QUOTE '', DELIMITER '|') ''')"

@@ -95,7 +95,7 @@ def command_line(server, folder):
 
 
 with broker(MILENA) as address, tempfile.TemporaryDirectory() as scratch:
-    with Companion(MILENA, "registry", address) as schemas, Companion(MILENA, "connect", address) as connect:
+    with Companion("registry", address) as schemas, Companion("connect", address) as connect:
         urls = f"ksql.schema.registry.url={schemas.url}", f"ksql.connect.url={connect.url}"
-        with Companion(MILENA, "sql-server", address, *urls) as sql:
+        with Companion("sql-server", address, *urls) as sql:
             expect("what does not work", java_client(sql, scratch) + command_line(sql, scratch), [])

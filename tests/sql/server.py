@@ -157,7 +157,7 @@ def takeover(brokers, first, registry):
     )
     lines = "".join(f'{{"page":"p{number % 3}"}}\n' for number in range(3000))
     counts = lambda server, rounds: until("the counts", lambda: server.rows("SELECT n FROM pages;"), [[1000 * rounds]] * 3)  # noqa: E731
-    with Companion(MILENA, "sql-server", brokers, registry) as second:
+    with Companion("sql-server", brokers, registry) as second:
         milena("produce", "clicks", "-b", brokers, lines=lines)
         counts(second, 1)
         milena("produce", "clicks", "-b", brokers, lines=lines)
@@ -166,16 +166,16 @@ def takeover(brokers, first, registry):
         second.process.send_signal(signal.SIGTERM)
         expect("a clean stop", second.process.wait(), 0)
     milena("produce", "clicks", "-b", brokers, lines=lines)
-    with Companion(MILENA, "sql-server", brokers, registry) as third:
+    with Companion("sql-server", brokers, registry) as third:
         counts(third, 3)
         expect("one key", third.rows("SELECT n FROM pages WHERE page = 'p1';"), [[3000]])
     expect("without a server", milena("sql", "-b", brokers, "--json", "SELECT SUM(n) AS n FROM pages"), '{"N":9000}\n')
 
 
 with broker(sys.argv[2] if sys.argv[2:] else MILENA) as address, tempfile.TemporaryDirectory() as scratch:
-    with Companion(MILENA, "registry", address) as schemas, Companion(MILENA, "connect", address) as connect:
+    with Companion("registry", address) as schemas, Companion("connect", address) as connect:
         urls = f"ksql.schema.registry.url={schemas.url}", f"ksql.connect.url={connect.url}"
-        with Companion(MILENA, "sql-server", address, *urls) as sql:
+        with Companion("sql-server", address, *urls) as sql:
             statements(sql, os.path.realpath(scratch))
             rest(sql)
             queries(sql, scratch)

@@ -5,15 +5,16 @@ import json
 import os
 import subprocess
 import sys
-import tempfile
-import time
 import urllib.error
 import urllib.request
 
 ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
-sys.path.insert(0, os.path.join(ROOT, "tests", "groups"))
+sys.path.append(os.path.join(ROOT, "tests"))
 
-from servers import bootstrap, maker, running  # noqa: E402
+from harness import standalone  # noqa: E402
+from harness.lab import Lab  # noqa: E402
+from harness.servers import running  # noqa: E402
+from harness.waiting import until_equal as until  # noqa: E402, F401
 
 # a crashed server is replaced soon, and a new query does not wait for more servers
 QUICK_GROUPS = (
@@ -40,34 +41,23 @@ def expect(what, got, expected):
         sys.exit(f"FAILED: {what}: {str(got)[:900]}, expected {str(expected)[:900]}")
 
 
-def until(what, look, expected):
-    deadline = time.monotonic() + PATIENCE_SECONDS
-    while (got := look()) != expected and time.monotonic() < deadline:
-        time.sleep(0.3)
-    expect(what, got, expected)
-
-
 @contextlib.contextmanager
 def broker(server):
     """The address of one broker: `kafka`, or the path of a milena binary."""
-    with running(maker(server, properties=QUICK_GROUPS)) as cluster:
-        yield bootstrap(cluster)
+    with running(server, properties=QUICK_GROUPS) as cluster:
+        yield cluster.bootstrap()
 
 
-class Companion(contextlib.AbstractContextManager):
+class Companion(standalone.Companion, contextlib.AbstractContextManager):
     """`milena registry`, `milena connect` or `milena sql-server` on a free port."""
 
-    def __init__(self, milena, command, brokers, *settings):
-        self.state = tempfile.TemporaryDirectory(prefix="milena-sql-")
-        settings += (f"ksql.streams.state.dir={self.state.name}",) if command == "sql-server" else ()
-        argv = [milena, command, "-b", brokers, "--listen", "127.0.0.1:0", *(f"--set={line}" for line in settings)]
-        self.process = subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True)
-        self.url = self.process.stdout.readline().partition(" at ")[2].strip() or sys.exit(f"FAILED: {command} does not start")
+    def __init__(self, command, brokers, *settings):
+        self.lab = Lab()
+        settings += (f"ksql.streams.state.dir={self.lab.folder}/state",) if command == "sql-server" else ()
+        super().__init__(self.lab, command, brokers, *(f"--set={line}" for line in settings))
 
-    def __exit__(self, *_):
-        self.process.kill()
-        self.process.wait()
-        self.state.cleanup()
+    def __exit__(self, *failure):
+        self.lab.__exit__(*failure)
 
     def open(self, path, body=None, accept="*/*"):
         """The response, whatever its status."""

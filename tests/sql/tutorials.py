@@ -154,8 +154,8 @@ def run(milena, code):
     with open(f"{code}/test/input.json", encoding="utf-8") as one, open(f"{code}/test/output.json", encoding="utf-8") as other:
         inputs, outputs = json.load(one)["inputs"], json.load(other)["outputs"]
     settings = ("ksql.streams.cache.max.bytes.buffering=0", "ksql.streams.commit.interval.ms=20", "auto.offset.reset=earliest")
-    with broker(milena) as brokers, Companion(milena, "registry", brokers) as registry:
-        with Companion(milena, "sql-server", brokers, f"ksql.schema.registry.url={registry.url}", *settings) as server:
+    with broker(milena) as brokers, Companion("registry", brokers) as registry:
+        with Companion("sql-server", brokers, f"ksql.schema.registry.url={registry.url}", *settings) as server:
             config = {"bootstrap.servers": brokers, "log_level": 2}
             admin, producer = AdminClient(config), Producer({**config, "partitioner": "murmur2_random"})
             with open(f"{code}/src/statements.sql", encoding="utf-8") as file:

@@ -11,7 +11,8 @@ import subprocess
 import tempfile
 import time
 
-from support import Commands, broker, example, until
+from support import Commands, broker, example
+from harness.waiting import until_equal
 
 # three hours ago: brokers delete records that are too old, and refuse those of the future
 START = (int(time.time()) // 60 - 180) * 60_000
@@ -52,15 +53,15 @@ def word_count(milena):
         with application("word_count", milena):
             milena("produce", "lines", lines=["To be or", "not to be"])
             expected = {word: str(count * factor) for word, count in {"to": 2, "be": 2, "or": 1, "not": 1}.items()}
-            until(expected, lambda: dict(read(milena, "word-counts")))
+            until_equal("word_count", lambda: dict(read(milena, "word-counts")), expected)
     # the counts so far stay in the output, and are followed by the same again
     milena("streams", "reset", "word-count")
     assert "word-count-counts-changelog" in "".join(milena("topic", "list"))
     milena("streams", "reset", "word-count", "--execute")
     before = len(read(milena, "word-counts"))
     with application("word_count", milena):
-        until(True, lambda: len(read(milena, "word-counts")) >= before + len(expected))
-        until(expected, lambda: dict(read(milena, "word-counts")))
+        until_equal("word_count", lambda: len(read(milena, "word-counts")) >= before + len(expected), True)
+        until_equal("word_count", lambda: dict(read(milena, "word-counts")), expected)
 
 
 def login_alerts(milena):
@@ -77,12 +78,12 @@ def login_alerts(milena):
         failed("bob", 1, 2)
         # the last failure of the first minute comes within the grace
         failed("ada", 3, 4, 65, 59, 71)
-        until(expected, lambda: read(milena, "alerts"))
+        until_equal("login_alerts", lambda: read(milena, "alerts"), expected)
     with application("login_alerts", milena):
         # too late for the first minute
         failed("bob", 5)
         failed("ada", 80, 90, 200)
-        until([*expected, alert(1, 4)], lambda: read(milena, "alerts"))
+        until_equal("login_alerts", lambda: read(milena, "alerts"), [*expected, alert(1, 4)])
 
 
 def paid_orders(milena):
@@ -91,10 +92,10 @@ def paid_orders(milena):
     send(milena, "payments", ("o-1", {"at": 9000, "cents": 950}), ("o-2", {"at": 9001, "cents": 900}))
     expected = [("o-1", "paid"), ("o-2", "50 cents short")]
     with application("paid_orders", milena):
-        until(expected, lambda: read(milena, "order-status"))
+        until_equal("paid_orders", lambda: read(milena, "order-status"), expected)
     with application("paid_orders", milena):
         send(milena, "payments", ("o-3", {"at": 60_000, "cents": 950}), ("o-4", {"at": 7_200_000, "cents": 950}))
-        until([*expected, ("o-3", "paid"), ("o-4", "unpaid")], lambda: read(milena, "order-status"))
+        until_equal("paid_orders", lambda: read(milena, "order-status"), [*expected, ("o-3", "paid"), ("o-4", "unpaid")])
 
 
 def scenarios(milena):

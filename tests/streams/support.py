@@ -3,12 +3,12 @@
 import os
 import subprocess
 import sys
-import time
 
 ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
-sys.path.insert(0, os.path.join(ROOT, "tests", "groups"))
+sys.path.append(os.path.join(ROOT, "tests"))
 
-from servers import bootstrap, maker, running  # noqa: E402
+from harness.lab import run  # noqa: E402
+from harness.servers import running  # noqa: E402
 
 # a crashed instance is replaced soon, and a new group does not wait for more members
 QUICK_GROUPS = (
@@ -32,31 +32,19 @@ def example(name, profile="release"):
 
 def broker(server):
     """A context with one broker: `kafka`, or the path of a milena binary."""
-    return running(maker(server, properties=QUICK_GROUPS))
+    return running(server, properties=QUICK_GROUPS)
 
 
 class Commands:
     """The milena command line, on the cluster of any broker."""
 
     def __init__(self, milena, cluster):
-        self.milena, self.address = milena, bootstrap(cluster)
+        self.milena, self.address = milena, cluster.bootstrap()
 
     def __call__(self, *arguments, lines=()):
         text = "".join(f"{line}\n" for line in lines)
-        argv = [self.milena, *map(str, arguments), "-b", self.address]
-        done = subprocess.run(argv, input=text, text=True, check=False, capture_output=True)
-        if done.returncode != 0:
-            raise RuntimeError(f"{argv}: {done.stderr}")
-        return done.stdout.splitlines()
+        return run([self.milena, *map(str, arguments), "-b", self.address], text).splitlines()
 
     def create(self, partitions, *topics):
         for topic in topics:
             self("topic", "create", topic, "--partitions", partitions)
-
-
-def until(expected, look, seconds=120):
-    deadline = time.monotonic() + seconds
-    while (seen := look()) != expected:
-        if time.monotonic() > deadline:
-            sys.exit(f"expected {expected}, but got {seen}")
-        time.sleep(0.5)

@@ -178,7 +178,7 @@ def main() -> None:
     gigabytes = float(sys.argv[2]) if len(sys.argv) > 2 else 5
     count = int(gigabytes * 1e9) // RECORD_BYTES // PARTITIONS
 
-    with TieredLab.temporary(binary) as first, TieredLab.temporary(binary) as second:
+    with TieredLab(binary) as first, TieredLab(binary) as second:
         minio = Minio(first)
         digests = fill(first, minio, count)
         restore(second, minio, count, digests)

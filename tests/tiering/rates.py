@@ -24,7 +24,7 @@ from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
-from stores import BUCKET, Minio, Process, Settings, TieredLab, sign, until
+from stores import BUCKET, Minio, Process, Settings, TieredLab, cpu_seconds, sign, until
 
 MIB = 1 << 20
 # Single rounds differ by a fifth on a virtual machine.
@@ -48,11 +48,6 @@ Verdicts = list[tuple[bool, str]]
 def memory(process: Process, field: str) -> int:
     lines = Path(f"/proc/{process.pid}/status").read_text().splitlines()
     return next(int(line.split()[1]) * 1024 for line in lines if line.startswith(f"{field}:"))
-
-
-def cpu_seconds(process: Process) -> float:
-    fields = Path(f"/proc/{process.pid}/stat").read_text().rsplit(")", 1)[1].split()
-    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
 
 def bench(lab: TieredLab, topic: str, *options: str) -> float:
@@ -153,12 +148,12 @@ def reads(lab: TieredLab, minio: Minio, readers: int) -> Verdicts:
     served = 0
     for _ in range(ROUNDS):
         stored, plain = run_together(downloads)
-        cpu_before = cpu_seconds(node)
+        cpu_before = cpu_seconds(node.pid)
         consumed, tiered = run_together(consumers)
         if consumed != stored:
             raise SystemExit(f"FAILED: the readers got {consumed} of {stored} bytes")
 
-        cpu = (cpu_seconds(node) - cpu_before) / consumed * 1e9
+        cpu = (cpu_seconds(node.pid) - cpu_before) / consumed * 1e9
         print(f"plain {plain / 1e6:.0f} MB/s, tiered {tiered / 1e6:.0f} MB/s at {cpu:.2f} CPU s/GB", flush=True)
         ratios.append(tiered / plain)
         served += consumed
@@ -231,9 +226,9 @@ def write(lab: TieredLab, minio: Minio, topic: str, is_tiered: bool) -> Written:
 
     with contextlib.nullcontext() if is_tiered else copied_from_outside(lab, minio, topic):
         began = time.monotonic()
-        foreign_before = cpu_seconds(minio.process) + time.process_time()
+        foreign_before = cpu_seconds(minio.process.pid) + time.process_time()
         rate = bench(lab, topic, f"--duration={WRITE_SECONDS}s")
-        foreign = cpu_seconds(minio.process) + time.process_time() - foreign_before
+        foreign = cpu_seconds(minio.process.pid) + time.process_time() - foreign_before
         available = (time.monotonic() - began) * len(os.sched_getaffinity(0))
         stored = sum(size for key, size in minio.objects().items() if f"/{topic}-" in key)
 
@@ -271,14 +266,14 @@ def main() -> None:
     parts = sys.argv[2:] or ["reads", "writes"]
     verdicts: Verdicts = []
     if "reads" in parts:
-        with TieredLab.temporary(sys.argv[1]) as lab:
+        with TieredLab(sys.argv[1]) as lab:
             minio = Minio(lab)
             lab.one_node(minio.settings() | SETTINGS)
             verdicts += reads(lab, minio, 1) + reads(lab, minio, 50)
 
     if "writes" in parts:
         # A real store does not write to the broker's disk, which bounds the producers.
-        with tempfile.TemporaryDirectory(dir="/dev/shm") as objects, TieredLab.temporary(sys.argv[1]) as lab:
+        with tempfile.TemporaryDirectory(dir="/dev/shm") as objects, TieredLab(sys.argv[1]) as lab:
             minio = Minio(lab, Path(objects))
             lab.one_node(minio.settings() | SETTINGS)
             verdicts += writes(lab, minio)

@@ -108,18 +108,12 @@ def live_on(lab: TieredLab, store: Path) -> None:
 
 
 def main() -> None:
-    with TieredLab.temporary(sys.argv[1]) as source:
+    with TieredLab(sys.argv[1]) as source:
         store = source.folder / "store"
         fill_source(source, store)
 
-        folder = source.folder / "new"
-        folder.mkdir()
-        with TwoDirectories(sys.argv[1], folder) as lab:
-            try:
-                live_on(lab, store)
-            except BaseException:
-                lab.print_logs()
-                raise
+        with TwoDirectories(sys.argv[1]) as lab:
+            live_on(lab, store)
 
 
 if __name__ == "__main__":

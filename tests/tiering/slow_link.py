@@ -47,7 +47,7 @@ class SlowLink:
 
 
 def main() -> None:
-    with TieredLab.temporary(sys.argv[1]) as lab:
+    with TieredLab(sys.argv[1]) as lab:
         minio = Minio(lab)
         link = SlowLink(minio.address)
         lab.one_node(minio.settings() | {"milena.remote.storage.option.aws_endpoint": link.endpoint})

@@ -4,23 +4,20 @@ import contextlib
 import json
 import re
 import sys
-import tempfile
-import urllib.parse
 import urllib.request
-from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 sys.path.append(str(Path(__file__).parents[1] / "diagnose"))
 sys.path.append(str(Path(__file__).resolve().parents[1]))
 
-import harness.lab
 import harness.minio
 from harness.minio import SECRET_KEY, sign
+from harness.usage import cpu_seconds
 from harness.waiting import until
 from nodes import Lab, Process, Settings, check
 
-__all__ = ["BUCKET", "KAFKA", "SECRET_KEY", "Minio", "Process", "Settings", "TieredLab", "check", "sign", "until"]
+__all__ = ["BUCKET", "KAFKA", "SECRET_KEY", "Minio", "Process", "Settings", "TieredLab", "check", "cpu_seconds", "sign", "until"]
 
 BUCKET = "tier"
 KAFKA = str(Path(__file__).parents[1] / "peer-kafka/kafka")
@@ -30,7 +27,7 @@ class Minio(harness.minio.Minio):
     """A running server with the empty bucket BUCKET."""
 
     def __init__(self, lab: Lab, data: Path | None = None) -> None:
-        super().__init__(lab.enter_context(harness.lab.Lab()), data)
+        super().__init__(lab, data)
         self.create_bucket(BUCKET)
 
     def settings(self) -> Settings:
@@ -44,17 +41,6 @@ class Minio(harness.minio.Minio):
 
 
 class TieredLab(Lab):
-    @staticmethod
-    @contextlib.contextmanager
-    def temporary(binary: str) -> Iterator["TieredLab"]:
-        """A lab in a folder of its own. After a failure it prints the ends of its logs."""
-        with tempfile.TemporaryDirectory() as folder, TieredLab(binary, Path(folder)) as lab:
-            try:
-                yield lab
-            except BaseException:
-                lab.print_logs()
-                raise
-
     def format(self, node: int, settings: Settings, *options: str) -> None:
         """Every node serves metrics, and acts within a second where the defaults take minutes."""
         own: Settings = {

@@ -129,7 +129,7 @@ def wrong_settings(lab: TieredLab) -> None:
 
 
 def main() -> None:
-    with TieredLab.temporary(sys.argv[1]) as lab:
+    with TieredLab(sys.argv[1]) as lab:
         minio = Minio(lab)
         lab.one_node(aiven_settings(minio))
         kafkas_tools(lab, minio)

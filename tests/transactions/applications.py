@@ -19,6 +19,7 @@ import time
 import urllib.request
 
 from support import HERE, PATIENCE_SECONDS, Fault, clients, expect_equal, running, servers, until
+from harness.lab import Process, free_port
 
 RECORDS_A_SECOND = 10
 BROKER_DOWN_SECONDS = 5
@@ -122,7 +123,7 @@ class Connect(Application):
     name, outputs = "connect", ["lines"]
 
     def __init__(self, cluster, _options):
-        self.url, self.lines, self.is_configured = f"http://127.0.0.1:{servers.free_ports(1)[0]}", 0, False
+        self.url, self.lines, self.is_configured = f"http://127.0.0.1:{free_port()}", 0, False
         with open(cluster.path("worker.properties"), "w", encoding="utf-8") as file:
             file.write(
                 f"bootstrap.servers={cluster.bootstrap}\ngroup.id=connect\nlisteners={self.url}\nexactly.once.source.support=enabled\n"
@@ -133,7 +134,8 @@ class Connect(Application):
         super().__init__(cluster, 1)
 
     def launch(self):
-        return servers.kafka_tool(self.log, "connect-distributed", self.cluster.path("worker.properties"))
+        command = [servers.PEER_KAFKA, "tool", "connect-distributed", self.cluster.path("worker.properties")]
+        return Process(self.cluster.nodes.lab, self.name, command, env=self.cluster.nodes.env).process
 
     def watch(self):
         super().watch()
@@ -216,7 +218,7 @@ def main():
     parser.add_argument("--instances", type=int, default=2, help="of the Streams application")
     parser.add_argument("--instance-kills", type=int, default=2, help="of each application")
     options = parser.parse_args()
-    with running("applications", servers.maker(options.server, 3)) as cluster, contextlib.ExitStack() as stack:
+    with running("applications", servers.running(options.server, 3)) as cluster, contextlib.ExitStack() as stack:
         chosen = [kind for name, kind in kinds.items() if options.only in (None, name)]
         applications = [stack.enter_context(contextlib.closing(kind(cluster, options))) for kind in chosen]
         with feeding(applications):

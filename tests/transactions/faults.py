@@ -88,7 +88,7 @@ def main():
     # peer-kafka waits for each node that it starts, and a node alone has no quorum
     steps += [killed_cluster] if sys.argv[1] != "kafka" else []
     for family in sys.argv[2:] or FAMILIES:
-        with running(f"faults-{family}", servers.maker(sys.argv[1], 3)) as cluster, contextlib.closing(Copy(cluster, family)) as copy:
+        with running(f"faults-{family}", servers.running(sys.argv[1], 3)) as cluster, contextlib.closing(Copy(cluster, family)) as copy:
             for step in steps:
                 print(f"  {family}: {step.__name__.replace('_', ' ')}", flush=True)
                 step(copy)

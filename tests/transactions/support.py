@@ -1,4 +1,4 @@
-"""What the tests of transactions share: the servers and clients of ../groups, and ways to write, read and wait."""
+"""What the tests of transactions share: the clients of ../groups, and ways to write and read."""
 
 import contextlib
 import glob
@@ -6,13 +6,13 @@ import os
 import shutil
 import signal
 import sys
-import time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.append(os.path.join(HERE, "..", "groups"))
 
 import clients  # noqa: E402
-import servers  # noqa: E402
+from harness import servers  # noqa: E402, F401
+from harness.waiting import PATIENCE_SECONDS, until  # noqa: E402
 from journeys import Admin, Fault  # noqa: E402
 
 sys.path.insert(0, clients.librdkafka())
@@ -21,15 +21,6 @@ from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, Producer, To
 from confluent_kafka.admin import NewTopic  # noqa: E402
 
 PARTITIONS = 3
-PATIENCE_SECONDS = 300
-
-
-def until(what, reached):
-    deadline = time.monotonic() + PATIENCE_SECONDS
-    while not reached():
-        if time.monotonic() > deadline:
-            raise Fault(f"{what}: not within {PATIENCE_SECONDS} s")
-        time.sleep(0.5)
 
 
 def expect_equal(what, got, expected):
@@ -43,7 +34,7 @@ class Cluster:
     """Running servers, as a client and an operator see them."""
 
     def __init__(self, nodes, folder):
-        self.nodes, self.folder, self.bootstrap, self.kills = nodes, folder, servers.bootstrap(nodes), 0
+        self.nodes, self.folder, self.bootstrap, self.kills = nodes, folder, nodes.bootstrap(), 0
         self.admin = Admin(self.bootstrap)
         self.settings = {"bootstrap.servers": self.bootstrap, "log_level": 2, "reconnect.backoff.max.ms": 1000}
 
@@ -94,7 +85,7 @@ class Cluster:
 
     def restart(self, *nodes):
         for node in nodes:
-            self.nodes.restart(node)
+            self.nodes.start(node)
         self.settle()
 
     def settle(self):
@@ -104,24 +95,24 @@ class Cluster:
             until("all replicas are in sync", lambda: admin.replicated(len(self.nodes.ports)))  # noqa: B023
 
     def check_running(self, nodes):
-        for node, process in getattr(self.nodes, "processes", {}).items():
-            if node in nodes and process.poll() is not None:
-                raise Fault(f"node {node} ended by itself with status {process.returncode}")
+        for node in nodes:
+            if (status := self.nodes.processes[node].process.poll()) is not None:
+                raise Fault(f"node {node} ended by itself with status {status}")
 
 
 @contextlib.contextmanager
-def running(name, make):
+def running(name, nodes):
     """Starts servers. The logs of servers and clients stay in target/groups/NAME. A `Fault` ends the program."""
     folder = os.path.join(clients.TARGET, name)
     shutil.rmtree(folder, ignore_errors=True)
     os.makedirs(folder)
-    with servers.running(make) as nodes:
+    with nodes:
         print(f"{nodes.name}, nodes: {len(nodes.ports)}", flush=True)
         try:
             cluster = Cluster(nodes, folder)
             yield cluster
             cluster.check_running(nodes.ports)
-        except Fault as fault:
+        except AssertionError as fault:
             sys.exit(f"FAILED: {fault}\n  logs: {folder}")
         finally:
             for log in glob.glob(os.path.join(nodes.directory, "*.log")):

@@ -8,8 +8,6 @@ whose partitions the other leads. Java's client uses transaction version 2 and l
 """
 
 import contextlib
-import functools
-import os
 import sys
 
 from copying import Copy
@@ -36,7 +34,7 @@ def change(cluster, node, copies, how):
         copy.begin()
     before = [members(cluster, copy.name) for copy in copies]
     if how == "commit":
-        cluster.nodes.processes[node].terminate()
+        cluster.nodes.processes[node].process.terminate()
     else:
         cluster.kill(node)
     cluster.nodes.kafkas ^= {node}
@@ -61,8 +59,7 @@ def main():
         3: [(1, "commit"), (2, "abort"), (3, "commit"), (1, "commit"), (2, "abort")],
     }
     for count in map(int, sys.argv[2:] or changes):
-        make = functools.partial(servers.Mixed, os.path.abspath(sys.argv[1]), nodes=count, kafkas=range(1, count + 1))
-        with running(f"takeover-{count}", make) as cluster, contextlib.ExitStack() as stack:
+        with running(f"takeover-{count}", servers.mixed(sys.argv[1], count)) as cluster, contextlib.ExitStack() as stack:
             copies = [stack.enter_context(contextlib.closing(Copy(cluster, family))) for family in ("java", "librdkafka")]
             for copy in copies:
                 copy.start()

@@ -11,14 +11,15 @@ import json
 import os
 import subprocess
 import sys
-import tempfile
 
 sys.dont_write_bytecode = True
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.join(HERE, "..", "..", folder) for folder in ("groups", "bench")]
+sys.path.insert(0, os.path.join(HERE, "..", "..", "groups"))
 
-from clients import ROOT, TARGET, librdkafka, newest, once, run  # noqa: E402
-from first_ack import free_ports  # noqa: E402
+from clients import librdkafka, newest, once, run  # noqa: E402
+from harness import programs  # noqa: E402
+from harness.lab import Lab, free_port  # noqa: E402
+from harness.standalone import DefaultNode  # noqa: E402
 
 NPM = "@confluentinc/schemaregistry@1.10.1"
 GO = "github.com/confluentinc/confluent-kafka-go/v2@v2.15.0"
@@ -149,19 +150,11 @@ def journey(milena, clients, broker, url):
 def main():
     clients = {"javascript": javascript(), "go": go()}
     sys.path.insert(0, librdkafka())
-    milena = os.environ.get("MILENA")
-    if not milena:
-        run("cargo", "build", "--release", "-p", "milena", cwd=ROOT)
-        milena = os.path.join(os.path.dirname(TARGET), "release", "milena")
-    broker, registry = (f"127.0.0.1:{port}" for port in free_ports(2))
-    with tempfile.TemporaryDirectory() as data:
-        command = [milena, "serve", "--data", data, "--listen", broker, "--set", f"http.listeners=registry://{registry}"]
-        with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as server:
-            try:
-                assert any("registry at" in line for line in server.stdout), "the registry did not start"
-                journey(milena, clients, broker, f"http://{registry}")
-            finally:
-                server.terminate()
+    registry = f"127.0.0.1:{free_port()}"
+    with Lab() as lab:
+        node = DefaultNode(lab, "--set", f"http.listeners=registry://{registry}")
+        node.until_printed("registry at")
+        journey(programs.milena(), clients, node.address, f"http://{registry}")
 
 
 if __name__ == "__main__":
