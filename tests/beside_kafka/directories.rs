@@ -594,7 +594,7 @@ fn kafka_dump_log_accepts_every_file_of_our_node() {
 
     for topic in ["orders", "other"] {
         let before = snapshots();
-        let produced = std::process::Command::new(env!("CARGO_BIN_EXE_milena"))
+        let produced = std::process::Command::new(crate::support::binary())
             .args(["topic", "create", topic, "-b", &server.address])
             .output()
             .expect("the built binary runs");

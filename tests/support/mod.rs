@@ -76,9 +76,19 @@ impl Drop for Scratch {
     }
 }
 
+/// The path of the binary. Only the proofs take it from `MILENA`: a forgotten variable must not
+/// make `cargo test` pass on another build.
+pub fn binary() -> PathBuf {
+    let is_proof = env!("CARGO_CRATE_NAME") != "binary";
+    match std::env::var_os("MILENA") {
+        Some(given) if is_proof => given.into(),
+        _ => env!("CARGO_BIN_EXE_milena").into(),
+    }
+}
+
 /// The binary with these arguments and captured output.
 pub fn milena(arguments: &[&str]) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_milena"));
+    let mut command = Command::new(binary());
     command.args(arguments).stdin(Stdio::null());
     command
 }

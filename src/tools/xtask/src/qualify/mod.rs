@@ -4,6 +4,7 @@
 
 mod sections;
 
+use std::ffi::OsString;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode, Stdio};
@@ -14,9 +15,15 @@ use crate::test::{Outcome, requires_programs};
 use sections::{Kind, Section};
 
 const USAGE: &str = "\
-usage: cargo xtask qualify [--from SEED] [--part K/N] [SECTION…]; results in target/qualify
+usage: cargo xtask qualify [--from SEED] [--part K/N] [--turn N] [--binaries FOLDER] [SECTION…]
 --from sets the first seed of the sections whose names end in `seeds`
---part runs every Nth proof of correctness, beginning with number K, from 0";
+--part runs every Nth proof of correctness, beginning with number K, from 0
+--turn runs a few of the quick proofs, and the next number the next ones
+--binaries tests the `milena` and the `sim` in FOLDER, instead of optimised builds
+The results of passes are in target/qualify, unless the binaries were given.";
+
+/// Together they must stay within three minutes.
+const PROOFS_PER_TURN: usize = 2;
 
 /// The number of runs of a benchmark, since the machine may be shared.
 const TIMED_RUNS: usize = 3;
@@ -25,6 +32,8 @@ const TIMED_RUNS: usize = 3;
 struct Options {
     first_seed: Option<u64>,
     part: Option<(usize, usize)>,
+    turn: Option<usize>,
+    binaries: Option<PathBuf>,
     names: Vec<String>,
 }
 
@@ -55,7 +64,10 @@ fn run_sections(root: &Path, arguments: &[String]) -> Result<ExitCode, String> {
 
     let options = Options::parse(arguments).ok_or(USAGE)?;
     let chosen = options.choose(sections)?;
-    let results = folder_of_results(root);
+
+    // A given binary may come from any commit.
+    let has_given_binary = options.binaries.is_some() || ["MILENA", "MILENA_SIM"].iter().any(|name| std::env::var_os(name).is_some());
+    let results = folder_of_results(root).filter(|_| !has_given_binary);
     println!("{}", machine(root));
 
     let mut exit_code = ExitCode::SUCCESS;
@@ -74,7 +86,9 @@ fn run_sections(root: &Path, arguments: &[String]) -> Result<ExitCode, String> {
             continue;
         }
 
-        match (qualify(root, &section, first_seed), &results) {
+        let mut command = options.command(root, &section);
+        command.args(first_seed.map(|seed| format!("--from={seed}")));
+        match (qualify(&section, &mut command), &results) {
             ((Verdict::Failed, _), _) => exit_code = ExitCode::FAILURE,
             ((Verdict::Passed, printed), Some(folder)) => fs::create_dir_all(folder)
                 .and_then(|()| fs::write(folder.join(result_name), printed))
@@ -92,6 +106,8 @@ impl Options {
         while let Some(word) = words.next() {
             match word.as_str() {
                 "--from" => options.first_seed = Some(words.next()?.parse().ok()?),
+                "--turn" => options.turn = Some(words.next()?.parse().ok()?),
+                "--binaries" => options.binaries = Some(std::path::absolute(words.next()?).ok()?),
                 "--part" => {
                     let (part, parts) = words.next()?.split_once('/')?;
                     let parts = parts.parse().ok()?;
@@ -105,18 +121,45 @@ impl Options {
     }
 
     fn choose(&self, mut sections: Vec<Section>) -> Result<Vec<Section>, String> {
+        let mut names = self.names.clone();
         for name in &self.names {
-            if !sections.iter().any(|section| section.name == *name) {
+            let Some(section) = sections.iter().find(|section| section.name == *name) else {
                 return Err(format!("unknown section `{name}`; --help lists them"));
+            };
+            if section.kind == Kind::Group {
+                names.extend_from_slice(&section.command);
             }
         }
-        sections.retain(|section| self.names.is_empty() || self.names.contains(&section.name));
+        sections.retain(|section| section.kind != Kind::Group);
+        sections.retain(|section| names.is_empty() || names.contains(&section.name));
+
+        if let Some(turn) = self.turn {
+            sections.retain(|section| section.kind == Kind::Quick);
+            let first = turn.wrapping_mul(PROOFS_PER_TURN).checked_rem(sections.len());
+            sections.rotate_left(first.ok_or("none of these sections is a quick proof")?);
+            sections.truncate(PROOFS_PER_TURN);
+        }
 
         let Some((part, parts)) = self.part else {
             return Ok(sections);
         };
-        sections.retain(|section| section.kind == Kind::Proof);
+        sections.retain(|section| matches!(section.kind, Kind::Proof | Kind::Quick));
         Ok(sections.into_iter().skip(part).step_by(parts).collect())
+    }
+
+    fn command(&self, root: &Path, section: &Section) -> Command {
+        let words = match &self.binaries {
+            Some(folder) => section.command_on(folder),
+            None => section.command.iter().map(OsString::from).collect(),
+        };
+
+        let mut command = crate::cargo::command(root, &words[0]);
+        command.args(&words[1..]).stderr(Stdio::inherit());
+        if let Some(folder) = &self.binaries {
+            command.env("MILENA", folder.join("milena"));
+            command.env("MILENA_SIM", folder.join("sim"));
+        }
+        command
     }
 }
 
@@ -133,13 +176,13 @@ fn folder_of_results(root: &Path) -> Option<PathBuf> {
 }
 
 /// Runs a section, and returns its verdict and its output.
-fn qualify(root: &Path, section: &Section, first_seed: Option<u64>) -> (Verdict, String) {
+fn qualify(section: &Section, command: &mut Command) -> (Verdict, String) {
     println!("== {}: {}", section.name, section.shows);
     let began = Instant::now();
     let (verdict, printed) = if section.is_criterion() {
-        time(root, section)
+        time(command)
     } else {
-        once(root, section, first_seed)
+        once(command)
     };
 
     let word = match verdict {
@@ -156,19 +199,13 @@ fn qualify(root: &Path, section: &Section, first_seed: Option<u64>) -> (Verdict,
 }
 
 /// Runs the command of a section once, and prints its output.
-fn once(root: &Path, section: &Section, first_seed: Option<u64>) -> (Verdict, String) {
-    let result = crate::cargo::command(root, &section.command[0])
-        .args(&section.command[1..])
-        .args(first_seed.map(|seed| format!("--from={seed}")))
-        .stderr(Stdio::inherit())
-        .output();
-
-    let (exit_code, printed) = match result {
+fn once(command: &mut Command) -> (Verdict, String) {
+    let (exit_code, printed) = match command.output() {
         Ok(result) => {
             let printed = String::from_utf8_lossy(&result.stdout).into_owned();
             (result.status.code(), printed)
         }
-        Err(error) => (None, format!("{}: {error}\n", section.command[0])),
+        Err(error) => (None, format!("{}: {error}\n", command.get_program().display())),
     };
     print!("{printed}");
     (verdict_of(&printed, exit_code), printed)
@@ -189,10 +226,10 @@ fn verdict_of(printed: &str, exit_code: Option<i32>) -> Verdict {
 }
 
 /// Runs a benchmark several times, and prints its times as a table.
-fn time(root: &Path, section: &Section) -> (Verdict, String) {
+fn time(command: &mut Command) -> (Verdict, String) {
     let mut runs = Vec::new();
     for _ in 0..TIMED_RUNS {
-        let (verdict, printed) = once(root, section, None);
+        let (verdict, printed) = once(command);
         if verdict != Verdict::Passed {
             return (verdict, printed);
         }
@@ -247,6 +284,22 @@ mod tests {
     }
 
     #[test]
+    fn turns_reach_every_quick_proof_and_a_group_repeats_nothing() {
+        let chosen = |line: &str| -> String {
+            let heads = ["quick a: x", "proof b: x", "quick c: x", "quick d: x", "group g: a b"];
+            let all = heads.map(|head| sections::parse(&format!("{head}\n  text")).unwrap());
+            let arguments = Vec::from_iter(line.split(' ').map(String::from));
+            let sections = Options::parse(&arguments).unwrap().choose(all.into());
+            sections.unwrap().into_iter().map(|section| section.name).collect()
+        };
+
+        assert_eq!(chosen("--turn 0"), "ac");
+        assert_eq!(chosen("--turn 1"), "da");
+        assert_eq!(chosen("g a"), "ab");
+        assert_eq!(chosen("--part 0/1"), "abcd");
+    }
+
+    #[test]
     fn outside_git_no_pass_is_kept() {
         assert_eq!(folder_of_results(Path::new("/")), None);
     }
@@ -258,6 +311,7 @@ mod tests {
             first_seed: Some(7),
             part: Some((2, 3)),
             names: vec!["seeds".to_owned()],
+            ..Options::default()
         };
 
         assert_eq!(parse("--from 7 --part 2/3 seeds"), Some(expected));

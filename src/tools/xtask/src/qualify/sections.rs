@@ -1,7 +1,8 @@
 //! Reads the list of sections, `tests/sections.txt`.
 
-use std::fs;
+use std::ffi::OsString;
 use std::path::Path;
+use std::{fs, iter};
 
 const FILE: &str = "tests/sections.txt";
 
@@ -17,8 +18,10 @@ pub struct Section {
 #[derive(Clone, Copy, PartialEq)]
 pub enum Kind {
     Proof,
+    Quick,
     Measure,
     Manual,
+    Group,
 }
 
 impl Section {
@@ -28,6 +31,17 @@ impl Section {
 
     pub fn is_campaign(&self) -> bool {
         self.is_cargo("campaign") && self.command.iter().any(|word| word.starts_with("--seeds"))
+    }
+
+    /// The command for binaries that are built already. Scripts and tests find them in `MILENA` and
+    /// `MILENA_SIM`, so a Rust test needs no optimised build.
+    pub fn command_on(&self, binaries: &Path) -> Vec<OsString> {
+        let words = self.command.iter().map(OsString::from);
+        if self.is_campaign() {
+            let simulator = binaries.join("sim").into_os_string();
+            return iter::once(simulator).chain(words.skip(2)).collect();
+        }
+        words.filter(|word| word != "--profile=campaign").collect()
     }
 
     fn is_cargo(&self, subcommand: &str) -> bool {
@@ -45,12 +59,14 @@ pub fn read(root: &Path) -> Result<Vec<Section>, String> {
         .collect()
 }
 
-fn parse(paragraph: &str) -> Option<Section> {
+pub fn parse(paragraph: &str) -> Option<Section> {
     let (head, shows) = paragraph.split_once('\n')?;
     let (title, command) = head.split_once(": ")?;
     let (kind, name) = title.split_once(' ')?;
     let kind = match kind {
         "proof" => Kind::Proof,
+        "quick" => Kind::Quick,
+        "group" => Kind::Group,
         "measure" => Kind::Measure,
         "manual" => Kind::Manual,
         _ => return None,
@@ -76,12 +92,31 @@ mod tests {
         let sections = read(&root).unwrap();
         assert!(sections.len() > 100);
 
-        for section in sections {
+        for section in &sections {
             let name = &section.name;
             assert_eq!(section.is_campaign(), name.ends_with("seeds"), "{name}");
             for path in section.command.iter().filter(|word| word.contains('/')) {
                 assert!(root.join(path).exists(), "{name}: {path}");
             }
+
+            if section.kind == Kind::Group {
+                for member in &section.command {
+                    let found = sections.iter().find(|other| other.name == *member);
+                    let has_command = found.is_some_and(|other| other.kind != Kind::Group);
+                    assert!(has_command, "{name}: {member}");
+                }
+            }
         }
+    }
+
+    #[test]
+    fn given_binaries_need_no_optimised_build() {
+        let on_given = |command: &str| {
+            let section = parse(&format!("proof a: {command}\n  text")).unwrap();
+            section.command_on(Path::new("/given"))
+        };
+
+        assert_eq!(on_given("cargo campaign run --seeds=3"), ["/given/sim", "run", "--seeds=3"]);
+        assert_eq!(on_given("cargo test --profile=campaign"), ["cargo", "test"]);
     }
 }
