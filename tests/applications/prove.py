@@ -26,7 +26,7 @@ NO_GAPS = [*CHARGES, "--promise", "no-gaps"]
 SHIPMENTS = ["--input", "orders", "--ignore", "packed_at", "--promise", "exactly-once,order"]
 ROWS = ["--input", "orders", "--query", "cat {dir}/rows"]
 RECEIPTS = ["--input", "orders", "--schema", f"orders-value={HERE}/order.avsc", "--ignore", "amount", "--set", "message.max.bytes=20000"]
-SHOP = ["--drive", shlex.join([sys.executable, str(HERE / "shop.py"), "call", "{port}"])]
+SHOP = ["--drive", shlex.join([sys.executable, str(HERE / "web_shop.py"), "call", "{port}"])]
 
 
 @dataclass
@@ -64,12 +64,12 @@ def cases() -> list[Case]:
         Case("python-unchecked-mails", RECEIPTS, python("receipts", "unchecked-mails"), "failed-write", "on_delivery"),
         Case("python-alert", RECEIPTS, python("receipts", "alert"), "failed-write", "on_delivery"),
         Case("python-skip-errors", RECEIPTS, python("receipts", "skip-errors"), "dropped-at-error", "registry"),
-        Case("python-reply-first", SHOP, python("shop", "reply-first"), "failed-write", "report the failure"),
+        Case("python-reply-first", SHOP, python("web_shop", "reply-first"), "failed-write", "report the failure"),
         Case("python-rows-mended", [*ROWS, "--copies", "2"], python("rows")),
         Case("python-timer-mended", ROWS, python("rows", "timer")),
         Case("python-jobs-mended", ROWS, python("jobs")),
         Case("python-receipts-mended", RECEIPTS, python("receipts")),
-        Case("python-shop-mended", SHOP, python("shop")),
+        Case("python-shop-mended", SHOP, python("web_shop")),
         Case("python-prices-mended", ["--promise", "exactly-once,order"], python("prices")),
         Case("python-charges-mended", NO_GAPS, python("charges")),
         Case("python-shipments-mended", [*SHIPMENTS, "--copies", "2"], python("shipments")),

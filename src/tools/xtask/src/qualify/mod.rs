@@ -66,7 +66,10 @@ fn run_sections(root: &Path, arguments: &[String]) -> Result<ExitCode, String> {
     let chosen = options.choose(sections)?;
 
     // A given binary may come from any commit.
-    let has_given_binary = options.binaries.is_some() || ["MILENA", "MILENA_SIM"].iter().any(|name| std::env::var_os(name).is_some());
+    let has_given_binary = options.binaries.is_some()
+        || ["MILENA", "MILENA_SIM"]
+            .iter()
+            .any(|name| std::env::var_os(name).is_some());
     let results = folder_of_results(root).filter(|_| !has_given_binary);
     println!("{}", machine(root));
 
@@ -135,7 +138,9 @@ impl Options {
 
         if let Some(turn) = self.turn {
             sections.retain(|section| section.kind == Kind::Quick);
-            let first = turn.wrapping_mul(PROOFS_PER_TURN).checked_rem(sections.len());
+            let first = turn
+                .wrapping_mul(PROOFS_PER_TURN)
+                .checked_rem(sections.len());
             sections.rotate_left(first.ok_or("none of these sections is a quick proof")?);
             sections.truncate(PROOFS_PER_TURN);
         }
@@ -205,7 +210,10 @@ fn once(command: &mut Command) -> (Verdict, String) {
             let printed = String::from_utf8_lossy(&result.stdout).into_owned();
             (result.status.code(), printed)
         }
-        Err(error) => (None, format!("{}: {error}\n", command.get_program().display())),
+        Err(error) => (
+            None,
+            format!("{}: {error}\n", command.get_program().display()),
+        ),
     };
     print!("{printed}");
     (verdict_of(&printed, exit_code), printed)
@@ -286,11 +294,21 @@ mod tests {
     #[test]
     fn turns_reach_every_quick_proof_and_a_group_repeats_nothing() {
         let chosen = |line: &str| -> String {
-            let heads = ["quick a: x", "proof b: x", "quick c: x", "quick d: x", "group g: a b"];
+            let heads = [
+                "quick a: x",
+                "proof b: x",
+                "quick c: x",
+                "quick d: x",
+                "group g: a b",
+            ];
             let all = heads.map(|head| sections::parse(&format!("{head}\n  text")).unwrap());
             let arguments = Vec::from_iter(line.split(' ').map(String::from));
             let sections = Options::parse(&arguments).unwrap().choose(all.into());
-            sections.unwrap().into_iter().map(|section| section.name).collect()
+            sections
+                .unwrap()
+                .into_iter()
+                .map(|section| section.name)
+                .collect()
         };
 
         assert_eq!(chosen("--turn 0"), "ac");

@@ -116,7 +116,10 @@ mod tests {
             section.command_on(Path::new("/given"))
         };
 
-        assert_eq!(on_given("cargo campaign run --seeds=3"), ["/given/sim", "run", "--seeds=3"]);
+        assert_eq!(
+            on_given("cargo campaign run --seeds=3"),
+            ["/given/sim", "run", "--seeds=3"]
+        );
         assert_eq!(on_given("cargo test --profile=campaign"), ["cargo", "test"]);
     }
 }

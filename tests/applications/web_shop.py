@@ -1,6 +1,6 @@
-"""shop.py [reply-first]: takes orders over HTTP, and writes them to a topic.
+"""web_shop.py [reply-first]: takes orders over HTTP, and writes them to a topic.
 
-`shop.py call PORT` places some orders, and prints the accepted ones.
+`web_shop.py call PORT` places some orders, and prints the accepted ones.
 """
 
 import json
