@@ -36,7 +36,7 @@ def app(name: str, *arguments: str) -> list[str]:
 ROWS = ["--input", "orders", "--query", "cat {dir}/rows"]
 ROWS_AND_THAW = ["--input", "orders", "--query", "cat {dir}/rows; ls {dir} | grep thawed; true"]
 RECEIPTS = ["--input", "orders", "--schema", f"orders-value={APPLICATIONS}/order.avsc", "--ignore", "amount"]
-SHOP = ["--drive", shlex.join(app("shop", "call", "{port}"))]
+SHOP = ["--drive", shlex.join(app("web_shop", "call", "{port}"))]
 # It gives the program a process group of its own, as `timeout` does.
 WRAPPER = [sys.executable, "-c", "import subprocess, sys; subprocess.run(sys.argv[1:], start_new_session=True)"]
 
@@ -68,7 +68,7 @@ VERDICTS = {
         ["1 round passed", "\ndoubled: ", "\nnever struck: scaling"],
     ),
     "an accepted call must have its result": (
-        [*SHOP, "--only", "kill-before-produce", "--", *app("shop", "reply-first")],
+        [*SHOP, "--only", "kill-before-produce", "--", *app("web_shop", "reply-first")],
         1,
         ["\nunconfirmed-write: "],
     ),
