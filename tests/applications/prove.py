@@ -65,6 +65,8 @@ def cases() -> list[Case]:
         Case("python-alert", RECEIPTS, python("receipts", "alert"), "failed-write", "on_delivery"),
         Case("python-skip-errors", RECEIPTS, python("receipts", "skip-errors"), "dropped-at-error", "registry"),
         Case("python-reply-first", SHOP, python("web_shop", "reply-first"), "failed-write", "report the failure"),
+        Case("node-auto-resolve", ROWS, ["node", str(HERE / "batches.js"), "auto-resolve"], "commit-at-shutdown", "eachBatchAutoResolve"),
+        Case("node-batches-mended", ROWS, ["node", str(HERE / "batches.js")]),
         Case("python-rows-mended", [*ROWS, "--copies", "2"], python("rows")),
         Case("python-timer-mended", ROWS, python("rows", "timer")),
         Case("python-jobs-mended", ROWS, python("jobs")),

@@ -57,24 +57,31 @@ impl Round {
         Ok(())
     }
 
-    /// Replaces each copy in turn, and a single one twice, while input keeps coming.
+    /// Replaces the copies in turn, with at least three stops, while input keeps coming.
     pub async fn deploy(&self, baseline: &Baseline, wave: usize) -> Result<(), String> {
         self.start_all().await?;
         self.feed_until(wave).await?;
 
-        // A program that flushes by the clock does so after a pause, so the first stop has none.
         let delay = INTO_WORK * (wave as u32 + 1);
-        let moments = [Moment::Fetched(2 * delay), Moment::Polled(delay)];
         let copies = self.options().copies;
-        for turn in 0..copies.max(2) {
-            let pause = self
-                .pause_at(moments[usize::from(turn % 2)], 3, baseline)
-                .await?;
-            let peer = self.terminate(turn % copies, pause).await;
+        for turn in 0..copies.max(3) {
+            let copy = turn % copies;
+            let moment = match turn {
+                // A program that flushes by the clock does so after a pause, so this stop has none.
+                0 => Moment::Fetched(2 * delay),
+                1 => Moment::Polled(delay),
+                // Both stops by the clock may fall on the last record of a batch.
+                _ => Moment::MidBatch { copy },
+            };
+            let pause = self.pause_at(moment, 3, baseline).await?;
+            let peer = self.terminate(copy, pause).await;
             self.mark_struck();
-
             self.clear_away(peer).await?;
-            self.feed_at_once(1).await?;
+
+            // The three stops leave one wave, which arrives while a copy is down.
+            if turn == 0 {
+                self.feed_at_once(1).await?;
+            }
             self.start(peer.copy)?;
             if !self.catch_up(baseline).await? {
                 break;
