@@ -22,7 +22,7 @@ pub(super) struct Spelling {
     pub earliest: &'static str,
     pub no_reset: &'static str,
     pub commit: &'static str,
-    /// A sentence about commits that the program does not ask for. The wire cannot tell them apart.
+    /// How the client commits more than the program means to. The wire does not show which way it was.
     pub auto_commit: &'static str,
     pub on_revoke: &'static str,
     pub delivery_result: &'static str,
@@ -62,7 +62,8 @@ impl Dialect {
                 earliest: "`auto.offset.reset=earliest`",
                 no_reset: "`auto.offset.reset=none`",
                 commit: "`commitSync()`",
-                auto_commit: "If automatic commits are on, use `enable.auto.commit=false`.",
+                auto_commit: "A commit without offsets covers all that was polled. \
+                              If automatic commits are on, use `enable.auto.commit=false`.",
                 on_revoke: "`onPartitionsRevoked()`",
                 delivery_result: "`get()` on the future of each `send()`",
                 send_offsets: "`sendOffsetsToTransaction()`",
@@ -70,7 +71,6 @@ impl Dialect {
             Dialect::Librdkafka => Spelling {
                 no_reset: "`auto.offset.reset=error`",
                 commit: "`commit()`",
-                auto_commit: "If automatic commits are on, use `enable.auto.commit=false`.",
                 on_revoke: "`on_revoke`",
                 delivery_result: "the delivery report (`on_delivery`) after `flush()`",
                 send_offsets: "`send_offsets_to_transaction()`",
@@ -83,7 +83,8 @@ impl Dialect {
                 earliest: "`auto_offset_reset='earliest'`",
                 no_reset: "`auto_offset_reset='none'`",
                 commit: "`commit()`",
-                auto_commit: "If automatic commits are on, use `enable_auto_commit=False`.",
+                auto_commit: "A commit without offsets covers all that was polled. \
+                              If automatic commits are on, use `enable_auto_commit=False`.",
                 on_revoke: "`on_partitions_revoked()`",
                 delivery_result: "the future of each `send()`",
                 send_offsets: "`send_offsets_to_transaction()`",

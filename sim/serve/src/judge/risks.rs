@@ -72,7 +72,11 @@ pub(crate) fn warnings(transcript: &Transcript) -> Vec<String> {
             ),
         };
         let cure = cause.cure(client, &[], transcript);
-        warnings.push(format!("client {client:?} {what}. {cure}"));
+        let who = match client {
+            "" => "a client without an id".to_owned(),
+            _ => format!("client {client:?}"),
+        };
+        warnings.push(format!("{who} {what}. {cure}"));
     }
     warnings
 }

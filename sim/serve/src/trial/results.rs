@@ -302,10 +302,19 @@ impl Difference {
         if items.len() > 1 {
             text.push_str(&format!(", like {} more", items.len() - 1));
         }
-        if let (Breach::Missing, Some(new)) = (breach, self.new.first()) {
+        if let (Breach::Missing, Some(new)) = (breach, self.closest_new(item)) {
             text.push_str(&format!(", and {new} is new"));
         }
         text
+    }
+
+    /// The new result that has most likely taken the place of `missing`.
+    fn closest_new(&self, missing: &Item) -> Option<&Item> {
+        self.new.iter().max_by_key(|new| {
+            let pairs = new.value.chars().zip(missing.value.chars());
+            let common_prefix = pairs.take_while(|(left, right)| left == right).count();
+            (new.source == missing.source, new.key == missing.key, common_prefix)
+        })
     }
 }
 
@@ -360,6 +369,18 @@ mod tests {
                 breach,
                 "{lines}"
             );
+        }
+    }
+
+    #[test]
+    fn a_missing_result_is_shown_beside_its_replacement() {
+        for (expected, actual, ending) in [
+            ("b|7", "a|7 b|9 c|7", "b|9 is new"),
+            ("b=7", "a=7 b=9 c=7", "9 with key b is new"),
+        ] {
+            let difference = results(actual, &[]).compare(&results(expected, &[]));
+            let text = difference.describe(Breach::Missing, None);
+            assert!(text.ends_with(ending), "{text}");
         }
     }
 
