@@ -1,6 +1,6 @@
 //! The causes of findings, and their cures.
 
-use super::{Action, Event, Transcript};
+use super::{Action, Dialect, Event, Transcript};
 
 /// Why records were harmed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -151,18 +151,24 @@ impl Cause {
             )
         };
 
+        // After a refusal, kafka-python's idempotent producer fails each later write.
+        let send_again = match transcript.dialect(client) {
+            Dialect::KafkaPython if is_idempotent => "send again with a new producer",
+            _ => "send again",
+        };
+
         match self {
             Cause::WeakAcks => format!("Use {}.", spelling.acks_all),
             Cause::LostByCluster => "Use three replicas, `min.insync.replicas=2` and \
                                      `unclean.leader.election.enable=false`."
                 .to_owned(),
             Cause::FailedWrite if transcript.positions.is_empty() => format!(
-                "Check {}. After an error, send again, or report the failure. Mark a record as \
+                "Check {}. After an error, {send_again}, or report the failure. Mark a record as \
                  sent only when it is acknowledged.",
                 spelling.delivery_result
             ),
             Cause::FailedWrite => format!(
-                "Check {}. After an error, send again, or stop without a commit, also without an \
+                "Check {}. After an error, {send_again}, or stop without a commit, also without an \
                  automatic one when the consumer closes.",
                 spelling.delivery_result
             ),

@@ -11,6 +11,7 @@ mod ledger;
 mod logs;
 mod reads;
 mod risks;
+mod stall;
 #[cfg(test)]
 mod tests;
 mod transcript;
@@ -24,6 +25,7 @@ pub(crate) use finding::{Finding, counted, shortened, text_of};
 pub(crate) use ledger::Entry;
 pub(crate) use logs::{Log, read_logs};
 pub(crate) use risks::{Risk, risks, warnings};
+pub(crate) use stall::stall_hint;
 pub(crate) use transcript::{Action, Answer, Event, Peer, Place, Sender, Transcript, Write};
 pub(crate) use writes::content_of;
 

@@ -228,3 +228,37 @@ fn the_ledger_has_the_fetches_of_a_record_and_the_first_commit_beyond_it() {
     );
     assert_eq!(of(false), [(0, None); 5]);
 }
+
+#[test]
+fn a_stall_is_blamed_on_a_refusal_only_if_nothing_follows_it() {
+    let log = log("");
+    let retried = transcript(&[wrote("a", RETRY), wrote("a", Accepted(0))], &log);
+    assert_eq!(stall_hint(&retried), None);
+
+    let mut refused = transcript(&[wrote("a", RETRY)], &log);
+    assert!(stall_hint(&refused).unwrap().contains("was refused"));
+
+    refused.peers.insert(Peer { copy: 0, start: 2 });
+    assert_eq!(stall_hint(&refused), None);
+}
+
+#[test]
+fn a_stall_is_blamed_on_a_transaction_only_if_it_has_no_commit() {
+    let mut action = wrote("a", Accepted(0));
+    if let Action::Wrote(write) = &mut action {
+        write.is_transactional = true;
+    }
+    let commit = Action::Committed {
+        group: "shop".to_owned(),
+        offset: 1,
+        answer: Accepted(1),
+    };
+    let hint = |actions: &[Action]| {
+        let mut transcript = transcript(actions, &log(""));
+        transcript.has_transactional_commits = true;
+        stall_hint(&transcript)
+    };
+
+    assert_eq!(hint(&[action.clone(), commit.clone()]), None);
+    assert!(hint(&[commit, action]).unwrap().contains("never committed"));
+}

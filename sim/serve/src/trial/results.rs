@@ -313,7 +313,11 @@ impl Difference {
         self.new.iter().max_by_key(|new| {
             let pairs = new.value.chars().zip(missing.value.chars());
             let common_prefix = pairs.take_while(|(left, right)| left == right).count();
-            (new.source == missing.source, new.key == missing.key, common_prefix)
+            (
+                new.source == missing.source,
+                new.key == missing.key,
+                common_prefix,
+            )
         })
     }
 }

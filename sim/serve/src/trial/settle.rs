@@ -16,7 +16,7 @@ use super::baseline::Baseline;
 use super::look::Look;
 use super::results::{Breach, Difference};
 use super::round::{Life, POLL_INTERVAL, Round};
-use crate::judge::{Action, Cause, Event, Finding, Transcript};
+use crate::judge::{Action, Cause, Event, Finding, Transcript, stall_hint};
 
 /// The silence before each look at the results.
 pub(super) const SHORT_SILENCE: Duration = Duration::from_millis(250);
@@ -63,7 +63,12 @@ impl Round {
     pub fn keep_waiting(&self, silence: Duration, what: &str) -> Result<(), String> {
         let patience = self.options().patience;
         if silence > patience {
-            return Err(self.about(0, &format!("after {patience:?} without progress, {what}")));
+            let mut problem =
+                self.about(0, &format!("after {patience:?} without progress, {what}"));
+            if let Some(hint) = stall_hint(&self.served.aim.lock().transcript) {
+                problem += &format!("\nhint:  {hint}");
+            }
+            return Err(problem);
         }
 
         let now = self.served.elapsed();

@@ -154,9 +154,16 @@ impl Round {
     }
 
     /// For each partition, how many of the records that were fed so far lack a result in `look`.
-    fn unfinished_input(&self, baseline: &Baseline, look: &Look) -> BTreeMap<&TopicPartition, usize> {
+    fn unfinished_input(
+        &self,
+        baseline: &Baseline,
+        look: &Look,
+    ) -> BTreeMap<&TopicPartition, usize> {
         let missing = baseline.compare(look).missing;
-        let origins: BTreeSet<usize> = missing.iter().filter_map(|item| baseline.origins.of(item)).collect();
+        let origins: BTreeSet<usize> = missing
+            .iter()
+            .filter_map(|item| baseline.origins.of(item))
+            .collect();
 
         let mut counts = BTreeMap::new();
         for origin in origins.range(..self.fed.get()) {
@@ -169,7 +176,9 @@ impl Round {
     /// The copy that has last fetched records of `partition`.
     fn last_fetcher(&self, partition: &TopicPartition) -> Option<u16> {
         let events = &self.served.aim.lock().transcript.events;
-        let fetch = events.iter().rfind(|event| event.is_fetch() && event.place.partition == *partition)?;
+        let fetch = events
+            .iter()
+            .rfind(|event| event.is_fetch() && event.place.partition == *partition)?;
         Some(fetch.sender.peer.copy)
     }
 }
