@@ -72,7 +72,7 @@ def test_a_plan_is_applied_cancelled_and_applied_again(lab: Lab, browser: Browse
 
     cluster.milena("cluster", "alter", "--set", "milena.healing.bytes.per.second=10000000")
     cluster.milena("cluster", "heal", "--apply")
-    expect(page.get_by_text("No replica needs another broker.")).to_be_visible()
+    expect(page.get_by_text("Nothing needs to move")).to_be_visible()
     assert len(cluster.records("orders")) == 6
     assert "from broker 3 to broker 2, because" in cluster.milena("explain", "topic", "orders")
 
@@ -116,7 +116,7 @@ def test_records_that_are_set_aside_are_read_around_damage(cluster: Cluster) -> 
     cluster.milena("topic", "create", "orders", "--partitions", "2")
     for value in ("first", "second", "third"):
         cluster.milena("produce", "orders", "--partition", "1", stdin=f"{value}\n")
-    records = cluster.records("orders")
+    records = [{**record, "topic": "unknown"} for record in cluster.records("orders")]
 
     # A node sets a log aside if its metadata has no such partition.
     node = cluster.nodes[1]

@@ -58,7 +58,7 @@ export async function healingPage(page) {
       figure("To copy", bytes(total("bytes"))),
     );
 
-    problems.show(healing.problems, isOff ? "Healing looks at nothing while milena.healing.mode is off." : "No replica needs another broker.");
+    problems.show(healing.problems, isOff ? "Healing looks at nothing while milena.healing.mode is off." : "Nothing needs to move for lost brokers, full disks, racks or new brokers.");
     moves.show(healing.moves);
     const hidden = total("moving") + total("planned") - healing.moves.length;
     update(more, hidden > 0 && faint(`And ${count(hidden)} more.`));
@@ -78,7 +78,10 @@ function reasonOf({ reason, waits, obstacles }) {
   return [sentence(reason), remarks.map((remark) => el("p", {}, faint(sentence(remark))))];
 }
 
-function stateBadge({ planned, moving, waits }) {
+function stateBadge({ planned, moving, waits, is_stalled }) {
+  if (is_stalled) {
+    return badge("Stalled", "bad");
+  }
   if (moving > 0) {
     return badge("Moving", "info");
   }

@@ -5,17 +5,22 @@ use milena_client::{ClientError, RpcClient};
 use milena_config::{HealingConfig, HealingHold};
 pub use milena_healing::{MoveStatus, Problem, Status};
 use milena_history::{Answer, Question};
-use milena_maintenance::Cause;
 use milena_metadata::ConfigResource;
+use milena_runtime::Runtime;
 use milena_types::ErrorCode;
 use milena_wire::Str;
 use milena_wire::messages::incremental_alter_configs_request::{
     AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
 };
 
+use crate::moves::POLL_INTERVAL;
+
 /// What to say if [`status`] finds no healing.
 pub const UNSUPPORTED: &str =
     "this broker knows no healing: it is Apache Kafka, or an earlier Milena";
+
+/// How often [`status_after`] asks.
+const LOOKS_MAX: usize = 20;
 
 /// Kafka's operations on a setting.
 const SET: i8 = 0;
@@ -25,7 +30,7 @@ const DELETE: i8 = 1;
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum Order {
-    /// Repair the problems with these ids, and end a pause.
+    /// Repair what these [approvals](Status::approvals) name, and end a pause.
     Apply(Vec<String>),
     /// Start no moves.
     Pause,
@@ -35,7 +40,7 @@ pub enum Order {
     Cancel,
 }
 
-/// The status from a new round of the active controller. `None` if the broker knows no healing.
+/// The status from the latest round of the active controller. `None` if the broker knows no healing.
 pub async fn status(connection: &RpcClient) -> Result<Option<Status>, ClientError> {
     const WHAT: &str = "asking the active controller about healing";
     let incomplete = || ClientError::Incomplete(WHAT.to_owned());
@@ -46,23 +51,6 @@ pub async fn status(connection: &RpcClient) -> Result<Option<Status>, ClientErro
 
     let answer = Answer::from_result(result).map_err(|_| incomplete())?;
     Ok(answer.map(|answer| Status::from_items(answer.items)))
-}
-
-/// The ids of the problems that an operator approves with the plan in `status`; none if it has no
-/// planned moves. If several brokers are away, the operator accepts that for each of them.
-pub fn approvable(status: &Status) -> Vec<String> {
-    if status.problems.iter().all(|problem| problem.planned == 0) {
-        return Vec::new();
-    }
-
-    let is_absence =
-        |problem: &&Problem| matches!(Cause::parse(&problem.id), Some(Cause::Absent(_)));
-    let are_several_away = status.problems.iter().filter(is_absence).count() > 1;
-
-    let approved = status.problems.iter().filter(|problem| {
-        problem.planned + problem.moving > 0 || (are_several_away && is_absence(problem))
-    });
-    approved.map(|problem| problem.id.clone()).collect()
 }
 
 /// Stores `order`. The controller follows it in its next round.
@@ -97,6 +85,37 @@ pub async fn give(connection: &RpcClient, order: &Order) -> Result<(), ClientErr
         return Err(ClientError::Incomplete(WHAT.to_owned()));
     };
     check(WHAT, result.error_code, result.error_message.as_deref())
+}
+
+/// The first status that shows the effect of `order`, or the latest one after some seconds.
+pub async fn status_after(
+    runtime: &Runtime,
+    connection: &RpcClient,
+    order: &Order,
+) -> Result<Option<Status>, ClientError> {
+    for _ in 1..LOOKS_MAX {
+        runtime.sleep(POLL_INTERVAL).await;
+        let latest = status(connection).await?;
+        if latest.as_ref().is_none_or(|status| shows(status, order)) {
+            return Ok(latest);
+        }
+    }
+    status(connection).await
+}
+
+fn shows(status: &Status, order: &Order) -> bool {
+    let mut problems = status.problems.iter();
+    match order {
+        Order::Apply(words) => {
+            !status.is_paused()
+                && problems.all(|problem| {
+                    problem.is_approved || problem.planned == 0 || !words.contains(&problem.id)
+                })
+        }
+        Order::Pause => status.is_paused(),
+        Order::Resume => !status.is_paused(),
+        Order::Cancel => status.is_paused() && problems.all(|problem| problem.moving == 0),
+    }
 }
 
 fn change(key: &'static str, value: Option<&str>) -> AlterableConfig {

@@ -128,11 +128,16 @@ impl Attendance {
             .fold(self.began, Instant::max)
     }
 
-    /// The broker's usage, unless it is outdated.
+    /// The broker's latest usage.
     pub(crate) fn usage(&self, id: NodeId) -> Option<&Usage> {
-        let heard = self.brokers.get(&id)?;
-        let (_, usage) = heard.usage.as_ref()?;
-        (heard.unanswered <= UNANSWERED_MAX).then_some(usage)
+        let (_, usage) = self.brokers.get(&id)?.usage.as_ref()?;
+        Some(usage)
+    }
+
+    /// Whether the broker has reported its usage, and no longer does. It may have no room by now.
+    pub(crate) fn is_outdated(&self, id: NodeId) -> bool {
+        let heard = self.brokers.get(&id);
+        heard.is_some_and(|heard| heard.usage.is_some() && heard.unanswered > UNANSWERED_MAX)
     }
 
     /// Whether the first usage of a serving broker may still come.

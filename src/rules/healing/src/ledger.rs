@@ -1,8 +1,9 @@
 //! Which moves are healing's own, and which repairs it has begun.
 //!
 //! The ledger is the value of a dynamic setting of all brokers, because every Kafka can store and
-//! ignore that. It is a list of words: `absent:3` for a repair, and `absent:3/TOPIC_ID/7/1,2,4` for
-//! the move of partition 7 to three brokers. If the ledger is lost, its moves end like a person's.
+//! ignore that. It is a list of words: `disk:2` for a repair, `absent:3@81` for the replacement of a
+//! broker with that epoch, and `disk:2/TOPIC_ID/7/1,3,4` for the move of partition 7 to three brokers.
+//! If the ledger is lost, its moves end like a person's.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -32,7 +33,7 @@ impl Ledger {
 
         let mut ledger = Ledger::default();
         for word in text.into_iter().flat_map(|text| text.split(' ')) {
-            ledger.unfinished.extend(Cause::parse(word));
+            ledger.unfinished.extend(parse_repair(image, word));
             ledger.moves.extend(parse_move(word));
         }
         ledger
@@ -49,8 +50,12 @@ impl Ledger {
         ledger
     }
 
-    pub(crate) fn to_text(&self) -> String {
-        let mut words = Vec::from_iter(self.unfinished.iter().map(Cause::to_string));
+    pub(crate) fn to_text(&self, image: &Image) -> String {
+        let mut words = Vec::from_iter(
+            self.unfinished
+                .iter()
+                .map(|cause| repair_word(image, *cause)),
+        );
         for (id, own) in &self.moves {
             let to = Vec::from_iter(own.to.iter().map(NodeId::to_string)).join(",");
             words.push(format!(
@@ -60,6 +65,21 @@ impl Ledger {
         }
         words.join(" ")
     }
+}
+
+fn repair_word(image: &Image, cause: Cause) -> String {
+    if let Cause::Absent(id) = cause
+        && let Some(broker) = image.broker(id)
+    {
+        return format!("{cause}@{}", broker.epoch);
+    }
+    cause.to_string()
+}
+
+/// A broker with another epoch has been back, perhaps under a controller that keeps no ledger.
+fn parse_repair(image: &Image, word: &str) -> Option<Cause> {
+    let cause = Cause::parse(word.split('@').next()?)?;
+    (repair_word(image, cause) == word).then_some(cause)
 }
 
 fn parse_move(word: &str) -> Option<(TopicIdPartition, OwnMove)> {

@@ -14,6 +14,7 @@
 mod attendance;
 mod events;
 mod ledger;
+mod progress;
 mod round;
 mod status;
 mod step;

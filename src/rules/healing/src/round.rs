@@ -12,7 +12,8 @@ use milena_types::{Instant, NodeId};
 
 use crate::events::event;
 use crate::ledger::{Ledger, OwnMove, origin, without};
-use crate::status::{MoveStatus, Problem, Status};
+use crate::progress::{Progress, STALL};
+use crate::status::{MoveStatus, Problem, Status, known_away};
 use crate::step::{Change, Step};
 use crate::survey::{Survey, View, is_cordoned};
 use crate::wording::{self, numbered, span};
@@ -39,6 +40,7 @@ const INTERVAL_MOVING: Duration = Duration::from_secs(4);
 #[derive(Default, Debug)]
 pub struct Healer {
     foreign_move_at: Option<Instant>,
+    progress: Progress,
     sick_since: BTreeMap<NodeId, Instant>,
     /// What the history has been told about the present problems.
     told: BTreeSet<(Subject, String)>,
@@ -84,6 +86,7 @@ impl Healer {
 
         let survey = Survey::new(view, &config, &ledger);
         self.update_timers(view, &survey);
+        self.progress.update(&survey, &ledger, view.now);
         let plan = if is_on {
             plan_healing(&survey.brokers, &survey.partitions, &survey.condition)
         } else {
@@ -162,6 +165,7 @@ impl Situation<'_> {
                 .expect("each move has its problem");
             problem.moving += 1;
             problem.bytes = problem.bytes.saturating_add(shown.bytes - copied);
+            self.note_stall(state, problem);
             round.status.moves.push(shown);
 
             if let Some(reason) = self.reason_to_cancel(state) {
@@ -183,8 +187,13 @@ impl Situation<'_> {
             round.status.problems.push(problem);
         }
 
-        // A new controller knows no disks yet. It must not take their repairs for complete.
-        if self.awaits_usage() {
+        round
+            .status
+            .problems
+            .extend(wording::beyond_repair(&self.survey, &self.plan));
+
+        // A repair is not complete merely because nothing can be planned for it just now.
+        if self.awaits_usage() || self.is_restarting() {
             for cause in self
                 .approved()
                 .chain(self.ledger.unfinished.iter().copied())
@@ -195,9 +204,9 @@ impl Situation<'_> {
             }
         }
 
-        let unmeasured = self
-            .serving()
-            .filter(|id| self.survey.fullest_disk(*id).is_none());
+        let unmeasured = self.serving().filter(|id| {
+            self.survey.fullest_disk(*id).is_none() || self.view.attendance.is_outdated(*id)
+        });
         round.status.unmeasured = unmeasured.map(NodeId::get).collect();
 
         let longest = if load.replicas > 0 {
@@ -215,6 +224,8 @@ impl Situation<'_> {
             causes.retain(|cause| matches!(cause, Cause::Absent(_)));
         }
         causes.extend(self.plan.moves.keys());
+        let is_full = |id: &NodeId| self.survey.fullest_disk(*id) > Some(self.config.disk_percent);
+        causes.extend(self.serving().filter(is_full).map(Cause::FullDisk));
         causes.extend(self.ledger.moves.values().map(|own| own.cause));
         causes.extend(self.survey.away.keys().copied().map(Cause::Absent));
 
@@ -231,6 +242,26 @@ impl Situation<'_> {
             problems.insert(cause, problem);
         }
         problems
+    }
+
+    /// The progress at a running broker that reports no sizes is unknown.
+    fn note_stall(&self, state: &Partition, problem: &mut Problem) {
+        for &id in &state.adding {
+            let is_known = !self.view.image.is_active(id) || self.survey.fullest_disk(id).is_some();
+            if !is_known || !self.healer.progress.stands_still(id, self.view.now) {
+                continue;
+            }
+
+            let obstacle = format!(
+                "the moves to broker {id} have come no nearer to their end in {}: check that it \
+                 reaches their leaders, and that the throttle is above the rate of writes",
+                span(STALL)
+            );
+            problem.is_stalled = true;
+            if !problem.obstacles.contains(&obstacle) {
+                problem.obstacles.push(obstacle);
+            }
+        }
     }
 
     /// Counts and shows the planned moves of `cause`, and starts as many as may start.
@@ -286,7 +317,10 @@ impl Situation<'_> {
             ));
         }
         if !self.plan.moves.contains_key(&cause) {
-            return None;
+            let is_being_freed =
+                matches!(cause, Cause::FullDisk(_)) && !self.plan.without_room.contains(&cause);
+            return is_being_freed
+                .then(|| "moves in progress and deletions should free enough".to_owned());
         }
         if config.hold != HealingHold::None {
             return Some("healing is paused".to_owned());
@@ -300,7 +334,7 @@ impl Situation<'_> {
         }
 
         // An approval covers the brokers that were away when it was given, and no further one.
-        let is_covered = |id: &NodeId| self.is_approved(Cause::Absent(*id));
+        let is_covered = |id: &NodeId| config.approved.contains(&known_away(*id));
         if survey.away.len() > 1 && !(is_approved && survey.away.keys().all(is_covered)) {
             return Some(format!(
                 "{} are away, and their copies could fill the others, so a person must apply the plan",
@@ -383,11 +417,11 @@ impl Situation<'_> {
             step.unfinished.insert(cause);
         }
         if self.is_approved(cause) {
-            step.approved.insert(cause);
+            step.approved.insert(cause.to_string());
 
-            let away = self.survey.away.keys().copied().map(Cause::Absent);
+            let away = self.survey.away.keys().copied().map(known_away);
             step.approved
-                .extend(away.filter(|away| self.is_approved(*away)));
+                .extend(away.filter(|word| self.config.approved.contains(word)));
         }
     }
 
@@ -411,7 +445,9 @@ impl Situation<'_> {
 
         let cause = wording::cause(cause);
         for subject in subjects {
-            if let Some(reason) = &problem.waits {
+            if let Some(reason) = &problem.waits
+                && problem.planned > 0
+            {
                 let text =
                     format!("{cause}; milena cluster heal shows a plan, which waits: {reason}");
                 round.events.push(event(subject.clone(), text));
@@ -458,6 +494,19 @@ impl Situation<'_> {
             .brokers()
             .filter(|broker| broker.is_active());
         serving.map(|broker| broker.id)
+    }
+
+    /// Whether a broker may still return, or has just returned and replicas are catching up.
+    fn is_restarting(&self) -> bool {
+        let condition = &self.survey.condition;
+        let has_just_started =
+            self.view.now.since(self.view.attendance.last_start()) < self.config.absence;
+
+        self.survey
+            .away
+            .keys()
+            .any(|id| !condition.absent.contains(id))
+            || (has_just_started && !condition.lagging.is_empty())
     }
 
     fn awaits_usage(&self) -> bool {

@@ -1,6 +1,8 @@
 //! What healing plans and does, as the active controller tells its clients.
 
 use milena_config::{HealingHold, HealingMode};
+use milena_maintenance::Cause;
+use milena_types::NodeId;
 use serde::{Deserialize, Serialize};
 
 /// The result of the latest round.
@@ -25,7 +27,7 @@ pub struct Status {
 #[serde(default)]
 #[non_exhaustive]
 pub struct Problem {
-    /// `absent:3`, `disk:2`, `racks` or `new:6`.
+    /// `absent:3`, `disk:2`, `racks` or `new:6`; without moves also `sick:4` or `no-rack`.
     pub id: String,
     /// What is wrong.
     pub reason: String,
@@ -37,6 +39,8 @@ pub struct Problem {
     pub bytes: u64,
     /// Whether a person has approved the repair.
     pub is_approved: bool,
+    /// Whether some of its moves stand still.
+    pub is_stalled: bool,
     /// Why no move starts.
     pub waits: Option<String>,
     /// Why the moves will not end the problem.
@@ -91,6 +95,25 @@ impl Status {
         self.hold != HealingHold::None.name()
     }
 
+    /// The words for `milena.healing.approved` with which a person approves this plan; none if no
+    /// move is planned. They name the problems that have moves, and the brokers that are away.
+    pub fn approvals(&self) -> Vec<String> {
+        if self.problems.iter().all(|problem| problem.planned == 0) {
+            return Vec::new();
+        }
+
+        let mut words = Vec::new();
+        for problem in &self.problems {
+            if problem.planned + problem.moving > 0 {
+                words.push(problem.id.clone());
+            }
+            if let Some(Cause::Absent(id)) = Cause::parse(&problem.id) {
+                words.push(known_away(id));
+            }
+        }
+        words
+    }
+
     /// The items of an answer.
     pub fn into_items(mut self) -> Vec<StatusItem> {
         let problems = std::mem::take(&mut self.problems);
@@ -115,4 +138,10 @@ impl Status {
         }
         status
     }
+}
+
+/// The word of an approval which says that the person knew that a broker was away. It does not let
+/// healing replace that broker.
+pub(crate) fn known_away(id: NodeId) -> String {
+    format!("away:{id}")
 }

@@ -33,7 +33,7 @@ pub struct Step {
     pub(crate) changes: BTreeMap<TopicIdPartition, (PartitionEpoch, Change)>,
     /// The repairs and the approvals that remain.
     pub(crate) unfinished: BTreeSet<Cause>,
-    pub(crate) approved: BTreeSet<Cause>,
+    pub(crate) approved: BTreeSet<String>,
 }
 
 #[derive(Clone, Debug)]
@@ -111,7 +111,7 @@ impl Step {
 
         let image = metadata.image();
         let cluster = ConfigResource::cluster();
-        let approved = Vec::from_iter(self.approved.iter().map(Cause::to_string)).join(",");
+        let approved = Vec::from_iter(self.approved).join(",");
         let moves = ledger
             .moves
             .iter()
@@ -132,7 +132,7 @@ impl Step {
             image,
             &cluster,
             ledger::KEY,
-            &ledger.to_text(),
+            &ledger.to_text(image),
         ));
         records.extend(reassignments);
         (records, events)

@@ -38,6 +38,8 @@ pub(crate) struct Survey<'a> {
     pub states: Vec<(TopicIdPartition, &'a Partition)>,
     /// The brokers that have replicas and do not serve.
     pub away: BTreeMap<NodeId, Away>,
+    /// For serving brokers, the number of replicas that are offline or kept out of their ISRs.
+    pub out_of_service: BTreeMap<NodeId, usize>,
     /// The number of moves in progress that are not healing's.
     pub foreign_moves: usize,
     /// The sizes of the replicas that moves are adding, by partition.
@@ -67,12 +69,14 @@ impl<'a> Survey<'a> {
         for broker in view.image.brokers() {
             survey.brokers.push(Broker {
                 id: broker.id,
-                is_open: may_receive(&view.image, broker.id) && !view.sick.contains(&broker.id),
+                is_open: may_receive(&view.image, broker.id)
+                    && !view.sick.contains(&broker.id)
+                    && !view.attendance.is_outdated(broker.id),
                 rack: broker.rack.clone(),
             });
         }
 
-        survey.add_partitions(&view.image, ledger);
+        survey.add_partitions(view, ledger);
         survey.find_absent(view, config, ledger);
         survey.add_disks(view);
         survey
@@ -95,8 +99,8 @@ impl<'a> Survey<'a> {
             .max()
     }
 
-    fn add_partitions(&mut self, image: &'a Image, ledger: &Ledger) {
-        for topic in image.topics() {
+    fn add_partitions(&mut self, view: &'a View, ledger: &Ledger) {
+        for topic in view.image.topics() {
             self.firsts.insert(topic.id, self.partitions.len());
 
             for (&index, state) in &topic.partitions {
@@ -107,7 +111,7 @@ impl<'a> Survey<'a> {
                 let is_foreign = state.is_reassigning() && !ledger.moves.contains_key(&id);
                 self.foreign_moves += usize::from(is_foreign);
                 if state.leader.is_none() || state.isr.len() < state.replicas.len() {
-                    self.add_lagging(image, state, is_foreign);
+                    self.add_lagging(view, state, is_foreign);
                 }
 
                 self.states.push((id, state));
@@ -125,10 +129,17 @@ impl<'a> Survey<'a> {
     }
 
     /// Notes which replicas the next partition misses.
-    fn add_lagging(&mut self, image: &Image, state: &Partition, is_foreign: bool) {
+    fn add_lagging(&mut self, view: &View, state: &Partition, is_foreign: bool) {
+        let image = &view.image;
         let mut lagging = state.replicas.clone();
         lagging.retain(|id| !state.isr.contains(id) || !image.is_active(*id));
 
+        for &id in state.replicas.iter().filter(|id| image.is_active(**id)) {
+            let is_kept_out = view.sick.contains(&id) && lagging.contains(&id);
+            if is_kept_out || !image.has_online_directory(state, id) {
+                *self.out_of_service.entry(id).or_default() += 1;
+            }
+        }
         for &id in lagging.iter().filter(|id| !image.is_active(**id)) {
             let away = self.away.entry(id).or_default();
             if !state.adding.contains(&id) {

@@ -89,9 +89,15 @@ pub(crate) fn rate_records(image: &Image, moves: &[PlannedMove], rate: u64) -> V
             }
 
             let is_needed = busy.contains(&id) && !image.cluster_overrides().contains_key(key);
-            let wanted = if is_needed { rate.as_str() } else { "" };
-            records.extend(set(image, &resource, note, wanted));
-            records.extend(set(image, &resource, key, wanted));
+
+            // In this order, a decision that is cut short leaves no new rate without its note.
+            if is_needed {
+                records.extend(set(image, &resource, note, &rate));
+                records.extend(set(image, &resource, key, &rate));
+            } else {
+                records.extend(set(image, &resource, key, ""));
+                records.extend(set(image, &resource, note, ""));
+            }
         }
     }
     records

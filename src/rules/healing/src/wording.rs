@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use milena_maintenance::{Cause, HealingPlan};
 
+use crate::status::Problem;
 use crate::survey::Survey;
 
 /// The most numbers that a sentence names.
@@ -63,6 +64,37 @@ pub(crate) fn obstacles(of: Cause, survey: &Survey<'_>, plan: &HealingPlan) -> V
         }
     }
     obstacles
+}
+
+/// The problems for which healing has no kind of move.
+pub(crate) fn beyond_repair(survey: &Survey<'_>, plan: &HealingPlan) -> Vec<Problem> {
+    let mut problems = Vec::new();
+    for (id, replicas) in &survey.out_of_service {
+        problems.push(Problem {
+            id: format!("sick:{id}"),
+            reason: format!(
+                "broker {id} runs, with {} out of service",
+                count(*replicas, "replica")
+            ),
+            obstacles: vec![format!(
+                "repair or drain it: see milena explain broker {id}"
+            )],
+            ..Problem::default()
+        });
+    }
+
+    if !plan.without_rack.is_empty() {
+        problems.push(Problem {
+            id: "no-rack".to_owned(),
+            reason: format!(
+                "broker.rack is missing on {}",
+                numbered("broker", &plan.without_rack)
+            ),
+            obstacles: vec!["racks are repaired only if all brokers have one".to_owned()],
+            ..Problem::default()
+        });
+    }
+    problems
 }
 
 fn lack_of_room(of: Cause, survey: &Survey<'_>) -> String {

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use milena_config::{GroupConfig, Settings};
+use milena_config::{GroupConfig, HealingConfig, Settings};
 use milena_security::acl::{Access, CLUSTER_NAME, Operation, ResourceType};
 use milena_types::ErrorCode;
 use milena_wire::ApiKey;
@@ -82,6 +82,23 @@ pub fn check_config(
         _ => access.check(operation, ResourceType::Cluster, CLUSTER_NAME),
     };
     checked.map_err(denied)
+}
+
+/// Checks a change of brokers' settings from `before` to `after`. The keys of healing start and
+/// cancel reassignments, so they need the permission for those.
+pub(crate) fn check_healing_change(
+    access: &Access,
+    before: &BTreeMap<String, String>,
+    after: &BTreeMap<String, String>,
+) -> Result<(), ApiError> {
+    let keys = before.keys().chain(after.keys());
+    let mut changed = keys.filter(|key| before.get(*key) != after.get(*key));
+    if changed.any(|key| {
+        key.starts_with(HealingConfig::PREFIX) || key.starts_with("milena.throttle.healing.")
+    }) {
+        access.check_cluster(Operation::Alter).map_err(denied)?;
+    }
+    Ok(())
 }
 
 /// Checks a change of a group's settings from `before` to `after`. Brokers write dead letters, and

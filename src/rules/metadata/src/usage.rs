@@ -23,7 +23,7 @@ pub struct DiskUsage {
     pub total: u64,
     /// What the broker can still write there.
     pub free: u64,
-    /// The size of the deleted logs that wait for `file.delete.delay.ms`.
+    /// The size of the deleted logs and segments that wait for `file.delete.delay.ms`.
     pub deleted: u64,
     /// Whether it gets no new replicas.
     pub is_cordoned: bool,

@@ -4,9 +4,8 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use milena_log::names::{is_deleted_dir, join};
 use milena_metadata::{DiskUsage, Usage};
-use milena_runtime::{Disk, Lane, Open, Runtime, Shared};
+use milena_runtime::{Lane, Runtime, Shared};
 use milena_types::{DirectoryId, TopicIdPartition};
 
 use crate::log_directories::LogDirectories;
@@ -89,7 +88,7 @@ impl UsageReports {
                 }
             }
 
-            let deleted = deleted_bytes(directory.disk().as_ref()).await;
+            let deleted = directory.points().deletion_queue().bytes().await;
             let space = directory.disk().space().await.ok()?;
             disks.push(DiskUsage {
                 total: space.total,
@@ -125,24 +124,4 @@ impl UsageReports {
         replicas.truncate(Usage::REPLICAS_MAX);
         replicas
     }
-}
-
-/// The size of the deleted logs on `disk`. Their files can be removed at any moment, so an error
-/// means nothing here.
-async fn deleted_bytes(disk: &dyn Disk) -> u64 {
-    let mut bytes = 0;
-    for log in disk.list("").await.unwrap_or_default() {
-        if !is_deleted_dir(&log.name) {
-            continue;
-        }
-
-        for entry in disk.list(&log.name).await.unwrap_or_default() {
-            if entry.name.ends_with(".log")
-                && let Ok(file) = disk.open(&join(&log.name, &entry.name), Open::Read).await
-            {
-                bytes += file.len().await.unwrap_or(0);
-            }
-        }
-    }
-    bytes
 }

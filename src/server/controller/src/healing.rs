@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use milena_config::Settings;
-use milena_healing::{Healer, Problem, Status};
+use milena_healing::{Healer, Status};
 use milena_metrics::{Metric, Report};
-use milena_runtime::sync::{mpsc, oneshot};
+use milena_runtime::sync::oneshot;
 use milena_runtime::{Lane, Runtime, Shared, select};
 use milena_types::LeaderEpoch;
 
@@ -22,8 +22,6 @@ const BLOCKED: Metric = Metric::gauge(
     "The problems that healing cannot repair, on the active controller.",
 );
 
-/// The most clients that wait for the same round.
-const QUESTIONS_MAX: usize = 64;
 /// The shortest rest after a round.
 const REST_MIN: Duration = Duration::from_millis(250);
 /// The longest one. A round can take any time in a process that is paused.
@@ -33,8 +31,8 @@ const REST_FACTOR: u32 = 4;
 
 /// The healing of this node's controller.
 pub(crate) struct Healing {
-    questions: mpsc::Sender<oneshot::Sender<Status>>,
-    problems: Shared<Vec<Problem>>,
+    /// The result of the latest round, while this node is the active controller.
+    status: Shared<Option<Status>>,
 }
 
 impl Healing {
@@ -44,32 +42,28 @@ impl Healing {
         controller: &Controller,
         settings: &Settings,
     ) -> Healing {
-        let (questions, asked) = mpsc::channel(QUESTIONS_MAX);
-        let problems = runtime.shared(Vec::new());
+        let status = runtime.shared(None);
         let rounds = Rounds {
             runtime: runtime.clone(),
             controller: controller.clone(),
             settings: Arc::new(settings.clone()),
-            problems: problems.clone(),
+            status: status.clone(),
             healer: None,
             interval: None,
         };
-        runtime.spawn(Lane::Control, "healing", rounds.run(asked));
-        Healing {
-            questions,
-            problems,
-        }
+        runtime.spawn(Lane::Control, "healing", rounds.run());
+        Healing { status }
     }
 
-    /// The result of a round that begins after this call. `None` if this node cannot have one now.
-    pub(crate) async fn status(&self) -> Option<Status> {
-        let (answer, answered) = oneshot::channel();
-        self.questions.send(answer).await.ok()?;
-        answered.await.ok()
+    /// The result of the latest round. A client must not wait for the next one: the other requests
+    /// of its broker would wait behind it.
+    pub(crate) fn status(&self) -> Option<Status> {
+        self.status.with_now(|status| status.clone())
     }
 
     pub(crate) fn report_metrics(&self, report: &mut Report) {
-        self.problems.with_now(|problems| {
+        self.status.with_now(|status| {
+            let problems = Vec::from_iter(status.iter().flat_map(|status| &status.problems));
             let planned: usize = problems.iter().map(|problem| problem.planned).sum();
             let moving: usize = problems.iter().map(|problem| problem.moving).sum();
             let blocked = problems
@@ -87,7 +81,7 @@ struct Rounds {
     runtime: Runtime,
     controller: Controller,
     settings: Arc<Settings>,
-    problems: Shared<Vec<Problem>>,
+    status: Shared<Option<Status>>,
     /// The core, and the epoch whose rounds it remembers.
     healer: Option<(LeaderEpoch, Healer)>,
     /// The time until the next round, if nothing asks for one.
@@ -95,34 +89,27 @@ struct Rounds {
 }
 
 impl Rounds {
-    async fn run(mut self, mut asked: mpsc::Receiver<oneshot::Sender<Status>>) {
+    async fn run(mut self) {
         loop {
             let timer = match self.interval.take() {
                 Some(interval) => self.runtime.sleep(interval),
                 None => Box::pin(std::future::pending()),
             };
-            let mut waiting = Vec::new();
             select! {
-                count = asked.recv_many(&mut waiting, QUESTIONS_MAX) => {
-                    if count == 0 {
-                        return;
-                    }
-                }
+                () = self.controller.calls.closed() => return,
                 () = self.controller.round_due.notified() => {}
                 () = timer => {}
             }
 
             let began = self.runtime.clock.now();
             let Some(status) = self.round().await else {
-                self.problems.with_now(Vec::clear);
+                // An active controller gives no view during a metadata transaction.
+                if self.controller.metrics.active.get() == 0 {
+                    self.status.with_now(|latest| *latest = None);
+                }
                 continue;
             };
-            for answer in waiting {
-                // The client may have stopped waiting.
-                let _ = answer.send(status.clone());
-            }
-            self.problems
-                .with_now(|problems| *problems = status.problems);
+            self.status.with_now(|latest| *latest = Some(status));
 
             let rest = self.runtime.clock.now().since(began) * REST_FACTOR;
             self.runtime.sleep(rest.clamp(REST_MIN, REST_MAX)).await;

@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
-use milena_history::{History, NodeMetrics};
+use milena_history::{History, NodeMetrics, Question};
 use milena_metadata::{
     ApiError, CommittedReply, Reply as Decided, Request as Decision, Requester, alter_loggers,
 };
@@ -216,10 +216,12 @@ impl ControllerService {
                     &access,
                     &question,
                 );
-                let reply = Reply::of(&request, &response.await);
+                let reply = Reply::of(&request, &response);
 
-                // Only the active controller knows the reasons of its decisions.
-                return if self.leads() {
+                // Only the active controller knows the reasons of its decisions. Before its first
+                // round of healing, the broker should ask again too.
+                let is_early = response == Question::refusal(ErrorCode::NotController, None);
+                return if self.leads() && !is_early {
                     Outcome::Reply(reply)
                 } else {
                     Outcome::NotController(reply)

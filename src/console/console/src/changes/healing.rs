@@ -13,26 +13,28 @@ use crate::error::{Error, Result};
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Apply {
-    /// The problems that the preview has shown. One that has come up since is not approved.
-    problems: Option<Vec<String>>,
+    /// What the preview has shown. A problem that has come up since is not approved.
+    approvals: Option<Vec<String>>,
 }
 
 pub async fn apply(call: &Call<'_>, body: Apply, applies: bool) -> Result<Report> {
     let mut status = status_for_change(call).await?;
-    if let Some(shown) = &body.problems {
-        status
-            .problems
-            .retain(|problem| shown.contains(&problem.id));
+    let mut approvals = status.approvals();
+    if let Some(shown) = &body.approvals {
+        approvals.retain(|word| shown.contains(word));
     }
 
-    let ids = healing::approvable(&status);
+    status
+        .problems
+        .retain(|problem| approvals.contains(&problem.id));
+    let ids = Vec::from_iter(status.problems.iter().map(|problem| problem.id.clone()));
     if ids.is_empty() {
         return Err(Error::invalid("No move is planned."));
     }
 
     let planned = moves(&status, |problem| problem.planned);
     let mut report = Report::new(format!("Repair {} with {planned}.", ids.join(", ")));
-    report.pin("problems", json!(ids));
+    report.pin("approvals", json!(approvals));
     report.warn("The controller plans again as sizes change, so it may choose other moves for these problems.");
     if status.is_paused() {
         report.warn("This also ends the pause.");
@@ -42,7 +44,7 @@ pub async fn apply(call: &Call<'_>, body: Apply, applies: bool) -> Result<Report
             add_row(&mut report, shown, &shown.from, &shown.to);
         }
     }
-    finish(call, Order::Apply(ids), report, applies).await
+    finish(call, Order::Apply(approvals), report, applies).await
 }
 
 pub async fn pause(call: &Call<'_>, applies: bool) -> Result<Report> {
@@ -78,14 +80,21 @@ pub async fn cancel(call: &Call<'_>, applies: bool) -> Result<Report> {
 async fn status_for_change(call: &Call<'_>) -> Result<Status> {
     call.require_own_rights()?;
     call.caller
-        .require(&[Need::cluster(Operation::AlterConfigs)])
+        .require(&[
+            Need::cluster(Operation::Alter),
+            Need::cluster(Operation::AlterConfigs),
+        ])
         .await?;
     api::healing::status(call).await
 }
 
 async fn finish(call: &Call<'_>, order: Order, report: Report, applies: bool) -> Result<Report> {
     if applies {
-        healing::give(&call.connection().await?, &order).await?;
+        let connection = call.connection().await?;
+        healing::give(&connection, &order).await?;
+
+        // The page loads the status next, and reports by itself if that fails.
+        _ = healing::status_after(call.client().runtime(), &connection, &order).await;
     }
     Ok(report)
 }

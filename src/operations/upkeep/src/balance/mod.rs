@@ -14,7 +14,7 @@ pub use self::watcher::{Progress, Proposal, Watcher};
 use crate::brokers::{self, Brokers};
 use crate::moves::{self, led_by_others, placed, reassignments, settled};
 use crate::operator::{Operator, Problem};
-use crate::throttle;
+use crate::{healing, throttle};
 
 /// The bytes per second if neither `--throttle` nor the cluster has a rate.
 const DEFAULT_RATE: u64 = 50_000_000;
@@ -95,12 +95,19 @@ pub fn run<'a>(
     })
 }
 
-/// Cancels the moves in progress, except those of a drain, and removes their throttle. Returns their
-/// number.
+/// Cancels the moves in progress, except those of a drain or of healing, and removes their throttle.
+/// Returns their number.
 pub async fn cancel(client: &Client, operator: &dyn Operator) -> Result<usize, Problem> {
     let is_throttle_in_use = throttle::is_in_use(client).await?;
     let brokers = brokers::survey(client).await?;
-    let under_way = reassignments(client).await?;
+    let mut under_way = reassignments(client).await?;
+
+    // Healing would start its moves again, with empty copies.
+    let of_healing = moves_of_healing(client).await.unwrap_or_default();
+    if !of_healing.is_empty() {
+        under_way.retain(|begun| !of_healing.contains(&begun.partition.to_string()));
+        operator.warn("the moves of healing go on: milena cluster heal --cancel cancels those");
+    }
     let cancelled = cancel_moves(client, &brokers, &under_way).await?;
 
     if is_throttle_in_use {
@@ -109,6 +116,19 @@ pub async fn cancel(client: &Client, operator: &dyn Operator) -> Result<usize, P
         throttle::remove_leftovers(client).await?;
     }
     Ok(cancelled)
+}
+
+/// The names of the partitions that healing is moving. `None` if the controller does not tell.
+async fn moves_of_healing(client: &Client) -> Option<Vec<String>> {
+    let connection = client.any_connection().await.ok()?;
+    let status = healing::status(&connection).await.ok()??;
+
+    let begun = status.moves.iter().filter(|shown| shown.copied.is_some());
+    Some(
+        begun
+            .map(|shown| format!("{}-{}", shown.topic, shown.partition))
+            .collect(),
+    )
 }
 
 /// Removes the throttle of an interrupted run. Returns the rate to set; `None` if a user has set

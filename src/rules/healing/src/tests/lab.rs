@@ -24,6 +24,7 @@ use milena_wire::messages::broker_registration_request::{
 use milena_wire::messages::create_topics_request::{
     CreatableReplicaAssignment, CreatableTopic, CreateTopicsRequest,
 };
+use milena_wire::messages::partition_change_record::PartitionChangeRecord;
 use milena_wire::metadata_record::MetadataRecord;
 
 use crate::ledger::target;
@@ -44,6 +45,9 @@ pub struct Lab {
     pub running: BTreeSet<i32>,
     /// The brokers that report no usage.
     pub kafka: BTreeSet<i32>,
+    pub sick: BTreeSet<NodeId>,
+    /// How much of the other files on each disk is about to be deleted, in replicas.
+    pub deleted: u64,
     /// The size of each disk, and of the other files on some, in replicas.
     pub disk_size: u64,
     pub other_files: BTreeMap<i32, u64>,
@@ -56,7 +60,7 @@ pub struct Lab {
 }
 
 impl Lab {
-    /// Brokers from 1 in the racks that the letters name, which may stay away for 30 s.
+    /// Brokers from 1 in the racks that the letters name, or with `-` in none. They may stay away for 30 s.
     pub fn new(mode: &str, racks: &str) -> Lab {
         let now = Now {
             monotonic: Instant(1),
@@ -70,6 +74,8 @@ impl Lab {
             now,
             running: BTreeSet::new(),
             kafka: BTreeSet::new(),
+            sick: BTreeSet::new(),
+            deleted: 0,
             disk_size: 100,
             other_files: BTreeMap::new(),
             copies: true,
@@ -115,7 +121,7 @@ impl Lab {
             incarnation_id: Uuid::from_entropy(9, id as u64),
             listeners: vec![listener],
             features: features.collect(),
-            rack: Some(Str::from(rack.to_string())),
+            rack: (rack != '-').then(|| Str::from(rack.to_string())),
             log_dirs: vec![Uuid::from_entropy(7, id as u64)],
             ..Default::default()
         }));
@@ -174,6 +180,17 @@ impl Lab {
                 ..Default::default()
             },
         ));
+    }
+
+    /// Makes `broker` the leader and the whole ISR of partition 0.
+    pub fn leave_alone_in_sync(&mut self, broker: i32) {
+        let change = PartitionChangeRecord {
+            topic_id: self.image().topic(TOPIC).unwrap().id,
+            leader: broker,
+            isr: Some(vec![broker]),
+            ..Default::default()
+        };
+        self.apply(&[MetadataRecord::PartitionChange(change)]);
     }
 
     pub fn partitions(&self) -> impl Iterator<Item = &Partition> {
@@ -238,7 +255,7 @@ impl Lab {
         let view = View {
             image: self.image().clone(),
             attendance: self.attendance.clone(),
-            sick: BTreeSet::new(),
+            sick: self.sick.clone(),
             now: self.now.monotonic,
         };
         self.healer.round(&view, &Default::default())
@@ -266,6 +283,7 @@ impl Lab {
             let disk = DiskUsage {
                 total: self.disk_size * REPLICA_BYTES,
                 free: free * REPLICA_BYTES,
+                deleted: self.deleted * REPLICA_BYTES,
                 ..Default::default()
             };
             disks.insert(*id, disk);

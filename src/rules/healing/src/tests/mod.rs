@@ -82,7 +82,7 @@ fn if_several_brokers_are_away_a_person_must_accept_each() {
     lab.run(5);
     assert_eq!(lab.written, 0);
 
-    lab.set("milena.healing.approved", "absent:1,absent:2");
+    lab.set("milena.healing.approved", &lab.status.approvals().join(","));
     lab.run(1);
     assert_eq!(lab.targets(), [[4, 5, 3]]);
 }
@@ -105,7 +105,7 @@ fn a_move_that_a_person_begins_or_changes_is_left_alone() {
     assert!(
         lab.leftovers()
             .iter()
-            .all(|left| left.ends_with("ledger=absent:1"))
+            .all(|left| left.contains("ledger=absent:1@"))
     );
 }
 
@@ -125,14 +125,100 @@ fn a_pause_overtakes_a_round() {
 }
 
 #[test]
-fn a_move_whose_target_dies_gets_another() {
-    let mut lab = after_death("act", "aaaaa", &[[1, 2, 3]]);
-    lab.run(30);
-    assert_eq!(lab.targets(), [[4, 2, 3]]);
+fn a_move_whose_target_dies_is_cordoned_stays_sick_or_fills_gets_another() {
+    let troubles: [fn(&mut Lab); 4] = [
+        |lab| lab.running.retain(|id| *id != 4),
+        |lab| lab.set_for(&ConfigResource::broker(NodeId(4)), "cordoned.log.dirs", "*"),
+        |lab| lab.sick.extend([NodeId(4)]),
+        |lab| lab.other_files.extend([(4, 95)]),
+    ];
+    for (number, trouble) in troubles.into_iter().enumerate() {
+        let mut lab = after_death("act", "aaaaa", &[[1, 2, 3]]);
+        lab.run(30);
+        assert_eq!(lab.targets(), [[4, 2, 3]]);
 
-    lab.running.remove(&4);
+        trouble(&mut lab);
+        lab.run(33);
+        assert_eq!(
+            [1, 4, 5].map(|id| lab.count_on(id)),
+            [0, 0, 1],
+            "trouble {number}"
+        );
+    }
+}
+
+#[test]
+fn a_move_is_not_cancelled_if_only_its_new_replica_has_all_records() {
+    let mut lab = after_death("act", "aaaa", &[[1, 2, 3]]);
+    lab.run(30);
+    lab.set("unclean.leader.election.enable", "true");
+    lab.leave_alone_in_sync(4);
+
+    lab.set("milena.healing.hold", "cancel");
+    lab.run(2);
+    assert_eq!(lab.targets(), [[4, 2, 3]]);
+}
+
+#[test]
+fn moves_that_stand_still_and_replicas_that_stay_sick_are_reported() {
+    let mut lab = after_death("act", "aaaa", &[[1, 2, 3]]);
+    lab.run(85);
+    assert!(!lab.status.problems[0].is_stalled);
+    lab.run(10);
+    assert!(lab.status.problems[0].is_stalled);
+
+    lab.sick.insert(NodeId(4));
+    lab.run(1);
+    assert_eq!(lab.status.problems[1].id, "sick:4");
+}
+
+#[test]
+fn a_broker_that_no_longer_reports_gets_nothing() {
+    let mut lab = after_death("act", "aaaa", &[[1, 2, 3]]);
+    lab.kafka.insert(4);
+    lab.run(40);
+    assert_eq!((lab.written, lab.status.unmeasured), (0, vec![4]));
+}
+
+#[test]
+fn an_approval_replaces_no_broker_whose_moves_were_not_shown() {
+    let mut lab = after_death("advise", "aaaaa", &[[1, 3], [2, 3], [3, 4], [4, 5]]);
+    lab.running.remove(&2);
+    lab.other_files.insert(4, 80);
+    lab.run(5);
+
+    lab.set("milena.healing.approved", &lab.status.approvals().join(","));
+    lab.run(40);
+    assert_eq!([1, 2, 4].map(|id| lab.count_on(id)), [1, 1, 0]);
+}
+
+#[test]
+fn nothing_moves_for_the_first_rack_or_for_files_that_are_being_deleted() {
+    let mut lab = Lab::new("act", "--a");
+    lab.create(TOPIC, &[[1, 2], [2, 3], [3, 1]]);
+    lab.other_files.insert(1, 90);
+    lab.deleted = 20;
+    lab.run(40);
+
+    assert_eq!(lab.written, 0);
+    assert_eq!(
+        Vec::from_iter(lab.status.problems.iter().map(|problem| &problem.id)),
+        ["disk:1", "no-rack"]
+    );
+}
+
+#[test]
+fn a_restart_does_not_end_the_filling_of_a_broker() {
+    let mut lab = Lab::new("act", "aaaa");
+    lab.create(TOPIC, &[[1, 2, 3]; 60]);
     lab.run(32);
-    assert_eq!(lab.targets(), [[5, 2, 3]]);
+    lab.running.remove(&2);
+    lab.run(5);
+    assert!((23..45).contains(&lab.count_on(4)));
+
+    lab.running.insert(2);
+    lab.run(40);
+    assert_eq!(lab.count_on(4), 45);
 }
 
 #[test]
@@ -140,6 +226,7 @@ fn a_partition_without_a_leader_or_without_room_does_not_hold_up_the_others() {
     let partitions: [&[i32]; 3] = [&[1], &[1, 2, 3], &[1, 2]];
     let mut lab = after_death("act", "aaa", &partitions);
     lab.kafka.insert(3);
+    lab.fail_over();
     lab.run(30);
 
     assert_eq!(lab.targets(), [vec![1], vec![1, 2, 3], vec![3, 2]]);

@@ -76,6 +76,9 @@ pub struct HealingPlan {
     pub moves: BTreeMap<Cause, Vec<(usize, Vec<NodeId>)>>,
     /// The causes that these moves do not end, for lack of a broker with room.
     pub without_room: BTreeSet<Cause>,
+    /// The open brokers without a rack, if others have one. Racks are not repaired then: the first
+    /// broker to get a rack would receive a replica of every partition.
+    pub without_rack: Vec<NodeId>,
 }
 
 /// Plans the healing of a cluster. `partitions` are where their moves in progress will take them.
@@ -105,10 +108,24 @@ pub fn plan_healing(
         planner.layout.partitions[*partition].is_pinned = true;
     }
     planner.allow_up_to(goal, -1);
-    planner.repair_racks();
+    planner.plan.without_rack = without_rack(brokers);
+    if planner.plan.without_rack.is_empty() {
+        planner.repair_racks();
+    }
     planner.fill(new_brokers);
 
     planner.plan
+}
+
+fn without_rack(brokers: &[Broker]) -> Vec<NodeId> {
+    let open = || brokers.iter().filter(|broker| broker.is_open);
+    if open().all(|broker| broker.rack.is_none()) {
+        return Vec::new();
+    }
+    open()
+        .filter(|broker| broker.rack.is_none())
+        .map(|broker| broker.id)
+        .collect()
 }
 
 struct Planner<'a> {

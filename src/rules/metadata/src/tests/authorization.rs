@@ -5,7 +5,9 @@ use milena_wire::messages::alter_configs_request::{AlterConfigsRequest, AlterCon
 use milena_wire::messages::create_partitions_request::{
     CreatePartitionsRequest, CreatePartitionsTopic,
 };
-use milena_wire::messages::incremental_alter_configs_request::IncrementalAlterConfigsRequest;
+use milena_wire::messages::incremental_alter_configs_request::{
+    self as incremental, IncrementalAlterConfigsRequest,
+};
 
 use super::security::{acls_of, allow, error, quota, secured, upsertion};
 use super::*;
@@ -337,4 +339,38 @@ fn new_versions_are_rejected_and_old_ones_throttled_above_the_mutation_quota() {
     world.log_in("admin");
     world.pass(Duration::from_secs(4));
     assert_eq!(world.grow("a", 2), ErrorCode::None);
+}
+
+#[test]
+fn the_keys_of_healing_need_the_permission_for_reassignments() {
+    for key in ["milena.healing.mode", "milena.throttle.healing.ledger"] {
+        let config = incremental::AlterableConfig {
+            name: Str::from(key),
+            value: Some(Str::from("act")),
+            ..Default::default()
+        };
+        let resource = incremental::AlterConfigsResource {
+            resource_type: crate::ConfigResource::BROKER,
+            configs: vec![config],
+            ..Default::default()
+        };
+        let request = IncrementalAlterConfigsRequest {
+            resources: vec![resource],
+            ..Default::default()
+        };
+
+        let mut world = World::of_ann();
+        for (granted, is_denied) in [(Operation::AlterConfigs, true), (Operation::Alter, false)] {
+            world.grant(granted, CLUSTER_NAME);
+            let reply = world.ask(Request::AlterConfigs(request.clone()));
+            let Reply::AlterConfigs(response) = reply else {
+                panic!("{reply:?}")
+            };
+            assert_eq!(
+                error(response.responses[0].error_code) == CLUSTER_DENIED,
+                is_denied,
+                "{key}"
+            );
+        }
+    }
 }

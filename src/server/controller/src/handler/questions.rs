@@ -22,7 +22,7 @@ pub(crate) fn question_in(request: &Request) -> Option<Question> {
 }
 
 /// Answers for `node` at `time`.
-pub(crate) async fn answer(
+pub(crate) fn answer(
     controller: &Controller,
     healing: &Healing,
     node: NodeId,
@@ -41,7 +41,7 @@ pub(crate) async fn answer(
         return Answer { node, time, items }.to_response();
     }
 
-    let Some(status) = healing.status().await else {
+    let Some(status) = healing.status() else {
         return Question::refusal(ErrorCode::NotController, None);
     };
     let items = status.into_items();

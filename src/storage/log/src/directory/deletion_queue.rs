@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use milena_probe::{always, reachable};
-use milena_runtime::{Clock, Disk, EntryKind, Runtime, Shared, Signal, io, select};
+use milena_runtime::{Clock, Disk, EntryKind, Open, Runtime, Shared, Signal, io, select};
 use milena_types::Instant;
 
 use crate::names::{DELETED_SUFFIX, is_deleted_dir, join};
@@ -77,6 +77,33 @@ impl DeletionQueue {
     /// The number of queued files and directories.
     pub fn len(&self) -> usize {
         self.state.with_now(|state| state.by_due.len())
+    }
+
+    /// The size of the queued files and directories. They can be removed at any moment, so one that
+    /// cannot be read counts as empty.
+    pub async fn bytes(&self) -> u64 {
+        let queued = self
+            .state
+            .with_now(|state| Vec::from_iter(state.by_due.values().cloned()));
+
+        let mut paths = Vec::new();
+        for what in queued {
+            match what {
+                Deletion::File(path) => paths.push(path),
+                Deletion::Directory(path) => {
+                    let entries = self.disk.list(&path).await.unwrap_or_default();
+                    paths.extend(entries.iter().map(|entry| join(&path, &entry.name)));
+                }
+            }
+        }
+
+        let mut bytes = 0;
+        for path in paths {
+            if let Ok(file) = self.disk.open(&path, Open::Read).await {
+                bytes += file.len().await.unwrap_or(0);
+            }
+        }
+        bytes
     }
 
     /// Whether the queue is empty.

@@ -17,7 +17,7 @@ use milena_batch::{Batch, BatchHeader, HEADER_LEN, Limits, StoredBatch, parse_st
 use milena_log::names::{is_aside, is_stray_dir};
 use milena_records::{Origin, to_line};
 use milena_terminal::{Problem, output};
-use milena_types::PartitionIndex;
+use milena_types::{PartitionIndex, TopicName};
 use serde_json::json;
 
 use super::sizes::size;
@@ -45,7 +45,7 @@ pub enum Aside {
     #[command(after_help = "Example:
   milena cluster aside read data/orders-0.*-stray > rescued.jsonl")]
     Read {
-        /// Logs, or files of logs
+        /// Stray logs, files, or logs in use whose *.aside files are wanted
         #[arg(value_name = "PATH", required = true)]
         paths: Vec<PathBuf>,
     },
@@ -71,9 +71,8 @@ fn list(directories: &[PathBuf], as_json: bool) -> Result<(), Problem> {
 
         for log in entries(directory, |name| name.contains('-'))? {
             if is_stray_dir(name_of(&log)) {
-                paths.push(log.clone());
-            }
-            if log.is_dir() {
+                paths.push(log);
+            } else if log.is_dir() {
                 paths.extend(entries(&log, is_aside)?);
             }
         }
@@ -110,7 +109,7 @@ fn read(paths: &[PathBuf]) -> Result<(), Problem> {
     for path in paths {
         let files = segments(path)?;
         if files.is_empty() {
-            return Err(format!("{} has no segments", path.display()));
+            return Err(format!("{} has nothing that is set aside", path.display()));
         }
         for file in files {
             printer.print_file(&file)?;
@@ -139,9 +138,16 @@ struct Printer {
 impl Printer {
     fn print_file(&mut self, path: &Path) -> Result<(), Problem> {
         let segment = Segment::open(path).map_err(about(path))?;
+        let (topic, partition) = partition_of(path).unzip();
+        if topic.is_none() {
+            output::problem(format_args!(
+                "warning: {} is in no log's directory, so its lines say partition 0",
+                path.display()
+            ));
+        }
         let origin = Origin {
-            topic: None,
-            partition: partition_of(path)?,
+            topic: topic.as_ref(),
+            partition: partition.unwrap_or_default(),
             delivery_count: None,
         };
 
@@ -256,9 +262,9 @@ impl Segment {
     }
 }
 
-/// The partition in the name of the directory of `file`; 0 for a file that was copied elsewhere.
-fn partition_of(file: &Path) -> Result<PartitionIndex, Problem> {
-    let file = file.canonicalize().map_err(about(file))?;
+/// The partition in the name of the directory of `file`.
+fn partition_of(file: &Path) -> Option<(TopicName, PartitionIndex)> {
+    let file = file.canonicalize().ok()?;
     let mut log = file.parent().map_or("", name_of);
     if is_stray_dir(log)
         && let Some((name, _)) = log.rsplit_once('.')
@@ -266,18 +272,21 @@ fn partition_of(file: &Path) -> Result<PartitionIndex, Problem> {
         log = name;
     }
 
-    let index = log
-        .rsplit_once('-')
-        .and_then(|(_, index)| index.parse().ok());
-    Ok(PartitionIndex(index.unwrap_or(0)))
+    let (topic, index) = log.rsplit_once('-')?;
+    Some((
+        TopicName::new(topic).ok()?,
+        PartitionIndex(index.parse().ok()?),
+    ))
 }
 
-/// The segments of the log at `path`, or that file itself.
+/// The files that are set aside in the log at `path`, or that file itself.
 fn segments(path: &Path) -> Result<Vec<PathBuf>, Problem> {
-    if path.is_dir() {
-        entries(path, |name| name.ends_with(".log"))
-    } else {
+    if !path.is_dir() {
         Ok(vec![path.to_owned()])
+    } else if is_stray_dir(name_of(path)) {
+        entries(path, |name| name.ends_with(".log") || is_aside(name))
+    } else {
+        entries(path, is_aside)
     }
 }
 

@@ -1,13 +1,9 @@
 //! `milena cluster heal`: shows what healing plans and does, and applies, pauses or cancels that.
 
-use std::time::Duration;
-
 use clap::Args;
-use milena_client::{Client, ClientError};
 use milena_runtime::Runtime;
 use milena_terminal::{Problem, output};
 use milena_upkeep::healing::{self, MoveStatus, Order, Status};
-use milena_upkeep::moves::POLL_INTERVAL;
 use serde_json::json;
 
 use super::sizes::size;
@@ -15,8 +11,6 @@ use crate::command::Bootstrap;
 
 /// The most moves that the text lists.
 const MOVES_SHOWN: usize = 30;
-/// How long the controller may take to cancel its moves.
-const CANCEL_MAX: Duration = Duration::from_secs(10);
 
 /// The options.
 #[derive(Args)]
@@ -47,18 +41,23 @@ pub struct Heal {
 /// Runs the command. It ends with the status after the order.
 pub async fn run(runtime: &Runtime, options: Heal) -> Result<(), Problem> {
     let client = &options.bootstrap.client(runtime).await?;
-    let mut status = ask(client).await?;
+    let connection = &client
+        .any_connection()
+        .await
+        .map_err(|error| error.to_string())?;
+    let before = healing::status(connection)
+        .await
+        .map_err(|error| error.to_string())?;
+    let mut status = before.ok_or(healing::UNSUPPORTED)?;
 
-    if let Some(order) = order_of(&options, &status)? {
-        let giving = async { healing::give(&client.any_connection().await?, &order).await };
-        giving.await.map_err(|error| error.to_string())?;
-        status = ask(client).await?;
-    }
-
-    let deadline = runtime.clock.now().after(CANCEL_MAX);
-    while options.cancel && moving(&status) > 0 && runtime.clock.now() < deadline {
-        runtime.sleep(POLL_INTERVAL).await;
-        status = ask(client).await?;
+    if let Some(order) = &order_of(&options, &status)? {
+        healing::give(connection, order)
+            .await
+            .map_err(|error| error.to_string())?;
+        status = healing::status_after(runtime, connection, order)
+            .await
+            .map_err(|error| format!("the order is stored, but its effect is unknown: {error}"))?
+            .ok_or(healing::UNSUPPORTED)?;
     }
 
     if options.json {
@@ -77,14 +76,6 @@ pub async fn run(runtime: &Runtime, options: Heal) -> Result<(), Problem> {
     Ok(())
 }
 
-async fn ask(client: &Client) -> Result<Status, Problem> {
-    let asking = async { healing::status(&client.any_connection().await?).await };
-    let status = asking
-        .await
-        .map_err(|error: ClientError| error.to_string())?;
-    status.ok_or_else(|| healing::UNSUPPORTED.to_owned())
-}
-
 fn order_of(options: &Heal, status: &Status) -> Result<Option<Order>, Problem> {
     if options.pause {
         return Ok(Some(Order::Pause));
@@ -99,7 +90,7 @@ fn order_of(options: &Heal, status: &Status) -> Result<Option<Order>, Problem> {
         return Ok(None);
     }
 
-    let ids = healing::approvable(status);
+    let ids = status.approvals();
     if ids.is_empty() {
         return Err(
             "no move is planned, so nothing was applied: see milena cluster heal".to_owned(),
@@ -126,7 +117,7 @@ fn show(status: &Status) {
         ));
     }
     if status.problems.is_empty() && !status.is_off() {
-        output::line("no replica needs another broker");
+        output::line("nothing needs to move for lost brokers, full disks, racks or new brokers");
     }
 
     for problem in &status.problems {

@@ -26,7 +26,7 @@ use crate::decide::{Decision, RECORDS_MAX, mirrors};
 use crate::feature_needs::check_dead_letter_topic;
 use crate::features::ELIGIBLE_LEADER_REPLICAS;
 use crate::image::{CORDONED_LOG_DIRS, ConfigResource, Image, MIN_INSYNC_REPLICAS, Topic, ids};
-use crate::permissions::{check_config, check_dead_letter_change};
+use crate::permissions::{check_config, check_dead_letter_change, check_healing_change};
 use crate::settings::{ConfigRules, Settings};
 use crate::topic_name::check_topic_name;
 
@@ -169,7 +169,7 @@ fn alter(
 
     match resource.resource_type {
         ConfigResource::TOPIC => alter_topic(image, settings, resource),
-        ConfigResource::BROKER => alter_broker(image, settings, resource),
+        ConfigResource::BROKER => alter_broker(image, settings, access, resource),
         ConfigResource::GROUP => alter_group(image, settings, access, resource),
         ConfigResource::CLIENT_METRICS => alter_client_metrics(image, settings, resource),
         other => Err(invalid_request(format!("Unknown resource type {other}"))),
@@ -293,6 +293,7 @@ fn alter_client_metrics(
 fn alter_broker(
     image: &Image,
     settings: &Settings,
+    access: &Access,
     resource: &AlterConfigsResource,
 ) -> Result<Vec<MetadataRecord>, ApiError> {
     let name = resource.resource_name.as_str();
@@ -308,6 +309,7 @@ fn alter_broker(
     };
     let before = image.overrides(&broker);
     let after = altered(settings, before, resource)?;
+    check_healing_change(access, before, &after)?;
     if image.feature(ELIGIBLE_LEADER_REPLICAS) > 0 {
         check_min_insync_replicas(resource, &after)?;
     }

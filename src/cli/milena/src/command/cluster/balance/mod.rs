@@ -28,7 +28,7 @@ pub struct Balance {
         value_parser = clap::value_parser!(u64).range(1..=i64::MAX as u64)
     )]
     throttle: Option<u64>,
-    /// Cancel the moves in progress, except those of a drain, and remove their throttle
+    /// Cancel the moves in progress, except those of a drain or of healing, and remove their throttle
     #[arg(long, conflicts_with = "execute")]
     cancel: bool,
     /// Print JSON, one object on each line
