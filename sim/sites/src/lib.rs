@@ -15,6 +15,7 @@ mod site;
 mod testing;
 
 mod backup;
+mod healing;
 mod mirror;
 mod recovery;
 
@@ -23,4 +24,9 @@ pub use drill::{Drill, checks, kinds};
 pub use kind::Kind;
 
 /// Every drill. To add one, write its folder, and name it here and in `plan::drills`.
-pub const DRILLS: &[&Drill] = &[&mirror::DRILL, &backup::DRILL, &recovery::DRILL];
+pub const DRILLS: &[&Drill] = &[
+    &mirror::DRILL,
+    &backup::DRILL,
+    &recovery::DRILL,
+    &healing::DRILL,
+];

@@ -14,8 +14,8 @@ pub(super) struct Drawing {
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=9))]
     nodes: Option<u16>,
     /// The subject of the seeds: groups, transactions, queues, replication, storage, tiering,
-    /// security, metadata, registry, connect, streams, sql, mirror, backup, recovery, or none for a
-    /// mix [default: each seed has its own]
+    /// security, metadata, registry, connect, streams, sql, mirror, backup, recovery, healing, or
+    /// none for a mix [default: each seed has its own]
     #[arg(long, value_name = "SUBJECT")]
     pub focus: Option<Subject>,
 }

@@ -7,6 +7,7 @@ mod companions;
 mod consumer_groups;
 mod focus;
 mod groups;
+mod healing;
 mod interleaving;
 mod limits;
 mod machines;
@@ -122,6 +123,7 @@ fn with_variations(mut plan: Plan) -> Plan {
         shared_topics::share_topics(&mut plan);
         limits::add_near_limits(&mut plan);
         limits::add_provocations(&mut plan);
+        healing::add_healing(&mut plan);
     }
 
     settings::add_settings(&mut plan);

@@ -3,9 +3,11 @@
 
 use std::time::Duration;
 
+use milena_maintenance::throttle::Marks;
+use milena_metadata::{ConfigResource, Image};
 use milena_runtime::Runtime;
 
-use super::wait::{POLL_INTERVAL, TIMEOUT, last_client};
+use super::wait::{POLL_INTERVAL, TIMEOUT, last_client, until};
 use crate::plan::{DataLoss, Fault, Plan};
 use crate::workload::{RunContext, monitoring};
 
@@ -51,6 +53,34 @@ pub(super) async fn check_replicas_serve(context: &RunContext, plan: &Plan) -> R
     }
 
     Ok(())
+}
+
+/// Requires that the moves of healing end, and leave no throttle and no ledger behind.
+pub(super) async fn check_healing_ends(context: &RunContext, plan: &Plan) -> Result<(), String> {
+    if !plan.heals() {
+        return Ok(());
+    }
+
+    let has_ended = || {
+        !context
+            .cluster
+            .metadata()
+            .with_image(has_settings_of_healing)
+    };
+    until(context, "healing does not end and clean up", has_ended).await
+}
+
+fn has_settings_of_healing(image: &Image) -> bool {
+    for kind in [ConfigResource::BROKER, ConfigResource::TOPIC] {
+        for name in image.configured(kind).map(str::to_owned) {
+            for (key, value) in image.overrides(&ConfigResource { kind, name }) {
+                if key.starts_with("milena.throttle.healing.") || Marks::HEALING.are_in(value) {
+                    return true;
+                }
+            }
+        }
+    }
+    false
 }
 
 /// Requires that the nodes report a healthy cluster in time.

@@ -11,7 +11,7 @@ use milena_world::World;
 use super::companions::check_companions;
 use super::first_offset::create_old_topics;
 use super::groups::check_groups;
-use super::health::{check_health, check_replicas_serve};
+use super::health::{check_healing_ends, check_health, check_replicas_serve};
 use super::lag_limit::LagLimit;
 use super::lasting::{demand_coordinators, must_serve};
 use super::metadata::check_control_plane;
@@ -428,6 +428,7 @@ async fn check_all(
     check_security(context, plan).await?;
 
     progress.end_readers();
+    check_healing_ends(context, plan).await?;
     check_control_plane(context, plan).await?;
     check_topics_and_epochs(context, plan).await?;
     until(

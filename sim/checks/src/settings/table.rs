@@ -9,6 +9,12 @@ pub(crate) struct Section<T> {
     pub(crate) rows: &'static [Row],
 }
 
+/// The settings of the seeds whose controller heals by itself.
+pub(crate) const HEALING: Row = Row(
+    "milena.healing.mode=act milena.healing.absence.ms=1000|2000 \
+     milena.healing.bytes.per.second=200000|50000000 milena.healing.disk.percent=50|80",
+);
+
 /// The settings of brokers. All nodes and all their starts get the same values.
 pub(crate) const BROKER: &[Section<Plan>] = &[
     Section {

@@ -72,6 +72,12 @@ impl Plan {
         self.acts.iter().any(|act| act.kind == MONITOR)
     }
 
+    /// Whether the active controller moves replicas by itself.
+    pub fn heals(&self) -> bool {
+        let mut knobs = self.knobs.iter().flat_map(Args::iter);
+        knobs.any(|knob| knob == ("milena.healing.mode", "act"))
+    }
+
     /// The directories of partitions that may leave a node or disk.
     pub fn moved(&self) -> BTreeSet<String> {
         let mut moved = BTreeSet::new();
@@ -91,7 +97,10 @@ impl Plan {
             moved.extend(internal.map(|tp| tp.to_string()));
             moved.extend(self.queue_partitions().iter().map(ToString::to_string));
         }
-        if self.acts.iter().any(|act| act.kind == MOVE_REPLICA) {
+        if self.heals() {
+            moved.extend(self.partitions().map(|tp| tp.to_string()));
+        }
+        if self.heals() || self.acts.iter().any(|act| act.kind == MOVE_REPLICA) {
             moved.extend(self.further_partitions().iter().map(ToString::to_string));
         }
 

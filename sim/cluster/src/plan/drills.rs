@@ -3,7 +3,7 @@
 use super::{Act, Plan, PlanError};
 
 /// The operations that make a plan a drill.
-const DRILLS: [&str; 3] = ["mirror", "backup", "recovery"];
+const DRILLS: [&str; 4] = ["mirror", "backup", "recovery", "healing"];
 /// The operation that is a fault in a drill.
 pub const SITE_FAULT: &str = "site-fault";
 

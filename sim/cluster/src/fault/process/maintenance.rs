@@ -1,12 +1,13 @@
-//! An operator rolls or balances the cluster while other faults go on, by the rules of
+//! An operator rolls or balances the cluster while other faults go on, with the procedures of
 //! `milena cluster roll` and `milena cluster balance`.
 
 use std::time::Duration;
 
-use milena_client::{ClientConfig, HostPort, Move};
-use milena_maintenance::{Broker, PartitionState, Placed, Voter, check_stop, plan_balance};
-use milena_metadata::Image;
-use milena_types::{NodeId, TopicPartition};
+use milena_client::{Client, ClientConfig, HostPort};
+use milena_runtime::{BoxFuture, Shared, select};
+use milena_upkeep::balance::{self, Progress, Proposal, Watcher};
+use milena_upkeep::roll::{self, Node, Restarter};
+use milena_upkeep::{Operator, Problem};
 
 use crate::cluster::Cluster;
 use crate::fault::{Chance, Family, Kind, Outage, Target, kind};
@@ -15,9 +16,13 @@ use crate::plan::{Args, PORT, Plan};
 /// The name of the fault that balances the brokers.
 pub const BALANCE: &str = "balance";
 
-/// The time between two looks at the cluster.
+/// How soon the operator notices that the time for faults is over.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// How long the operator tries to start the moves.
+/// The time before the operator repeats a command that has failed.
+const RETRY_DELAY: Duration = Duration::from_secs(1);
+/// How long a roll waits for each of its steps.
+const STEP_MAX: Duration = Duration::from_secs(60);
+/// The time limit of a request.
 const REQUEST: Duration = Duration::from_secs(3);
 
 /// The family.
@@ -51,123 +56,131 @@ pub(crate) const FAMILY: Family = Family {
     ],
 };
 
-/// Restarts one node after the other, the active controller last, until the faults end.
+/// Restarts one node after the other, the active controller last.
 async fn roll(cluster: Cluster, args: Outage) {
-    let mut members: Vec<(NodeId, Cluster)> = (1..).map(NodeId).zip(cluster.nodes()).collect();
-    members.sort_by_key(|(_, member)| member.voters().is_some_and(|(_, leads)| leads));
-
-    for (id, member) in members {
-        if !until(&cluster, || may_stop(&member, id)).await {
-            return;
-        }
-
-        let incarnation = member.node.incarnation();
-        member.stop(args.down_us);
-        let is_back = || member.is_up() && member.node.incarnation() != incarnation;
-        if !until(&cluster, is_back).await {
-            return;
-        }
-        cluster.did("roll");
-    }
-}
-
-/// Waits until `is_done`. Returns false if the time for faults ends first.
-async fn until(cluster: &Cluster, is_done: impl Fn() -> bool) -> bool {
-    while cluster.world.now() < cluster.plan().safety() && !cluster.is_healed() {
-        if is_done() {
-            return true;
-        }
-        cluster.world.sleep(POLL_INTERVAL).await;
-    }
-    false
-}
-
-fn may_stop(member: &Cluster, id: NodeId) -> bool {
-    let Some((numbers, _)) = member.voters() else {
-        return false;
+    let all = (1..=i32::from(cluster.plan().node_count())).collect();
+    let session = &Session::new(cluster);
+    let restarts = &Restarts {
+        session,
+        down: args.down_us,
+        left: session.client.runtime().shared(all),
     };
 
-    // A voter is caught up if it knows the latest epoch and high watermark.
-    let states: Vec<_> = member.nodes().map(|other| other.quorum()).collect();
-    let latest = states.iter().max();
-    let voters = numbers.into_iter().map(|number| Voter {
-        id: NodeId(number as i32 + 1),
-        is_caught_up: states.get(number) == latest,
-    });
-    let voters: Vec<Voter> = voters.collect();
-
-    member.metadata().with_image(|image| {
-        let mut partitions = Vec::new();
-        for topic in image.topics() {
-            for (index, partition) in &topic.partitions {
-                partitions.push(PartitionState {
-                    topic: &topic.name,
-                    index: *index,
-                    replicas: &partition.replicas,
-                    isr: &partition.isr,
-                    min_insync_replicas: member.plan().min_insync_replicas().into(),
-                });
-            }
-        }
-        check_stop(id, partitions, &voters).temporary.is_empty()
-    })
-}
-
-/// Starts the moves of a balance. An operator who reaches no broker gives up.
-async fn balance(cluster: Cluster) {
-    let plan = cluster.plan();
-    let moves = cluster
-        .metadata()
-        .with_image(|image| balancing_moves(image, &cluster));
-    if moves.is_empty() || cluster.is_healed() {
-        return;
-    }
-
-    let addresses = (0..plan.nodes).map(|index| HostPort {
-        host: Plan::node_name(index),
-        port: PORT,
-    });
-    let config = ClientConfig {
-        api_timeout: REQUEST,
-        request_timeout: REQUEST,
-        ..ClientConfig::default()
-    };
-    let client = cluster.open_client(&cluster.spare_runtime(), addresses.collect(), config);
-
-    if client.reassign(&moves).await.is_ok() {
-        cluster.did(BALANCE);
-    }
-}
-
-fn balancing_moves(image: &Image, cluster: &Cluster) -> Vec<Move> {
-    let brokers = image.brokers().map(|broker| Broker {
-        id: broker.id,
-        is_open: broker.is_active(),
-        rack: broker.rack.clone(),
-    });
-    let brokers: Vec<Broker> = brokers.collect();
-
-    let mut partitions = Vec::new();
-    for topic in image.topics() {
-        for (index, state) in &topic.partitions {
-            let partition = TopicPartition {
-                topic: topic.name.clone(),
-                partition: *index,
+    session
+        .repeat(|| async move {
+            let options = roll::Options {
+                nodes: restarts.left.with_now(|left| left.clone()),
+                timeout: STEP_MAX,
+                allow_downtime: true,
             };
-            let is_settled = state.leader.is_some() && !state.is_reassigning();
-            partitions.push(Placed {
-                is_pinned: !is_settled || !cluster.may_move(&partition),
-                partition,
-                replicas: state.replicas.clone(),
-                bytes: 0,
-            });
+            roll::run(&session.client, session, restarts, &options).await
+        })
+        .await;
+}
+
+async fn balance(cluster: Cluster) {
+    let session = &Session::new(cluster);
+    session
+        .repeat(|| balance::run(&session.client, session, session, None))
+        .await;
+}
+
+/// An operator on a machine without faults.
+struct Session {
+    cluster: Cluster,
+    client: Client,
+}
+
+impl Session {
+    fn new(cluster: Cluster) -> Session {
+        let addresses = (0..cluster.plan().nodes).map(|index| HostPort {
+            host: Plan::node_name(index),
+            port: PORT,
+        });
+        let config = ClientConfig {
+            api_timeout: REQUEST,
+            request_timeout: REQUEST,
+            ..ClientConfig::default()
+        };
+        let client = cluster.open_client(&cluster.spare_runtime(), addresses.collect(), config);
+        Session { cluster, client }
+    }
+
+    /// Repeats `command` until it succeeds. It is killed when the time for faults is over.
+    async fn repeat<Run: Future<Output = Result<(), Problem>>>(&self, command: impl Fn() -> Run) {
+        let world = &self.cluster.world;
+        let over = async {
+            while !self.is_over() {
+                world.sleep(POLL_INTERVAL).await;
+            }
+        };
+        let attempts = async {
+            while let Err(problem) = command().await {
+                self.warn(&problem);
+                world.sleep(RETRY_DELAY).await;
+            }
+        };
+        select! {
+            () = over => {}
+            () = attempts => {}
         }
     }
 
-    let planned = plan_balance(&brokers, &partitions).moves.into_iter();
-    let moves = planned.map(|planned| Move {
-        partition: planned.partition,
-        to: Some(planned.to),
-    });
-    moves.collect()
+    fn is_over(&self) -> bool {
+        self.cluster.world.now() >= self.cluster.plan().safety() || self.cluster.is_healed()
+    }
+}
+
+impl Operator for Session {
+    fn say(&self, text: &str) {
+        self.cluster.world.note("op", text);
+    }
+
+    fn warn(&self, text: &str) {
+        self.say(text);
+    }
+}
+
+impl Watcher for Session {
+    fn review(&self, proposal: &mut Proposal) {
+        let moves = &mut proposal.plan.moves;
+        moves.retain(|planned| self.cluster.may_move(&planned.partition));
+    }
+
+    fn progress(&self, progress: Progress) {
+        if progress.moved == progress.moves {
+            self.cluster.did(BALANCE);
+        }
+    }
+}
+
+struct Restarts<'a> {
+    session: &'a Session,
+    down: Duration,
+    /// The nodes for the next attempt.
+    left: Shared<Vec<i32>>,
+}
+
+impl Restarter for Restarts<'_> {
+    fn restart<'a>(&'a self, node: &'a Node) -> BoxFuture<'a, Result<(), Problem>> {
+        Box::pin(async move {
+            let cluster = &self.session.cluster;
+            let member = cluster.nodes().nth(node.id.get() as usize - 1);
+            let member = member.expect("the nodes have the ids from 1 on");
+            if self.session.is_over() || !member.stop(self.down) {
+                return Err("it was not stopped".to_owned());
+            }
+
+            cluster.did("roll");
+            Ok(())
+        })
+    }
+
+    fn tell(&self, event: &str, node: Option<&Node>, text: &str) {
+        self.session.say(text);
+        if let ("restarted", Some(node)) = (event, node) {
+            self.left
+                .with_now(|left| left.retain(|id| *id != node.id.get()));
+        }
+    }
 }
