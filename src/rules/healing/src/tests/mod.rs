@@ -223,8 +223,9 @@ fn a_restart_does_not_end_the_filling_of_a_broker() {
 
 #[test]
 fn a_partition_without_a_leader_or_without_room_does_not_hold_up_the_others() {
-    let partitions: [&[i32]; 3] = [&[1], &[1, 2, 3], &[1, 2]];
-    let mut lab = after_death("act", "aaa", &partitions);
+    let mut lab = after_death("act", "aaa", &[[1, 2, 3]; 3]);
+    lab.reassign(0, &[1]);
+    lab.reassign(2, &[1, 2]);
     lab.kafka.insert(3);
     lab.fail_over();
     lab.run(30);
@@ -313,11 +314,12 @@ fn after_any_trouble_healing_comes_to_rest_with_all_replicas() {
         let mut lab = Lab::new("act", &String::from_iter((0..5).map(|_| rack(&mut random))));
         lab.set("milena.healing.absence.ms", "4000");
 
+        let replicas = 2 + random.index(2);
         let mut brokers = [1, 2, 3, 4, 5];
         let mut partitions = Vec::new();
         for _ in 0..random.between(1, 30) {
             random.shuffle(&mut brokers);
-            partitions.push(brokers[..2 + random.index(2)].to_vec());
+            partitions.push(brokers[..replicas].to_vec());
         }
         lab.create(TOPIC, &partitions);
 
