@@ -53,7 +53,7 @@ OF_FIELDS = [
     "n = 0",
     "n = 7",
     f"n = {2**53 + 1}",
-    "n / 2 = 3",
+    "n / 2 BETWEEN 0 AND 3",
     "d + 0.2 > 0.3",
     "d / 2 = 3.5",
     "LEN(`raw`) > 3",
@@ -111,7 +111,7 @@ def test_bytes_without_a_schema(user: User) -> None:
 def test_json_among_other_bytes(user: User) -> None:
     draw = random.Random(1)
     user.produce("mixed", *({"value": fields(draw, "json")} for _ in range(RECORDS)), *({"value": {"hex": data.hex()}} for data in BYTES))
-    assert_agreement(user, "mixed", [condition for condition in OF_FIELDS if "3.5" not in condition])
+    assert_agreement(user, "mixed", OF_FIELDS)
 
 
 @pytest.mark.parametrize("kind", SCHEMAS)

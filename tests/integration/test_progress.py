@@ -104,7 +104,7 @@ def test_a_query_that_does_not_run_and_the_topics_that_it_leaves(lab: Lab) -> No
     user.produce("orders", order, order)
     until_found(user.cluster, "query-stalled", "CTAS_TOTALS")
 
-    user.run("topic", "alter", "TOTALS", "--set", "max.message.bytes=1")
+    user.run("topic", "alter", "TOTALS", "--set", "confluent.value.schema.validation=true")
     user.sql("RESUME ALL;")
     until("the console sees the failure", lambda: "query-failing" in user.get("problems"))
 
