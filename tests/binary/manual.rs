@@ -1,5 +1,5 @@
 //! Runs the shell examples of the manual: every fenced block marked `console` in `README.md`,
-//! `docs/start` and `docs/use`.
+//! `docs/start`, `docs/use` and `docs/operate`.
 //!
 //! The blocks of a page run in order, in one empty directory, with free ports in place of the
 //! default ones.
@@ -36,6 +36,11 @@ fn the_examples_for_a_start_run() {
 #[test]
 fn the_examples_for_users_run() {
     run_pages(&pages_in("docs/use"));
+}
+
+#[test]
+fn the_examples_for_operators_run() {
+    run_pages(&pages_in("docs/operate"));
 }
 
 #[test]
