@@ -374,13 +374,13 @@ async fn promote(pair: Pair<'_>, terms: Terms<'_>, flags: &CutOver) -> Result<()
     if flags.dry_run {
         let audit = milena_mirroring::audit_promotion(pair, terms, &say).await?;
         show::audit(&audit, flags.format.json);
-        return match audit.obstacle(terms.accepted, Kind::InUse) {
-            Some(reason) => Err(format!(
-                "mirror {} would not be promoted: {reason}",
-                pair.name
-            )),
-            None => Ok(()),
-        };
+
+        let name = pair.name;
+        if let Some(reason) = audit.obstacle(terms.accepted, Kind::InUse) {
+            return Err(format!("mirror {name} would not be promoted: {reason}"));
+        }
+        say(&format!("mirror {name} would be promoted"));
+        return Ok(());
     }
 
     let outcome = milena_mirroring::promote(pair, terms, &say).await?;
