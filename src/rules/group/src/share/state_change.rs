@@ -212,6 +212,11 @@ impl Share {
 
     /// Forgets topics that were deleted. Share coordinators delete their state.
     pub(crate) fn forget_topics(&mut self, decision: &mut Decision<'_>, topic_ids: &[TopicId]) {
+        // Every group hears of every deleted topic.
+        if !topic_ids.iter().any(|id| self.hard.partitions.mentions(id)) {
+            return;
+        }
+
         let mut partitions = self.hard.partitions.clone();
         for topic_id in topic_ids {
             partitions.forget(*topic_id);

@@ -151,6 +151,13 @@ impl StatePartitions {
         self.deleting.insert(topic.id, Str::copy_from(topic.name));
     }
 
+    /// Whether the topic may have share state.
+    pub(super) fn mentions(&self, topic_id: &TopicId) -> bool {
+        self.initializing.contains_key(topic_id)
+            || self.initialized.contains_key(topic_id)
+            || self.deleting.contains_key(topic_id)
+    }
+
     /// The topic has no share state any more.
     pub(super) fn forget(&mut self, topic_id: TopicId) {
         self.initializing.remove(&topic_id);
