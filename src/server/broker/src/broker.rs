@@ -388,6 +388,7 @@ impl Broker {
             runtime,
             directories,
             metadata,
+            &self.updates.opening.services.counters.traffic,
             server.producer_expiry_interval,
         );
         mover.start();

@@ -137,7 +137,7 @@ impl TopicTraffic {
     }
 
     /// Removes the counts that no partition holds any more.
-    fn retire_unused(&mut self) {
+    pub(crate) fn retire_unused(&mut self) {
         self.by_topic.retain(|_, traffic| {
             let is_used = Arc::get_mut(traffic).is_none();
             if !is_used {
