@@ -5,6 +5,7 @@
 //! [`oracle`] checks the observations.
 
 pub mod draw;
+pub mod lifetime;
 pub mod oracle;
 pub mod run;
 mod settings;
@@ -15,7 +16,7 @@ use milena_sim_cluster::{cluster, fault, logs, observation, plan, probes};
 
 inventory::submit! {
     Catalog {
-        read_act: workload::read_act,
+        read_act: |args| lifetime::read_act(&args).unwrap_or_else(|| workload::read_act(args)),
         check_service: workload::companion::check_service,
         promise_of: oracle::promise_of,
     }

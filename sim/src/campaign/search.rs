@@ -111,7 +111,7 @@ fn vary(mut plan: Plan, mark: &str, random: &mut Stream) -> Plan {
     match random.below(4) {
         0 => plan.yield_percent = random.between(0, 100) as u32,
         1 if !plan.faults.is_empty() => move_a_fault(&mut plan, random),
-        _ if plan.drill().is_some() => {}
+        _ if plan.drill().is_some() || plan.is_lifetime() => {}
         _ if plan.faults.len() < FAULTS_MAX => hold_at(&mut plan, mark, random),
         _ => {}
     }

@@ -3,10 +3,12 @@
 use std::str::FromStr;
 
 use clap::Args;
+use milena_sim_checks::lifetime;
 use milena_sim_sites::{DRILLS, Drill};
 
 use crate::campaign::Request;
 use crate::draw::Focus;
+use crate::plan::lifetime::LIFETIME;
 
 #[derive(Args, Clone, Copy)]
 pub(super) struct Drawing {
@@ -14,8 +16,8 @@ pub(super) struct Drawing {
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=9))]
     nodes: Option<u16>,
     /// The subject of the seeds: groups, transactions, queues, replication, storage, tiering,
-    /// security, metadata, registry, connect, streams, sql, mirror, backup, recovery, healing, or
-    /// none for a mix [default: each seed has its own]
+    /// security, metadata, registry, connect, streams, sql, mirror, backup, recovery, healing,
+    /// lifetime, or none for a mix [default: each seed has its own]
     #[arg(long, value_name = "SUBJECT")]
     pub focus: Option<Subject>,
 }
@@ -25,6 +27,7 @@ pub(super) struct Drawing {
 pub(super) enum Subject {
     Focus(Focus),
     Drill(&'static Drill),
+    Lifetime,
 }
 
 impl Subject {
@@ -32,6 +35,7 @@ impl Subject {
         match self {
             Subject::Focus(focus) => focus.name(),
             Subject::Drill(drill) => drill.kind.name,
+            Subject::Lifetime => LIFETIME,
         }
     }
 }
@@ -43,11 +47,14 @@ impl FromStr for Subject {
         if let Some(drill) = Drill::named(word) {
             return Ok(Subject::Drill(drill));
         }
+        if word == LIFETIME {
+            return Ok(Subject::Lifetime);
+        }
 
         // The message ends with a list of names.
         word.parse().map(Subject::Focus).map_err(|unknown| {
             let drills = Vec::from_iter(DRILLS.iter().map(|drill| drill.kind.name));
-            format!("{unknown}, {}", drills.join(", "))
+            format!("{unknown}, {}, {LIFETIME}", drills.join(", "))
         })
     }
 }
@@ -55,7 +62,7 @@ impl FromStr for Subject {
 impl Drawing {
     pub(super) fn nodes(self) -> u16 {
         self.nodes.unwrap_or(match self.focus {
-            None => 1,
+            None | Some(Subject::Lifetime) => 1,
             Some(Subject::Focus(focus)) => focus.usual_nodes(),
             Some(Subject::Drill(_)) => Drill::USUAL_NODES,
         })
@@ -65,7 +72,7 @@ impl Drawing {
     pub(super) fn check(self) -> Result<(), String> {
         match self.focus {
             Some(Subject::Focus(focus)) => focus.check(self.nodes()),
-            Some(Subject::Drill(_)) | None => Ok(()),
+            Some(Subject::Drill(_) | Subject::Lifetime) | None => Ok(()),
         }
     }
 
@@ -76,6 +83,7 @@ impl Drawing {
             None => None,
             Some(Subject::Focus(focus)) => Some(focus),
             Some(Subject::Drill(drill)) => return Request::of_plan(&drill.plan(seed, nodes)),
+            Some(Subject::Lifetime) => return Request::of_plan(&lifetime::draw(seed, nodes)),
         };
 
         Request {

@@ -178,8 +178,8 @@ fn floors_of(
     let settings = Settings::read(&text).map_err(|error| format!("{}: {error}", path.display()))?;
 
     Ok(match drawing.focus {
-        Some(drill @ Subject::Drill(_)) => {
-            floors::check_sections(&settings, all, &format!("{}.", drill.name()))
+        Some(subject @ (Subject::Drill(_) | Subject::Lifetime)) => {
+            floors::check_sections(&settings, all, &format!("{}.", subject.name()))
         }
         _ => floors::check(&settings, by_focus, drawing.nodes()),
     })

@@ -8,6 +8,7 @@ use std::path::Path;
 
 use super::{CheckedBy, GUARANTEES};
 use crate::fault::{Chance, FAMILIES};
+use crate::oracle::direct::{OF_LIFETIMES, OF_PHASES};
 use crate::oracle::{ORACLES, Registered};
 use crate::plan::Damage;
 use crate::workload::OPERATIONS;
@@ -49,6 +50,15 @@ replicas lost unsynced records, were corrupted, or lost their disks.
 | --- | --- | --- | --- | --- |
 ";
 
+const DIRECT: &str = "\
+## Checks of sickness, cost and age
+
+A run checks these itself. All but the first two need a [lifetime](lifetimes.md).
+
+| check | promise |
+| --- | --- |
+";
+
 const DRILLS: &str = "\
 ## Checks of drills
 
@@ -83,6 +93,7 @@ pub fn page(root: &Path) -> Result<String, String> {
     let mut page = HEAD.to_owned();
     guarantees(&mut page, &mut gaps);
     checks(root, &mut page, &mut gaps)?;
+    direct_checks(&mut page);
     drills(&mut page);
     faults(&mut page);
     clients(&mut page);
@@ -184,6 +195,15 @@ fn checks(root: &Path, page: &mut String, gaps: &mut Vec<String>) -> Result<(), 
 fn has_negative_test(text: &str, id: &str) -> bool {
     text.split_once("#[cfg(test)]")
         .is_some_and(|(_, tests)| tests.contains(&format!("\"{id}\"")))
+}
+
+fn direct_checks(page: &mut String) {
+    page.push_str(DIRECT);
+    for rule in OF_PHASES.iter().chain(OF_LIFETIMES) {
+        let _ = writeln!(page, "| {} | {} |", rule.id, rule.promise);
+    }
+
+    page.push('\n');
 }
 
 fn drills(page: &mut String) {

@@ -24,7 +24,7 @@ struct Baseline {
 
 /// The results for the focus and the size of cluster with which `bug` is searched.
 fn file(root: &Path, bug: &PlantedBug) -> PathBuf {
-    folder(root).join(format!("clean-{}-{}.json", bug.focus, bug.nodes))
+    folder(root).join(format!("clean-{}-{}.json", bug.subject(), bug.nodes))
 }
 
 impl Baseline {

@@ -35,12 +35,11 @@ fn requests(
 ) -> impl Iterator<Item = Request> + Send + use<> {
     let only = Some(bug.check.clone());
     let families = families.map(<[String]>::to_vec);
-    let drawn = bug.request(from);
+    let bug = bug.clone();
     (from..from + count).map(move |seed| Request {
         only: only.clone(),
         families: families.clone(),
-        seed,
-        ..drawn.clone()
+        ..bug.request(seed)
     })
 }
 

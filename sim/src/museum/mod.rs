@@ -15,6 +15,8 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
+use milena_sim_checks::lifetime;
+
 pub use copy::{PatchedCopy, plant, remove, simulator};
 pub use families::{FamilySet, measure_families};
 pub use measure::{EXPLORED, Progress, explore, find, measure};
@@ -24,6 +26,8 @@ pub use table::{PAGE, page};
 
 use crate::campaign::{Report, Request, Settings};
 use crate::draw::Focus;
+use crate::oracle::direct::{OF_LIFETIMES, OF_PHASES};
+use crate::plan::lifetime::LIFETIME;
 
 /// Where planted bugs are, under the repository.
 const FOLDER: &str = "scenarios/museum";
@@ -60,8 +64,21 @@ pub struct PlantedBug {
 }
 
 impl PlantedBug {
+    /// What `--focus` names to find it. Only lifetimes have the checks of lifetimes.
+    fn subject(&self) -> &'static str {
+        if OF_LIFETIMES.iter().any(|rule| rule.id == self.check) {
+            LIFETIME
+        } else {
+            self.focus.name()
+        }
+    }
+
     /// The run of `seed` as the search for this bug draws it.
     fn request(&self, seed: u64) -> Request {
+        if self.subject() == LIFETIME {
+            return Request::of_plan(&lifetime::draw(seed, self.nodes));
+        }
+
         Request {
             nodes: self.nodes,
             focus: Some(self.focus),
@@ -115,7 +132,8 @@ fn read(folder: &Path, id: &str) -> Result<PlantedBug, String> {
     };
 
     let check = text("check")?;
-    let is_oracle = crate::oracle::rules().iter().any(|rule| rule.id == check);
+    let rules = [crate::oracle::rules().as_slice(), OF_PHASES, OF_LIFETIMES].concat();
+    let is_oracle = rules.iter().any(|rule| rule.id == check);
     if !is_oracle && !WORLD_CHECKS.contains(&check.as_str()) {
         return Err(format!("no check is called {check}"));
     }

@@ -54,9 +54,9 @@ pub fn page(root: &Path, bugs: &[PlantedBug]) -> String {
             source,
             check,
             nodes,
-            focus,
             ..
         } = bug;
+        let focus = bug.subject();
 
         let record = Record::load(root, bug);
         let median = match (record.median(), record.found_after.len() as u64) {

@@ -136,7 +136,10 @@ fn write_operations(page: &mut String) {
     operations.sort_by_key(|operation| operation.name);
     let of_clients = operations.iter().map(|kind| (kind.name, kind.what));
     let of_drills = milena_sim_sites::kinds().map(|kind| (kind.name, kind.what));
-    for (name, what) in of_clients.chain(of_drills) {
+    for (name, what) in of_clients
+        .chain(of_drills)
+        .chain(milena_sim_checks::lifetime::kinds())
+    {
         let arguments = arguments_of_kind("act", name);
         let _ = writeln!(page, "| `{name}` | {what} | {arguments} |");
     }

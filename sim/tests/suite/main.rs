@@ -13,6 +13,7 @@ mod floors;
 mod found;
 mod health;
 mod help;
+mod lifetime;
 mod limits;
 mod page;
 mod plan_file;
@@ -27,3 +28,11 @@ mod streams;
 mod telemetry;
 mod tutorial;
 mod view;
+
+use std::alloc::System;
+
+use milena_world::Counting;
+
+/// Saved plans of lifetimes need it.
+#[global_allocator]
+static ALLOCATOR: Counting<System> = Counting::new(System);

@@ -10,6 +10,7 @@ mod groups;
 mod healing;
 mod interleaving;
 mod limits;
+mod lossy_queue;
 mod machines;
 mod metadata;
 mod outages;
@@ -21,6 +22,7 @@ mod replication;
 mod security;
 mod settings;
 mod shared_topics;
+mod sickness;
 mod spread;
 mod storage;
 mod subject;
@@ -96,7 +98,13 @@ pub fn draw_nodes(seed: u64, nodes: u16) -> Plan {
 /// The plan of `seed` with this number of nodes and this focus, which must pass [`Focus::check`].
 pub fn draw_focused(seed: u64, nodes: u16, focus: Focus) -> Plan {
     if let Some(subject) = focus.subject() {
-        return with_variations(draw_subject(seed, nodes, subject, None));
+        let mut plan = draw_subject(seed, nodes, subject, None);
+        match focus {
+            Focus::Replication => sickness::add_sickness(&mut plan, sickness::OF_REPLICATION),
+            Focus::Queues => lossy_queue::add_lossy_queue(&mut plan),
+            _ => {}
+        }
+        return with_variations(plan);
     }
 
     let mut plan = draw_of(seed, nodes, None, None);
@@ -106,6 +114,7 @@ pub fn draw_focused(seed: u64, nodes: u16, focus: Focus) -> Plan {
     add_machine_faults(&mut plan, None);
     plan = with_long_outages(plan);
     plan = with_queues(with_transactions(with_groups(with_interleaving(plan))));
+    sickness::add_sickness(&mut plan, sickness::OF_UNFOCUSED);
     with_variations(plan)
 }
 

@@ -168,6 +168,16 @@ impl Judge {
             });
     }
 
+    /// Takes the result of a [direct](super::direct) check.
+    pub(crate) fn check(&self, rule: &Rule, result: Result<(), String>) {
+        let mut counts = self.counts.lock().unwrap_or_else(PoisonError::into_inner);
+        let broken = self.with(|state| counts.count_check(rule, result, state.only.as_deref()));
+        drop(counts);
+        if let Some((rule, message)) = broken {
+            self.world.fail(rule.id, message);
+        }
+    }
+
     /// Takes an observation made on `node`.
     pub fn observe(&self, node: &Node, seen: &Observation) {
         if seen.is_traced() {

@@ -7,6 +7,7 @@ pub mod anomaly;
 mod cause;
 mod cleanup;
 mod companion;
+pub mod direct;
 mod group;
 #[cfg(test)]
 mod history;
@@ -180,9 +181,10 @@ pub fn rules() -> Vec<Rule> {
     ORACLES.iter().map(|oracle| oracle.rule).collect()
 }
 
-/// The id and the promise of each oracle, and of each check of a drill.
+/// The id and the promise of each oracle, of each direct check, and of each check of a drill.
 pub fn promises() -> impl Iterator<Item = (&'static str, &'static str)> {
-    let of_oracles = rules().into_iter().map(|rule| (rule.id, rule.promise));
+    let all = [rules().as_slice(), direct::OF_PHASES, direct::OF_LIFETIMES].concat();
+    let of_oracles = all.into_iter().map(|rule| (rule.id, rule.promise));
     let of_drills = milena_sim_sites::checks().map(|check| (check.id, check.promise));
     of_oracles.chain(of_drills)
 }

@@ -2,19 +2,85 @@
 //! must accept records, offsets and transactions wherever it has enough replicas.
 
 use std::collections::BTreeSet;
+use std::pin::pin;
+use std::time::Duration;
 
-use milena_client::CommittedOffset;
+use milena_client::{Client, CommittedOffset, HostPort, RpcConfig};
 use milena_types::Offset;
+use milena_wire::messages::init_producer_id_request::InitProducerIdRequest;
 
 use super::transactions::finish_transaction;
-use super::wait::{in_time, last_client};
+use super::wait::{POLL_INTERVAL, in_time, last_client};
+use crate::fault::process::sickness;
+use crate::oracle::direct::SICK_MINORITY;
 use crate::oracle::progress::core::must_take_records;
-use crate::plan::{Plan, PlanPartition};
+use crate::plan::{PORT, Plan, PlanPartition};
 use crate::workload::RunContext;
 use crate::workload::transaction::named;
 
 /// The group whose offset is committed.
 const GROUP: &str = "outage";
+/// Enough to sideline a sick broker, replace a sick controller, and for a new client to give up on
+/// both. The records themselves fail after 30 s.
+const SICK_TIMEOUT: Duration = Duration::from_secs(25);
+
+/// Waits for `writes`. If a node is sick, they must end soon.
+pub(super) async fn watch_sickness<T>(context: &RunContext, writes: impl Future<Output = T>) -> T {
+    let faults = &context.cluster.plan().faults;
+    let Some(sick) = faults.iter().find(|fault| fault.kind == sickness::NAME) else {
+        return writes.await;
+    };
+
+    let verdict = |is_answered: bool, what: &str| {
+        let message = format!(
+            "{what} within {SICK_TIMEOUT:?}, although only {} is sick:{}",
+            sick.machine(),
+            sick.args
+        );
+        context
+            .judge
+            .check(&SICK_MINORITY, is_answered.then_some(()).ok_or(message));
+    };
+
+    let (runtime, client) = last_client(context);
+    let mut writes = pin!(writes);
+    let written = runtime.timeout(SICK_TIMEOUT, &mut writes).await;
+    verdict(written.is_ok(), "a new record is not answered");
+    let Ok(result) = written else {
+        return writes.await;
+    };
+
+    // A new producer asks any broker for its id, which may have to ask the controller.
+    let away = context.cluster.away();
+    for broker in (0..context.cluster.plan().nodes).filter(|node| !away.contains(node)) {
+        let host = Plan::node_name(broker);
+        let asking = async {
+            while !gives_producer_id(&client, &host).await {
+                runtime.sleep(POLL_INTERVAL * 10).await;
+            }
+        };
+        let is_answered = runtime.timeout(SICK_TIMEOUT, asking).await.is_ok();
+        verdict(is_answered, &format!("{host} gives no producer an id"));
+    }
+    result
+}
+
+async fn gives_producer_id(client: &Client, host: &str) -> bool {
+    let address = HostPort {
+        host: host.to_owned(),
+        port: PORT,
+    };
+    let Ok(connection) = client.connect(&address, RpcConfig::new("producer")).await else {
+        return false;
+    };
+
+    let request = InitProducerIdRequest {
+        transactional_id: None,
+        ..Default::default()
+    };
+    let response = connection.call(&request).await;
+    response.is_ok_and(|response| response.error_code == 0)
+}
 
 /// Whether `tp` must accept records while only the nodes of `core` work.
 pub(super) async fn must_serve(

@@ -22,6 +22,7 @@ use milena_sim_cluster::run::{options_of, rule_of};
 use milena_sim_sites::{Drill, Watch};
 use milena_world::{RunResult, run_with};
 
+use crate::lifetime;
 use crate::logs::keep_logs;
 use crate::oracle::{Counts, Judge};
 use crate::plan::Plan;
@@ -67,12 +68,17 @@ pub fn execute(mut plan: Plan, how: &How) -> Outcome {
         let how = how.clone();
         let counts = counts.clone();
         run_with(options, move |world| async move {
-            let _kept = how.log.map(|level| keep_logs(&world, level));
+            // A log line costs its node memory, so it would change what a lifetime counts.
+            let level = how.log.filter(|_| !plan.is_lifetime());
+            let _kept = level.map(|level| keep_logs(&world, level));
             if let Some(drill) = Drill::of(&plan) {
                 return drill.run(world, plan, watch_of_drill(how, counts)).await;
             }
 
             let judge = Judge::new(&world, &plan, how.only.as_deref(), &counts);
+            if plan.is_lifetime() {
+                return lifetime::run(&world, &plan, judge).await;
+            }
             phases::run_phases(world, plan, judge).await;
         })
     };

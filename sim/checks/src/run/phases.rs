@@ -13,16 +13,17 @@ use super::first_offset::create_old_topics;
 use super::groups::check_groups;
 use super::health::{check_healing_ends, check_health, check_replicas_serve};
 use super::lag_limit::LagLimit;
-use super::lasting::{demand_coordinators, must_serve};
+use super::lasting::{demand_coordinators, must_serve, watch_sickness};
 use super::metadata::check_control_plane;
 use super::outages::watch_outages;
-use super::queues::{check_queues, start_last_workers};
+use super::queues::{check_lossy_queue, check_queues, start_last_workers};
 use super::security::check_security;
 use super::tiering::TierWatch;
 use super::transactions::{check_transactions, transactions_end};
 use super::wait::{POLL_INTERVAL, TIMEOUT, in_time, last_client, until};
 use crate::cluster::Cluster;
 use crate::cluster::log_files::have_equal_ends;
+use crate::fault::process::sickness;
 use crate::observation::Observation;
 use crate::oracle::Judge;
 use crate::oracle::progress::core::{Broken, core_of};
@@ -284,10 +285,14 @@ async fn require_progress_without(context: &RunContext, plan: &Plan) -> Result<(
 
         if !partitions.is_empty() {
             cluster.did("went on without a node");
+            if cluster.times_done(sickness::NAME) > 0 {
+                cluster.did("went on beside a sick node");
+            }
         }
 
         let without_node = |what| format!("{what} while a node stays away");
-        demand_records(context, plan, 2, partitions.clone())
+        let records = demand_records(context, plan, 2, partitions.clone());
+        watch_sickness(context, records)
             .await
             .map_err(without_node)?;
         demand_coordinators(context, plan, &core, &partitions)
@@ -423,6 +428,7 @@ async fn check_all(
     check_groups(context, plan, &ends).await?;
     check_transactions(context, plan).await?;
     check_queues(context, plan).await?;
+    check_lossy_queue(context, plan).await?;
     read_compacted(context, plan).await?;
     read_reborn(context).await?;
     check_security(context, plan).await?;

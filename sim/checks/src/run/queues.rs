@@ -11,10 +11,12 @@ use milena_types::Offset;
 
 use super::wait::{POLL_INTERVAL, TIMEOUT, in_time, last_client, until};
 use crate::observation::{Job, JobContent, JobLog, Observation, OfQueue, QueueEnd};
+use crate::oracle::direct::SKIPPED_JOB;
 use crate::plan::queues::{JOB_TOPICS, Queue};
 use crate::plan::{Plan, PlanPartition};
+use crate::workload::operation::queue::lossy;
 use crate::workload::transaction::named;
-use crate::workload::{RunContext, start_last_worker};
+use crate::workload::{RunContext, read_committed, start_last_worker};
 
 /// How often a group is asked how far it has come.
 const ASK_INTERVAL: Duration = Duration::from_millis(300);
@@ -47,6 +49,41 @@ pub(super) async fn check_queues(context: &RunContext, plan: &Plan) -> Result<()
 
         context.observe(&Observation::Queue(OfQueue::End(end)));
         context.cluster.did("queue: read everything");
+    }
+    Ok(())
+}
+
+/// Requires that the worker of a topic that may lose records gets all those that are left.
+pub(super) async fn check_lossy_queue(context: &RunContext, plan: &Plan) -> Result<(), String> {
+    if !lossy::is_in(plan) {
+        return Ok(());
+    }
+
+    // The delays of `buggify!` sites can be longer than the plan's timeout for a write.
+    context.cluster.world.stop_buggify();
+
+    let (runtime, client) = last_client(context);
+    for tp in plan.partitions().filter(|tp| tp.topic == lossy::TOPIC) {
+        let read = async || {
+            let topic = tp.topic();
+            let isolation = Isolation::ReadCommitted;
+            let start = client.list_offsets(&topic, tp.index(), OffsetSpec::Earliest, isolation);
+            read_committed(&client, &topic, tp.index(), start.await?.offset).await
+        };
+
+        for job in in_time(true, &runtime, "a queue", read).await? {
+            let what = format!(
+                "no worker gets the record that is now at {tp}@{}",
+                job.offset
+            );
+            let is_delivered = || {
+                context
+                    .progress
+                    .has_lossy_job(job.offset, job.value.clone())
+            };
+            let result = until(context, &what, is_delivered).await;
+            context.judge.check(&SKIPPED_JOB, result);
+        }
     }
     Ok(())
 }

@@ -132,6 +132,8 @@ struct NodeState {
     end_reasons: Vec<String>,
     /// The node stays down until it is called back.
     is_away: bool,
+    /// The repair leaves the node as it is.
+    is_sick: bool,
     /// The node has a new disk, which is formatted before the next start.
     has_new_disk: bool,
     /// When it last got a new disk.
@@ -575,7 +577,9 @@ impl Cluster {
         };
 
         // beyond the promises a single node may lose its metadata log, and write another one
-        if self.plan.nodes > 1 || self.plan.is_within_promises() {
+        let has_one_log = self.plan.nodes > 1 || self.plan.is_within_promises();
+        // The reader runs in the node's process, whose costs a lifetime counts.
+        if has_one_log && !self.plan.is_lifetime() {
             let cluster = self.clone();
             let process = (self.node.name(), incarnation);
             let report = move |seen: &Observation| {
@@ -770,6 +774,18 @@ impl Cluster {
         self.did("absent");
     }
 
+    /// Gives this node up and keeps it from being repaired, until [`Cluster::power_on_all`].
+    pub(crate) async fn stay_sick(&self) {
+        self.give_up();
+        self.member(|member| member.is_sick = true);
+        while self.is_away() {
+            self.world.sleep(POLL_INTERVAL).await;
+        }
+
+        self.member(|member| member.is_sick = false);
+        self.heal_node();
+    }
+
     /// Whether this node is given up.
     pub(crate) fn is_away(&self) -> bool {
         self.member(|member| member.is_away)
@@ -885,7 +901,9 @@ impl Cluster {
         self.bucket().heal();
         self.keep_broken_clients();
         for member in self.supervised() {
-            member.heal_node();
+            if !member.member(|state| state.is_sick) {
+                member.heal_node();
+            }
         }
         for client in 0..self.plan.clients {
             self.client(i64::from(client)).resume();
@@ -930,6 +948,13 @@ impl Cluster {
     pub fn last_failure(&self) -> Option<String> {
         let down = self.nodes().find(|member| member.running().is_none())?;
         down.member(|member| member.end_reasons.last().cloned())
+    }
+
+    /// Whether any node has ended by itself, or has failed to start.
+    pub fn has_failed_node(&self) -> bool {
+        let state = self.lock();
+        let mut reasons = state.members.values().flat_map(|node| &node.end_reasons);
+        reasons.any(|reason| reason != STOPPED)
     }
 
     /// Why nodes ended, and why their starts failed.

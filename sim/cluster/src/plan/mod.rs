@@ -13,6 +13,7 @@ pub mod fault;
 pub mod groups;
 pub mod journal;
 pub mod key;
+pub mod lifetime;
 pub mod limits;
 mod machines;
 pub mod queues;

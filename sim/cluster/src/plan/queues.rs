@@ -17,6 +17,10 @@ pub const SHARED_TOPIC: &str = "queue-topic";
 pub const WORKER: &str = "queue-worker";
 /// The operation that changes and deletes a share group.
 pub const ADMIN: &str = "queue-admin";
+/// The operation that takes jobs from the first topic, which may lose records.
+pub const LOSSY: &str = "queue-lossy";
+/// Its share group.
+pub const LOSSY_GROUP: &str = "lossy";
 
 /// The topic of share coordinators, and its number in a [`PlanPartition`].
 pub const STATE_TOPIC: &str = internal_topics::SHARE_GROUP_STATE;
@@ -274,7 +278,7 @@ impl Plan {
     /// Whether clients use share groups.
     pub fn has_share_groups(&self) -> bool {
         let mut kinds = self.acts.iter().map(|act| act.kind.as_str());
-        kinds.any(|kind| kind == QUEUE || kind == ADMIN)
+        kinds.any(|kind| [QUEUE, ADMIN, LOSSY].contains(&kind))
     }
 
     /// The partitions of jobs, and those of the coordinators of share groups.

@@ -83,6 +83,8 @@ impl Plan {
     pub(super) fn check(&self) -> Result<(), (Part, PlanError)> {
         self.check_world().map_err(|error| (Part::World, error))?;
         self.check_drill().map_err(|error| (Part::World, error))?;
+        self.check_lifetime()
+            .map_err(|error| (Part::World, error))?;
         for index in 0..self.services.len() {
             self.check_service(index)
                 .map_err(|error| (Part::Service(index), error))?;

@@ -17,7 +17,7 @@ use super::replay::{Model, Replays};
 use super::{AUDIT, Audit, Verdict, any_time, never_falls};
 use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
 use crate::plan::Plan;
-use crate::plan::queues::STATE_TOPIC;
+use crate::plan::queues::{LOSSY_GROUP, STATE_TOPIC};
 
 /// Its description.
 pub(crate) const RULE: Rule = Rule {
@@ -222,7 +222,7 @@ impl Model for Partitions {
                     is_initial: true,
                 };
                 if let Some(before) = self.stored.remove(&key) {
-                    snapshot.replace(before)?;
+                    snapshot.replace(before, &*key.group_id == LOSSY_GROUP)?;
                 }
                 self.stored.insert(key, snapshot);
             }
@@ -245,9 +245,9 @@ impl Model for Partitions {
 }
 
 impl Stored {
-    /// Only a new state epoch may take progress back, since the logs of these runs lose nothing. But
+    /// Only a new state epoch may take progress back, or a new leader of a log that `is_lossy`. But
     /// an operator may set a start offset that the log does not reach in that leader epoch.
-    fn replace(&mut self, mut before: Stored) -> Result<(), String> {
+    fn replace(&mut self, mut before: Stored, is_lossy: bool) -> Result<(), String> {
         never_falls("a state epoch", before.state_epoch, self.state_epoch)?;
         never_falls("a leader epoch", before.leader_epoch, self.leader_epoch)?;
         if self.state_epoch > before.state_epoch {
@@ -257,7 +257,8 @@ impl Stored {
         self.is_initial = before.is_initial
             && self.progress.records.is_empty()
             && self.progress.start <= before.progress.start;
-        if self.is_initial {
+        let may_have_lost = is_lossy && self.leader_epoch > before.leader_epoch;
+        if self.is_initial || may_have_lost {
             return Ok(());
         }
 

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use bytes::Bytes;
 use milena_runtime::Runtime;
 use milena_types::Offset;
 use milena_world::Node;
@@ -90,6 +91,8 @@ struct State {
     adding_voters: Vec<u16>,
     /// How many of [`ADMIN_TOPICS`] are taken.
     admin_topics: usize,
+    /// What the worker of a topic that may lose records has got. A value names its partition.
+    lossy_jobs: BTreeSet<(Offset, Option<Bytes>)>,
 }
 
 impl Progress {
@@ -187,6 +190,14 @@ impl Progress {
             state.admin_topics += 1;
             ADMIN_TOPICS.clone().nth(state.admin_topics - 1)
         })
+    }
+
+    pub(crate) fn got_lossy_job(&self, offset: Offset, value: Option<Bytes>) {
+        self.with(|state| state.lossy_jobs.insert((offset, value)));
+    }
+
+    pub(crate) fn has_lossy_job(&self, offset: Offset, value: Option<Bytes>) -> bool {
+        self.with(|state| state.lossy_jobs.contains(&(offset, value)))
     }
 
     pub(crate) fn topic_made(&self) {

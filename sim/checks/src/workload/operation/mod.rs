@@ -2,6 +2,7 @@
 //! client machine. An operation is one file: it draws operations for a seed, performs them, and
 //! reports to the judge. Oracles decide what is right.
 
+mod block_threads;
 pub(crate) mod companion;
 mod connection;
 pub(crate) mod group;
@@ -94,6 +95,7 @@ pub const OPERATIONS: &[&Operation] = &[
     &topic::alter_configs::OPERATION,
     &group::alter_groups::OPERATION,
     &tier::archive::OPERATION,
+    &block_threads::OPERATION,
     &group::classic_member::OPERATION,
     &group::commit_offsets::OPERATION,
     &topic::compact::OPERATION,
@@ -121,6 +123,7 @@ pub const OPERATIONS: &[&Operation] = &[
     &queue::jobs::OPERATION,
     &queue::admin::OPERATION,
     &queue::jobs::SHARE,
+    &queue::lossy::OPERATION,
     &queue::worker::OPERATION,
     &transaction::read_cleaned::OPERATION,
     &placement::reassign::OPERATION,

@@ -13,4 +13,5 @@ mod user;
 
 pub(crate) use marks::report_marks;
 pub(crate) use operator::{Operator, all_acls, allow_all};
+pub(crate) use requests::{forms, send_harmless, versions};
 pub(crate) use user::{User, WORK};

@@ -8,7 +8,7 @@ use milena_rpc::{RpcClient, RpcError};
 use milena_runtime::BoxFuture;
 use milena_security::acl::ResourceType;
 use milena_types::Uuid;
-use milena_wire::{Request, Str};
+use milena_wire::{Encoder, Message, Request, Str};
 
 use crate::observation::{Asked, UserReply, errors_in};
 
@@ -39,6 +39,8 @@ pub(super) struct Probe {
 #[derive(Default)]
 pub(super) struct Outcome {
     pub(super) reply: UserReply,
+    /// Its size on the wire.
+    pub(super) bytes: usize,
     /// Whether it has no result at all, as a Fetch that a quota holds back.
     pub(super) is_empty: bool,
     /// Whether some partition took or gave records.
@@ -95,6 +97,7 @@ impl Probe {
 
             let mut outcome = Outcome::default();
             outcome.reply.errors = errors_in(R::KEY, version, &response);
+            outcome.bytes = size_of_message(&response, version);
             read(&response, &mut outcome);
             Ok(outcome)
         })
@@ -159,4 +162,11 @@ impl Outcome {
         let throttle_ms = u64::try_from(throttle_ms).expect("a time is not negative");
         self.charge = Some((bytes, Duration::from_millis(throttle_ms)));
     }
+}
+
+fn size_of_message(message: &impl Message, version: i16) -> usize {
+    let mut encoder = Encoder::new();
+    let encoded = message.encode(&mut encoder, version);
+    encoded.expect("it was decoded in this version");
+    encoder.len()
 }

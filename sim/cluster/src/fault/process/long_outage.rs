@@ -1,9 +1,10 @@
-//! Faults of one node that the repair leaves as they are: it has no power, is frozen, or is cut off.
+//! Faults of one node that the repair leaves as they are: it has no power, is frozen, cut off or sick.
 //! They last until the other nodes have shown that they go on without it. Every record that they
 //! acknowledged together must still be there, whenever the fault began.
 
 use std::time::Duration;
 
+use super::sickness;
 use crate::cluster::Cluster;
 use crate::fault::{Chance, Family, Kind, kind};
 use crate::plan::typed::{arguments, words};
@@ -29,7 +30,7 @@ words! {
 /// The family.
 pub(crate) const FAMILY: Family = Family {
     name: NAME,
-    what: "a node stays without power, frozen or cut off; once everything else is repaired, the \
+    what: "a node stays without power, frozen, cut off or sick; once everything else is repaired, the \
            others must accept records, offsets and transactions without it",
     counter: "did: absent",
     chance: Chance::Between,
@@ -51,6 +52,7 @@ pub(crate) const FAMILY: Family = Family {
             })
         },
         kind!(LASTING, Lasting, keep_broken),
+        sickness::KIND,
     ],
 };
 
@@ -104,7 +106,7 @@ fn set_broken(cluster: &Cluster, how: How, is_broken: bool) {
 impl Fault {
     /// Whether it is of this family.
     pub fn outlasts_repair(&self) -> bool {
-        self.kind == NAME || self.kind == LASTING
+        [NAME, LASTING, sickness::NAME].contains(&self.kind.as_str())
     }
 }
 

@@ -9,6 +9,7 @@ pub mod maintenance;
 pub(super) mod pause;
 pub(super) mod power;
 pub mod quorum_timing;
+pub mod sickness;
 pub(super) mod stop;
 pub(super) mod stop_power;
 pub(super) mod successive_failures;

@@ -10,6 +10,7 @@ use milena_client::{
 use milena_runtime::Runtime;
 use milena_types::Offset;
 
+use super::lossy;
 use crate::plan::PlanPartition;
 use crate::plan::queues::{
     Cleanup, JOB_TOPICS, JobSource, QUEUE, Queue, QueueArgs, SHARED_TOPIC, SharedTopic,
@@ -227,6 +228,9 @@ pub(crate) async fn configure_group_of(
     runtime: &Runtime,
     topic: u16,
 ) {
+    if topic == lossy::TOPIC && lossy::is_in(context.cluster.plan()) {
+        lossy::configure_group(client, runtime).await;
+    }
     for queue in context.cluster.plan().queues() {
         if queue.topic() == topic {
             configure_group(client, runtime, &queue).await;

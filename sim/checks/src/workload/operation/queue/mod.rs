@@ -2,6 +2,7 @@
 
 pub(crate) mod admin;
 pub(crate) mod jobs;
+pub(crate) mod lossy;
 pub(crate) mod worker;
 
 use std::time::Duration;

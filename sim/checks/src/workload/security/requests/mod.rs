@@ -13,13 +13,35 @@ mod transactions;
 
 use std::ops::RangeInclusive;
 
+use bytes::Bytes;
+use milena_rpc::{RpcClient, RpcError};
+use milena_types::Uuid;
 use milena_wire::{ApiKey, TOPIC_IDS_SINCE};
 
 use super::probe::{Probe, Sending};
-use crate::observation::Form;
+use crate::observation::{Asked, Form};
 
 /// Builds the request of an API, and sends it.
 type Send = fn(&Probe) -> Sending;
+
+/// Sends a request that harms no node, and returns the size of its response.
+pub(crate) async fn send_harmless(
+    connection: RpcClient,
+    asked: Asked,
+    topic_id: Uuid,
+) -> Result<usize, RpcError> {
+    let probe = Probe {
+        asked,
+        connection,
+        is_harmful: false,
+        topic_id,
+        cluster_id: None,
+        hmac: Bytes::new(),
+        others: Vec::new(),
+        place: 0,
+    };
+    Ok(sender(probe.asked.api)(&probe).await?.bytes)
+}
 
 /// How the request of `api` is sent.
 pub(super) fn sender(api: ApiKey) -> Send {
@@ -127,7 +149,7 @@ pub(super) fn sender(api: ApiKey) -> Send {
 }
 
 /// The requests of `api` that need different permissions.
-pub(super) fn forms(api: ApiKey, is_to_controller: bool) -> &'static [Form] {
+pub(crate) fn forms(api: ApiKey, is_to_controller: bool) -> &'static [Form] {
     use Form::*;
     match api {
         ApiKey::Fetch if !is_to_controller => &[Usual, InSession, AsBroker],
@@ -151,7 +173,7 @@ pub(super) fn forms(api: ApiKey, is_to_controller: bool) -> &'static [Form] {
 }
 
 /// The versions that can express the request, and a denial of it.
-pub(super) fn versions(api: ApiKey, form: Form) -> RangeInclusive<i16> {
+pub(crate) fn versions(api: ApiKey, form: Form) -> RangeInclusive<i16> {
     let oldest = match (api, form) {
         (ApiKey::Fetch, Form::InSession) => return 7..=TOPIC_IDS_SINCE - 1,
         (ApiKey::AddPartitionsToTxn, Form::Usual) => return 0..=3,

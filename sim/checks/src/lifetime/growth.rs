@@ -1,0 +1,154 @@
+//! Plays a history at two sizes, and compares what the nodes spend and hold after each.
+
+use std::time::Duration;
+
+use milena_world::Salt;
+
+use super::costs::{Costs, Footprint, SCALE};
+use super::lines::{Lifetime, Repeated};
+use super::nodes::{Fallible, Nodes};
+use super::users::{Step, Users};
+use crate::oracle::direct::{MEMORY, RECOVERY_COST, REQUEST_COST};
+use crate::plan::Last;
+
+/// How often the small history has each of its entries.
+const SMALL: u64 = 30;
+/// How often a step is tried again before it counts as expensive. Nodes also do other things, such as
+/// expiring the sessions of the history.
+const RETRIES: usize = 20;
+/// The longest pause before a retry.
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
+/// Time for the work that follows a response.
+const AFTERMATH: Duration = Duration::from_millis(20);
+
+/// What one step has cost.
+struct Sample {
+    costs: Costs,
+    response_bytes: u64,
+}
+
+/// What the nodes hold at one size of the history, and what it costs them to recover it.
+struct Measurement {
+    footprint: Footprint,
+    recoveries: Vec<(&'static str, Costs)>,
+}
+
+pub(super) async fn check(nodes: &Nodes, users: &Users, lifetime: &Lifetime) -> Fallible {
+    users.do_everything().await?;
+    let empty = measure(nodes, users, lifetime.restart).await?;
+
+    // Nobody lists which requests create something. Those that leave nothing are not repeated.
+    let mut lasting = Vec::new();
+    for &entry in &lifetime.history {
+        let before = nodes.footprint();
+        repeat(users, &[entry], SMALL).await?;
+        if nodes.footprint().has_grown(&before, SMALL) {
+            nodes.did("lifetime: something piled up");
+            if let Repeated::Requests { api, .. } = entry {
+                // Its floor fails if nodes have begun to refuse the request.
+                nodes.did(api.name());
+            }
+            lasting.push(entry);
+        }
+    }
+
+    let mut samples = Vec::new();
+    for step in Step::all() {
+        let first = sample(nodes, users, step).await?;
+        samples.push((step, first.least(&sample(nodes, users, step).await?)));
+    }
+    let small = measure(nodes, users, lifetime.restart).await?;
+
+    repeat(users, &lasting, SMALL * (SCALE - 1)).await?;
+    for (step, small_sample) in samples {
+        check_step(nodes, users, step, &small_sample).await?;
+    }
+    let large = measure(nodes, users, lifetime.restart).await?;
+
+    for (index, (what, cost)) in large.recoveries.iter().enumerate() {
+        let verdict = cost.is_linear(&empty.recoveries[index].1, &small.recoveries[index].1);
+        nodes.judge.check(
+            &RECOVERY_COST,
+            verdict.map_err(|excess| format!("{what} {excess}")),
+        );
+    }
+
+    let verdict = large
+        .footprint
+        .is_linear(&empty.footprint, &small.footprint);
+    nodes.judge.check(&MEMORY, verdict);
+    Ok(())
+}
+
+async fn repeat(users: &Users, history: &[Repeated], times: u64) -> Fallible {
+    for turn in 0..times as usize {
+        for &entry in history {
+            users.perform(Step::of(entry, turn)).await?;
+        }
+    }
+    Ok(())
+}
+
+async fn check_step(nodes: &Nodes, users: &Users, step: Step, small: &Sample) -> Fallible {
+    let world = &nodes.cluster.world;
+    let mut large = sample(nodes, users, step).await?;
+    for _ in 0..RETRIES {
+        if large.is_flat(small).is_ok() {
+            break;
+        }
+
+        let pause = world
+            .random(Salt::Workload)
+            .span(Duration::ZERO, RETRY_PAUSE);
+        world.sleep(pause).await;
+        large = large.least(&sample(nodes, users, step).await?);
+    }
+
+    let verdict = large
+        .is_flat(small)
+        .map_err(|excess| format!("{step} {excess}"));
+    nodes.judge.check(&REQUEST_COST, verdict);
+    Ok(())
+}
+
+async fn measure(nodes: &Nodes, users: &Users, restart: Last) -> Fallible<Measurement> {
+    let footprint = nodes.footprint();
+
+    let mut recoveries = Vec::new();
+    if restart != Last::Nothing {
+        recoveries.push(("a restart", nodes.restart(restart).await?));
+        if nodes.cluster.plan().nodes > 2 {
+            recoveries.push(("a failover", nodes.fail_over(restart).await?));
+            nodes.did("lifetime: measured a failover");
+        }
+        users.create_topics().await?;
+    }
+    Ok(Measurement {
+        footprint,
+        recoveries,
+    })
+}
+
+async fn sample(nodes: &Nodes, users: &Users, step: Step) -> Fallible<Sample> {
+    let before = nodes.costs();
+    let response_bytes = users.perform(step).await? as u64;
+    nodes.cluster.world.sleep(AFTERMATH).await;
+    Ok(Sample {
+        costs: nodes.costs().since(&before),
+        response_bytes,
+    })
+}
+
+impl Sample {
+    fn least(self, other: &Sample) -> Sample {
+        Sample {
+            costs: self.costs.least(&other.costs),
+            ..self
+        }
+    }
+
+    fn is_flat(&self, small: &Sample) -> Result<(), String> {
+        let percent = self.response_bytes * 100 / small.response_bytes.max(1);
+        self.costs.is_flat(&small.costs, percent.max(100))
+    }
+}

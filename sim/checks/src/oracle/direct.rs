@@ -1,0 +1,45 @@
+//! Promises that a phase of a run checks itself, because it must act to see them.
+
+use super::rule::{Rule, WITHIN_PROMISES};
+
+/// The direct checks of ordinary runs.
+pub const OF_PHASES: &[Rule] = &[SICK_MINORITY, SKIPPED_JOB];
+/// The checks of a lifetime.
+pub const OF_LIFETIMES: &[Rule] = &[REQUEST_COST, RECOVERY_COST, MEMORY, EXPIRY, LEFTOVERS];
+
+pub(crate) const SICK_MINORITY: Rule = rule(
+    "sick-minority",
+    "While a minority is sick and stays so, partitions with enough healthy replicas take writes",
+);
+pub(crate) const SKIPPED_JOB: Rule = rule(
+    "skipped-job",
+    "A share group gets every record that a log keeps, also after that log has lost others",
+);
+pub(crate) const REQUEST_COST: Rule = rule(
+    "request-cost",
+    "The cost of one more request grows no faster than its response",
+);
+pub(crate) const RECOVERY_COST: Rule = rule(
+    "recovery-cost",
+    "The cost of a restart or a failover grows no faster than the history",
+);
+pub(crate) const MEMORY: Rule = rule("memory", "Memory grows no faster than the history");
+pub(crate) const EXPIRY: Rule = rule(
+    "expiry",
+    "Records, producers, transactional ids and groups expire at their default age, and \
+     a crash of the process brings none back",
+);
+pub(crate) const LEFTOVERS: Rule = rule(
+    "leftovers",
+    "Once all is deleted or expired, memory, tasks and files are those of a new cluster",
+);
+
+const fn rule(id: &'static str, promise: &'static str) -> Rule {
+    Rule {
+        id,
+        promise,
+        guarantees: &[],
+        observes: &[],
+        holds: WITHIN_PROMISES,
+    }
+}

@@ -1,0 +1,31 @@
+//! Lifetimes are drawn, read and run like other plans.
+
+use std::process::Command;
+
+use milena_sim::plan::Plan;
+
+#[test]
+fn a_drawn_lifetime_passes() {
+    let output = Command::new(env!("CARGO_BIN_EXE_sim"))
+        .args("run --focus lifetime --from 5 --seeds 1 --all".split(' '))
+        .output()
+        .unwrap();
+
+    let text = String::from_utf8_lossy(&output.stdout);
+    assert!(output.status.success(), "{text}");
+    assert!(text.contains("lifetime: something piled up"), "{text}");
+    assert!(text.contains("lifetime: something expired"), "{text}");
+}
+
+#[test]
+fn a_line_that_would_be_ignored_is_refused() {
+    for (lines, reason) in [
+        ("skip-time hours=1 restart=kill", "needs a lifetime"),
+        ("lifetime restart=kill\ntopic", "has its own topics"),
+        ("repeat-requests api=999 one_group=0", "no API of brokers"),
+    ] {
+        let text = format!("milena-plan form=2\nworld seed=1\nact at_us=0 client=0 kind={lines}");
+        let error = text.parse::<Plan>().unwrap_err().to_string();
+        assert!(error.contains(reason), "{error}");
+    }
+}
