@@ -368,11 +368,20 @@ impl Story<'_> {
             .max_by_key(|id| self.machines.audit.state().replicas_on(*id))
             .unwrap();
         let disk = self.machines.node(fullest).disk(DATA);
-        let capacity = disk.used() * 100 / 84;
-        disk.set_capacity(Some(capacity));
+        let bytes_of_files = || {
+            let files = disk.files();
+            let contents = files.iter().filter_map(|path| disk.contents(path));
+            contents.map(|bytes| bytes.len() as u64).sum::<u64>()
+        };
+        let capacity = bytes_of_files() * 100 / 84;
 
         self.until("relieving a disk", |_| {
-            let percent = disk.used() * 100 / capacity;
+            // A simulated disk keeps the space of a removed file until its directory is synced, which
+            // nobody does for a deleted log. So the disk grows until it is as full as a real one.
+            let bytes = bytes_of_files();
+            disk.set_capacity(Some(disk.used() * capacity / bytes));
+
+            let percent = bytes * 100 / capacity;
             expect(
                 percent <= 80,
                 format!("that of broker {fullest} is {percent} % full"),
