@@ -73,7 +73,20 @@ pub(super) fn best_receiver(layout: &Layout, partition: usize, from: usize) -> O
         layout.in_rack_of(partition, broker) - usize::from(is_same_rack)
     };
 
-    let open = layout.open.iter().copied();
-    open.filter(|broker| layout.can_take(partition, *broker))
-        .min_by_key(|broker| (others_in_rack(*broker), layout.count(*broker)))
+    let mut best = None;
+    let mut best_rank = (usize::MAX, usize::MAX);
+    for &broker in &layout.open {
+        // Most brokers could not win even in an empty rack, and that is much cheaper to see.
+        let count = layout.count(broker);
+        if (0, count) >= best_rank {
+            continue;
+        }
+
+        let rank = (others_in_rack(broker), count);
+        if rank < best_rank && layout.can_take(partition, broker) {
+            best = Some(broker);
+            best_rank = rank;
+        }
+    }
+    best
 }
