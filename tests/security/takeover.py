@@ -52,7 +52,9 @@ class Node(Cluster):
     def __init__(self, server, directory, settings, is_broker=True, controller=None):
         self.is_broker, self.controller = is_broker, controller
         listeners = {"CLIENT": "SASL_PLAINTEXT"} if is_broker else {}
-        super().__init__(server, directory, {**listeners, "CONTROLLER": "SASL_PLAINTEXT"}, {**SETTINGS, **settings}, scram=[ADMIN])
+        # Milena refuses the logins of a listener that it does not know
+        own = {key: value for key, value in SETTINGS.items() if is_broker or not key.startswith("listener.name.client.")}
+        super().__init__(server, directory, {**listeners, "CONTROLLER": "SASL_PLAINTEXT"}, {**own, **settings}, scram=[ADMIN])
 
     def format(self, node, *options):
         # Apache Kafka 4.3 cannot read the newest metadata.version

@@ -37,6 +37,10 @@ def change(cluster, node, copies, how):
         cluster.nodes.processes[node].process.terminate()
     else:
         cluster.kill(node)
+        # Kafka refuses a journal that was not replayed; the manual allows this if only the process was killed
+        cluster.nodes.processes[node].process.wait()
+        for guard in cluster.nodes.lab.folder.glob(f"{node}/*/start-and-stop-milena-*"):
+            guard.unlink()
     cluster.nodes.kafkas ^= {node}
     cluster.restart(node)
     until("the preferred replicas lead", lambda: elect_preferred(cluster))
