@@ -233,8 +233,10 @@ def share_groups(ids):
 def share_state(ids):
     state = dict(GroupId="g-missing", Topics=[dict(TopicId=ids["t-missing"], Partitions=[dict(Partition=0)])])
     yield "InitializeShareGroupState", "", state
-    yield "ReadShareGroupState", "", state
-    yield "WriteShareGroupState", "", state
+    # for a missing topic, the code of these two is a listed deviation
+    uninitialized = dict(state, Topics=[dict(TopicId=ids["t-data"], Partitions=[dict(Partition=0)])])
+    yield "ReadShareGroupState", "", uninitialized
+    yield "WriteShareGroupState", "", uninitialized
     yield "DeleteShareGroupState", "", state
     yield "ReadShareGroupStateSummary", "", state
 

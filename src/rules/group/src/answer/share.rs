@@ -154,8 +154,8 @@ impl Groups {
         self.groups.get(group_id)?.share()
     }
 
-    /// Decides about a share group. A group that was just created becomes one, unless `decide`
-    /// fails. No other group does: its offsets would mean nothing.
+    /// Decides about a share group. A group that was just created becomes one if `decide` writes
+    /// a record. No other group does: its offsets would mean nothing.
     fn with_share<R>(
         &mut self,
         group_id: &Str,
@@ -165,9 +165,12 @@ impl Groups {
     ) -> Result<R, Refusal> {
         let result = self.with_group(group_id, now, outcome, |group, decision| {
             if group.is_unused() {
+                let records_before = decision.outcome.records.len();
                 let mut created = Share::default();
                 let result = decide(&mut created, decision)?;
-                group.typed = Some(Box::new(Typed::Share(created)));
+                if decision.outcome.records.len() > records_before {
+                    group.typed = Some(Box::new(Typed::Share(created)));
+                }
                 return Ok(result);
             }
 

@@ -89,6 +89,11 @@ impl Share {
                 });
         }
 
+        if actions.is_empty() {
+            decision.reply(token, Reply::AlterShareOffsets(response));
+            return Ok(());
+        }
+
         if self.intended(decision, &actions).bytes() > RECORD_BYTES_MAX {
             let message = "The share group would have too many partitions.".to_owned();
             return Err((ErrorCode::InvalidRequest, message));

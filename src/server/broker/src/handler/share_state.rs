@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use milena_rpc::{Reply, ReplyFuture, Request};
 use milena_security::acl::{Access, Operation};
-use milena_share::state::StateApi;
+use milena_share::state::{StateApi, StateError};
 use milena_wire::ApiKey;
 use milena_wire::messages::delete_share_group_state_request::DeleteShareGroupStateRequest;
 use milena_wire::messages::initialize_share_group_state_request::InitializeShareGroupStateRequest;
@@ -73,7 +73,7 @@ async fn answer<R: StateApi>(broker: &Broker, access: &Access, request: Request)
         for (key, sent) in begun {
             let answer = match sent {
                 Ok(answer) => answer.await,
-                Err(code) => Err(code.into()),
+                Err(code) => Err(StateError::new(code, "Cluster authorization failed.")),
             };
             answers.push((key, answer));
         }

@@ -104,6 +104,17 @@ fn offsets_that_are_set_before_the_first_member_joins_stay() {
 }
 
 #[test]
+fn a_reset_of_only_unknown_topics_creates_no_group() {
+    let mut world = world();
+    world.send(alter(&[("other", 0, 0)]));
+    assert_eq!(codes(&mut world), Ok(vec![UNKNOWN]));
+    assert_eq!(world.log, []);
+
+    world.send(delete_group());
+    assert_eq!(codes(&mut world), Err(ErrorCode::GroupIdNotFound));
+}
+
+#[test]
 fn a_failed_reset_is_reported_and_does_not_make_the_partition_start_over() {
     let mut world = abandoned_world();
     world.send(alter(&[("jobs", 0, 7), ("mails", 0, 1)]));
