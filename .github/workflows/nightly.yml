@@ -40,6 +40,7 @@ jobs:
         run: |
           .ci/install build
           .ci/install tests
+          apt-get install --yes --no-install-recommends iproute2 libfaketime python3-pip
           rustup target add aarch64-apple-darwin
       - name: Qualify
         shell: bash
