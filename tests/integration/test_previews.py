@@ -61,6 +61,12 @@ def test_previews_count_records(user: User) -> None:
     assert "Up to 6 records are older" in str(preview(user, "alter-topic", name="log", settings={"retention.ms": "86400000"}))
     assert "skips up to 8 records" in user.run("group", "reset", "g", "--topic", "log", "--to", "latest").stderr
     assert "up to 10 records" in user.run("topic", "delete", "log", "--dry-run").stderr
+    assert "up to 8 records still wait" in user.run("group", "delete", "g", "--dry-run").stderr
+
+    alter = ("topic", "alter", "log", "--dry-run", "--set")
+    assert "up to 6 records are older" in user.run(*alter, "retention.ms=86400000").stderr
+    assert "Invalid value" in user.run(*alter, "retention.ms=soon", code=1).stderr
+    assert json.loads(user.run("topic", "settings", "log", "--json").stdout)["retention.ms"]["value"] == "-1"
 
 
 def test_a_dry_run_promises_nothing_that_is_forbidden(user: User) -> None:

@@ -11,5 +11,6 @@ pub mod records;
 pub mod reply;
 pub mod schemas;
 pub mod tiering;
+pub mod topics;
 pub mod users;
 pub mod verdict;

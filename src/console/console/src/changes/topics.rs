@@ -5,8 +5,10 @@ use std::collections::BTreeMap;
 
 use milena_access::{Need, Operation};
 use milena_admin::reply::{check, only};
+use milena_admin::topics::alter_settings;
 use milena_client::{Configured, RpcClient};
-use milena_types::{Timestamp, TopicName, TopicPartition};
+use milena_offsets::retention_effects;
+use milena_types::TopicName;
 use milena_wire::Str;
 use milena_wire::messages::create_partitions_request::{
     CreatePartitionsRequest, CreatePartitionsTopic,
@@ -14,25 +16,14 @@ use milena_wire::messages::create_partitions_request::{
 use milena_wire::messages::create_topics_request::{
     CreatableTopic, CreatableTopicConfig, CreateTopicsRequest,
 };
-use milena_wire::messages::incremental_alter_configs_request::{
-    AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
-};
 use serde::Deserialize;
 
 use super::report::Report;
 use crate::call::Call;
 use crate::error::{Error, Result};
-use crate::position::Position;
+use crate::records::sentence;
 
 pub const TIMEOUT_MS: i32 = 4000;
-
-// Kafka's codes for a resource type and for changes.
-const RESOURCE_TOPIC: i8 = 2;
-const OPERATION_SET: i8 = 0;
-const OPERATION_DELETE: i8 = 1;
-
-/// A change of these keys can make the broker delete records.
-const RETENTION_KEYS: [&str; 3] = ["cleanup.policy", "retention.bytes", "retention.ms"];
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -154,103 +145,12 @@ async fn report_settings(
     for (key, after) in settings {
         let before = current.iter().find(|setting| setting.name == *key);
         let before = before.and_then(|setting| setting.value.clone());
-
-        if RETENTION_KEYS.contains(&key.as_str()) && before != *after {
-            let is_counted = key == "retention.ms" && after.is_some();
-            let remark = if is_counted {
-                ""
-            } else {
-                " The preview does not count all of them."
-            };
-            report.warn(format!(
-                "The broker deletes the records that the new {key} does not keep.{remark}"
-            ));
-        }
         report.row(key, before, after.clone());
     }
 
-    // The default that replaces a removed setting is not known here.
-    let new_value = |key: &str| match settings.get(key) {
-        Some(value) => value.as_deref(),
-        None => current
-            .iter()
-            .find(|setting| setting.name == key)?
-            .value
-            .as_deref(),
-    };
-    if (settings.contains_key("retention.ms") || settings.contains_key("cleanup.policy"))
-        && new_value("cleanup.policy").is_none_or(|policy| policy.contains("delete"))
-        && let Some(Ok(retention @ 0..)) = new_value("retention.ms").map(str::parse::<i64>)
-    {
-        report.warn(match count_older(call, topic, retention).await {
-            Ok(0) => "No record is older than retention.ms now.".to_owned(),
-            Ok(count) => format!("Up to {count} records are older than retention.ms now."),
-            Err(error) => format!("The expired records cannot be counted: {}", error.message),
-        });
+    for clause in retention_effects(call.client(), topic, &current, settings).await {
+        report.warn(sentence(clause));
     }
-    Ok(())
-}
-
-async fn count_older(call: &Call<'_>, topic: &TopicName, age_ms: i64) -> Result<i64> {
-    let indexes = call.describe_topic(topic).await?.partitions.into_keys();
-    let partitions = indexes
-        .map(|partition| TopicPartition {
-            topic: topic.clone(),
-            partition,
-        })
-        .collect();
-    let now = call.client().runtime().clock.wall();
-    let oldest_kept = Position::Time(Timestamp(now.get().saturating_sub(age_ms).max(0)));
-
-    let mut count: i64 = 0;
-    for log in oldest_kept
-        .locate(call.client(), &partitions)
-        .await?
-        .into_values()
-    {
-        let log = log?;
-        count = count.saturating_add(log.offset.since(log.start));
-    }
-    Ok(count)
-}
-
-async fn alter_settings(
-    connection: &RpcClient,
-    topic: &TopicName,
-    settings: &BTreeMap<String, Option<String>>,
-    validate_only: bool,
-) -> Result<()> {
-    if settings.is_empty() {
-        return Ok(());
-    }
-
-    let mut configs = Vec::new();
-    for (key, value) in settings {
-        configs.push(AlterableConfig {
-            name: Str::copy_from(key),
-            config_operation: match value {
-                Some(_) => OPERATION_SET,
-                None => OPERATION_DELETE,
-            },
-            value: value.as_deref().map(Str::copy_from),
-            ..Default::default()
-        });
-    }
-    let request = IncrementalAlterConfigsRequest {
-        resources: vec![AlterConfigsResource {
-            resource_type: RESOURCE_TOPIC,
-            resource_name: Str::from(topic),
-            configs,
-            ..Default::default()
-        }],
-        validate_only,
-        ..Default::default()
-    };
-
-    let what = format!("altering topic {topic}");
-    let reply = connection.call(&request).await?;
-    let result = only(&what, &reply.responses)?;
-    check(&what, result.error_code, result.error_message.as_deref())?;
     Ok(())
 }
 

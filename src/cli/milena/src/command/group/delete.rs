@@ -27,15 +27,22 @@ pub async fn preview(client: &Client, groups: &[String], scopes: &[Scope]) -> Re
             output::line(format_args!("would delete {group}"));
         }
 
+        let mut unread: u64 = 0;
         for (partition, state) in lag.partitions {
-            if let Some(committed) = state.committed
+            if let Some(committed) = &state.committed
                 && (scopes.is_empty() || selected.contains(&partition))
             {
+                unread = unread.saturating_add(state.records().unwrap_or(0));
                 let offset = committed.offset;
                 output::line(format_args!(
                     "would delete the offset {offset} of {group} in {partition}"
                 ));
             }
+        }
+        if unread > 0 {
+            output::progress(format_args!(
+                "up to {unread} records still wait for {group}"
+            ));
         }
     }
     report(problems)

@@ -1,6 +1,7 @@
 //! `milena topic`: creates, deletes, lists, describes, changes and moves topics, and elects
 //! leaders.
 
+mod alter;
 pub(super) mod grow;
 mod offsets;
 mod send_back;
@@ -84,6 +85,9 @@ enum Action {
         /// A setting to reset to the brokers' value; may be given several times
         #[arg(long, value_name = "KEY")]
         unset: Vec<String>,
+        /// Only check the change, and count the records that would expire
+        #[arg(long)]
+        dry_run: bool,
         #[command(flatten)]
         bootstrap: Bootstrap,
     },
@@ -214,9 +218,13 @@ pub async fn run(host: &Host, topic: Topic) -> Result<(), Problem> {
             name,
             settings,
             unset,
+            dry_run,
             bootstrap,
         } => {
             let client = bootstrap.client(runtime).await?;
+            if dry_run {
+                return alter::preview(&client, &name, &settings, unset).await;
+            }
             settings::alter(&client, Configured::Topic(&name), &settings, unset).await
         }
         Action::Settings {
