@@ -11,7 +11,7 @@ import pytest
 from harness import programs, web
 from harness.browser import Browser, expect
 from harness.cluster import Cluster
-from harness.lab import Lab, Process, free_port
+from harness.lab import Lab, Process, free_port, run
 from harness.user import EVERYTHING, User
 from harness.waiting import PATIENCE_SECONDS, until
 
@@ -87,7 +87,7 @@ def test_only_its_owner_gets_the_login_for_the_registry(lab: Lab) -> None:
     server = {
         "listeners": f"SASL_PLAINTEXT://{broker}",
         "log.dirs": lab.folder / "secured",
-        "sasl.enabled.mechanisms": "PLAIN",
+        "sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512",
         "listener.name.sasl_plaintext.plain.sasl.jaas.config": f'{module} required username="ann" password="pw" user_ann="pw" user_bo="pw";',
     }
     client = {
@@ -102,7 +102,9 @@ def test_only_its_owner_gets_the_login_for_the_registry(lab: Lab) -> None:
     }
     Process(lab, "secured", [programs.milena(), "serve", "--config", lab.properties("server", server)]).until_printed(Cluster.READY)
     port = free_port()
-    options = ["--command-config", str(lab.properties("client", client)), "--listen", f"127.0.0.1:{port}"]
+    file = ["--command-config", str(lab.properties("client", client))]
+    run([programs.milena(), "user", "create", "ann", *file], stdin="namesake\n")
+    options = [*file, "--listen", f"127.0.0.1:{port}", "--set", "milena.http.sasl.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512"]
     Process(lab, "console", [programs.milena(), "console", *options]).until_printed("console at")
 
     def subjects(login: bytes) -> web.Response:
@@ -111,3 +113,4 @@ def test_only_its_owner_gets_the_login_for_the_registry(lab: Lab) -> None:
     assert subjects(b"ann:pw").status == HTTPStatus.OK
     assert "milena.http.users" in json.loads(subjects(b"bo:pw").body)["error"]
     assert subjects(b"ann:wrong").status == HTTPStatus.UNAUTHORIZED
+    assert subjects(b"ann:namesake").status == HTTPStatus.FORBIDDEN

@@ -4,7 +4,7 @@ use std::str::FromStr;
 
 use milena_access::Caller;
 use milena_client::{Client, RpcClient, TopicInfo};
-use milena_http::{Request, StatusCode, Target, Url};
+use milena_http::{Credentials, Request, StatusCode, Target, Url};
 use milena_runtime::sync::Semaphore;
 use milena_types::{ErrorCode, TopicName};
 use serde::de::DeserializeOwned;
@@ -22,8 +22,9 @@ pub struct Settings {
     pub allows_changes: bool,
     /// The Schema Registry, with which records are decoded.
     pub registry: Option<Url>,
-    /// The user of the brokers to whom the login in `registry` belongs.
-    pub registry_owner: Option<String>,
+    /// The user of the brokers to whom the login in `registry` belongs. The password counts too:
+    /// with another SASL mechanism, someone else may have the same name.
+    pub registry_owner: Option<Credentials>,
     /// A Connect worker.
     pub connect: Option<Url>,
     /// A server with ksqlDB's REST API.

@@ -40,15 +40,20 @@ impl Companion {
             return Some(url);
         }
 
-        Some(match Credentials::of(call.request.headers())? {
-            // Hosted services give a user one login for the brokers, and another for the registry.
-            Credentials::Password(user)
-                if matches!(self, Companion::Registry)
-                    && url.has_credentials()
-                    && settings.registry_owner.as_ref() == Some(&user.name) =>
-            {
-                url
+        let credentials = Credentials::of(call.request.headers())?;
+        let is_owner = match &settings.registry_owner {
+            Some(Credentials::Password(owner)) => {
+                credentials.among(std::slice::from_ref(owner)).is_some()
             }
+            _ => false,
+        };
+
+        // Hosted services give a user one login for the brokers, and another for the registry.
+        if is_owner && matches!(self, Companion::Registry) && url.has_credentials() {
+            return Some(url);
+        }
+
+        Some(match credentials {
             Credentials::Password(user) => url.with_user(&user.name, &user.password),
             Credentials::Token(token) => url.with_token(token.expose()),
         })

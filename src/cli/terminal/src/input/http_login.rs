@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use clap::Args;
-use milena_config::ConfigSources;
-use milena_http::Url;
+use milena_config::{ConfigSources, HttpUser};
+use milena_http::{Credentials, Url};
 use milena_security::sasl::SaslClient;
 
 use super::client_file::ClientFile;
@@ -34,10 +34,11 @@ pub struct HttpSettings {
 }
 
 impl HttpLogin {
-    /// The user of the brokers in `file`, unless `--user` replaces that file's login for services.
-    pub fn owner(&self, file: &ClientFile) -> Option<String> {
-        let (name, _) = sasl_user(file)?;
-        self.user.is_none().then_some(name)
+    /// The login for the brokers in `file`, unless `--user` replaces that file's login for services.
+    pub fn owner(&self, file: &ClientFile) -> Option<Credentials> {
+        let (name, password) = sasl_user(file)?;
+        let login = Credentials::Password(HttpUser { name, password });
+        self.user.is_none().then_some(login)
     }
 
     /// Asks for the password if necessary.
