@@ -4,8 +4,10 @@ import base64
 import json
 import os
 import subprocess
+import threading
 from collections.abc import Iterator
 from http import HTTPStatus
+from http.server import BaseHTTPRequestHandler, HTTPServer
 
 import pytest
 from harness import programs, web
@@ -78,6 +80,26 @@ def test_secrets_in_urls_and_old_errors_are_hidden(user: User) -> None:
     until("the log has the error", lambda: str(lab.folder) in user.cluster.milena("connector", "logs", "s"))
     shown = user.cluster.milena("connector", "logs", "s") + user.get("connector?name=s")
     assert not [secret for secret in ("hunter2", "t0ken", "s1gned") if secret in shown]
+
+
+class WorkerThatQuotesPasswords(BaseHTTPRequestHandler):
+    def do_GET(self) -> None:
+        status = {"tasks": [{"id": 0, "state": "FAILED", "trace": "no driver for jdbc:x://db?password=hunter2"}]}
+        body = json.dumps({"s": {"status": status}} if "expand" in self.path else status).encode()
+        self.send_response(HTTPStatus.OK)
+        self.send_header("Content-Length", str(len(body)))
+        self.end_headers()
+        self.wfile.write(body)
+
+
+def test_json_hides_the_secrets_in_the_errors_of_other_workers(lab: Lab) -> None:
+    worker = lab.enter_context(HTTPServer(("127.0.0.1", 0), WorkerThatQuotesPasswords))
+    threading.Thread(target=worker.serve_forever).start()
+    lab.callback(worker.shutdown)
+
+    command = [programs.milena(), "connector", "--json", "--connect", f"http://127.0.0.1:{worker.server_port}"]
+    for action in ["list"], ["status", "s"]:
+        assert "jdbc:x://db?password=[hidden]" in run([*command, *action], check=False)
 
 
 def test_only_its_owner_gets_the_login_for_the_registry(lab: Lab) -> None:

@@ -161,7 +161,7 @@ pub async fn run(runtime: &Runtime, connector: Connector) -> Result<(), Problem>
         Action::Validate(definition) => api.validate(definition.read()?).await,
         Action::List => {
             let all = api.get("/connectors?expand=status").await?;
-            api.print(&all, show::list);
+            api.print_without_secrets(all, show::list);
             Ok(())
         }
         Action::Status(named) => api.status(&named, runtime.clock.wall()).await,
@@ -199,7 +199,7 @@ pub async fn run(runtime: &Runtime, connector: Connector) -> Result<(), Problem>
                 .order(&named.name, order)
                 .await
                 .map_err(explain)?;
-            api.print(&plan, show::status);
+            api.print_without_secrets(plan, show::status);
             Ok(())
         }
         Action::Logs { named, task } => api.logs(&named, task).await,
@@ -247,6 +247,14 @@ impl Api {
         } else {
             for_people(answer);
         }
+    }
+
+    /// Not for configurations and offsets, which programs send back to the worker.
+    fn print_without_secrets(&self, mut answer: Value, for_people: impl FnOnce(&Value)) {
+        if self.json {
+            show::hide_secrets(&mut answer);
+        }
+        self.print(&answer, for_people);
     }
 
     fn print_done(&self, named: &Named, done: &str) {
@@ -312,7 +320,7 @@ impl Api {
 
     async fn status(&self, named: &Named, now: Timestamp) -> Result<(), Problem> {
         let status = self.get(&named.path("/status")).await?;
-        self.print(&status, show::status);
+        self.print_without_secrets(status.clone(), show::status);
 
         let is_failed = |part: &Value| part["state"] == "FAILED";
         if is_failed(&status["connector"]) || show::items(&status["tasks"]).any(is_failed) {
@@ -358,7 +366,7 @@ impl Api {
         }
 
         lines.sort_by_key(|line| line["time"].as_i64());
-        self.print(&lines.into(), show::log);
+        self.print_without_secrets(lines.into(), show::log);
         Ok(())
     }
 

@@ -30,6 +30,25 @@ pub fn refusal(message: &Value) -> String {
     lines.join("; ").replace(":; ", ": ")
 }
 
+/// Hides the secrets that the errors in a status or a log quote. Kafka's workers leave them in.
+pub fn hide_secrets(answer: &mut Value) {
+    match answer {
+        Value::Array(parts) => parts.iter_mut().for_each(hide_secrets),
+        Value::Object(fields) => {
+            for (name, value) in fields.iter_mut() {
+                if matches!(name.as_str(), "trace" | "message")
+                    && let Some(hidden) = value.as_str().map(hide_embedded)
+                {
+                    *value = Value::String(hidden);
+                } else {
+                    hide_secrets(value);
+                }
+            }
+        }
+        _ => {}
+    }
+}
+
 pub fn done(what: &str, name: &str) {
     output::line(format_args!("{what} {}", printable(name)));
 }
