@@ -38,6 +38,10 @@ def test_options_with_another_meaning_elsewhere_warn(user: User) -> None:
         ("consume --topic t", "the topic takes no option"),
         ("consume t --from-beginning", "--from beginning"),
         ("topic produce t", "milena produce TOPIC"),
+        ("topic alter t --partitions 3", "add-partitions TOPIC --total"),
+        ("topic alter t --config a=b", "use --set"),
+        ("produce t -D ;", "each line is a record"),
+        ("cluster heal --execute", "add --apply"),
         ("group seek g", "milena group reset"),
     ],
 )

@@ -19,6 +19,7 @@ const HINTS: &[(&str, &[&str], &str)] = &[
     ("cluster", &["info", "metadata"], "use milena cluster brokers"),
     ("cluster", &["logdirs"], "use milena topic sizes"),
     ("cluster", &["quotas"], "use milena quota"),
+    ("cluster heal", &["--execute", "--dry-run"], "it only shows the plan, unless you add --apply"),
     ("consume", &["-t", "--topic"], "the topic takes no option: milena consume TOPIC"),
     ("consume", &["--from-beginning"], "use --from beginning"),
     ("consume", &["--isolation-level"], "use --read-committed"),
@@ -32,6 +33,7 @@ const HINTS: &[(&str, &[&str], &str)] = &[
     ("produce", &["-l"], "send the lines of a file with < FILE"),
     ("produce", &["--property", "-f", "--format"], "send keys with --key-separator, or use --json"),
     ("produce", &["--schema-id"], "use --encode, or --value-schema ID"),
+    ("produce", &["-D"], "each line is a record; send values with line breaks with --json"),
     ("produce", &["-P"], "leave this option out"),
     ("registry", &["schema", "subject"], "use milena schema"),
     ("topic", &["produce"], "use milena produce TOPIC"),
@@ -40,6 +42,8 @@ const HINTS: &[(&str, &[&str], &str)] = &[
     ("topic", &["alter-config", "--add-config"], "use milena topic alter TOPIC --set KEY=VALUE"),
     ("topic", &["-t", "--topic"], "the topic takes no option, as in milena topic describe TOPIC"),
     ("topic", &["--replicas"], "use --replication-factor"),
+    ("topic alter", &["--partitions"], "use milena topic add-partitions TOPIC --total NUMBER"),
+    ("topic alter", &["--config", "--delete-config"], "use --set KEY=VALUE, or --unset KEY"),
 ];
 
 /// `error` with a hint in place of clap's guesses, if there is one for `arguments`.
@@ -53,7 +57,10 @@ pub fn with_hint(mut error: clap::Error, arguments: &[OsString]) -> clap::Error 
 
     // The rows of a command come after those for all commands, and win.
     let found = HINTS.iter().rfind(|(command, words, _)| {
-        let applies = command.is_empty() || arguments.get(1).is_some_and(|first| first == *command);
+        let mut typed = arguments.iter().skip(1);
+        let applies = command
+            .split_whitespace()
+            .all(|word| typed.next().is_some_and(|given| given == word));
         applies && words.contains(&unknown.as_str())
     });
     if let Some(&(_, _, hint)) = found {

@@ -109,7 +109,8 @@ fn contact(facts: &BrokerFacts) -> Option<Finding> {
             let what = format!("broker {id} is fenced: it leads nothing and serves no client");
             let advice = format!(
                 "start it, or check that it reaches the controllers; if it is gone for good, move \
-                 its replicas with `milena cluster drain {id}`, then `milena cluster forget {id}`"
+                 its replicas with `milena cluster heal --apply` or `milena cluster drain {id}`, \
+                 then `milena cluster forget {id}`"
             );
             Some(Finding::error("fenced", what, advice).caused_by(fencing_cause(&facts.history)))
         }
