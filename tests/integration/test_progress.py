@@ -2,6 +2,7 @@
 
 import json
 import os
+import signal
 from typing import Any
 
 from harness import programs, web
@@ -117,6 +118,23 @@ def test_a_query_that_does_not_run_and_the_topics_that_it_leaves(lab: Lab) -> No
     refusal = user.run("sql", "--server", user.cluster.url("sql"), "DROP TABLE totals DELETE TOPIC;", code=1)
     assert "Nothing was dropped" in refusal.stderr
     assert "TOTALS" in user.sql("SHOW TABLES;").stdout
+
+
+def test_a_queue_whose_worker_hangs(lab: Lab) -> None:
+    cluster = Cluster(lab, settings={"share.coordinator.state.topic.num.partitions": 1})
+    cluster.milena("produce", "jobs", stdin="first")
+    cluster.milena("group", "alter", "workers", "--set", "share.auto.offset.reset=earliest")
+    cluster.milena("consume", "jobs", "--group", "workers", "--share", "--count", "1")
+    cluster.milena("produce", "jobs", stdin="next")
+    worker = cluster.start("worker", "consume", "jobs", "--group", "workers", "--share")
+    worker.until_printed("next")
+
+    worker.process.send_signal(signal.SIGSTOP)
+    cluster.milena("produce", "jobs", stdin="last")
+    until_found(cluster, "lagging", "workers")
+
+    worker.process.send_signal(signal.SIGCONT)
+    until_gone(cluster, "lagging")
 
 
 def test_a_move_that_its_throttle_holds_back(lab: Lab) -> None:
