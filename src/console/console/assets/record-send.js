@@ -43,7 +43,7 @@ export function sendAgainButton(page, position, record) {
     const newHeaders = lines("source=console", 1);
 
     const oldHeaders = record.headers.map(({ name }) => {
-      const isOfLetter = letter !== undefined && letter.added_headers.some((start) => name.startsWith(start));
+      const isOfLetter = letter?.added_headers.some((start) => name.startsWith(start)) ?? false;
       const box = el("input", { type: "checkbox", checked: !isOfLetter });
       return { box, label: el("label", { class: "check", hidden: isOfLetter }, box, "Keep ", code(name)) };
     });
