@@ -186,6 +186,7 @@ impl Lab {
     pub fn leave_alone_in_sync(&mut self, broker: i32) {
         let change = PartitionChangeRecord {
             topic_id: self.image().topic(TOPIC).unwrap().id,
+            partition_id: 0,
             leader: broker,
             isr: Some(vec![broker]),
             ..Default::default()
