@@ -356,8 +356,8 @@ fn after_any_trouble_healing_comes_to_rest_with_all_replicas() {
     }
 }
 
+/// With `HEALING_TOPICS=100` this measures a plan for 200,000 partitions.
 #[test]
-#[ignore = "a measurement"]
 #[allow(
     clippy::disallowed_methods,
     clippy::disallowed_types,
@@ -365,18 +365,19 @@ fn after_any_trouble_healing_comes_to_rest_with_all_replicas() {
     reason = "it prints real times"
 )]
 fn a_hundred_brokers() {
+    let topics: u64 = std::env::var("HEALING_TOPICS").map_or(1, |text| text.parse().unwrap());
     let mut lab = Lab::new("act", &"abc".repeat(33));
-    lab.disk_size = 20_000;
+    lab.disk_size = 200 * topics;
     lab.copies = false;
     let partitions = (0..2_000).map(|index| [0, 1, 2].map(|replica| (index + replica) % 99 + 1));
     let partitions = Vec::from_iter(partitions);
-    for topic in 0..100 {
+    for topic in 0..topics {
         lab.create(&format!("t{topic}"), &partitions);
     }
     lab.run(1);
 
     lab.running.remove(&1);
-    lab.other_files.insert(2, 11_000);
+    lab.other_files.insert(2, 110 * topics);
     lab.add_broker('c');
     lab.pass(30);
 
