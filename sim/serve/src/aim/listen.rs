@@ -5,7 +5,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use milena_batch::{Batch, Limits};
 use milena_metadata::Image;
-use milena_types::{ErrorCode, NodeId, PartitionIndex, TopicId, TopicPartition};
+use milena_types::{ErrorCode, NodeId, TopicId};
 use milena_wire::messages::api_versions_request::ApiVersionsRequest;
 use milena_wire::messages::consumer_group_heartbeat_request::ConsumerGroupHeartbeatRequest;
 use milena_wire::messages::end_txn_request::EndTxnRequest;
@@ -20,7 +20,7 @@ use milena_wire::messages::streams_group_heartbeat_request::StreamsGroupHeartbea
 use milena_wire::messages::txn_offset_commit_request::TxnOffsetCommitRequest;
 use milena_wire::{ApiKey, Records, Str};
 
-use super::traffic::{Call, offsets_in};
+use super::traffic::{Call, offsets_in, place};
 use crate::judge::{Action, Answer, Dialect, Event, Place, Sender, Transcript, Write};
 
 /// The timestamp with which ListOffsets asks for the end of a log.
@@ -404,19 +404,6 @@ impl Listener<'_> {
             action,
         }
     }
-}
-
-/// The partition that a request names, if its topic exists. Each version has either name or id.
-pub(super) fn place(image: &Image, name: &str, id: TopicId, index: i32) -> Option<Place> {
-    let topic = image.topic(name).or_else(|| image.topic_by_id(id))?;
-    let partition = TopicPartition {
-        topic: topic.name.clone(),
-        partition: PartitionIndex(index),
-    };
-    Some(Place {
-        topic_id: topic.id,
-        partition,
-    })
 }
 
 /// A Produce has one batch for each partition.

@@ -5,6 +5,7 @@ use std::ops::Range;
 use bytes::Bytes;
 use milena_batch::Batch;
 use milena_metadata::Image;
+use milena_types::{PartitionIndex, TopicId, TopicPartition};
 use milena_wire::frame::{self, RequestHeader};
 use milena_wire::messages::add_offsets_to_txn_request::AddOffsetsToTxnRequest;
 use milena_wire::messages::consumer_group_heartbeat_request::ConsumerGroupHeartbeatRequest;
@@ -24,7 +25,6 @@ use milena_wire::messages::sync_group_request::SyncGroupRequest;
 use milena_wire::messages::txn_offset_commit_request::TxnOffsetCommitRequest;
 use milena_wire::{ApiKey, Records, Request, Str, decode_prefix};
 
-use super::listen::place;
 use crate::judge::Place;
 
 /// The types of acknowledgements after which a record is not delivered again: accept and reject.
@@ -226,4 +226,17 @@ pub(super) fn offsets_in(records: Records) -> Option<Range<i64>> {
         last = batch.header;
     }
     Some(first.base_offset.get()..last.next_offset().get())
+}
+
+/// The partition that a request names, if its topic exists. Each version has either name or id.
+pub(super) fn place(image: &Image, name: &str, id: TopicId, index: i32) -> Option<Place> {
+    let topic = image.topic(name).or_else(|| image.topic_by_id(id))?;
+    let partition = TopicPartition {
+        topic: topic.name.clone(),
+        partition: PartitionIndex(index),
+    };
+    Some(Place {
+        topic_id: topic.id,
+        partition,
+    })
 }

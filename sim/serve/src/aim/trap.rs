@@ -15,8 +15,8 @@ use milena_wire::messages::produce_request::ProduceRequest;
 use milena_wire::messages::share_fetch_request::ShareFetchRequest;
 
 use super::Effect;
-use super::listen::{batch_of, place};
-use super::traffic::{Call, offsets_in};
+use super::listen::batch_of;
+use super::traffic::{Call, offsets_in, place};
 use crate::judge::{Action, Peer, Place, Transcript};
 
 /// Where a trap stops an exchange: before the node has the request, or after it has replied.

@@ -17,6 +17,7 @@ mod folder;
 mod input;
 mod junit;
 mod look;
+mod observe;
 mod operations;
 mod options;
 mod origins;

@@ -166,6 +166,7 @@ async fn controllers(observer: &Observer, brokers: &BTreeSet<NodeId>) -> Vec<Fin
         let node = format!("controller {id}");
         let facts = facts.unwrap_or_default();
         findings.extend(rules::disk::controller_space(&node, &facts));
+        findings.extend(rules::disk::slow_disks(&node, &facts));
         findings.extend(rules::node::findings(&node, &facts, observer.now()));
     }
     findings

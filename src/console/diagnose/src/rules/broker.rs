@@ -59,11 +59,10 @@ pub(crate) fn findings(facts: &BrokerFacts, now: Timestamp) -> Vec<Finding> {
     findings.extend(unstable(facts, now));
     findings.extend(refused_registration(facts, now));
     findings.extend(facts.log_dirs.iter().filter_map(|dir| log_dir(facts, dir)));
-    findings.extend(node::findings(
-        &format!("broker {}", facts.id),
-        &facts.node,
-        now,
-    ));
+
+    let name = format!("broker {}", facts.id);
+    findings.extend(disk::slow_disks(&name, &facts.node));
+    findings.extend(node::findings(&name, &facts.node, now));
     findings
 }
 

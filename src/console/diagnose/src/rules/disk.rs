@@ -19,7 +19,7 @@ const SLOW: [(&str, f64); 3] = [
 ];
 
 /// The controller only compares disks with each other, so it misses that all of them are slow.
-pub(super) fn slow_disks(node: &str, facts: &NodeFacts) -> Vec<Finding> {
+pub(crate) fn slow_disks(node: &str, facts: &NodeFacts) -> Vec<Finding> {
     let mut slow: BTreeMap<&str, f64> = BTreeMap::new();
     for (metric, limit) in SLOW {
         for sample in facts.series(metric).filter(|sample| sample.value >= limit) {

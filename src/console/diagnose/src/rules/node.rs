@@ -7,7 +7,6 @@ use std::time::Duration;
 use milena_history::Sample;
 use milena_types::Timestamp;
 
-use super::disk;
 use super::events::{RECENT, age};
 use crate::finding::Finding;
 use crate::text::span;
@@ -63,7 +62,6 @@ pub(crate) fn findings(node: &str, facts: &NodeFacts, now: Timestamp) -> Vec<Fin
     let mut findings = Vec::new();
     findings.extend(facts.clock.and_then(|reading| clock(node, reading)));
     findings.extend(open_files(node, facts));
-    findings.extend(disk::slow_disks(node, facts));
 
     for used in facts.series("milena_limit_used") {
         findings.extend(limit(node, facts, used));

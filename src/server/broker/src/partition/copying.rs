@@ -18,7 +18,6 @@ use milena_probe::reachable;
 use milena_replica::{Acks, Event};
 use milena_types::{ErrorCode, LeaderEpoch, LogEndOffset, Offset, TopicIdPartition};
 
-use super::metadata_changes::MetadataChange;
 use super::refused::Refused;
 use super::traffic::Count;
 use super::{Partition, State};
@@ -200,10 +199,10 @@ impl Partition {
         self.state.with_now(|state| state.source_start = start);
     }
 
-    /// Where this replica must cut its log before it leads as `change` says.
-    pub(super) fn tail_to_cut(&self, change: &MetadataChange) -> Option<Offset> {
-        let truncation = change.copy.truncation?;
-        let Event::BecomeLeader(leadership) = &change.event else {
+    /// Where this replica must cut its log before it leads as `event` says.
+    pub(super) fn tail_to_cut(&self, rules: &CopyRules, event: &Event) -> Option<Offset> {
+        let truncation = rules.truncation?;
+        let Event::BecomeLeader(leadership) = event else {
             return None;
         };
 

@@ -46,7 +46,7 @@ impl Partition {
         // A change must not overtake an earlier one that still waits for its task.
         let has_task = self.pending_change.with(|pending| pending.has_task).await;
         if !has_task
-            && self.tail_to_cut(&change).is_none()
+            && self.tail_to_cut(&change.copy, &change.event).is_none()
             && let Ok(mut writer) = self.writer.try_lock()
         {
             // a closed or deleted log needs no changes
@@ -92,7 +92,7 @@ impl Partition {
             let Some(newest) = newest else { break };
 
             if let Some(log) = writer.as_mut() {
-                if let Some(from) = self.tail_to_cut(&newest) {
+                if let Some(from) = self.tail_to_cut(&newest.copy, &newest.event) {
                     self.cut_tail(log, from).await;
                 }
                 self.apply(log, newest).await;
