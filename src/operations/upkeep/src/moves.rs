@@ -49,6 +49,16 @@ pub async fn at_pace(
     moves: Vec<Move>,
     pace: Pace,
 ) -> Result<(), Problem> {
+    let leaderless = moves.iter().find(|sent| {
+        let known = partition_in(cluster, &sent.partition);
+        sent.to.is_some() && known.is_some_and(|known| known.leader == NodeId::NONE)
+    });
+    if let Some(Move { partition, .. }) = leaderless {
+        operator.warn(&format!(
+            "partitions without a leader, such as {partition}, cannot arrive until they have one"
+        ));
+    }
+
     let Some(rate) = pace.throttle else {
         return begin(client, operator, moves, pace.wait).await;
     };
@@ -176,6 +186,11 @@ async fn begin(
             String::new()
         };
         return Err(format!("{first}{others}; {begun} are on their way"));
+    }
+
+    if begun > 0 && moves.iter().all(|sent| sent.to.is_none()) {
+        operator.say(&format!("{begun} moves are cancelled"));
+        return Ok(());
     }
 
     operator.say(&format!("{begun} partitions are on their way"));

@@ -325,6 +325,10 @@ impl Situation<'_> {
         if config.hold != HealingHold::None {
             return Some("healing is paused".to_owned());
         }
+        if self.awaits_usage() {
+            let reason = "the brokers are still reporting their disks, so this plan will change";
+            return Some(reason.to_owned());
+        }
 
         let is_approved = self.is_approved(cause);
         if config.mode != HealingMode::Act && !is_approved {
@@ -342,9 +346,6 @@ impl Situation<'_> {
             ));
         }
 
-        if self.awaits_usage() {
-            return Some("the brokers are still reporting their disks".to_owned());
-        }
         if cause.is_urgent() {
             return None;
         }

@@ -48,7 +48,11 @@ pub(crate) fn reason(of: Cause, survey: &Survey<'_>) -> String {
 pub(crate) fn obstacles(of: Cause, survey: &Survey<'_>, plan: &HealingPlan) -> Vec<String> {
     let mut obstacles = Vec::new();
     if plan.without_room.contains(&of) {
-        obstacles.push(lack_of_room(of, survey));
+        let lack = lack_of_room(of, survey);
+        obstacles.push(format!(
+            "{lack}; a broker that was replaced and has returned keeps its old logs, which milena \
+             cluster aside list shows"
+        ));
     }
 
     if let Cause::Absent(id) = of

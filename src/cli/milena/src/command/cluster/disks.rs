@@ -7,7 +7,7 @@ use milena_client::{Client, LogDir};
 use milena_host::Host;
 use milena_runtime::Runtime;
 use milena_terminal::{Problem, output};
-use milena_types::{NodeId, TopicPartition};
+use milena_types::{NodeId, TopicName, TopicPartition};
 use milena_upkeep::disks;
 use serde_json::{Value, json};
 
@@ -83,6 +83,10 @@ pub async fn list(runtime: &Runtime, options: Disks) -> Result<(), Problem> {
 
 /// Moves the chosen replicas.
 pub async fn move_replicas(host: &Host, options: MoveToDisk) -> Result<(), Problem> {
+    if let Some(topic) = &options.topic {
+        TopicName::new(topic).map_err(|error| error.to_string())?;
+    }
+
     let client = &options.bootstrap.client(&host.runtime()).await?;
     let broker = NodeId(options.broker);
     running(client, Some(options.broker)).await?;

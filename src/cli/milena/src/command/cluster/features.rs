@@ -51,7 +51,9 @@ pub async fn run(runtime: &Runtime, options: Features) -> Result<(), Problem> {
 
     let mut wanted = options.set;
     if let Some(release) = &options.release {
-        wanted = levels_of_release(release)?;
+        wanted = levels_of_release(release).map_err(|_| {
+            format!("the levels of release {release} are unknown: name one from 4.0 on, as in 4.4")
+        })?;
         wanted.retain(|(name, level)| *level > level_of(name));
     } else if wanted.is_empty() {
         show(&known, options.json);
@@ -115,7 +117,7 @@ pub async fn upgrade_quorum(client: &Client) -> Result<(), Problem> {
 }
 
 fn parse_level(text: &str) -> Result<(String, i16), Problem> {
-    let expected = "expected a feature and a number, such as share.version=2";
+    let expected = "expected a whole number, as in share.version=2; for a release, use --release";
     let (name, level) = text.split_once('=').ok_or(expected)?;
     Ok((name.to_owned(), level.parse().map_err(|_| expected)?))
 }

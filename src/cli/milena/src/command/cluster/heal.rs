@@ -90,6 +90,11 @@ fn order_of(options: &Heal, status: &Status) -> Result<Option<Order>, Problem> {
         return Ok(None);
     }
 
+    if status.is_off() {
+        let cure = "milena cluster alter --set milena.healing.mode=advise";
+        return Err(format!("healing is off, and has no plan until {cure}"));
+    }
+
     let ids = status.approvals();
     if ids.is_empty() {
         return Err(
