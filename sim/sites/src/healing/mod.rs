@@ -276,6 +276,16 @@ impl Story<'_> {
         } = self;
         site.create(PERSONAL, 1, &[]).await;
         let at = partition(PERSONAL, 0);
+
+        // If the lost broker was alone in its rack, the new topic has a replica there at first.
+        self.until("healing a new topic", |state| {
+            let topic = state.image.topic(PERSONAL);
+            let known = topic.and_then(|topic| topic.partition(at.partition));
+            let is_whole = known.is_some_and(|known| !known.replicas.contains(lost));
+            expect(is_whole, format!("it is {known:?}"))
+        })
+        .await;
+
         let target_now = || {
             let state = self.machines.audit.state();
             let known = state
