@@ -51,7 +51,30 @@ pub fn problems(root: &Path, crates: &[Crate]) -> Vec<String> {
         }
     }
 
-    found.into_values().collect()
+    let mut problems = Vec::from_iter(found.into_values());
+    for alias in ALIASES {
+        problems.extend(linked_only_elsewhere(root, alias));
+    }
+    problems
+}
+
+/// Cargo compiles a library of macros in another way if a program of the same build links it too,
+/// even with equal features. All code that uses those macros is then compiled again.
+fn linked_only_elsewhere(root: &Path, alias: &str) -> Vec<String> {
+    let built = features(root, &format!("{alias} --edges no-dev"));
+    let linked = features(root, &format!("{alias} --edges normal,no-proc-macro"));
+
+    let mut problems = Vec::new();
+    for (package, wanted) in features(root, "--workspace --edges normal,dev,no-proc-macro") {
+        let is_built_alike = built.get(&package).is_some_and(|own| !own.is_disjoint(&wanted));
+        if is_built_alike && !linked.contains_key(&package) {
+            problems.push(format!(
+                "`{alias}` builds {package} only for macros, and the workspace links it; add it to \
+                 src/base/features/Cargo.toml"
+            ));
+        }
+    }
+    problems
 }
 
 fn features(root: &Path, selection: &str) -> Features {
