@@ -66,7 +66,9 @@ fn linked_only_elsewhere(root: &Path, alias: &str) -> Vec<String> {
 
     let mut problems = Vec::new();
     for (package, wanted) in features(root, "--workspace --edges normal,dev,no-proc-macro") {
-        let is_built_alike = built.get(&package).is_some_and(|own| !own.is_disjoint(&wanted));
+        let is_built_alike = built
+            .get(&package)
+            .is_some_and(|own| !own.is_disjoint(&wanted));
         if is_built_alike && !linked.contains_key(&package) {
             problems.push(format!(
                 "`{alias}` builds {package} only for macros, and the workspace links it; add it to \
