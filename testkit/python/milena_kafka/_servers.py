@@ -54,9 +54,6 @@ class Cluster(Server):
     api: str
     """The URL of the HTTP API that causes faults."""
 
-    registry: str
-    """The URL of a Schema Registry, which starts at its first request."""
-
     def __init__(
         self,
         *,
@@ -68,7 +65,11 @@ class Cluster(Server):
         command = ["serve", "--for-tests", f"--nodes={nodes}", f"--seed={seed}"]
         super().__init__("milena-sim", command + _flags(topics, settings))
         self.api = self._addresses["api"]
-        self.registry = self._addresses["registry"]
+
+    @property
+    def registry(self) -> str:
+        """The URL of a Schema Registry, which starts at its first request."""
+        return self._addresses["registry"]
 
     def fault(self, kind: str, node: int | str, **fields: str | float) -> None:
         """Returns once the fault has begun: `fault("kill", "leader:orders-0", down="2s")`."""
