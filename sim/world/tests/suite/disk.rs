@@ -396,7 +396,7 @@ fn reads_may_be_short_or_fail_and_bits_may_flip() {
         let again = control.clone();
         node.run(|runtime| async move {
             let disk = mounted(&runtime).await;
-            let file = disk.open("x/f", Open::Read).await.unwrap();
+            let file = disk.open("x/f", Open::Write).await.unwrap();
             let mut content = [0; 900];
             assert!(file.read_at(0, &mut content).await.unwrap() < 900);
             file.read_exact_at(0, &mut content).await.unwrap();

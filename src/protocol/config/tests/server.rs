@@ -581,7 +581,7 @@ fn keys_have_an_effect_if_and_only_if_another_value_changes_the_configuration() 
     };
 
     // used before or after `ServerConfig` is built, or only checked against other settings
-    const ELSEWHERE: [&str; 9] = [
+    const ELSEWHERE: [&str; 10] = [
         "security.inter.broker.protocol",
         "config.providers",
         "cordoned.log.dirs",
@@ -590,6 +590,7 @@ fn keys_have_an_effect_if_and_only_if_another_value_changes_the_configuration() 
         "milena.backup.config",
         "milena.backup.logins.enable",
         "milena.connect.allowed.paths",
+        "milena.mirror.logins.dir",
         "remote.log.storage.manager.class.name",
     ];
 
