@@ -140,19 +140,35 @@ fn a_share_group_gets_the_records_that_replace_a_lost_end() {
                 }
             })
         };
+        let disk = node.disk("data");
+        let is_unsynced_segment = |path: &String| {
+            let is_segment = path.starts_with("jobs-0/") && path.ends_with(".log");
+            is_segment && disk.contents(path) != disk.durable(path)
+        };
         let incident = async {
             world.sleep(PAUSE).await;
-            send("old", 20).await.unwrap();
-            world.sleep(Duration::from_secs(1)).await;
-            node.disk("data").set_loss(Some(Loss::All));
+
+            // The simulator rolls segments at random, and a roll syncs the log.
+            let mut old_count = 0;
+            while !disk.files().iter().any(is_unsynced_segment) || old_count == 0 {
+                send("old", 20).await.unwrap();
+                old_count += 20;
+                world.sleep(Duration::from_secs(1)).await;
+            }
+
+            disk.set_loss(Some(Loss::All));
             node.power_loss();
             node.restart();
             world.sleep(PAUSE).await;
             send("new", 25).await.unwrap();
+            old_count
         };
 
-        let (values, ()) = join(worker, incident).await;
-        assert_eq!(values.unwrap(), [vec!["old"; 20], vec!["new"; 25]].concat());
+        let (values, old_count) = join(worker, incident).await;
+        assert_eq!(
+            values.unwrap(),
+            [vec!["old"; old_count], vec!["new"; 25]].concat()
+        );
         assert!(codes(&checked(&operator).await).contains(&"share-group-rewound"));
     });
 }
