@@ -5,6 +5,7 @@ mod companions;
 mod first_offset;
 mod groups;
 mod health;
+mod judged;
 mod lag_limit;
 mod lasting;
 mod metadata;
@@ -27,6 +28,7 @@ use crate::logs::keep_logs;
 use crate::oracle::{Counts, Judge};
 use crate::plan::Plan;
 use crate::workload::add_omitted_numbers;
+pub use judged::start_judged;
 
 /// Options for running a plan.
 #[derive(Clone, Debug, Default)]

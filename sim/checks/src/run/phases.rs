@@ -12,6 +12,7 @@ use super::companions::check_companions;
 use super::first_offset::create_old_topics;
 use super::groups::check_groups;
 use super::health::{check_healing_ends, check_health, check_replicas_serve};
+use super::judged::{STATE_INTERVAL, start_judged};
 use super::lag_limit::LagLimit;
 use super::lasting::{demand_coordinators, must_serve, watch_sickness};
 use super::metadata::check_control_plane;
@@ -36,8 +37,6 @@ use crate::workload::{
     read_back, read_lives, replicas, report_epochs, report_files, show_configs, show_topics,
 };
 
-/// How often the state of partitions is reported.
-const STATE_INTERVAL: Duration = Duration::from_millis(250);
 /// Time for a compaction.
 const COMPACTION_TIME: Duration = Duration::from_secs(1);
 /// An operator acts on what nodes have not repaired by themselves after this time.
@@ -55,15 +54,7 @@ const READ_TIMEOUT_BEYOND: Duration = Duration::from_secs(3);
 /// Runs all phases of `plan`.
 pub(super) async fn run_phases(world: World, plan: Plan, judge: Judge) {
     let cluster = Cluster::new(&world, &plan);
-    let context = RunContext::new(cluster.clone(), judge);
-    cluster.set_judge(&context.judge);
-    context.judge.audit(&cluster);
-    cluster.supervise();
-
-    for member in cluster.nodes() {
-        watch_quorum(&context, member);
-    }
-    watch_replicas(&context, &plan);
+    let context = start_judged(&cluster, judge);
     watch_outages(&context);
 
     if plan.first_offset() > Offset::ZERO
@@ -189,47 +180,6 @@ fn tell_when_settled(context: &RunContext, plan: &Plan) {
             world.sleep(POLL_INTERVAL).await;
         }
         context.observe(&Observation::Settled);
-    });
-}
-
-/// Reports the metadata quorum's epoch and high watermark, as a node knows them. An epoch counts
-/// once it is on the node's disk. Until then the node tells nobody of it, and may forget it.
-fn watch_quorum(context: &RunContext, member: Cluster) {
-    let judge = context.judge.clone();
-    member.clone().spawn("watch-quorum", async move {
-        let mut last = None;
-        loop {
-            let now = member.quorum();
-            if let Some((epoch, high_watermark)) = now
-                && now != last
-                && member.has_saved_epoch(epoch)
-            {
-                let quorum = Observation::Quorum {
-                    node: member.node.name(),
-                    epoch,
-                    high_watermark,
-                };
-                judge.observe(&member.node, &quorum);
-                last = now;
-            }
-
-            member.world.sleep(POLL_INTERVAL).await;
-        }
-    });
-}
-
-/// Reports the state of replicated partitions.
-fn watch_replicas(context: &RunContext, plan: &Plan) {
-    if plan.nodes == 1 {
-        return;
-    }
-
-    let cluster = context.cluster.clone();
-    context.cluster.spawn("watch-replicas", async move {
-        loop {
-            cluster.report_standings();
-            cluster.world.sleep(STATE_INTERVAL).await;
-        }
     });
 }
 

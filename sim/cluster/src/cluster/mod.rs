@@ -4,6 +4,7 @@
 //! acts on one machine.
 
 mod bucket;
+mod by_hand;
 mod client_traffic;
 mod coordinator_audit;
 mod durable_record;
@@ -84,8 +85,8 @@ pub struct Cluster {
     /// A machine without faults, for the supervisor and for tasks that inject faults.
     control: Node,
     plan: Arc<Plan>,
-    /// Further properties of each node, if the clients are outside the simulation.
-    served_properties: Option<Arc<[String]>>,
+    /// Whether the clients are outside the simulation.
+    is_served: bool,
     /// The size of a disk without faults. The disks of a plan have no limit.
     disk_capacity: Option<u64>,
     /// The directories of partitions that may move to another node.
@@ -132,6 +133,10 @@ struct NodeState {
     end_reasons: Vec<String>,
     /// The node stays down until it is called back.
     is_away: bool,
+    /// The node stays down until it is started by hand.
+    is_kept_down: bool,
+    /// Lines that override the properties of the plan.
+    added_properties: String,
     /// The repair leaves the node as it is.
     is_sick: bool,
     /// The node has a new disk, which is formatted before the next start.
@@ -174,7 +179,7 @@ impl Cluster {
             machines: plan.machines().collect(),
             control: world.node("lab"),
             plan: Arc::new(plan.clone()),
-            served_properties: None,
+            is_served: false,
             disk_capacity: None,
             moved: Arc::new(plan.moved()),
             metadata_reader: MetadataReader::default(),
@@ -233,7 +238,7 @@ impl Cluster {
     }
 
     /// The cluster as seen from machine `index`.
-    fn at(&self, index: u16) -> Cluster {
+    pub fn at(&self, index: u16) -> Cluster {
         let name = self.machines[usize::from(index)].to_string();
         Cluster {
             node: self.world.node(&name),
@@ -507,7 +512,7 @@ impl Cluster {
             loop {
                 for member in &members {
                     let may_start =
-                        member.member(|state| !state.is_away && world.now() >= state.down_until);
+                        member.member(|state| !state.is_away && !state.is_kept_down && world.now() >= state.down_until);
                     if may_start && !member.node.is_up() {
                         member.boot();
                     }
@@ -812,7 +817,8 @@ impl Cluster {
         self.lock()
             .members
             .iter()
-            .filter(|(index, member)| member.is_away && **index < self.plan.node_count())
+            .filter(|(index, _)| **index < self.plan.node_count())
+            .filter(|(_, member)| member.is_away || member.is_kept_down)
             .map(|(index, _)| *index)
             .collect()
     }

@@ -1,8 +1,6 @@
 //! A cluster for clients outside the simulation. Its topics are not those of a plan, nobody judges
 //! it, and it has faults again after a repair.
 
-use std::sync::Arc;
-
 use milena_types::TopicPartition;
 use milena_world::{DiskControl, World};
 
@@ -13,11 +11,14 @@ impl Cluster {
     /// As [`Cluster::new`]. `properties` has further lines for each node, which override the plan's.
     pub fn served(world: &World, plan: &Plan, properties: Vec<String>, disk_bytes: u64) -> Cluster {
         let cluster = Cluster {
-            served_properties: Some(Arc::from(properties)),
+            is_served: true,
             disk_capacity: Some(disk_bytes),
             ..Cluster::new(world, plan)
         };
 
+        for (node, lines) in cluster.nodes().zip(properties) {
+            node.add_properties(&lines);
+        }
         for member in cluster.members() {
             member.disks().for_each(|disk| cluster.limit_disk(&disk));
         }
@@ -26,7 +27,7 @@ impl Cluster {
 
     /// Whether its clients are outside the simulation.
     pub(crate) fn is_served(&self) -> bool {
-        self.served_properties.is_some()
+        self.is_served
     }
 
     /// The size of a disk without faults; `None` if it has no limit.
@@ -50,9 +51,7 @@ impl Cluster {
     /// The properties of this node at its start `start`, counted from 0.
     pub(super) fn properties(&self, start: u64) -> String {
         let mut text = self.plan.properties(self.index, start);
-        if let Some(further) = &self.served_properties {
-            text.push_str(&further[usize::from(self.index)]);
-        }
+        self.member(|member| text.push_str(&member.added_properties));
         text
     }
 
