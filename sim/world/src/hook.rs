@@ -33,6 +33,20 @@ impl World {
         AUDITOR.set(Some(Box::new(auditor)));
     }
 
+    /// As [`World::set_auditor`], but an earlier auditor keeps all machines except `machines`.
+    pub fn add_auditor(
+        &self,
+        machines: &[Node],
+        mut auditor: impl FnMut(&Node, &dyn Any, &dyn Any) + 'static,
+    ) {
+        let indexes: Vec<usize> = machines.iter().map(Node::index).collect();
+        let mut earlier = AUDITOR.take();
+        self.set_auditor(move |node, state, step| match &mut earlier {
+            Some(earlier) if !indexes.contains(&node.index()) => earlier(node, state, step),
+            _ => auditor(node, state, step),
+        });
+    }
+
     /// Waits until a node reaches the mark `name`, and returns that node before virtual time goes
     /// on.
     pub async fn next_mark(&self, name: &'static str) -> Node {

@@ -141,8 +141,9 @@ impl Judge {
         let mut coordinators = CoordinatorAudit::new(cluster);
         let mut written = Written::default();
 
-        self.world
-            .set_auditor(move |node, state: &dyn Any, step: &dyn Any| {
+        self.world.add_auditor(
+            &cluster.node_machines(),
+            move |node, state: &dyn Any, step: &dyn Any| {
                 if let Some((log, step)) = state.downcast_ref().zip(step.downcast_ref()) {
                     written.follow(log, step);
                 }
@@ -165,7 +166,8 @@ impl Judge {
                         .world
                         .fail(rule.id, format!("on {}, {message}", node.name()));
                 }
-            });
+            },
+        );
     }
 
     /// Takes the result of a [direct](super::direct) check.

@@ -6,31 +6,26 @@ use super::wait::POLL_INTERVAL;
 use crate::cluster::Cluster;
 use crate::observation::Observation;
 use crate::oracle::Judge;
-use crate::plan::Plan;
-use crate::workload::RunContext;
 
 /// How often the state of partitions is reported.
 pub(super) const STATE_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Keeps the nodes of `cluster` running, and shows `judge` their traffic, their disks and the states
 /// of their components. It starts neither the clients nor the faults of the plan.
-pub fn start_judged(cluster: &Cluster, judge: Judge) -> RunContext {
-    let context = RunContext::new(cluster.clone(), judge);
-    cluster.set_judge(&context.judge);
-    context.judge.audit(cluster);
+pub fn start_judged(cluster: &Cluster, judge: Judge) {
+    cluster.set_judge(&judge);
+    judge.audit(cluster);
     cluster.supervise();
 
     for member in cluster.nodes() {
-        watch_quorum(&context, member);
+        watch_quorum(judge.clone(), member);
     }
-    watch_replicas(&context, cluster.plan());
-    context
+    watch_replicas(cluster.clone());
 }
 
 /// Reports the metadata quorum's epoch and high watermark, as a node knows them. An epoch counts
 /// once it is on the node's disk. Until then the node tells nobody of it, and may forget it.
-fn watch_quorum(context: &RunContext, member: Cluster) {
-    let judge = context.judge.clone();
+fn watch_quorum(judge: Judge, member: Cluster) {
     member.clone().spawn("watch-quorum", async move {
         let mut last = None;
         loop {
@@ -54,13 +49,12 @@ fn watch_quorum(context: &RunContext, member: Cluster) {
 }
 
 /// Reports the state of replicated partitions.
-fn watch_replicas(context: &RunContext, plan: &Plan) {
-    if plan.nodes == 1 {
+fn watch_replicas(cluster: Cluster) {
+    if cluster.plan().nodes == 1 {
         return;
     }
 
-    let cluster = context.cluster.clone();
-    context.cluster.spawn("watch-replicas", async move {
+    cluster.clone().spawn("watch-replicas", async move {
         loop {
             cluster.report_standings();
             cluster.world.sleep(STATE_INTERVAL).await;

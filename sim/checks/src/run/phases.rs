@@ -54,7 +54,8 @@ const READ_TIMEOUT_BEYOND: Duration = Duration::from_secs(3);
 /// Runs all phases of `plan`.
 pub(super) async fn run_phases(world: World, plan: Plan, judge: Judge) {
     let cluster = Cluster::new(&world, &plan);
-    let context = start_judged(&cluster, judge);
+    start_judged(&cluster, judge.clone());
+    let context = RunContext::new(cluster.clone(), judge);
     watch_outages(&context);
 
     if plan.first_offset() > Offset::ZERO

@@ -1,5 +1,9 @@
 //! What a story or a test does to a cluster by hand, where a seed would follow its plan.
 
+use std::time::Duration;
+
+use milena_config::ServerConfig;
+
 use super::Cluster;
 
 impl Cluster {
@@ -12,10 +16,22 @@ impl Cluster {
         });
     }
 
+    /// The configuration of this node's next start, for commands that run on its machine.
+    pub fn config(&self) -> ServerConfig {
+        let starts = self.member(|member| member.starts);
+        self.config_at(starts).expect("valid settings")
+    }
+
     /// Keeps the supervisor from starting this node until [`Cluster::let_start`], even after a
     /// repair. A process that runs goes on until it is killed or stopped.
     pub fn keep_down(&self) {
         self.member(|member| member.is_kept_down = true);
+    }
+
+    /// Kills this node, and keeps it down.
+    pub fn take_down(&self) {
+        self.keep_down();
+        self.kill(Duration::ZERO);
     }
 
     /// Lets the supervisor start this node at once.

@@ -46,7 +46,10 @@ impl ClientTraffic {
 impl Cluster {
     /// Reports what clients ask and are told. No node may run yet.
     pub(super) fn watch_client_traffic(&self, judge: &Arc<dyn Observer>) {
-        let tap = self.world.tap(&[PORT, BROKER_PORT]);
+        let tap = self
+            .world
+            .tap(&[PORT, BROKER_PORT])
+            .only_at(&self.node_machines());
         let mut reader = Reader {
             cluster: self.clone(),
             judge: judge.clone(),

@@ -14,6 +14,7 @@ use milena_wire::metadata_record::MetadataRecord;
 use milena_world::{World, digest};
 
 use super::partition_changes::PartitionChanges;
+use super::topic_history::TopicHistory;
 use crate::observation::{Observation, OfMetadata, OfVoter};
 
 /// Everything that was read. Clones share it.
@@ -29,6 +30,7 @@ struct History {
     /// The metadata after all batches that were read so far.
     image: Image,
     changes: PartitionChanges,
+    topics: TopicHistory,
 }
 
 /// A batch of the metadata log, or a snapshot.
@@ -176,6 +178,10 @@ impl MetadataReader {
         look(&self.lock().image)
     }
 
+    pub(super) fn with_topics<T>(&self, look: impl FnOnce(&TopicHistory) -> T) -> T {
+        look(&self.lock().topics)
+    }
+
     /// The offset after the last batch that any process has read.
     pub fn end(&self) -> Offset {
         self.lock()
@@ -245,6 +251,9 @@ impl History {
         }
 
         self.batches.insert(base, (last, records.to_vec()));
+        for record in records {
+            self.topics.note(record, &self.image);
+        }
 
         // a process that continued from a snapshot may be ahead
         if self.image.next_offset() != base {

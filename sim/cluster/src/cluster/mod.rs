@@ -21,7 +21,9 @@ mod removed_offsets;
 mod served;
 mod services;
 mod share_traffic;
+mod site;
 mod tier_audit;
+mod topic_history;
 mod traffic;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -82,6 +84,10 @@ pub struct Cluster {
     index: u16,
     /// All machines of the plan.
     machines: Arc<[Machine]>,
+    /// The host names of the nodes.
+    hosts: Arc<[String]>,
+    /// The cluster id, if this is a [site](Cluster::at_site).
+    site_id: Option<Arc<str>>,
     /// A machine without faults, for the supervisor and for tasks that inject faults.
     control: Node,
     plan: Arc<Plan>,
@@ -172,12 +178,18 @@ fn directory_id(disk: &DiskControl) -> Option<DirectoryId> {
 impl Cluster {
     /// A cluster that is not started yet. Its client machines run.
     pub fn new(world: &World, plan: &Plan) -> Cluster {
+        Cluster::on_hosts(world, plan, plan.host_names(), "lab")
+    }
+
+    fn on_hosts(world: &World, plan: &Plan, hosts: Vec<String>, control: &str) -> Cluster {
         let cluster = Cluster {
             world: world.clone(),
-            node: world.node(&Plan::node_name(0)),
+            node: world.node(&hosts[0]),
             index: 0,
             machines: plan.machines().collect(),
-            control: world.node("lab"),
+            hosts: hosts.into(),
+            site_id: None,
+            control: world.node(control),
             plan: Arc::new(plan.clone()),
             is_served: false,
             disk_capacity: None,
@@ -190,7 +202,11 @@ impl Cluster {
         };
         cluster.control.boot_idle();
         for client in 0..plan.clients {
-            cluster.client(i64::from(client)).boot_idle();
+            // The clusters of a world share their clients.
+            let machine = cluster.client(i64::from(client));
+            if machine.incarnation() == 0 {
+                machine.boot_idle();
+            }
         }
 
         cluster
@@ -239,12 +255,23 @@ impl Cluster {
 
     /// The cluster as seen from machine `index`.
     pub fn at(&self, index: u16) -> Cluster {
-        let name = self.machines[usize::from(index)].to_string();
         Cluster {
-            node: self.world.node(&name),
+            node: self.world.node(&self.host(index)),
             index,
             ..self.clone()
         }
+    }
+
+    /// The name of machine `index`.
+    pub fn host(&self, index: u16) -> String {
+        let index = usize::from(index);
+        let given = self.hosts.get(index).cloned();
+        given.unwrap_or_else(|| self.machines[index].to_string())
+    }
+
+    /// The machines of all brokers and controllers.
+    pub fn node_machines(&self) -> Vec<Node> {
+        self.nodes().map(|member| member.node).collect()
     }
 
     /// Reports observations of the nodes to `judge` from now on.
@@ -260,10 +287,12 @@ impl Cluster {
         }
 
         if self.plan.nodes > 1 {
-            self.traffic
-                .watch(&self.world, &self.control, move |node, seen| {
-                    judge.observe(node, seen)
-                });
+            self.traffic.watch(
+                &self.world,
+                &self.control,
+                self.node_machines(),
+                move |node, seen| judge.observe(node, seen),
+            );
         }
     }
 
@@ -328,14 +357,14 @@ impl Cluster {
         let elsewhere = others.flat_map(|other| self.disk_at(other).durable_names(""));
         let gone = self.moved.iter().cloned().chain(elsewhere).collect();
 
-        let claims = durable_claims(&disk, &gone);
+        let claims = self.binding_claims(&disk, gone);
         let before = self
             .member(|member| member.claims.insert(index, claims.clone()))
             .unwrap_or_default();
 
         for (dir, claims) in claims {
             if all || before.get(&dir) != Some(&claims) {
-                let durable = durable_end(&disk, &dir, self.plan.may_have_holes(&dir));
+                let durable = durable_end(&disk, &dir, self.may_have_holes(&dir));
                 self.observe(&Observation::Witness {
                     dir: self.qualified(dir),
                     claims,
@@ -351,14 +380,14 @@ impl Cluster {
             return;
         }
 
-        let mut claims = durable_claims(disk, &self.moved);
+        let mut claims = self.binding_claims(disk, (*self.moved).clone());
         for tp in self.plan.partitions() {
             claims.entry(tp.to_string()).or_default();
         }
         self.report_stopped_journal(disk, claims.keys());
 
         for (dir, claims) in claims {
-            let durable = durable_end(disk, &dir, self.plan.may_have_holes(&dir));
+            let durable = durable_end(disk, &dir, self.may_have_holes(&dir));
             self.observe(&Observation::CleanStop {
                 dir: self.qualified(dir),
                 claims,
@@ -511,8 +540,9 @@ impl Cluster {
         self.spawn("supervisor", async move {
             loop {
                 for member in &members {
-                    let may_start =
-                        member.member(|state| !state.is_away && !state.is_kept_down && world.now() >= state.down_until);
+                    let may_start = member.member(|state| {
+                        !state.is_away && !state.is_kept_down && world.now() >= state.down_until
+                    });
                     if may_start && !member.node.is_up() {
                         member.boot();
                     }
@@ -523,7 +553,8 @@ impl Cluster {
         });
     }
 
-    fn boot(&self) {
+    /// Starts a process on this machine, which has none.
+    pub fn boot(&self) {
         if !self.is_node() {
             return self.boot_instance();
         }
@@ -539,10 +570,8 @@ impl Cluster {
         });
         self.note_inherited_runs();
 
-        let properties = self.properties(earlier_starts);
-        let settings = parse_properties(&properties, "plan").expect("plans hold properties");
-        let config = match ServerConfig::new(settings) {
-            Ok((config, _)) => config,
+        let config = match self.config_at(earlier_starts) {
+            Ok(config) => config,
             Err(error) => {
                 return self
                     .world
@@ -556,6 +585,13 @@ impl Cluster {
             let config = config.clone();
             async move { cluster.run_node(runtime, config).await }
         }));
+    }
+
+    fn config_at(&self, start: u64) -> Result<ServerConfig, String> {
+        let properties = self.properties(start);
+        let settings = parse_properties(&properties, "plan").expect("plans hold properties");
+        let (config, _) = ServerConfig::new(settings).map_err(|error| error.to_string())?;
+        Ok(config)
     }
 
     async fn run_node(self, runtime: Runtime, config: ServerConfig) {
@@ -627,12 +663,18 @@ impl Cluster {
         let first_voter = |index: u16| InitialController {
             id: NodeId(i32::from(index) + 1),
             endpoint: Endpoint {
-                host: Plan::node_name(index),
+                host: self.host(index),
                 port: CONTROLLER_PORT,
             },
             directory: Uuid::from_entropy(u64::from(index) + 1, 0x5eed),
         };
         Format::InitialControllers(self.plan.voters().map(first_voter).collect())
+    }
+
+    /// The cluster id, unless a single node draws its own.
+    pub fn given_id(&self) -> Option<&str> {
+        let usual = (self.plan.nodes > 1).then_some(CLUSTER);
+        self.site_id.as_deref().or(usual)
     }
 
     /// The cluster id with which this node is formatted before it starts. That happens to new
@@ -643,9 +685,9 @@ impl Cluster {
         let has_new_disk = self.member(|member| member.has_new_disk)
             || (self.is_healed() && self.disks().any(is_unformatted));
 
-        if self.plan.nodes > 1 {
+        if let Some(id) = self.given_id() {
             // if the node has run, an empty directory may be a disk that is not mounted
-            return (has_new_disk || !self.has_run()).then(|| CLUSTER.to_owned());
+            return (has_new_disk || !self.has_run()).then(|| id.to_owned());
         }
 
         // A single node has drawn its own cluster id, which its first disk tells.
@@ -953,7 +995,12 @@ impl Cluster {
     /// Why the first node that is down ended.
     pub fn last_failure(&self) -> Option<String> {
         let down = self.nodes().find(|member| member.running().is_none())?;
-        down.member(|member| member.end_reasons.last().cloned())
+        down.end_reason()
+    }
+
+    /// Why this node has last ended by itself, or has failed to start.
+    pub fn end_reason(&self) -> Option<String> {
+        self.member(|member| member.end_reasons.last().cloned())
     }
 
     /// Whether any node has ended by itself, or has failed to start.

@@ -50,14 +50,18 @@ impl Cluster {
 
     /// The properties of this node at its start `start`, counted from 0.
     pub(super) fn properties(&self, start: u64) -> String {
-        let mut text = self.plan.properties(self.index, start);
+        let mut text = self.plan.properties_on(&self.hosts, self.index, start);
         self.member(|member| text.push_str(&member.added_properties));
         text
     }
 
     /// What the path of each file of the clients' topics starts with.
     pub(crate) fn topic_prefix(&self) -> &'static str {
-        if self.is_served() { "" } else { "t" }
+        if self.is_served() || self.is_site() {
+            ""
+        } else {
+            "t"
+        }
     }
 
     /// Whether a replica of `partition` may leave its node. The checks of a run allow that only for

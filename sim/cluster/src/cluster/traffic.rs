@@ -16,7 +16,7 @@ use milena_wire::{ApiKey, frame};
 use milena_world::{Frame, Node, World};
 
 use crate::observation::{Ballot, Observation, OfVoter};
-use crate::plan::{CONTROLLER_PORT, DATA};
+use crate::plan::{CONTROLLER_PORT, DATA, MOVED_CONTROLLER_PORT};
 
 /// The mark of a node that has just granted a vote.
 pub(crate) const VOTE: &str = "a vote was granted";
@@ -30,14 +30,17 @@ impl Traffic {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Reports what nodes say, from a task on `machine`. No node may run yet.
+    /// Reports what `nodes` say, from a task on `machine`. None of them may run yet.
     pub(crate) fn watch(
         &self,
         world: &World,
         machine: &Node,
+        nodes: Vec<Node>,
         report: impl Fn(&Node, &Observation) + Send + 'static,
     ) {
-        let tap = world.tap(&[CONTROLLER_PORT]);
+        let tap = world
+            .tap(&[CONTROLLER_PORT, MOVED_CONTROLLER_PORT])
+            .only_at(&nodes);
         let traffic = self.clone();
         let world = world.clone();
         drop(machine.spawn("watch-traffic", async move {
@@ -52,7 +55,7 @@ impl Traffic {
 
             loop {
                 let frame = tap.next_frame().await;
-                let Some(node) = id_of(&frame.from) else {
+                let Some(node) = id_of(&frame.from, &nodes) else {
                     continue;
                 };
 
@@ -77,9 +80,12 @@ impl Traffic {
     }
 }
 
-/// The `node.id` of the node on `machine`, if it has one.
-fn id_of(machine: &Node) -> Option<NodeId> {
-    machine.name().strip_prefix('n')?.parse().ok().map(NodeId)
+/// The `node.id` of the node on `machine`, if it is one of `nodes`.
+fn id_of(machine: &Node, nodes: &[Node]) -> Option<NodeId> {
+    let index = nodes
+        .iter()
+        .position(|node| node.index() == machine.index())?;
+    Some(NodeId(index as i32 + 1))
 }
 
 struct Reader {

@@ -408,7 +408,7 @@ impl Operator {
             let answers = member.is_up() && !member.node.is_silent() && !away.contains(&index);
             if answers || member.node_id() == self.leader {
                 addresses.push(HostPort {
-                    host: Plan::node_name(index),
+                    host: self.cluster.host(index),
                     port: PORT,
                 });
             }

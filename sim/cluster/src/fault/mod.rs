@@ -23,6 +23,7 @@ use milena_runtime::BoxFuture;
 
 use self::kind::{Outage, Span, kind};
 use crate::cluster::Cluster;
+use crate::plan::drills::{ROUND, SITE};
 use crate::plan::fault::{DISK, Harm, MACHINE, NODE};
 use crate::plan::{Args, Fault, Machine, PlanError};
 
@@ -188,6 +189,11 @@ impl Fault {
         if kind.affects_disk {
             own.find::<u16>(DISK)?;
             own = own.without(DISK);
+        }
+
+        if own.has(ROUND) {
+            own.take::<u16>(ROUND)?;
+            own.take::<u16>(SITE)?;
         }
 
         own.check(kind.numbers, kind.words)?;

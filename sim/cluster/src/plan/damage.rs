@@ -148,6 +148,7 @@ impl Plan {
         }
 
         let last = match self.last {
+            _ if self.recovers_quorum() => DataLoss::Unsynced,
             Last::Power => DataLoss::Unsynced,
             Last::Kill => DataLoss::Unclean,
             Last::Nothing | Last::Stop => DataLoss::Nothing,

@@ -1,13 +1,53 @@
-//! Plans that are drills: stories of whole clusters, which `milena-sim-sites` runs.
+//! The parts of plans that `milena-sim-sites` runs: drills, which are stories of whole clusters, and
+//! the operations that copy or recover the cluster of an ordinary plan.
 
-use super::{Act, Plan, PlanError};
+use super::{Act, Fault, Plan, PlanError};
 
 /// The operations that make a plan a drill.
 const DRILLS: [&str; 4] = ["mirror", "backup", "recovery", "healing"];
 /// The operation that is a fault in a drill.
 pub const SITE_FAULT: &str = "site-fault";
+/// The argument of a drill's fault with the round from whose start its time counts.
+pub const ROUND: &str = "round";
+/// The argument of a drill's fault with the number of its cluster.
+pub const SITE: &str = "site";
+
+/// The operation that lets a second cluster mirror that of the plan.
+pub const START_MIRROR: &str = "start-mirror";
+/// The operation that backs up the cluster of the plan.
+pub const START_BACKUP: &str = "start-backup";
+/// The operation that replaces the quorum of the plan.
+pub const RECOVER_QUORUM: &str = "recover-quorum";
+/// These three. A plan has at most one of each.
+pub const OF_OPERATORS: [&str; 3] = [START_MIRROR, START_BACKUP, RECOVER_QUORUM];
+
+impl Fault {
+    /// Its round, if it is a fault of a drill.
+    pub fn round(&self) -> Option<u16> {
+        self.args.get(ROUND).ok()
+    }
+
+    /// The number of its cluster, if it is a fault of a drill.
+    pub fn site(&self) -> Option<u16> {
+        self.args.get(SITE).ok()
+    }
+}
 
 impl Plan {
+    /// Whether a mirror or a backup reads its cluster.
+    pub fn is_copied(&self) -> bool {
+        self.count_acts(START_MIRROR) + self.count_acts(START_BACKUP) > 0
+    }
+
+    /// Whether all its nodes crash, and get a new quorum.
+    pub fn recovers_quorum(&self) -> bool {
+        self.count_acts(RECOVER_QUORUM) > 0
+    }
+
+    fn count_acts(&self, kind: &str) -> usize {
+        self.acts.iter().filter(|act| act.kind == kind).count()
+    }
+
     /// The operation that makes it a drill, if it is one.
     pub fn drill(&self) -> Option<&Act> {
         self.acts
@@ -17,16 +57,17 @@ impl Plan {
 
     /// A drill brings its own clusters and clients. This refuses all that it would ignore.
     pub(crate) fn check_drill(&self) -> Result<(), PlanError> {
-        let faults = self
-            .acts
-            .iter()
-            .filter(|act| act.kind == SITE_FAULT)
-            .count();
+        if let Some(kind) = OF_OPERATORS.iter().find(|kind| self.count_acts(kind) > 1) {
+            return Err(PlanError::new(format!("a plan has only one `kind={kind}`")));
+        }
+
+        let faults = self.count_acts(SITE_FAULT);
+        let has_round = |fault: &Fault| fault.round().is_some();
         let Some(drill) = self.drill() else {
-            if faults == 0 {
+            if faults == 0 && !self.faults.iter().any(has_round) {
                 return Ok(());
             }
-            let error = PlanError::new(format!("`kind={SITE_FAULT}` needs a drill"));
+            let error = PlanError::new(format!("a fault with `{ROUND}=` needs a drill"));
             return Err(error.expected(format!("an `act` of one of {}", DRILLS.join(", "))));
         };
 
@@ -39,14 +80,16 @@ impl Plan {
             preempt_us: self.preempt_us,
             window_bytes: self.window_bytes,
             acts: self.acts.clone(),
+            faults: self.faults.clone(),
             ..Plan::default()
         };
-        if *self != used || self.acts.len() != faults + 1 {
+        if *self != used || self.acts.len() != faults + 1 || !self.faults.iter().all(has_round) {
             let what = format!(
                 "the drill `{}` has its own clusters, clients and faults",
                 drill.kind
             );
-            let expected = format!("only `nodes=`, the schedule, and acts of `kind={SITE_FAULT}`");
+            let expected =
+                format!("only `nodes=`, the schedule, and faults with `{ROUND}=` and `{SITE}=`");
             return Err(PlanError::new(what).expected(expected));
         }
         Ok(())

@@ -89,9 +89,14 @@ impl Plan {
         }
     }
 
+    /// The usual names of the nodes.
+    pub(crate) fn host_names(&self) -> Vec<String> {
+        (0..self.node_count()).map(Plan::node_name).collect()
+    }
+
     /// The property by which a node finds the controllers.
-    pub(super) fn quorum_property(&self) -> String {
-        let address = |index| format!("{}:{CONTROLLER_PORT}", Plan::node_name(index));
+    pub(super) fn quorum_property(&self, hosts: &[String]) -> String {
+        let address = |index: u16| format!("{}:{CONTROLLER_PORT}", hosts[usize::from(index)]);
         if self.dynamic_quorum {
             let servers: Vec<String> = self.voters().map(address).collect();
             return format!("controller.quorum.bootstrap.servers={}", servers.join(","));

@@ -45,6 +45,8 @@ pub const DATA: &str = "data";
 pub const PORT: u16 = 9092;
 /// The port of the controller listener.
 pub const CONTROLLER_PORT: u16 = 9093;
+/// The port to which an operator moves that listener.
+pub const MOVED_CONTROLLER_PORT: u16 = 9193;
 /// The port of the broker listener, if a plan has one.
 pub(crate) const BROKER_PORT: u16 = 9094;
 /// The port of the `metrics://` listener, if a plan has one.
@@ -455,10 +457,15 @@ impl Plan {
 
     /// The properties of node `node` at its start `start`, both counted from 0.
     pub fn properties(&self, node: u16, start: u64) -> String {
+        self.properties_on(&self.host_names(), node, start)
+    }
+
+    /// As [`Plan::properties`], for nodes with the names `hosts`.
+    pub(crate) fn properties_on(&self, hosts: &[String], node: u16, start: u64) -> String {
         let disks = self.disks_of(Machine::Node(node));
         let dirs: Vec<String> = (0..disks).map(Plan::disk_path).collect();
         let dirs = dirs.join(",");
-        let host = Plan::node_name(node);
+        let host = &hosts[usize::from(node)];
         let id = node + 1;
 
         // A listener without a host is advertised with the machine's host name.
@@ -509,7 +516,7 @@ impl Plan {
                  min.insync.replicas={}\n\
                  broker.rack={}\n\
                  replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector\n",
-                self.quorum_property(),
+                self.quorum_property(hosts),
                 self.replicas(),
                 self.min_insync_replicas(),
                 Plan::rack(node),

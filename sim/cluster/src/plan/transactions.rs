@@ -97,9 +97,14 @@ impl Plan {
         self.has_transactions().then_some(all).into_iter().flatten()
     }
 
-    /// Adds the properties that transactions, share groups and companions need, unless `text` has them.
+    /// Adds the properties that transactions, share groups, companions and copies need, unless
+    /// `text` has them.
     pub(super) fn with_transaction_properties(&self, mut text: String) -> String {
-        if !self.has_transactions() && !self.has_share_groups() && self.services.is_empty() {
+        if !self.has_transactions()
+            && !self.has_share_groups()
+            && self.services.is_empty()
+            && !self.is_copied()
+        {
             return text;
         }
 

@@ -329,8 +329,10 @@ impl Plan {
         }
 
         self.check_machine(fault)?;
+        // The sites of a drill have sizes of their own, and its numbers wrap around.
+        let is_of_drill = fault.round().is_some();
         let is_of_node = matches!(fault.machine(), Machine::Node(_));
-        if self.nodes == 1 && is_of_node && fault.is_between_nodes() {
+        if self.nodes == 1 && is_of_node && !is_of_drill && fault.is_between_nodes() {
             return Err(PlanError::new(format!(
                 "`{}` needs 2 nodes, and there is one",
                 fault.kind
@@ -350,6 +352,7 @@ impl Plan {
             };
             if let Some((what, count)) = referred
                 && number >= i64::from(count)
+                && !is_of_drill
             {
                 return Err(does_not_exist(key, number, what, count.into()));
             }

@@ -33,8 +33,8 @@ pub struct Tap {
 }
 
 impl World {
-    /// Taps the connections to `ports` of all machines. None of them may exist yet, and no other
-    /// tap may have one of these ports.
+    /// Taps the connections to `ports` of all machines. None of them may exist yet. Only the
+    /// newest tap of a port gets its frames.
     pub fn tap(&self, ports: &[u16]) -> Tap {
         let taps = &mut self.lock().net.taps;
         taps.push(network::Tap {
@@ -49,6 +49,14 @@ impl World {
 }
 
 impl Tap {
+    /// Leaves the ports of all other machines to earlier taps.
+    #[must_use]
+    pub fn only_at(self, machines: &[Node]) -> Tap {
+        let indexes = machines.iter().map(Node::index).collect();
+        self.world.lock().net.taps[self.index].machines = Some(indexes);
+        self
+    }
+
     /// The next frame on a tapped connection.
     pub async fn next_frame(&self) -> Frame {
         let frame = poll_fn(|cx| {

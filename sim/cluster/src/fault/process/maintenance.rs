@@ -11,7 +11,7 @@ use milena_upkeep::{Operator, Problem};
 
 use crate::cluster::Cluster;
 use crate::fault::{Chance, Family, Kind, Outage, Target, kind};
-use crate::plan::{Args, PORT, Plan};
+use crate::plan::{Args, PORT};
 
 /// The name of the fault that balances the brokers.
 pub const BALANCE: &str = "balance";
@@ -94,7 +94,7 @@ struct Session {
 impl Session {
     fn new(cluster: Cluster) -> Session {
         let addresses = (0..cluster.plan().nodes).map(|index| HostPort {
-            host: Plan::node_name(index),
+            host: cluster.host(index),
             port: PORT,
         });
         let config = ClientConfig {

@@ -14,8 +14,17 @@ const LENGTH_BYTES: usize = size_of::<u32>();
 #[derive(Default)]
 pub(crate) struct Tap {
     pub(crate) ports: Vec<u16>,
+    /// The machines whose ports are tapped; `None` for all.
+    pub(crate) machines: Option<Vec<usize>>,
     pub(crate) frames: VecDeque<TappedFrame>,
     pub(crate) reader: Option<Waker>,
+}
+
+impl Tap {
+    fn covers(&self, machine: usize, port: u16) -> bool {
+        let machines = self.machines.as_ref();
+        self.ports.contains(&port) && machines.is_none_or(|tapped| tapped.contains(&machine))
+    }
 }
 
 /// A complete frame that the tap's reader has not taken yet.
@@ -35,9 +44,9 @@ impl State {
         let Some(conn) = self.net.conns.get_mut(&id) else {
             return;
         };
-        let port = conn.ends[SERVER].addr.port();
+        let server = &conn.ends[SERVER];
         let mut taps = self.net.taps.iter_mut();
-        let Some(tap) = taps.find(|tap| tap.ports.contains(&port)) else {
+        let Some(tap) = taps.rfind(|tap| tap.covers(server.node, server.addr.port())) else {
             return;
         };
 
