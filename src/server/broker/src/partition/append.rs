@@ -23,6 +23,10 @@ use crate::partition::refused::Refused;
 use crate::partition::traffic::Count;
 use crate::partition::verifications::Verification;
 
+/// How many partitions of one request or response are appended to together. Each write is handed to
+/// another thread, and writes that come together share the cost of waking it.
+pub(crate) const APPENDS_AT_ONCE: usize = 16;
+
 /// The message to producers while the disk is full.
 const DISK_FULL: &str =
     "The disk is full: topics can be read and not written until there is space again.";

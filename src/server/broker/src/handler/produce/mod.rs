@@ -5,6 +5,7 @@
 //! their records, so that it follows this one in the log.
 
 pub(super) mod answer;
+mod appends;
 mod duplicates;
 mod transactions;
 
@@ -22,30 +23,26 @@ use milena_tiering::METADATA_TOPIC;
 use milena_types::internal_topics::is_internal;
 use milena_types::{ErrorCode, Instant, PartitionIndex};
 use milena_wire::messages::produce_request::{PartitionProduceData, ProduceRequest};
-use milena_wire::messages::produce_response::{ProduceResponse, TopicProduceResponse};
-use milena_wire::{Records, Str, TOPIC_IDS_SINCE};
+use milena_wire::messages::produce_response::ProduceResponse;
+use milena_wire::{Records, TOPIC_IDS_SINCE};
 
 use crate::broker::Broker;
 use crate::fetch::purgatory::Expired;
 use crate::handler::leader_hints;
 use crate::partition::Partition;
-use crate::partition::append::Appended;
 use crate::partition::refused::Refused;
 use crate::partition::traffic::Count;
 use crate::partition::verifications::Verification;
 use crate::snapshot::Snapshot;
 use crate::tier::own_topics::may_write_metadata;
 use crate::work_budget::WorkBudget;
-use answer::MessageBudget;
+use appends::{Appends, Validated};
 use duplicates::superseded;
 use transactions::{check_transactional_id, verify};
 
 /// The most topics and partitions in one request, which is more than any broker leads. Each takes
 /// at least 4 bytes in the request and 200 in the response.
 const PARTITIONS_MAX: usize = 100_000;
-
-/// The most answers for which a list gets memory in advance. Duplicates in a request get no answer.
-const RESERVED_MAX: usize = 64;
 
 /// The first version that allows zstd (KIP-110).
 const ZSTD_SINCE: i16 = 7;
@@ -130,24 +127,12 @@ async fn append_all(
     let superseded = superseded(&produce.topic_data);
     let mut superseded = superseded.iter().peekable();
 
-    let mut response = ProduceResponse {
-        responses: Vec::with_capacity(produce.topic_data.len().min(RESERVED_MAX)),
-        ..Default::default()
-    };
-    let mut pending = Vec::new();
-    let mut messages = MessageBudget::new();
+    let mut appends = Appends::new(request, produce.topic_data.len());
     let mut budget = WorkBudget::new();
     let has_transaction = produce.transactional_id.is_some();
 
     for (topic_position, topic) in (0..).zip(produce.topic_data) {
-        // copied, so that the memory of the request is freed before the reply waits
-        let name = Str::copy_from(&topic.name);
-        let mut answers = TopicProduceResponse {
-            name,
-            topic_id: topic.topic_id,
-            partition_responses: Vec::with_capacity(topic.partition_data.len().min(RESERVED_MAX)),
-            ..Default::default()
-        };
+        appends.begin_topic(&topic);
         let allowed = if version >= TOPIC_IDS_SINCE {
             snapshot.allowed_topic_of_id(access, Operation::Write, topic.topic_id)
         } else {
@@ -170,9 +155,9 @@ async fn append_all(
 
             // Only a batch that opens a transaction in its partition has a verdict.
             let verdict = verified.remove(&(topic_position as usize, position as usize));
-            let appended = match verdict.transpose() {
+            let validated = match verdict.transpose() {
                 Err(refused) => Err(refused),
-                // Invalid `acks` are reported first, by `append`.
+                // Invalid `acks` are reported first, by `validate`.
                 Ok(_) if acks.is_ok() && reserved.is_some_and(|topic| has(topic, data.index)) => {
                     Err(Refused::because(ErrorCode::InvalidTopicException, INTERNAL))
                 }
@@ -183,35 +168,23 @@ async fn append_all(
                         has_transaction,
                         verification,
                     };
-                    append(broker, &snapshot, allowed, data, rules, &mut budget).await
+                    validate(broker, &snapshot, allowed, data, rules, &mut budget).await
                 }
             };
 
-            let answer = match appended {
-                Err(refused) => answer::rejected(data.index, &refused, &mut messages),
-                Ok((partition, appended)) => {
-                    let place = (response.responses.len(), answers.partition_responses.len());
-                    pending.push(Pending {
-                        place,
-                        partition,
-                        wait: appended.wait,
-                    });
-                    answer::appended(data.index, &appended)
-                }
-            };
-            answers.partition_responses.push(answer);
+            match validated {
+                Ok(validated) => appends.add(validated).await,
+                Err(refused) => appends.reject(data.index, &refused),
+            }
         }
-
-        if !answers.partition_responses.is_empty() {
-            response.responses.push(answers);
-        }
+        appends.end_topic();
     }
 
     always!(
         superseded.next().is_none(),
         "all superseded partitions are skipped"
     );
-    (response, pending)
+    appends.finish().await
 }
 
 /// Whether `topic` is one of the brokers' own, to which this client may not write.
@@ -251,7 +224,7 @@ pub(super) fn records_of(data: &PartitionProduceData) -> Result<Bytes, Refused> 
     records.ok_or_else(|| Refused::because(ErrorCode::InvalidRecord, NO_RECORDS))
 }
 
-async fn append(
+async fn validate(
     broker: &Broker,
     snapshot: &Snapshot,
     topic: Result<&Topic, ErrorCode>,
@@ -263,7 +236,7 @@ async fn append(
         verification,
     }: AppendRules<'_>,
     budget: &mut WorkBudget,
-) -> Result<(Arc<Partition>, Appended), Refused> {
+) -> Result<Validated, Refused> {
     let topic = topic?;
     let (partition, settings) = snapshot.partition_of(topic, data.index)?;
     let records = records_of(data)?;
@@ -278,7 +251,7 @@ async fn append(
     let bytes = records.len();
     partition.traffic.add(Count::Produces, 1);
 
-    let appended = async {
+    let checked = async {
         let batches = broker.validators.validate(records, rules, budget).await?;
         let is_transactional = |batch: &Batch| batch.header.attributes.is_transactional();
         if !has_transaction && batches.iter().any(is_transactional) {
@@ -289,18 +262,19 @@ async fn append(
             .schemas
             .check(topic.name.as_str(), &settings, &batches)
             .await?;
-        partition
-            .append(batches, acks, verification, Some(request))
-            .await
+        Ok::<_, Refused>(batches)
     };
 
-    match appended.await {
-        Ok(appended) => Ok((partition, appended)),
-        Err(refused) => {
-            partition.traffic.produce_refused(&refused, bytes);
-            Err(refused.with_log_start(partition.log_start().await))
-        }
+    match checked.await {
+        Ok(batches) => Ok(Validated { partition, batches, bytes, acks, verification }),
+        Err(refused) => Err(note_refusal(&partition, refused, bytes).await),
     }
+}
+
+/// Counts that `partition` has refused `bytes`, and adds its log start for the answer.
+async fn note_refusal(partition: &Partition, refused: Refused, bytes: usize) -> Refused {
+    partition.traffic.produce_refused(&refused, bytes);
+    refused.with_log_start(partition.log_start().await)
 }
 
 /// With acks=0 there is no reply. Kafka closes the connection after an error.
@@ -349,7 +323,8 @@ fn set_error(response: &mut ProduceResponse, (topic, partition): (usize, usize),
 #[cfg(test)]
 mod tests {
     use milena_wire::messages::produce_request::TopicProduceData;
-    use milena_wire::messages::produce_response::PartitionProduceResponse;
+    use milena_wire::Str;
+    use milena_wire::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
 
     use super::*;
 
