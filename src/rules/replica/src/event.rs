@@ -52,9 +52,11 @@ pub struct FollowerFetch {
     pub replica: NodeId,
     /// Its broker epoch; -1 when unknown.
     pub broker_epoch: BrokerEpoch,
-    /// Its fetch offset: its log end offset. If acknowledgements are durable, everything below is
-    /// on its disk.
+    /// Its fetch offset: the end of the records that it acknowledges. If acknowledgements are
+    /// durable, everything below is on its disk.
     pub log_end: LogEndOffset,
+    /// The end of the records that it has received, including those that it is still syncing.
+    pub received_end: LogEndOffset,
     /// Its log start offset, which can differ from the leader's; -1 when unknown.
     pub log_start: LogStartOffset,
 }

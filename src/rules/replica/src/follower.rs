@@ -14,7 +14,7 @@ pub struct NextFetch {
     pub leader: NodeId,
     /// The leader epoch of the request.
     pub leader_epoch: LeaderEpoch,
-    /// The fetch offset: the end of the log that counts as replicated.
+    /// The end of the log: the first offset that is wanted.
     pub from: Offset,
     /// How often the log was truncated before. An answer from before a truncation may report the
     /// same divergence again.

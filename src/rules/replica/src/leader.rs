@@ -69,8 +69,17 @@ impl Follower {
             _ => None,
         };
 
+        // A follower that fetches while it syncs reaches that end only some fetches later. If each
+        // of them set a new aim, it would never count as caught up under load.
+        let is_syncing_up_to = |end| fetch.log_end < end && end <= fetch.received_end;
+        if !self
+            .last_fetch
+            .is_some_and(|(end, _)| is_syncing_up_to(end))
+        {
+            self.last_fetch = Some((leader_end, now));
+        }
+
         self.caught_up_at = self.caught_up_at.max(caught_up);
-        self.last_fetch = Some((leader_end, now));
         self.log_end = Some(fetch.log_end);
         self.log_start = self.log_start.max(fetch.log_start);
         self.broker_epoch = fetch.broker_epoch;

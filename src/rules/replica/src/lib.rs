@@ -191,12 +191,15 @@ impl Replica {
     /// The next fetch. `None` if this node does not follow a leader, or if fetched records are not
     /// durable yet: a fetch acknowledges everything below its offset.
     pub fn next_fetch(&self) -> Option<NextFetch> {
+        self.fetch_ahead().filter(|_| self.is_synced())
+    }
+
+    /// The next fetch, whether the log is durable or not. It must acknowledge no more than
+    /// [`Replica::own_end`]. `None` if this node does not follow a leader.
+    pub fn fetch_ahead(&self) -> Option<NextFetch> {
         let Role::Follows { leader, .. } = self.role else {
             return None;
         };
-        if self.own_end() != self.log_end {
-            return None;
-        }
 
         Some(NextFetch {
             leader,
@@ -214,7 +217,7 @@ impl Replica {
 
     /// Decides what to do with the answer to the fetch `sent`.
     pub fn check_answer(&self, sent: NextFetch, answer: FetchAnswer) -> Verdict {
-        follower::check_answer(self.next_fetch(), sent, answer)
+        follower::check_answer(self.fetch_ahead(), sent, answer)
     }
 
     /// The current settings.
@@ -342,7 +345,7 @@ impl Replica {
     }
 
     /// The offset up to which this replica counts its own log.
-    fn own_end(&self) -> LogEndOffset {
+    pub fn own_end(&self) -> LogEndOffset {
         if self.config.durable_acks {
             self.durable_end
         } else {

@@ -71,6 +71,7 @@ fn fetched(replica: i32, log_end: i64) -> Event {
         replica,
         broker_epoch,
         log_end: end(log_end),
+        received_end: end(log_end),
         log_start: START,
     })
 }
@@ -80,6 +81,42 @@ fn wait(acks: Acks, epoch: i32, required: i64) -> AckWait {
         acks,
         leader_epoch: LeaderEpoch(epoch),
         required: end(required),
+    }
+}
+
+#[test]
+fn a_follower_that_is_always_syncing_stays_in_the_isr_and_one_that_hangs_leaves() {
+    for is_hung in [false, true] {
+        let mut replica = opened(CONFIG, 0, 0);
+        let both = leadership(1, 1, &[1, 2], &[1, 2]);
+        send(&mut replica, Event::BecomeLeader(both));
+
+        // One record comes each second, and the follower needs three more to sync it.
+        let mut actions = Vec::new();
+        for second in 4..100 {
+            let durable = if is_hung { 0 } else { second - 4 };
+            let fetch = FollowerFetch {
+                replica: NodeId(2),
+                broker_epoch: BrokerEpoch(-1),
+                log_end: end(durable),
+                received_end: end(second - 1),
+                log_start: START,
+            };
+            let log_end = end(second);
+            let monotonic = Instant(0).after(Duration::from_secs(second.unsigned_abs()));
+            for event in [
+                Event::Appended { log_end },
+                Event::Durable { log_end },
+                Event::Fetched(fetch),
+                Event::CheckFollowerLag,
+            ] {
+                replica.on_event(event, Now { monotonic, ..NOW }, &mut actions);
+            }
+            assert_eq!(replica.high_watermark(), watermark(durable));
+        }
+
+        let shrinks = |action: &Action| matches!(action, Action::AlterPartition(_));
+        assert_eq!(actions.iter().any(shrinks), is_hung);
     }
 }
 
@@ -527,6 +564,7 @@ fn fetched_as(replica: i32, broker_epoch: i64, log_end: i64) -> Event {
         replica,
         broker_epoch,
         log_end: end(log_end),
+        received_end: end(log_end),
         log_start: START,
     })
 }

@@ -20,6 +20,7 @@ pub(super) enum Message {
         incarnation: BrokerEpoch,
         last_epoch: LeaderEpoch,
         request: NextFetch,
+        acknowledged: LogEndOffset,
     },
     Answer {
         to: NodeId,
@@ -152,8 +153,11 @@ impl Simulation {
                 incarnation,
                 last_epoch,
                 request,
+                acknowledged,
             } => {
-                if let Some(answer) = self.serve(from, incarnation, last_epoch, request) {
+                if let Some(answer) =
+                    self.serve(from, incarnation, last_epoch, request, acknowledged)
+                {
                     self.messages.push(Message::Answer {
                         to: from,
                         incarnation,
@@ -217,6 +221,7 @@ impl Simulation {
         incarnation: BrokerEpoch,
         last_epoch: LeaderEpoch,
         request: NextFetch,
+        acknowledged: LogEndOffset,
     ) -> Option<Answer> {
         let index = self.index_of(request.leader);
         if !self.nodes[index].serves() {
@@ -261,7 +266,8 @@ impl Simulation {
             let fetch = FollowerFetch {
                 replica: from,
                 broker_epoch: incarnation,
-                log_end: LogEndOffset(request.from),
+                log_end: acknowledged,
+                received_end: LogEndOffset(request.from),
                 log_start: LogStartOffset(Offset::ZERO),
             };
             self.send(index, Event::Fetched(fetch));

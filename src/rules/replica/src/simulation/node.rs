@@ -193,9 +193,10 @@ impl Simulation {
             return;
         };
 
-        if let Some(request) = node.replica.next_fetch() {
+        if let Some(request) = node.replica.fetch_ahead() {
+            let acknowledged = node.replica.own_end();
             assert_eq!(
-                request.from.get(),
+                acknowledged.offset().get(),
                 self.counted(node),
                 "the fetch offset is the end of what counts as replicated"
             );
@@ -206,6 +207,7 @@ impl Simulation {
                 incarnation,
                 last_epoch,
                 request,
+                acknowledged,
             });
         }
     }

@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use milena_config::ReplicationConfig;
 use milena_probe::{always, sometimes};
@@ -17,6 +18,7 @@ use milena_wire::{Records, Str, TOPIC_IDS_SINCE};
 
 use crate::partition::Partition;
 use crate::registration::Registration;
+use crate::replication::ahead_tags;
 use crate::replication::fetch_order::FetchOrder;
 use crate::replication::follower::{FetchPosition, LeaderAnswer};
 
@@ -32,6 +34,7 @@ const WATERMARK_SINCE: i16 = 18;
 const NO_WATERMARK: i64 = i64::MAX;
 
 /// A partition to fetch.
+#[derive(Clone)]
 pub(crate) struct PartitionToFetch {
     pub partition: Arc<Partition>,
     pub position: FetchPosition,
@@ -48,6 +51,8 @@ pub(crate) struct LeaderSession {
     pub session: FetchSession<TopicIdPartition, FetchPosition>,
     /// The order of partitions where the leader remembers none.
     pub order: FetchOrder,
+    /// Whether the last response said that the follower may fetch while it syncs.
+    pub serves_ahead: bool,
     /// The partitions that were added, moved or removed since the last request.
     unsent: BTreeSet<TopicIdPartition>,
 }
@@ -109,6 +114,8 @@ pub(crate) enum FetchError {
 pub(crate) struct Follower<'a> {
     pub registration: &'a Registration,
     pub config: &'a ReplicationConfig,
+    /// How long the leader may wait for records.
+    pub wait: Duration,
 }
 
 /// Fetches all `partitions` with one request. The leader has nothing new for partitions without
@@ -140,13 +147,25 @@ pub(crate) async fn fetch(
         return Err(FetchError::Refused(error));
     }
 
-    Ok(answers(partitions, response, version))
+    leader.serves_ahead = ahead_tags::has_support(&response.unknown_tagged_fields);
+    let mut answers = answers(partitions, response, version);
+
+    // Another program may have taken the leader's address, and read from the acknowledged offset.
+    if !leader.serves_ahead {
+        answers.retain(|id, _| {
+            partitions
+                .get(id)
+                .is_some_and(|wanted| !wanted.position.is_ahead())
+        });
+    }
+    Ok(answers)
 }
 
 fn request(
     Follower {
         registration,
         config,
+        wait,
     }: &Follower<'_>,
     partitions: &Wanted,
     changes: &SessionRequest<TopicIdPartition, FetchPosition>,
@@ -162,7 +181,7 @@ fn request(
         let data = FetchPartition {
             partition: id.partition.get(),
             current_leader_epoch: position.next.leader_epoch.get(),
-            fetch_offset: position.next.from.get(),
+            fetch_offset: position.acknowledged.get(),
             last_fetched_epoch: position.last_fetched.get(),
             log_start_offset: position.log_start.get(),
             partition_max_bytes: config.fetch_max_bytes,
@@ -176,7 +195,12 @@ fn request(
             } else {
                 NO_WATERMARK
             },
-            ..Default::default()
+            unknown_tagged_fields: if position.is_ahead() {
+                sometimes!("a follower fetched while it synced");
+                ahead_tags::of_log_end(position.next.from)
+            } else {
+                Default::default()
+            },
         };
 
         let name = partition.name.topic.as_str();
@@ -213,13 +237,14 @@ fn request(
         } else {
             ReplicaState::default()
         },
-        max_wait_ms: i32::try_from(config.fetch_wait_max.as_millis()).unwrap_or(i32::MAX),
+        max_wait_ms: i32::try_from(wait.as_millis()).unwrap_or(i32::MAX),
         min_bytes: config.fetch_min_bytes,
         max_bytes: config.fetch_response_max_bytes,
         session_id: changes.id,
         session_epoch: changes.epoch,
         topics,
         forgotten_topics_data: forgotten_topics(&changes.forgotten),
+        unknown_tagged_fields: ahead_tags::support(),
         ..Default::default()
     }
 }

@@ -1,8 +1,8 @@
 //! One fetcher: fetches the records of several partitions from one leader. Steps of a round:
 //! 1. wait until appended records are synced, but not long, because one slow log must not delay
 //!    all partitions;
-//! 2. fetch for every partition whose appended records are synced, because a fetch tells the leader
-//!    that everything below it is durable;
+//! 2. fetch, which tells the leader what is durable. A partition that is still syncing takes part
+//!    only if the leader can tell its two ends apart (`ahead_tags`, `syncing_answers`);
 //! 3. pass the answers to the partitions, whose replica cores decide what they mean.
 //!
 //! A fetcher never has two requests under way. A round visits only the partitions that have changed.
@@ -12,17 +12,19 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use milena_history::EventKind;
 use milena_machine::exponential_backoff;
 use milena_probe::{buggify, sometimes};
 use milena_rpc::{RpcClient, RpcConfig};
 use milena_runtime::{Lane, Runtime, Shared, select};
-use milena_types::{Instant, LeaderEpoch, NodeId};
+use milena_types::{Instant, LeaderEpoch, NodeId, TopicIdPartition};
 
 use crate::broker_config::BrokerConfig;
 use crate::log_directories::LogDirectories;
 use crate::metadata_view::MetadataView;
 use crate::partition::Partition;
+use crate::partition::append::APPENDS_AT_ONCE;
 use crate::partition::fetcher_link::FetcherChanges;
 use crate::recorder::Recorder;
 use crate::registration::Registration;
@@ -31,8 +33,9 @@ use crate::replication::fetch_requests::{
     self, FetchError, Follower, LeaderSession, PartitionToFetch, Wanted,
 };
 use crate::replication::followed_partitions::{FollowedPartitions, Inbox};
-use crate::replication::follower::{FetchPosition, NextStep};
+use crate::replication::follower::{FetchPosition, LeaderAnswer, NextStep};
 use crate::replication::leader_offsets::LeaderOffsets;
+use crate::replication::syncing_answers::{Appended, SyncingAnswers};
 use crate::replication::tiered_start::TieredStarts;
 use crate::replication_throttles::Throttle;
 use crate::sickness::peer_probes::PeerProbes;
@@ -69,6 +72,7 @@ struct Fetcher {
     wanted: Wanted,
     client: Option<RpcClient>,
     session: LeaderSession,
+    syncing: SyncingAnswers,
     backoff: FetchBackoff,
     tiered_starts: TieredStarts,
     /// Some partitions are left out until then because of the throttle.
@@ -88,6 +92,7 @@ pub(crate) fn start(context: &FetcherContext, leader: NodeId) -> Inbox {
         wanted: Wanted::new(),
         client: None,
         session: LeaderSession::default(),
+        syncing: SyncingAnswers::default(),
         backoff: FetchBackoff::default(),
         tiered_starts: TieredStarts::new(&context.runtime, context.tier.clone(), changed),
         throttled_until: None,
@@ -106,8 +111,13 @@ pub(crate) fn start(context: &FetcherContext, leader: NodeId) -> Inbox {
 
 impl Fetcher {
     async fn run_round(&mut self) {
+        for id in self.syncing.partitions() {
+            self.followed.look_again(id);
+        }
+        self.syncing.pause(&self.context.runtime).await;
+
         // A partition that misses this fetch cannot acknowledge its records until the leader answers
-        // for the others, which may be idle. So every sync is waited for, also one that the
+        // for the others, which may be idle. So each other sync is waited for, also one that the
         // partition's previous fetcher has begun.
         let mut now = self.context.runtime.clock.now();
         let without_position = self.update_wanted(now).await;
@@ -122,6 +132,7 @@ impl Fetcher {
             self.failures = 0;
         }
         if self.wanted.is_empty() {
+            self.syncing = SyncingAnswers::default();
             return self.until_fetchable(now).await;
         }
 
@@ -198,8 +209,10 @@ impl Fetcher {
             let mut fetchable = None;
             match self.followed.claim(id).await {
                 Some(partition) => match partition.fetch_position().await {
-                    Some(position) => fetchable = self.fetchable(partition, position, now).await,
-                    None => without_position.push(partition),
+                    Some(position) if !position.is_ahead() || self.syncing.contains(id) => {
+                        fetchable = self.fetchable(partition, position, now).await;
+                    }
+                    _ => without_position.push(partition),
                 },
                 None => self.backoff.clear(id),
             }
@@ -276,11 +289,19 @@ impl Fetcher {
 
     /// Fetches and applies the answers.
     async fn fetch(&mut self) -> Result<(), FetchError> {
+        let config = &self.context.config.server.replication;
+        let wait = if self.syncing.is_empty() {
+            config.fetch_wait_max
+        } else {
+            Duration::ZERO
+        };
+
         let request = async {
             let client = connect(&self.context, self.leader, &mut self.client).await?;
             let follower = Follower {
                 registration: &self.context.registration,
-                config: &self.context.config.server.replication,
+                config,
+                wait,
             };
             let answers =
                 fetch_requests::fetch(&follower, &client, &mut self.session, &self.wanted).await?;
@@ -300,31 +321,13 @@ impl Fetcher {
 
         let mut out_of_range = Vec::new();
         let mut moved_to_tier = Vec::new();
-        for (id, answer) in answers {
-            let Some(wanted) = self.wanted.get(&id) else {
-                continue;
-            };
-
-            let partition = wanted.partition.clone();
-            let position = wanted.position;
-            self.followed.look_again(id);
-
-            // Within a session, the leader rotates the partitions itself.
-            if !answer.records.is_empty() && !self.session.session.is_kept() {
-                self.session.order.got_records(id);
-            }
-
-            match partition.apply_answer(position.next, answer).await {
+        for (fetched, next_step) in self.apply_answers(answers).await {
+            let partition = &fetched.partition;
+            match next_step {
                 NextStep::Fetch => self.backoff.clear(partition.id),
-                NextStep::BackOff => self.back_off(&partition, position.next.leader_epoch),
-                NextStep::FindLogBounds => out_of_range.push(PartitionToFetch {
-                    partition,
-                    position,
-                }),
-                NextStep::StartFromTier => moved_to_tier.push(PartitionToFetch {
-                    partition,
-                    position,
-                }),
+                NextStep::BackOff => self.back_off(partition, fetched.position.next.leader_epoch),
+                NextStep::FindLogBounds => out_of_range.push(fetched),
+                NextStep::StartFromTier => moved_to_tier.push(fetched),
             }
         }
 
@@ -336,6 +339,58 @@ impl Fetcher {
         }
 
         Ok(())
+    }
+
+    /// Passes the answers to their partitions, and notes which of them have begun to sync.
+    async fn apply_answers(
+        &mut self,
+        answers: BTreeMap<TopicIdPartition, LeaderAnswer>,
+    ) -> Vec<(PartitionToFetch, NextStep)> {
+        let mut applied = Vec::new();
+        let mut group = Vec::new();
+        for (id, answer) in answers {
+            let Some(fetched) = self.wanted.get(&id).cloned() else {
+                continue;
+            };
+            self.followed.look_again(id);
+
+            // Within a session, the leader rotates the partitions itself.
+            if !answer.records.is_empty() && !self.session.session.is_kept() {
+                self.session.order.got_records(id);
+            }
+
+            group.push(Box::pin(async move {
+                let next = fetched.position.next;
+                let next_step = fetched.partition.apply_answer(next, answer).await;
+                (fetched, next_step)
+            }));
+            if group.len() == APPENDS_AT_ONCE {
+                applied.extend(join_all(std::mem::take(&mut group)).await);
+            }
+        }
+        applied.extend(join_all(group).await);
+
+        if self.session.serves_ahead {
+            let mut appended = Appended::new();
+            for (
+                PartitionToFetch {
+                    partition,
+                    position,
+                },
+                _,
+            ) in &applied
+            {
+                if let Some(current) = partition.fetch_position().await
+                    && current.next.from > position.next.from
+                    && current.is_ahead()
+                {
+                    appended.insert(partition.id, (partition.clone(), current.next.from));
+                }
+            }
+            self.syncing.add(appended, self.context.runtime.clock.now());
+        }
+
+        applied
     }
 
     /// Asks the leader for the bounds of its log after a fetch was out of range, and moves the

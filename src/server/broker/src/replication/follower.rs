@@ -24,12 +24,21 @@ use crate::partition::traffic::Count;
 pub(crate) struct FetchPosition {
     /// The next fetch, from the core.
     pub next: NextFetch,
+    /// The end of the records that the leader may count as replicated.
+    pub acknowledged: Offset,
     /// The newest leader epoch in the log; -1: none.
     pub last_fetched: LeaderEpoch,
     /// The log start.
     pub log_start: Offset,
     /// The high watermark.
     pub high_watermark: Offset,
+}
+
+impl FetchPosition {
+    /// Whether the follower is still syncing records below this position.
+    pub(crate) fn is_ahead(&self) -> bool {
+        self.acknowledged < self.next.from
+    }
 }
 
 /// The answer of a leader for one partition.
@@ -67,10 +76,11 @@ impl Partition {
 
         self.state
             .with(|state| {
-                let next = state.replica.next_fetch()?;
+                let next = state.replica.fetch_ahead()?;
                 let view = state.view();
                 Some(FetchPosition {
                     next,
+                    acknowledged: state.replica.own_end().offset(),
                     last_fetched: view.latest_epoch().unwrap_or(LeaderEpoch::UNKNOWN),
                     log_start: view.log_start_offset.offset(),
                     high_watermark: state.replica.high_watermark().offset(),
@@ -90,11 +100,16 @@ impl Partition {
     /// more.
     pub(crate) async fn until_fetchable(&self) {
         self.synced
-            .until(|| {
-                self.directory().has_failed()
-                    || self.state.with_now(|state| state.replica.is_synced())
-            })
+            .until(|| !self.is_syncing(Offset(i64::MAX)))
             .await;
+    }
+
+    /// Whether this follower has records below `end` that it will acknowledge after a sync.
+    pub(crate) fn is_syncing(&self, end: Offset) -> bool {
+        !self.directory().has_failed()
+            && self.state.with_now(|state| {
+                !state.replica.is_synced() && state.replica.own_end().offset() < end
+            })
     }
 
     /// Applies the leader's answer to `fetch`.

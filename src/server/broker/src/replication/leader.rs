@@ -33,6 +33,8 @@ pub(crate) struct FollowerRequest {
     pub last_fetched: LeaderEpoch,
     /// The end of its log.
     pub from: Offset,
+    /// The end of the part that counts as replicated. It is still syncing the rest.
+    pub acknowledged: Offset,
     /// The start of its log; -1: unknown.
     pub log_start: LogStartOffset,
     /// Whether the controller keeps it out of the ISR, because it is sick.
@@ -94,7 +96,8 @@ impl Partition {
         // Each fetch of a follower outside the ISR is an attempt to join it. And while records are
         // not committed, each fetch corrects what a late request of an old connection may have noted.
         let end = view.log_end_offset.offset();
-        let is_idle = noted.is_in_sync && request.from == end && high_watermark.offset() == end;
+        let is_idle =
+            noted.is_in_sync && request.acknowledged == end && high_watermark.offset() == end;
 
         let mut answer = FollowerAnswer {
             diverging: noted.diverging,
@@ -239,7 +242,8 @@ impl Partition {
             let fetch = FollowerFetch {
                 replica: request.replica,
                 broker_epoch: request.broker_epoch,
-                log_end: LogEndOffset(request.from),
+                log_end: LogEndOffset(request.acknowledged),
+                received_end: LogEndOffset(request.from),
                 log_start: request.log_start,
             };
 

@@ -1,6 +1,7 @@
 //! Replication between brokers: what leaders answer their followers, the fetchers of followers,
 //! changes of the ISR, and the removal and repair of replicas.
 
+pub(crate) mod ahead_tags;
 pub(crate) mod fetch_backoff;
 pub(crate) mod fetch_order;
 pub(crate) mod fetch_requests;
@@ -12,4 +13,5 @@ pub(crate) mod isr_changes;
 pub(crate) mod leader;
 pub(crate) mod leader_offsets;
 pub(crate) mod replica_repair;
+mod syncing_answers;
 pub(crate) mod tiered_start;

@@ -9,6 +9,7 @@ use super::results::{FetchResults, PartitionRead, ReadLimit, blank, diverging_ep
 use crate::fetch::session_partitions::PartitionFetch;
 use crate::metadata_view::MetadataView;
 use crate::partition::Partition;
+use crate::replication::ahead_tags;
 use crate::replication::leader::FollowerRequest;
 
 /// Lower than the epoch of any registration.
@@ -18,6 +19,8 @@ const NOT_REGISTERED: BrokerEpoch = BrokerEpoch(0);
 pub(super) struct Follower {
     pub id: NodeId,
     pub broker_epoch: BrokerEpoch,
+    /// Whether it asks if it may fetch while it syncs.
+    pub can_fetch_ahead: bool,
     /// What the controller keeps out of ISRs.
     pub sidelined: Vec<Sidelined>,
 }
@@ -39,6 +42,7 @@ impl Follower {
         Some(Follower {
             id,
             broker_epoch,
+            can_fetch_ahead: ahead_tags::has_support(&fetch.unknown_tagged_fields),
             sidelined: metadata.sidelined(),
         })
     }
@@ -66,7 +70,8 @@ impl Follower {
             broker_epoch: self.broker_epoch,
             leader_epoch: params.leader_epoch,
             last_fetched: params.last_fetched,
-            from: params.from,
+            from: params.unsynced_end.unwrap_or(params.from).max(params.from),
+            acknowledged: params.from,
             log_start: LogStartOffset(params.log_start),
             is_sidelined,
         };

@@ -29,6 +29,7 @@ use crate::fetch::waiters::Kind;
 use crate::handler::{leader_hints, undecodable};
 use crate::partition::traffic::Count;
 use crate::quotas::Account;
+use crate::replication::ahead_tags;
 use crate::snapshot::{Found, Snapshot};
 use crate::work_budget::WorkBudget;
 use consumer::{Consumer, Sources};
@@ -219,6 +220,10 @@ async fn respond(
     );
     if let Some(account) = &fetch.account {
         throttle(account, ticket, &mut fetch.session, &mut results);
+    }
+
+    if matches!(&fetch.client, Client::Follower(follower) if follower.can_fetch_ahead) {
+        results.response.unknown_tagged_fields = ahead_tags::support();
     }
 
     let bytes_out = match fetch.client {

@@ -126,7 +126,11 @@ impl<'a> Appends<'a> {
             let answer = match result {
                 Err(refused) => answer::rejected(index, &refused, &mut self.messages),
                 Ok(appended) => {
-                    self.pending.push(Pending { place, partition, wait: appended.wait });
+                    self.pending.push(Pending {
+                        place,
+                        partition,
+                        wait: appended.wait,
+                    });
                     answer::appended(index, &appended)
                 }
             };
@@ -139,7 +143,12 @@ impl<'a> Appends<'a> {
 
 async fn append(records: Validated, request: &Request) -> Result<Appended, Refused> {
     let partition = records.partition;
-    let append = partition.append(records.batches, records.acks, records.verification, Some(request));
+    let append = partition.append(
+        records.batches,
+        records.acks,
+        records.verification,
+        Some(request),
+    );
     match append.await {
         Ok(appended) => Ok(appended),
         Err(refused) => Err(note_refusal(&partition, refused, records.bytes).await),

@@ -266,7 +266,13 @@ async fn validate(
     };
 
     match checked.await {
-        Ok(batches) => Ok(Validated { partition, batches, bytes, acks, verification }),
+        Ok(batches) => Ok(Validated {
+            partition,
+            batches,
+            bytes,
+            acks,
+            verification,
+        }),
         Err(refused) => Err(note_refusal(&partition, refused, bytes).await),
     }
 }
@@ -322,8 +328,8 @@ fn set_error(response: &mut ProduceResponse, (topic, partition): (usize, usize),
 
 #[cfg(test)]
 mod tests {
-    use milena_wire::messages::produce_request::TopicProduceData;
     use milena_wire::Str;
+    use milena_wire::messages::produce_request::TopicProduceData;
     use milena_wire::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
 
     use super::*;
