@@ -130,6 +130,26 @@ impl Judge {
         act(&mut self.state.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
+    /// Stops checking `rules`, whose premises a script is about to break.
+    ///
+    /// # Panics
+    /// If no oracle has one of these ids.
+    pub fn suspend(&self, rules: &[&str]) {
+        for id in rules {
+            let exists = ORACLES.iter().any(|oracle| oracle.rule.id == *id);
+            assert!(exists, "no oracle is called `{id}`");
+        }
+
+        self.with(|state| {
+            for (index, (rule, _)) in state.oracles.iter_mut().enumerate() {
+                if rules.contains(&rule.id) {
+                    rule.observes = &[];
+                    state.auditors.retain(|auditor| *auditor != index);
+                }
+            }
+        });
+    }
+
     /// The number of observations so far, which is the time for oracles.
     pub fn tick(&self) -> u64 {
         self.with(|state| state.tick)

@@ -12,6 +12,7 @@ mod metadata;
 mod outages;
 mod phases;
 mod queues;
+mod script;
 mod security;
 mod tiering;
 mod transactions;
@@ -29,6 +30,7 @@ use crate::oracle::{Counts, Judge};
 use crate::plan::Plan;
 use crate::workload::add_omitted_numbers;
 pub use judged::start_judged;
+pub use script::{ScriptedRun, execute_script};
 
 /// Options for running a plan.
 #[derive(Clone, Debug, Default)]

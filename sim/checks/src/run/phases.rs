@@ -85,21 +85,28 @@ pub(super) async fn run_phases(world: World, plan: Plan, judge: Judge) {
     world
         .sleep_until(plan.safety().max(world.now()) + Duration::from_millis(1))
         .await;
+    repair_and_check(&context, &plan, tiers).await;
+}
+
+/// The phases after the faults.
+pub(super) async fn repair_and_check(context: &RunContext, plan: &Plan, tiers: Option<TierWatch>) {
+    let cluster = &context.cluster;
+    let world = &cluster.world;
     world.note("heal", "");
     cluster.heal();
     world.stop_site(HEARTBEAT_LEFT_OUT);
     context.progress.end_producers();
     if plan.nodes > 1 {
-        tell_when_settled(&context, &plan);
+        tell_when_settled(context, plan);
     }
 
     if !plan.is_within_promises() {
         cluster.power_on_all();
-        check_beyond_promises(&context, &plan).await;
+        check_beyond_promises(context, plan).await;
         return;
     }
 
-    if let Err(what) = check_all(&context, &plan, tiers).await {
+    if let Err(what) = check_all(context, plan, tiers).await {
         // the reason tells different failures of this kind apart
         let why = cluster
             .last_failure()
@@ -131,7 +138,7 @@ fn start<Fut>(
     drop(runtime.spawn(Lane::Data, name, task));
 }
 
-fn start_clients(context: &RunContext, plan: &Plan) {
+pub(super) fn start_clients(context: &RunContext, plan: &Plan) {
     if context.progress.topics_made() == 0 {
         start(context, 0, "make-topics", create_topics);
     }

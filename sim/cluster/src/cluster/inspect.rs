@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use milena_broker::{Hosted, Snapshot, Standing};
 use milena_metadata::{Image, Partition};
-use milena_types::{LeaderEpoch, NodeId, Offset, TopicIdPartition};
+use milena_types::{LeaderEpoch, NodeId, Offset, TopicIdPartition, TopicPartition};
 
 use super::traffic::saved_ballot;
 use super::{Cluster, MetadataReader};
@@ -282,7 +282,11 @@ impl Cluster {
         }
 
         for tp in self.plan.partitions() {
-            let Some(now) = self.standing(tp) else {
+            let named = TopicPartition {
+                topic: tp.topic(),
+                partition: tp.index(),
+            };
+            let Some((_, now)) = self.standing_of(&named, tp) else {
                 continue;
             };
 
@@ -293,11 +297,15 @@ impl Cluster {
         }
     }
 
-    /// The state of `tp`, if the leader according to the metadata leads.
-    fn standing(&self, tp: PlanPartition) -> Option<Observation> {
-        let decided = self
-            .metadata_reader
-            .partition(&tp.topic_name(), tp.index())?;
+    /// The leader of `named` according to the metadata, if it leads, and the state of that
+    /// partition. The oracles know it as `tp`.
+    pub fn standing_of(
+        &self,
+        named: &TopicPartition,
+        tp: PlanPartition,
+    ) -> Option<(Cluster, Observation)> {
+        let topic = named.topic.as_str();
+        let decided = self.metadata_reader.partition(topic, named.partition)?;
         let read_to = self.metadata_reader.with_image(Image::next_offset);
 
         let mut standings: BTreeMap<NodeId, Standing> = BTreeMap::new();
@@ -313,7 +321,7 @@ impl Cluster {
                 continue;
             }
 
-            let found = snapshot.by_name(&tp.topic_name(), i32::from(tp.partition));
+            let found = snapshot.by_name(topic, named.partition.get());
             if let Ok((partition, _)) = found {
                 standings.insert(member.node_id(), partition.standing());
             }
@@ -338,17 +346,18 @@ impl Cluster {
         }
 
         let passed_over = decided.isr.iter().filter(|node| !waits_for.contains(node));
-        Some(Observation::Standing {
+        let standing = Observation::Standing {
             tp,
             high_watermark: leader.high_watermark.offset(),
             counted,
             passed_over: passed_over.map(|node| node.get()).collect(),
-        })
+        };
+        Some((self.at(decided.leader?.get() as u16 - 1), standing))
     }
 
     /// Whether this node would still know the quorum's `epoch` after a power loss.
     pub fn has_saved_epoch(&self, epoch: LeaderEpoch) -> bool {
-        let (saved, _) = saved_ballot(&self.node);
+        let (saved, _) = saved_ballot(self);
         saved.epoch >= epoch
     }
 

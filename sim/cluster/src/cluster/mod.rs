@@ -18,6 +18,7 @@ mod metadata_reader;
 mod partition_changes;
 mod recovery_points;
 mod removed_offsets;
+mod scripted;
 mod served;
 mod services;
 mod share_traffic;
@@ -84,6 +85,8 @@ pub struct Cluster {
     index: u16,
     /// All machines of the plan.
     machines: Arc<[Machine]>,
+    /// Whether a scenario drives it.
+    is_scripted: bool,
     /// The host names of the nodes.
     hosts: Arc<[String]>,
     /// The cluster id, if this is a [site](Cluster::at_site).
@@ -155,6 +158,12 @@ struct NodeState {
     claims: BTreeMap<u16, BTreeMap<String, Offset>>,
     /// The runs that its journals named when it last started.
     inherited_runs: Vec<u64>,
+    /// The directory of its metadata log when it last started.
+    metadata_dir: Option<String>,
+    /// Its log directories, if a script has named them.
+    log_dirs: Vec<String>,
+    /// The cluster id with which a script has it formatted.
+    scripted_cluster_id: Option<String>,
 }
 
 /// Handles into a running node.
@@ -189,6 +198,7 @@ impl Cluster {
             machines: plan.machines().collect(),
             hosts: hosts.into(),
             site_id: None,
+            is_scripted: false,
             control: world.node(control),
             plan: Arc::new(plan.clone()),
             is_served: false,
@@ -287,18 +297,14 @@ impl Cluster {
         }
 
         if self.plan.nodes > 1 {
-            self.traffic.watch(
-                &self.world,
-                &self.control,
-                self.node_machines(),
-                move |node, seen| judge.observe(node, seen),
-            );
+            self.traffic
+                .watch(self, move |node, seen| judge.observe(node, seen));
         }
     }
 
     /// Checks the recovery points on each disk whenever its root directory was synced.
     fn watch_recovery_points(&self) {
-        for index in 0..self.plan.disks {
+        for index in 0..self.disk_count() {
             let cluster = self.clone();
             let disk = self.disk_at(index);
             self.spawn("watch-witness", async move {
@@ -353,7 +359,7 @@ impl Cluster {
 
         // if another disk has a copy of the log too, one of them is set aside and its recovery
         // point is removed later
-        let others = (0..self.plan.disks).filter(|other| *other != index);
+        let others = (0..self.disk_count()).filter(|other| *other != index);
         let elsewhere = others.flat_map(|other| self.disk_at(other).durable_names(""));
         let gone = self.moved.iter().cloned().chain(elsewhere).collect();
 
@@ -427,12 +433,29 @@ impl Cluster {
     }
 
     fn disk_at(&self, index: u16) -> DiskControl {
-        self.node.disk(&Plan::disk_path(index))
+        let named = self.member(|member| member.log_dirs.get(usize::from(index)).cloned());
+        self.node
+            .disk(&named.unwrap_or_else(|| Plan::disk_path(index)))
+    }
+
+    fn disk_count(&self) -> u16 {
+        if self.is_scripted {
+            return self.member(|member| member.log_dirs.len() as u16);
+        }
+        self.plan.disks_of(self.machine())
+    }
+
+    /// The disk with this node's metadata log.
+    fn metadata_disk(&self) -> DiskControl {
+        match self.member(|member| member.metadata_dir.clone()) {
+            Some(dir) => self.node.disk(&dir),
+            None => self.disk_at(0),
+        }
     }
 
     /// All disks of this machine.
     pub fn disks(&self) -> impl Iterator<Item = DiskControl> {
-        (0..self.plan.disks_of(self.machine())).map(|index| self.disk_at(index))
+        (0..self.disk_count()).map(|index| self.disk_at(index))
     }
 
     /// This node's disk with the log of `tp`, or the first disk if it has none. If two disks have
@@ -535,6 +558,10 @@ impl Cluster {
 
     /// Keeps all nodes and instances running from now on.
     pub fn supervise(&self) {
+        if self.is_scripted {
+            return;
+        }
+
         let world = self.world.clone();
         let members = self.supervised().collect::<Vec<_>>();
         self.spawn("supervisor", async move {
@@ -559,25 +586,25 @@ impl Cluster {
             return self.boot_instance();
         }
 
+        match self.config_at(self.member(|member| member.starts)) {
+            Ok(config) => self.start_node(config),
+            Err(error) => self
+                .world
+                .fail("plan", format!("invalid node settings: {error}")),
+        }
+    }
+
+    fn start_node(&self, config: ServerConfig) {
         let committed = self.metadata_reader.end();
-        let earlier_starts = self.member(|member| {
+        self.member(|member| {
             member.committed_at_start = committed;
+            member.metadata_dir = Some(config.metadata_log_dir.clone());
             member.running = None;
             member.starts += 1;
             // a node that ends immediately must not be restarted in a tight loop
             member.down_until = self.world.now() + RESTART;
-            member.starts - 1
         });
         self.note_inherited_runs();
-
-        let config = match self.config_at(earlier_starts) {
-            Ok(config) => config,
-            Err(error) => {
-                return self
-                    .world
-                    .fail("plan", format!("invalid node settings: {error}"));
-            }
-        };
 
         let cluster = self.clone();
         self.node.boot(start(move |runtime| {
@@ -680,6 +707,10 @@ impl Cluster {
     /// The cluster id with which this node is formatted before it starts. That happens to new
     /// disks, and with several nodes until the node has run.
     fn cluster_to_format(&self) -> Option<String> {
+        if self.is_scripted {
+            return self.member(|member| member.scripted_cluster_id.clone());
+        }
+
         // after the repair, disks that could not be formatted at first are formatted as well
         let is_unformatted = |disk: DiskControl| disk.contents(META_PROPERTIES).is_none();
         let has_new_disk = self.member(|member| member.has_new_disk)
@@ -690,12 +721,13 @@ impl Cluster {
             return (has_new_disk || !self.has_run()).then(|| id.to_owned());
         }
 
-        // A single node has drawn its own cluster id, which its first disk tells.
-        let properties = self.disk_at(0).contents(META_PROPERTIES)?;
-        if !has_new_disk {
-            return None;
-        }
+        // A single node has drawn its own cluster id.
+        self.stored_cluster_id().filter(|_| has_new_disk)
+    }
 
+    /// The cluster id on the first disk of this node.
+    pub fn stored_cluster_id(&self) -> Option<String> {
+        let properties = self.disk_at(0).contents(META_PROPERTIES)?;
         let properties = String::from_utf8_lossy(&properties);
         properties
             .lines()
@@ -799,7 +831,7 @@ impl Cluster {
         self.set_down(down);
         self.node.power_loss();
         if self.plan.is_broker(self.machine()) {
-            for index in 0..self.plan.disks {
+            for index in 0..self.disk_count() {
                 self.check_recovery_points(index, true);
             }
         }
@@ -981,15 +1013,20 @@ impl Cluster {
         self.node.limit_descriptors(None);
 
         for disk in self.disks() {
-            disk.clear_faults();
-            disk.set_capacity(self.disk_capacity);
-            disk.set_profile(milena_world::DiskProfile::default());
-            disk.unstall();
-            disk.mount();
+            self.repair_disk(&disk);
         }
 
         self.node.resume();
         self.member(|member| member.down_until = Duration::ZERO);
+    }
+
+    /// Ends all faults of `disk`.
+    pub fn repair_disk(&self, disk: &DiskControl) {
+        disk.clear_faults();
+        disk.set_capacity(self.disk_capacity);
+        disk.set_profile(milena_world::DiskProfile::default());
+        disk.unstall();
+        disk.mount();
     }
 
     /// Why the first node that is down ended.
@@ -1030,7 +1067,13 @@ impl Cluster {
         is_current.then_some(running)
     }
 
-    fn broker(&self) -> Option<Arc<Broker>> {
+    /// The metadata log of this node, if it serves.
+    pub fn metalog(&self) -> Option<MetaLog> {
+        Some(self.running()?.metalog)
+    }
+
+    /// The broker of this node, if it serves.
+    pub fn broker(&self) -> Option<Arc<Broker>> {
         self.running()?.broker.upgrade()
     }
 

@@ -33,6 +33,7 @@ impl Cluster {
     /// Whether the log in `dir` may have gaps between offsets.
     pub(super) fn may_have_holes(&self, dir: &str) -> bool {
         self.plan.may_have_holes(dir)
+            || self.is_scripted
             || (self.is_site()
                 && self
                     .metadata()
@@ -45,6 +46,10 @@ impl Cluster {
         disk: &DiskControl,
         mut gone: BTreeSet<String>,
     ) -> BTreeMap<String, Offset> {
+        if self.is_scripted {
+            // A scenario may delete or move any log, even while no node reads the metadata to us.
+            gone.extend(durable_claims(disk, &gone).into_keys());
+        }
         if self.is_site() {
             gone.extend(self.metadata().with_topics(|topics| topics.removed.clone()));
         }

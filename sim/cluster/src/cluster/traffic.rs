@@ -13,10 +13,11 @@ use milena_wire::messages::fetch_request::FetchRequest;
 use milena_wire::messages::vote_request::VoteRequest;
 use milena_wire::messages::vote_response::VoteResponse;
 use milena_wire::{ApiKey, frame};
-use milena_world::{Frame, Node, World};
+use milena_world::{Frame, Node};
 
+use super::Cluster;
 use crate::observation::{Ballot, Observation, OfVoter};
-use crate::plan::{CONTROLLER_PORT, DATA, MOVED_CONTROLLER_PORT};
+use crate::plan::{CONTROLLER_PORT, MOVED_CONTROLLER_PORT};
 
 /// The mark of a node that has just granted a vote.
 pub(crate) const VOTE: &str = "a vote was granted";
@@ -30,23 +31,23 @@ impl Traffic {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Reports what `nodes` say, from a task on `machine`. None of them may run yet.
+    /// Reports what the nodes of `cluster` say. None of them may run yet.
     pub(crate) fn watch(
         &self,
-        world: &World,
-        machine: &Node,
-        nodes: Vec<Node>,
+        cluster: &Cluster,
         report: impl Fn(&Node, &Observation) + Send + 'static,
     ) {
-        let tap = world
+        let nodes = cluster.node_machines();
+        let tap = cluster
+            .world
             .tap(&[CONTROLLER_PORT, MOVED_CONTROLLER_PORT])
             .only_at(&nodes);
         let traffic = self.clone();
-        let world = world.clone();
-        drop(machine.spawn("watch-traffic", async move {
+        let cluster = cluster.clone();
+        cluster.clone().spawn("watch-traffic", async move {
             let mut reader = Reader {
                 traffic,
-                world: world.clone(),
+                cluster,
                 votes: BTreeMap::new(),
                 last_ballots: BTreeMap::new(),
                 last_fetches: BTreeMap::new(),
@@ -69,7 +70,7 @@ impl Traffic {
                     report(&frame.from, &Observation::Voter { node, what });
                 }
             }
-        }));
+        });
     }
 
     /// The next AlterPartition request of any node, before it arrives.
@@ -90,7 +91,7 @@ fn id_of(machine: &Node, nodes: &[Node]) -> Option<NodeId> {
 
 struct Reader {
     traffic: Traffic,
-    world: World,
+    cluster: Cluster,
     /// The Vote requests without a response, by connection and correlation id: their version, and
     /// their candidate unless it is a pre-vote.
     votes: BTreeMap<(u64, i32), (i16, Option<NodeId>)>,
@@ -165,7 +166,7 @@ impl Reader {
         };
         self.note_ballot(node, &sent.from, Ballot { epoch, vote });
         if vote.is_some() {
-            self.world.announce_mark(VOTE, &sent.from);
+            self.cluster.world.announce_mark(VOTE, &sent.from);
         }
 
         Some(())
@@ -179,7 +180,7 @@ impl Reader {
             return;
         }
 
-        let (saved, knows_leader) = saved_ballot(machine);
+        let (saved, knows_leader) = saved_ballot(&self.cluster.at(node.get() as u16 - 1));
         self.seen.push(OfVoter::Said {
             start,
             ballot,
@@ -189,10 +190,10 @@ impl Reader {
     }
 }
 
-/// The epoch and the vote that the disk of `machine` would have after a power loss, and whether it
+/// The epoch and the vote that the disk of `node` would have after a power loss, and whether it
 /// would name a leader.
-pub(super) fn saved_ballot(machine: &Node) -> (Ballot, bool) {
-    let file = machine.disk(DATA).durable(QUORUM_STATE);
+pub(super) fn saved_ballot(node: &Cluster) -> (Ballot, bool) {
+    let file = node.metadata_disk().durable(QUORUM_STATE);
     let state = file.and_then(|file| quorum_state::decode(&String::from_utf8_lossy(&file)).ok());
 
     let ballot = Ballot {
