@@ -18,9 +18,7 @@ use milena_wire::messages::delete_records_request::{
 };
 use milena_world::Node;
 
-use super::cluster::{
-    EventLog, Failed, Output, Pending, ScenarioCluster, TIMEOUT, partition, short,
-};
+use super::cluster::{Failed, Output, Pending, ScenarioCluster, TIMEOUT, note, partition, short};
 use super::nodes::REPLICAS_USUAL;
 use super::words::Command;
 
@@ -275,7 +273,7 @@ pub(super) async fn produce(cluster: &mut ScenarioCluster, command: &Command) ->
     let acks = command.get("acks", "all".to_owned());
     let suffix = if config.idempotent { "" } else { "-plain" };
     let producer_name = command.get("producer", format!("{acks}{suffix}"));
-    let producer = cluster.producer(&name, &producer_name, config);
+    let (producer, acks) = cluster.producer(&name, &producer_name, config);
 
     let tp = partition(command.word(0)).expect("checked when it was read");
     let node = cluster.client_node(&name);
@@ -286,13 +284,17 @@ pub(super) async fn produce(cluster: &mut ScenarioCluster, command: &Command) ->
     let mut waiting = Vec::new();
     for value in values {
         let label = cluster.next_record();
-        let value = format!("{value}{padding}").into_bytes();
-        let mut record = ProducerRecord::new(tp.topic.clone(), value).partition(tp.partition);
+        let value = format!("{value}{padding}");
+        let mut record =
+            ProducerRecord::new(tp.topic.clone(), value.clone()).partition(tp.partition);
         if let Some(key) = &key {
             record = record.key(key.clone());
         }
 
         let outcome = Pending::default();
+        if acks == Acks::All {
+            cluster.expect_kept(&tp, &value, &outcome);
+        }
         waiting.push(outcome.clone());
         records.push(Outgoing {
             label,
@@ -302,14 +304,7 @@ pub(super) async fn produce(cluster: &mut ScenarioCluster, command: &Command) ->
     }
 
     let runtime = node.runtime().expect("clients never go down");
-    let sending = send_all(
-        producer,
-        runtime.clone(),
-        cluster.event_log(),
-        node.clone(),
-        tp,
-        records,
-    );
+    let sending = send_all(producer, runtime.clone(), node.clone(), tp, records);
     drop(runtime.spawn(Lane::Data, "produce", sending));
 
     if let Some(given) = given {
@@ -332,7 +327,6 @@ struct Outgoing {
 async fn send_all(
     producer: Producer,
     runtime: Runtime,
-    event_log: EventLog,
     node: Node,
     tp: TopicPartition,
     records: Vec<Outgoing>,
@@ -343,10 +337,9 @@ async fn send_all(
         outcome,
     } in records
     {
-        event_log.note(&node, &format!("send {label} to {tp}"));
+        note(&node, &format!("send {label} to {tp}"));
         let taken = producer.send(record).await;
 
-        let event_log = event_log.clone();
         let node = node.clone();
         let tp = tp.clone();
         drop(runtime.spawn(Lane::Data, "delivery", async move {
@@ -365,7 +358,7 @@ async fn send_all(
                 Ok(_) => format!("acknowledged {label}"),
                 Err(error) => format!("failed {label}: {error}"),
             };
-            event_log.note(&node, &text);
+            note(&node, &text);
             *outcome.lock().expect("no holder of this lock panics") = Some(ended);
         }));
     }
@@ -444,7 +437,7 @@ pub(super) async fn fetch(cluster: &mut ScenarioCluster, command: &Command) -> O
     let count = fetched.records.len();
     let next = fetched.next_offset;
     let mark = fetched.high_watermark.offset();
-    cluster.note(
+    note(
         &node,
         &format!("fetched {tp}@{from}: {count} to {next}, hw {mark}"),
     );

@@ -1,25 +1,26 @@
-//! The cluster of a scenario: nodes, clients, producers and applications by name, and records
-//! without a result yet.
+//! What a scenario knows by name: the nodes of its [`Cluster`], clients, producers, applications,
+//! and records without a result yet.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use milena_broker::Broker;
 use milena_client::{
-    Client, ClientConfig, Delivered, HostPort, ProduceError, Producer, ProducerConfig,
+    Acks, Client, ClientConfig, Delivered, HostPort, ProduceError, Producer, ProducerConfig,
 };
 use milena_config::{ServerConfig, parse_properties};
-use milena_metalog::MetaLog;
-use milena_node::{Format, Formatting};
-use milena_runtime::sync::Notify;
-use milena_runtime::{Runtime, select};
 use milena_types::{LeaderEpoch, NodeId, PartitionIndex, TopicName, TopicPartition};
-use milena_world::{DiskControl, Node, World, digest, start};
+use milena_world::{DiskControl, Node, World, digest};
 
 use super::orders::Application;
+use super::premises;
+use super::records::Records;
 use super::words::Command;
-use crate::plan::{DATA, PORT};
+use crate::cluster::Cluster;
+use crate::oracle::Judge;
+use crate::plan::PORT;
+use crate::run::start_judged;
 
 /// The time limit of each command.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(60);
@@ -36,9 +37,15 @@ pub(super) type Output = Result<String, Failed>;
 /// The cluster with its clients.
 pub(super) struct ScenarioCluster {
     pub world: World,
+    /// All nodes, also those that a later command starts.
+    pub nodes: Cluster,
+    commands: Vec<Command>,
+    /// The partitions that must keep their records.
+    judged: BTreeMap<TopicPartition, Records>,
+    /// The nodes that were started.
     pub servers: BTreeMap<String, Server>,
     clients: BTreeMap<String, Client>,
-    producers: BTreeMap<(String, String), Producer>,
+    producers: BTreeMap<(String, String), (Producer, Acks)>,
     pub applications: BTreeMap<String, Application>,
     /// The value of `controller.quorum.voters` for nodes that join.
     pub voters: String,
@@ -50,28 +57,29 @@ pub(super) struct ScenarioCluster {
 /// A node of the cluster.
 #[derive(Clone)]
 pub(super) struct Server {
-    pub id: NodeId,
-    pub node: Node,
+    pub member: Cluster,
     pub properties: String,
-    pub inside: Arc<Mutex<ServerState>>,
-}
-
-/// The state of a running node.
-#[derive(Default)]
-pub(super) struct ServerState {
-    pub broker: Option<Weak<Broker>>,
-    pub metalog: Option<MetaLog>,
-    pub stop: Option<Arc<Notify>>,
-    pub ended: Option<String>,
+    /// Whether it was told to stop since its last start.
+    pub is_stopping: bool,
 }
 
 /// The result of a record, once it is known.
 pub(super) type Pending = Arc<Mutex<Option<Result<Delivered, ProduceError>>>>;
 
 impl ScenarioCluster {
-    pub fn new(world: &World) -> ScenarioCluster {
+    /// A judged cluster for `commands`. None of its nodes runs yet.
+    pub fn new(world: &World, commands: &[Command]) -> ScenarioCluster {
+        let plan = premises::plan(commands);
+        let nodes = Cluster::scripted(world, &plan, premises::hosts(commands));
+        let judge = Judge::new(world, &plan, None, &Arc::default());
+        judge.suspend(premises::LEFT_TO_AUTHOR);
+        start_judged(&nodes, judge);
+
         ScenarioCluster {
             world: world.clone(),
+            nodes,
+            commands: commands.to_vec(),
+            judged: BTreeMap::new(),
             servers: BTreeMap::new(),
             clients: BTreeMap::new(),
             producers: BTreeMap::new(),
@@ -93,7 +101,9 @@ impl ScenarioCluster {
 
     /// The ids of the nodes with these names.
     pub fn ids<'n>(&self, names: impl Iterator<Item = &'n str>) -> Result<Vec<NodeId>, Failed> {
-        names.map(|name| Ok(self.server(name)?.id)).collect()
+        names
+            .map(|name| Ok(self.server(name)?.member.node_id()))
+            .collect()
     }
 
     /// The node that leads `tp` in the newest epoch. One that is cut off may still lead in an older
@@ -117,7 +127,7 @@ impl ScenarioCluster {
         if self.applications.contains_key(name) {
             return Ok(self.world.node(name));
         }
-        Ok(self.server(name)?.node.clone())
+        Ok(self.server(name)?.member.node.clone())
     }
 
     /// Kills the application `name`, so that its name is free again. False if there is none.
@@ -137,8 +147,7 @@ impl ScenarioCluster {
     pub fn disk_of_command(&self, command: &Command) -> Result<DiskControl, Failed> {
         let server = self.server(command.word(0))?;
         let index = command.get("disk", 0);
-        let disks = server.disks();
-        disks.into_iter().nth(index).ok_or_else(|| {
+        server.member.disks().nth(index).ok_or_else(|| {
             Failed(format!(
                 "there is no disk={index}: log.dirs of {} has fewer",
                 command.word(0)
@@ -150,7 +159,7 @@ impl ScenarioCluster {
     pub fn first(&self) -> Result<&Server, Failed> {
         self.servers
             .values()
-            .min_by_key(|server| server.id)
+            .min_by_key(|server| server.member.node_id())
             .ok_or_else(|| Failed("there is no node yet; `start n1` creates one".to_owned()))
     }
 
@@ -193,13 +202,19 @@ impl ScenarioCluster {
         client
     }
 
-    /// The producer `name` of client `client`. It keeps the settings of its first use.
-    pub fn producer(&mut self, client: &str, name: &str, config: ProducerConfig) -> Producer {
+    /// The producer `name` of client `client` with its `acks`. It keeps its first settings.
+    pub fn producer(
+        &mut self,
+        client: &str,
+        name: &str,
+        config: ProducerConfig,
+    ) -> (Producer, Acks) {
+        let acks = config.acks;
         let key = (client.to_owned(), name.to_owned());
         let client = self.client(client);
         self.producers
             .entry(key)
-            .or_insert_with(|| Producer::new(&client, config))
+            .or_insert_with(|| (Producer::new(&client, config), acks))
             .clone()
     }
 
@@ -209,14 +224,23 @@ impl ScenarioCluster {
         format!("r{}", self.records)
     }
 
-    /// Notes what clients do.
-    pub fn event_log(&self) -> EventLog {
-        EventLog
+    /// Takes a record that was sent with acks=all. It must stay, unless a command allows its loss.
+    pub fn expect_kept(&mut self, tp: &TopicPartition, value: &str, outcome: &Pending) {
+        let allows_loss = |command| premises::may_remove_records(command, tp.topic.as_str());
+        if self.commands.iter().any(allows_loss) {
+            return;
+        }
+
+        let entry = self.judged.entry(tp.clone());
+        let records = entry.or_insert_with(|| Records::new(self.nodes.plan()));
+        records.add(value, outcome.clone());
     }
 
-    /// As [`EventLog::note`].
-    pub fn note(&self, client: &Node, text: &str) {
-        self.event_log().note(client, text);
+    /// Fails the run if a record is lost that must stay.
+    pub fn check_records(&mut self) {
+        for (partition, records) in &mut self.judged {
+            records.check(&self.nodes, partition);
+        }
     }
 
     /// Waits until `done`; false if that takes longer than `patience`.
@@ -231,11 +255,11 @@ impl ScenarioCluster {
         true
     }
 
-    /// Starts the node `name`. With `cluster_id` its disks are formatted first. An error says what
+    /// Starts `member`. With `cluster_id` its disks are formatted first. An error says what
     /// is wrong with its properties.
     pub fn boot(
         &mut self,
-        name: &str,
+        member: Cluster,
         properties: String,
         cluster_id: Option<String>,
     ) -> Result<(), Failed> {
@@ -243,121 +267,35 @@ impl ScenarioCluster {
             .map_err(|error| Failed(error.to_string()))?;
         let (config, _) = ServerConfig::new(settings).map_err(|error| Failed(error.to_string()))?;
 
-        let node = self.world.node(name);
-        let id = match self.servers.get(name) {
-            Some(known) => known.id,
-            None => self.next_id(),
-        };
+        member.start_with(config, cluster_id);
         let server = Server {
-            id,
-            node: node.clone(),
+            member,
             properties,
-            inside: Arc::default(),
+            is_stopping: false,
         };
-        self.servers.insert(name.to_owned(), server.clone());
-
-        let world = self.world.clone();
-        node.boot(start(move |runtime| {
-            let cluster_id = cluster_id.clone();
-            server
-                .clone()
-                .run(world.clone(), runtime, config.clone(), cluster_id)
-        }));
+        self.servers.insert(server.member.node.name(), server);
         Ok(())
-    }
-
-    /// The id of the next new node. Nodes are numbered in the order of their first starts.
-    pub fn next_id(&self) -> NodeId {
-        NodeId(self.servers.len() as i32 + 1)
     }
 }
 
-/// Notes what clients do, for readers of the run.
-#[derive(Clone)]
-pub(super) struct EventLog;
-
-impl EventLog {
-    /// Notes an operation of a client or its result, in the same words as workloads, which views of
-    /// a run rely on.
-    pub fn note(&self, client: &Node, text: &str) {
-        client.note("op", digest(text.as_bytes()), || text.to_owned());
-    }
+/// Notes an operation of a client or its result, in the same words as workloads, which views of a
+/// run rely on.
+pub(super) fn note(client: &Node, text: &str) {
+    client.note("op", digest(text.as_bytes()), || text.to_owned());
 }
 
 impl Server {
-    /// The process of the node: starts it, and serves until it fails or is told to stop.
-    async fn run(
-        self,
-        world: World,
-        runtime: Runtime,
-        config: ServerConfig,
-        cluster_id: Option<String>,
-    ) {
-        if let Some(id) = cluster_id {
-            let formatting = Formatting::of_the_rest(&id, Format::Configured);
-            if let Err(error) = milena_node::format(&runtime, &config, formatting).await {
-                self.lock().ended = Some(error.to_string());
-                return;
-            }
+    /// Why it has ended since its last start, without the step in which it did.
+    pub fn end_reason(&self) -> Option<String> {
+        let text = self.member.end_reason()?;
+        match text.split_once(": ") {
+            Some((_step, reason)) => Some(reason.to_owned()),
+            None => Some(text),
         }
-
-        let node = match milena_node::Node::start(&runtime, config).await {
-            Ok(node) => node,
-            Err(error) => {
-                self.lock().ended = Some(error.to_string());
-                return;
-            }
-        };
-
-        let stop = Arc::new(Notify::new());
-        self.lock().broker = node.broker().map(Arc::downgrade);
-        self.lock().metalog = Some(node.metalog().clone());
-        self.lock().stop = Some(stop.clone());
-        world.note("serves", self.node.name());
-
-        let reason = select! {
-            reason = node.failed() => Some(reason),
-            () = stop.notified() => None,
-        };
-        self.lock().broker = None;
-        self.lock().metalog = None;
-
-        let ended = match reason {
-            Some(reason) => reason,
-            None => match node.stop().await {
-                Ok(()) => "stopped".to_owned(),
-                Err(problem) => problem,
-            },
-        };
-        world.note("ended", &ended);
-        self.lock().ended = Some(ended);
-    }
-
-    /// The disk of each of its log directories, in order.
-    pub fn disks(&self) -> Vec<DiskControl> {
-        let log_dirs = self
-            .properties
-            .lines()
-            .rev()
-            .find_map(|line| line.strip_prefix("log.dirs="));
-        log_dirs
-            .unwrap_or(DATA)
-            .split(',')
-            .map(|path| self.node.disk(path))
-            .collect()
-    }
-
-    pub fn lock(&self) -> std::sync::MutexGuard<'_, ServerState> {
-        self.inside.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub fn serves(&self) -> bool {
-        self.node.is_up()
-            && self
-                .lock()
-                .broker
-                .as_ref()
-                .is_some_and(|broker| broker.strong_count() > 0)
+        self.broker().is_some()
     }
 
     /// The epoch in which this node believes that it leads `tp`.
@@ -370,10 +308,7 @@ impl Server {
     }
 
     pub fn broker(&self) -> Option<Arc<Broker>> {
-        if !self.node.is_up() {
-            return None;
-        }
-        self.lock().broker.as_ref().and_then(Weak::upgrade)
+        self.member.broker().filter(|_| !self.is_stopping)
     }
 }
 

@@ -1,8 +1,9 @@
-//! Commands that cause and repair faults.
+//! Commands that cause and repair faults. Unlike a plan's fault, such a fault lasts until a command
+//! ends it, and may strike the machine of any client.
 
 use std::time::Duration;
 
-use milena_world::{DiskEffect, DiskFault, DiskOp, DiskProfile, Node, Ratio, When};
+use milena_world::{DiskEffect, DiskFault, DiskOp, Node, Ratio, When};
 
 use super::cluster::{Failed, Output, ScenarioCluster};
 use super::words::Command;
@@ -12,7 +13,7 @@ const NOTHING: Output = Ok(String::new());
 
 /// The machine and the node that `command` names. The machine may be a node too.
 fn ends(cluster: &ScenarioCluster, command: &Command) -> Result<(Node, Node), Failed> {
-    let node = cluster.server(command.word(1))?.node.clone();
+    let node = cluster.server(command.word(1))?.member.node.clone();
     Ok((cluster.client_node(command.word(0)), node))
 }
 
@@ -27,7 +28,9 @@ pub(super) async fn isolate(cluster: &mut ScenarioCluster, command: &Command) ->
     let name = command.word(0);
     let isolated = cluster.process(name)?;
     let others = cluster.servers.iter().filter(|(other, _)| *other != name);
-    let others: Vec<Node> = others.map(|(_, server)| server.node.clone()).collect();
+    let others: Vec<Node> = others
+        .map(|(_, server)| server.member.node.clone())
+        .collect();
     cluster.world.partition(&[isolated], &others);
     NOTHING
 }
@@ -96,18 +99,14 @@ pub(super) async fn unmount(cluster: &mut ScenarioCluster, command: &Command) ->
 
 pub(super) async fn mend_disk(cluster: &mut ScenarioCluster, command: &Command) -> Output {
     let disk = cluster.disk_of_command(command)?;
-    disk.mount();
-    disk.unstall();
-    disk.clear_faults();
-    disk.set_capacity(None);
-    disk.set_profile(DiskProfile::default());
+    cluster.nodes.repair_disk(&disk);
     NOTHING
 }
 
 pub(super) async fn jump_clock(cluster: &mut ScenarioCluster, command: &Command) -> Output {
     let by = i64::try_from(command.span("by", Duration::ZERO).as_millis()).unwrap_or(i64::MAX);
     let back = command.get("back", String::new()) == "yes";
-    let node = &cluster.server(command.word(0))?.node;
+    let node = &cluster.server(command.word(0))?.member.node;
     node.jump_wall(if back { -by } else { by });
     NOTHING
 }

@@ -11,6 +11,7 @@ use milena_world::DiskControl;
 use super::cluster::{Failed, Output, ScenarioCluster, Server, partition, short};
 use super::words::Command;
 use super::{groups, trail, transactions};
+use crate::cluster::Cluster;
 use crate::cluster::journal::{entries_of_segment, with_entries};
 
 pub(super) async fn show(cluster: &mut ScenarioCluster, command: &Command) -> Output {
@@ -61,7 +62,7 @@ async fn node_of<'c>(
 fn quorum(cluster: &ScenarioCluster) -> String {
     let mut lines = Vec::new();
     for (name, server) in &cluster.servers {
-        let metalog = server.lock().metalog.clone();
+        let metalog = server.member.metalog();
         let Some(metalog) = metalog.filter(|_| server.serves()) else {
             lines.push(format!("{name} does not serve"));
             continue;
@@ -82,7 +83,7 @@ fn quorum(cluster: &ScenarioCluster) -> String {
 async fn replicas(cluster: &ScenarioCluster, tp: &TopicPartition) -> String {
     let mut lines = Vec::new();
     for (name, server) in &cluster.servers {
-        if disk_of(server, tp).is_none() {
+        if disk_of(&server.member, tp).is_none() {
             continue;
         }
 
@@ -114,11 +115,11 @@ fn joined(parts: &[String], separator: &str, nothing: &str) -> String {
     parts.join(separator)
 }
 
-/// The disk of `server` with the log of `tp`.
-fn disk_of(server: &Server, tp: &TopicPartition) -> Option<DiskControl> {
+/// The disk of `node` with the log of `tp`.
+fn disk_of(node: &Cluster, tp: &TopicPartition) -> Option<DiskControl> {
     let prefix = format!("{tp}/");
     let has_log = |disk: &DiskControl| disk.files().iter().any(|path| path.starts_with(&prefix));
-    server.disks().into_iter().find(has_log)
+    node.disks().find(has_log)
 }
 
 /// A batch of a log, and whether it is durable.
@@ -128,8 +129,8 @@ struct StoredBatch {
     durable: bool,
 }
 
-fn batches(server: &Server, tp: &TopicPartition) -> Vec<StoredBatch> {
-    let Some(disk) = disk_of(server, tp) else {
+fn batches(node: &Cluster, tp: &TopicPartition) -> Vec<StoredBatch> {
+    let Some(disk) = disk_of(node, tp) else {
         return Vec::new();
     };
     let mut batches = Vec::new();
@@ -167,8 +168,25 @@ fn batches(server: &Server, tp: &TopicPartition) -> Vec<StoredBatch> {
 
 /// The values in the log of `server`, with its markers.
 fn records(server: &Server, tp: &TopicPartition) -> Vec<String> {
-    let batches = batches(server, tp).into_iter();
+    let batches = batches(&server.member, tp).into_iter();
     batches.flat_map(|batch| batch.values).collect()
+}
+
+/// Where the first segment of an uncompacted log on `node` starts, and its values by offset.
+pub(super) fn stored_values(
+    node: &Cluster,
+    tp: &TopicPartition,
+) -> (Offset, Vec<(Offset, String)>) {
+    let prefix = format!("{tp}/");
+    let files = node.disks().flat_map(|disk| disk.files());
+    let bases = files.filter_map(|path| base_of(path.strip_prefix(&prefix)?, SegmentFile::Log));
+
+    let mut values = Vec::new();
+    for batch in batches(node, tp) {
+        let offsets = (batch.header.base_offset.get()..).map(Offset);
+        values.extend(offsets.zip(batch.values));
+    }
+    (bases.min().unwrap_or(Offset::ZERO), values)
 }
 
 fn values(bytes: Bytes) -> Vec<String> {
@@ -239,12 +257,12 @@ fn batch_line(batch: &StoredBatch) -> String {
 }
 
 fn log(server: &Server, tp: &TopicPartition) -> String {
-    let lines: Vec<String> = batches(server, tp).iter().map(batch_line).collect();
+    let lines: Vec<String> = batches(&server.member, tp).iter().map(batch_line).collect();
     joined(&lines, "\n", "empty")
 }
 
 fn files(server: &Server, tp: &TopicPartition) -> String {
-    let Some(disk) = disk_of(server, tp) else {
+    let Some(disk) = disk_of(&server.member, tp) else {
         return String::new();
     };
     let dir = tp.to_string();
@@ -304,7 +322,7 @@ async fn high_watermark(server: &Server, tp: &TopicPartition) -> String {
         Err(why) => return why,
     };
 
-    let batches = batches(server, tp);
+    let batches = batches(&server.member, tp);
     let last_durable = batches.iter().take_while(|batch| batch.durable).last();
     let durable = last_durable.map_or(state.log_start, |last| last.header.next_offset());
     format!(
@@ -315,7 +333,7 @@ async fn high_watermark(server: &Server, tp: &TopicPartition) -> String {
 
 fn producers(server: &Server, tp: &TopicPartition) -> String {
     // The first and the last batch of each producer id and epoch.
-    let batches = batches(server, tp);
+    let batches = batches(&server.member, tp);
     let mut known = BTreeMap::new();
     for StoredBatch { header, .. } in &batches {
         if header.producer_id.get() >= 0 && !header.attributes.is_control() {
@@ -352,7 +370,7 @@ pub(super) async fn expect(cluster: &mut ScenarioCluster, command: &Command) -> 
         "leader" => {
             let tp = partition(name).expect("checked when it was read");
             let leader = cluster.leader(&tp).await;
-            let found = leader.map_or("nobody".to_owned(), |server| server.node.name());
+            let found = leader.map_or("nobody".to_owned(), |server| server.member.node.name());
             if found != command.word(2) {
                 return Err(Failed(format!("{found} leads")));
             }

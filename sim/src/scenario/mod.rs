@@ -1,7 +1,7 @@
 //! Scenarios: text files that drive a cluster with commands and have their expected output.
 //! `file.rs` reads and writes the text, `words.rs` parses a command, `verbs.rs` has the table of
-//! commands, and `cluster.rs` the cluster. A scenario has its own seed and depends on nothing but
-//! its text.
+//! commands, and `cluster.rs` the names of the machines. The oracles judge the run, as far as
+//! `premises.rs` allows. A scenario has its own seed and depends on nothing but its text.
 
 mod applications;
 mod clients;
@@ -12,6 +12,8 @@ mod groups;
 mod inspect;
 mod nodes;
 mod orders;
+mod premises;
+mod records;
 mod replicas;
 mod trail;
 mod transactions;
@@ -22,7 +24,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use milena_world::{Options, Ratio, RunResult, run_with};
+use milena_world::{Options, Ratio, RunResult, World, run_with};
 
 pub use file::{Block, Scenario, docs};
 pub use verbs::usage;
@@ -52,6 +54,11 @@ pub struct Played {
 
 /// Runs a scenario.
 pub fn play(scenario: &Scenario) -> Played {
+    play_with(scenario, |_| {})
+}
+
+/// As [`play`], in a world that `prepare` has changed without the knowledge of the oracles.
+pub fn play_with(scenario: &Scenario, prepare: fn(&World)) -> Played {
     let seed = scenario.seed.unwrap_or(SEED);
     let options = Options {
         buggify: false,
@@ -66,7 +73,9 @@ pub fn play(scenario: &Scenario) -> Played {
     let outputs_of_run = outputs.clone();
     let result = run_with(options, move |world| async move {
         let _kept = crate::logs::keep_logs(&world, tracing::Level::TRACE);
-        let mut cluster = cluster::ScenarioCluster::new(&world);
+        let mut cluster = cluster::ScenarioCluster::new(&world, &commands);
+        prepare(&world);
+
         for command in commands {
             world.note("scenario", command.to_string());
             let output = verbs::act(&mut cluster, &command).await;
@@ -74,6 +83,7 @@ pub fn play(scenario: &Scenario) -> Played {
                 .lock()
                 .expect("no holder of this lock panics")
                 .push(output);
+            cluster.check_records();
         }
     });
 
@@ -114,7 +124,7 @@ pub fn differences(path: &Path, scenario: &Scenario, played: &Played) -> Vec<Str
         let Some(output) = played.said.get(number) else {
             let why = played.failure.as_deref().unwrap_or("the run ended");
             found.push(format!("{command} was not run: {why}"));
-            break;
+            return found;
         };
         if *output != block.expected {
             let difference = file::difference(&block.expected, output);
@@ -124,9 +134,7 @@ pub fn differences(path: &Path, scenario: &Scenario, played: &Played) -> Vec<Str
         }
     }
 
-    if let Some(failure) = &played.failure
-        && found.is_empty()
-    {
+    if let Some(failure) = &played.failure {
         found.push(format!("{}: the run failed: {failure}", path.display()));
     }
 

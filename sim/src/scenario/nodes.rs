@@ -1,16 +1,18 @@
 //! Commands for processes and time.
 
-use milena_log::names::META_PROPERTIES;
+use std::time::Duration;
+
 use milena_world::{DiskStats, Loss};
 
 use super::cluster::{Failed, Output, ScenarioCluster, TIMEOUT};
 use super::words::{Command, span};
+use crate::cluster::Cluster;
 use crate::plan::{CONTROLLER_PORT, DATA, PORT, small_journal};
 
 /// The cluster id if several nodes start together. A single node draws its own.
 const CLUSTER_ID: &str = "milena-scenario-nodes0";
 /// The most nodes of a scenario.
-const NODES_MAX: usize = 9;
+pub(super) const NODES_MAX: usize = 9;
 /// The most replicas of a partition, unless a command asks for more.
 pub(super) const REPLICAS_USUAL: usize = 3;
 
@@ -29,24 +31,39 @@ pub(super) async fn start(cluster: &mut ScenarioCluster, command: &Command) -> O
     }
 
     let count = cluster.servers.len() + names.len();
-    if count > NODES_MAX {
-        return Err(Failed(format!("a scenario has at most {NODES_MAX} nodes")));
+    let mut members = Vec::new();
+    for name in names {
+        let Some(member) = cluster
+            .nodes
+            .members()
+            .find(|member| member.node.name() == *name)
+        else {
+            return Err(Failed(format!("a scenario has at most {NODES_MAX} nodes")));
+        };
+        members.push(member);
     }
 
     let are_controllers = cluster.servers.is_empty();
     let cluster_id = if are_controllers {
         let voter = |(id, name)| format!("{id}@{name}:{CONTROLLER_PORT}");
-        let voters: Vec<String> = (1..).zip(names).map(voter).collect();
+        let voters: Vec<String> = members
+            .iter()
+            .map(Cluster::node_id)
+            .zip(names)
+            .map(voter)
+            .collect();
         cluster.voters = voters.join(",");
         (count > 1).then(|| CLUSTER_ID.to_owned())
     } else {
-        Some(id_of_cluster(cluster)?)
+        let first = &cluster.first()?.member;
+        let missing = || Failed(format!("{} has no cluster id", first.node.name()));
+        Some(first.stored_cluster_id().ok_or_else(missing)?)
     };
 
-    for name in names {
-        let mut properties = properties(cluster, name, are_controllers, count);
+    for member in members {
+        let mut properties = properties(cluster, &member, are_controllers, count);
         properties.push_str(&properties_of(command));
-        cluster.boot(name, properties, cluster_id.clone())?;
+        cluster.boot(member, properties, cluster_id.clone())?;
     }
 
     let mut lines = Vec::new();
@@ -56,9 +73,15 @@ pub(super) async fn start(cluster: &mut ScenarioCluster, command: &Command) -> O
     Ok(lines.join("\n"))
 }
 
-/// The properties of the next new node in a cluster of `count` nodes.
-fn properties(cluster: &ScenarioCluster, name: &str, is_controller: bool, count: usize) -> String {
-    let id = cluster.next_id();
+/// The properties of the new node `member` in a cluster of `count` nodes.
+fn properties(
+    cluster: &ScenarioCluster,
+    member: &Cluster,
+    is_controller: bool,
+    count: usize,
+) -> String {
+    let id = member.node_id();
+    let name = member.node.name();
     let mut text = format!(
         "node.id={id}\nlog.dirs={DATA}\nadvertised.listeners=PLAINTEXT://{name}:{PORT}\n{}",
         small_journal(false)
@@ -99,30 +122,17 @@ fn properties_of(command: &Command) -> String {
         .collect()
 }
 
-/// The cluster id on the first disk of the first node.
-fn id_of_cluster(cluster: &ScenarioCluster) -> Result<String, Failed> {
-    let first = cluster.first()?;
-    let stored = first.disks()[0].contents(META_PROPERTIES);
-    let stored = String::from_utf8_lossy(&stored.unwrap_or_default()).into_owned();
-
-    let mut lines = stored.lines();
-    match lines.find_map(|line| line.strip_prefix("cluster.id=")) {
-        Some(id) => Ok(id.to_owned()),
-        None => Err(Failed(format!("{} has no cluster id", first.node.name()))),
-    }
-}
-
 pub(super) async fn restart(cluster: &mut ScenarioCluster, command: &Command) -> Output {
     let name = command.word(0);
     let server = cluster.server(name)?.clone();
-    if server.node.is_up() {
+    if server.member.node.is_up() {
         return Err(Failed(format!(
             "{name} runs; `stop {name}` or `crash {name}` first"
         )));
     }
 
     let properties = server.properties + &properties_of(command);
-    cluster.boot(name, properties, None)?;
+    cluster.boot(server.member, properties, None)?;
     serves(cluster, name).await
 }
 
@@ -130,11 +140,10 @@ pub(super) async fn restart(cluster: &mut ScenarioCluster, command: &Command) ->
 async fn serves(cluster: &ScenarioCluster, name: &str) -> Output {
     let server = cluster.server(name)?.clone();
     cluster
-        .until(TIMEOUT, || server.serves() || server.lock().ended.is_some())
+        .until(TIMEOUT, || server.serves() || server.end_reason().is_some())
         .await;
 
-    let ended = server.lock().ended.clone();
-    match ended {
+    match server.end_reason() {
         Some(reason) => Ok(format!("{name} ended: {reason}")),
         None if server.serves() => Ok(format!("{name} serves")),
         None => Ok(format!("{name} does not serve within {TIMEOUT:?}")),
@@ -144,18 +153,19 @@ async fn serves(cluster: &ScenarioCluster, name: &str) -> Output {
 pub(super) async fn stop(cluster: &mut ScenarioCluster, command: &Command) -> Output {
     let name = command.word(0);
     let server = cluster.server(name)?.clone();
-    let stop = server.lock().stop.clone();
-    let stop = match stop {
-        Some(stop) if server.serves() => stop,
-        _ => return Err(Failed(format!("{name} does not serve"))),
-    };
+    if !server.serves() {
+        return Err(Failed(format!("{name} does not serve")));
+    }
 
-    stop.notify_one();
-    cluster.until(TIMEOUT, || !server.node.is_up()).await;
+    server.member.stop(Duration::ZERO);
+    cluster
+        .servers
+        .get_mut(name)
+        .expect("it serves")
+        .is_stopping = true;
+    cluster.until(TIMEOUT, || !server.member.node.is_up()).await;
     let ended = server
-        .lock()
-        .ended
-        .clone()
+        .end_reason()
         .unwrap_or_else(|| "goes on stopping".to_owned());
     Ok(format!("{name} {ended}"))
 }
@@ -174,11 +184,11 @@ pub(super) async fn crash(cluster: &mut ScenarioCluster, command: &Command) -> O
         Some(_) => Some(Loss::Nothing),
     };
     let Some(loss) = loss else {
-        server.node.kill();
+        server.member.kill(Duration::ZERO);
         return Ok(format!("{name} is dead; its kernel keeps what it wrote"));
     };
 
-    let disks = server.disks();
+    let disks: Vec<_> = server.member.disks().collect();
     let stats = || {
         let mut sum = DiskStats::default();
         for disk in &disks {
@@ -191,7 +201,7 @@ pub(super) async fn crash(cluster: &mut ScenarioCluster, command: &Command) -> O
     for disk in &disks {
         disk.set_loss(Some(loss));
     }
-    server.node.power_loss();
+    server.member.power_loss(Duration::ZERO);
     for disk in &disks {
         disk.set_loss(None);
     }
@@ -231,7 +241,7 @@ pub(super) async fn stabilise(cluster: &mut ScenarioCluster, _: &Command) -> Out
     let is_stable = || {
         let nodes_serve = servers
             .iter()
-            .all(|server| !server.node.is_up() || server.serves());
+            .all(|server| !server.member.node.is_up() || server.serves());
         let records_ended = pending
             .iter()
             .all(|record| record.lock().is_ok_and(|outcome| outcome.is_some()));

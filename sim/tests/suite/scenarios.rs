@@ -4,7 +4,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use milena_sim::scenario::{Scenario, differences, play};
+use milena_sim::scenario::{Scenario, differences, play, play_with};
+use milena_world::{DiskEffect, DiskFault, DiskOp, Ratio, World};
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
@@ -97,6 +98,60 @@ fn a_difference_is_reported_with_its_line() {
         differences(Path::new("some.txt"), &again, &play(&again)).len(),
         2
     );
+}
+
+/// A scenario of `commands`, which have no outputs yet.
+fn scenario_of(commands: &str) -> Scenario {
+    Scenario::read(&commands.replace("; ", "\n\n")).unwrap()
+}
+
+#[test]
+fn a_broken_promise_fails_a_scenario() {
+    // The effect is that of a broker that forgets to sync.
+    let skip_syncs = |world: &World| {
+        let lie = DiskFault::rate(DiskOp::Sync, DiskEffect::Lie, Ratio::ONE);
+        let disk = world.node("oslo").disk("logs");
+        disk.inject(lie.under("orders-0/00000000000000000000.log"));
+    };
+
+    for (end, rule, message) in [
+        (
+            "crash oslo losing=unsynced; restart oslo; tick 1s",
+            "acknowledged-lost broken",
+            "\"tea\" was acknowledged at orders-0@0 and is gone",
+        ),
+        ("stop oslo", "witness-overclaims broken", "orders-0"),
+    ] {
+        let scenario = scenario_of(&format!(
+            "start oslo log.dirs=logs; create-topic orders; produce orders-0 tea; {end}"
+        ));
+        assert_eq!(play(&scenario).failure, None);
+
+        let played = play_with(&scenario, skip_syncs);
+        let wrong = differences(Path::new("some.txt"), &scenario, &played);
+        let last = wrong.last().unwrap();
+        assert!(last.contains(rule) && last.contains(message), "{last}");
+    }
+}
+
+#[test]
+fn a_scenario_may_lose_records_on_purpose() {
+    let power_loss = "produce a-0 tea; crash n1 losing=unsynced; restart n1";
+    for commands in [
+        format!("start n1; create-topic a flush.messages=100; {power_loss}"),
+        format!("start n1 log.flush.interval.messages=100; create-topic a; {power_loss}"),
+        "start n1; create-topic a; produce a-0 tea; delete-topic a; create-topic a".to_owned(),
+        "start lab; start x y; create-topic a on=x,y; stop y; produce a-0 tea; crash x; \
+         restart y; tick 10s; elect a-0 unclean=yes"
+            .to_owned(),
+    ] {
+        let played = play(&scenario_of(&format!("{commands}; tick 1s; fetch a-0")));
+        assert_eq!(played.failure, None, "{commands}");
+
+        let said = played.said.join("\n");
+        assert!(said.contains("acknowledged at a-0@0"), "{said}");
+        assert!(said.ends_with("high watermark 0"), "{said}");
+    }
 }
 
 #[test]
