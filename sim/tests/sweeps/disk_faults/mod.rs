@@ -201,8 +201,8 @@ fn followed(trace: &[Event]) -> &'static str {
     }
 }
 
-/// Runs the plan of a row. Transaction files have their own run, since clients of plans have no
-/// transactions yet.
+/// Runs the plan of a row. Transaction files have their own run, in which a start finds
+/// segments with and without an index.
 fn run(row: &Row) -> RunResult {
     if row.fault.contains("file=txn-index") {
         assert!(

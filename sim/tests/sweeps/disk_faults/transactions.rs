@@ -6,20 +6,14 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use milena_batch::{BatchBuilder, Compression, EndMarker};
-use milena_client::{Client, ClientConfig, FetchOptions, HostPort, Isolation, NewTopic};
-use milena_config::{ServerConfig, parse_properties};
+use milena_client::{Client, FetchOptions, Isolation};
 use milena_log::names::{SegmentFile, segment_file};
-use milena_runtime::Runtime;
-use milena_sim::logs::keep_logs;
+use milena_sim::run::{How, execute_script};
 use milena_types::{
     LeaderEpoch, Offset, PartitionIndex, ProducerEpoch, ProducerId, Sequence, Timestamp, TopicName,
 };
-use milena_world::{
-    DiskControl, DiskFault, FileKind, Node, Options, RunResult, World, run_with, start,
-};
+use milena_world::{DiskControl, DiskFault, FileKind, RunResult, World};
 
-/// The time limit of each step.
-const LIMIT: Duration = Duration::from_secs(600);
 /// Time for a start and for writing recovery points.
 const SETTLED: Duration = Duration::from_secs(2);
 /// How many segments are added at a time, each with an aborted transaction.
@@ -42,49 +36,41 @@ pub enum StartFault {
 /// Starts a node, adds transactions, starts it again, adds more, and starts it with a fault of its
 /// disk. Then repairs the disk, starts the node a last time, and reads everything.
 pub fn run(fault: StartFault) -> RunResult {
-    let options = Options::new(7, LIMIT).recorded();
-    run_with(options, move |world| async move {
-        let _kept = keep_logs(&world, tracing::Level::WARN);
-        let node = world.node("n1");
-        let clients = world.node("c");
-        clients.boot_idle();
+    let plan = "milena-plan form=2\nworld seed=7\n\
+                knobs log.flush.offset.checkpoint.interval.ms=100\ntopic";
+    let how = How {
+        record: true,
+        log: Some(tracing::Level::WARN),
+        ..How::default()
+    };
 
-        let disk = node.disk("data");
-        boot(&world, &node);
-        world.sleep(SETTLED).await;
-        let client = client(&clients);
-        let made = clients.run(|_| {
-            let client = client.clone();
-            async move { client.create_topics(&[NewTopic::new("t0", 1, 1)]).await }
-        });
-        made.await
-            .expect("the client runs")
-            .expect("the topic is made");
+    execute_script(plan.parse().unwrap(), how, async move |run| {
+        // No leader has appended these transactions, and the table says whether the node may end.
+        run.judge().suspend(&["log-state", "liveness"]);
+        let node = run.cluster();
+        let world = &node.world;
+        let disk = node.disk();
 
         for round in 0..2 {
             world.sleep(SETTLED).await;
-            node.kill();
+            node.kill(Duration::ZERO);
             write_segments(&disk, round * SEGMENTS * OFFSETS);
             if round == 1 {
-                inject(&world, &disk, fault.clone());
+                inject(world, &disk, fault.clone());
             }
-            boot(&world, &node);
         }
 
         world.sleep(SETTLED).await;
         world.note("heal", "");
         disk.clear_faults();
-        node.kill();
-        boot(&world, &node);
+        node.kill(Duration::ZERO);
         world.sleep(SETTLED).await;
 
         for (isolation, records) in [
             (Isolation::ReadUncommitted, 2 * SEGMENTS * (OFFSETS - 1)),
             (Isolation::ReadCommitted, 0),
         ] {
-            let client = client.clone();
-            let read = clients.run(|_| async move { read_all(&client, isolation).await });
-            let read = read.await.expect("the client runs");
+            let read = read_all(&run.client(), isolation).await;
             if read != (2 * SEGMENTS * OFFSETS, records) {
                 let (end, records) = read;
                 world.fail(
@@ -112,40 +98,6 @@ fn inject(world: &World, disk: &DiskControl, fault: StartFault) {
             disk.flip_random_bit(&indexes[which % indexes.len()]);
         }
     }
-}
-
-fn boot(world: &World, node: &Node) {
-    let properties = "process.roles=broker,controller\nnode.id=1\nlog.dirs=data\n\
-         listeners=PLAINTEXT://n1:9092,CONTROLLER://n1:9093\nadvertised.listeners=PLAINTEXT://n1:9092\n\
-         log.flush.offset.checkpoint.interval.ms=100\nmilena.log.journal.enable=false\n";
-    let settings = parse_properties(properties, "the test").expect("they are properties");
-    let (config, _) = ServerConfig::new(settings).expect("a node takes them");
-    let world = world.clone();
-    node.boot(start(move |runtime: Runtime| {
-        let world = world.clone();
-        let config = config.clone();
-        async move {
-            match milena_node::Node::start(&runtime, config).await {
-                Ok(node) => {
-                    let reason = node.failed().await;
-                    world.note("ended", format!("failed: {reason}"));
-                }
-                Err(error) => world.note("ended", format!("start: {error}")),
-            }
-        }
-    }));
-}
-
-fn client(clients: &Node) -> Client {
-    let config = ClientConfig {
-        allow_auto_create_topics: false,
-        ..ClientConfig::default()
-    };
-    let bootstrap = vec![HostPort {
-        host: "n1".to_owned(),
-        port: 9092,
-    }];
-    Client::new(&clients.runtime().expect("it is up"), bootstrap, config)
 }
 
 /// Writes segments from `base` on, each with an aborted transaction. Indexes are missing, so that

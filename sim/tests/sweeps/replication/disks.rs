@@ -1,113 +1,51 @@
 //! Disk faults during replication: reads that fail or are short, no space, slow and hanging
-//! operations, failed writes and syncs. No acknowledged record is lost, and all replicas become
-//! equal. Only failed writes take a broker out of service.
+//! operations, failed writes and syncs. Meanwhile a broker crashes, so that logs are truncated.
 
-use std::time::Duration;
+use milena_sim::run::{How, execute};
+use milena_world::{Salt, Stream};
 
-use milena_world::{DiskEffect, DiskFault, DiskOp, Ratio, RunResult, Salt, World, run};
+use super::{SEEDS, plan, seeds};
 
-use super::member::DATA;
-use super::topic_changes::seeds;
-use super::{Cluster, LIMIT, settle_and_check};
-
-/// The path prefix of the partitions.
-const LOGS: &str = "t-";
-
-/// Injects a temporary fault into the disk of a member, with or without a crash.
-async fn strike_disk(cluster: &Cluster) {
-    let random = cluster.world.random(Salt::Faults);
-    let member = random.pick(&cluster.members);
-    let disk = member.node.disk(DATA);
-
-    let often = Ratio::new(1, 3);
-    let fault = match random.below(7) {
-        0 => Some(DiskFault::rate(DiskOp::Read, DiskEffect::Eio, often)),
-        1 => Some(DiskFault::rate(DiskOp::Read, DiskEffect::Short, often)),
-        2 => Some(DiskFault::rate(DiskOp::Write, DiskEffect::Enospc, often)),
-        3 => Some(DiskFault::rate(
-            DiskOp::Sync,
-            DiskEffect::Slow(Duration::from_millis(300)),
-            often,
-        )),
-        4 => Some(DiskFault::once(DiskOp::Sync, DiskEffect::Eio)),
-        5 => Some(DiskFault::once(DiskOp::Write, DiskEffect::Eio)),
-        _ => None,
-    };
-
-    match fault {
-        Some(fault) => disk.inject(fault.under(LOGS)),
-        None => disk.stall(),
-    }
-
-    cluster
-        .world
-        .sleep(Duration::from_millis(200 + random.below(1_500)))
-        .await;
-
-    // meanwhile another member leads, and different records are truncated
-    let other = random.pick(&cluster.members);
-    match random.below(4) {
-        0 => other.node.kill(),
-        1 => other.node.power_loss(),
-        _ => {}
-    }
-
-    cluster
-        .world
-        .sleep(Duration::from_millis(200 + random.below(2_000)))
-        .await;
-    disk.clear_faults();
-    disk.unstall();
-    cluster.heal();
-    cluster
-        .world
-        .sleep(Duration::from_millis(random.below(3_000)))
-        .await;
-}
-
-/// Restarts a broker that ended because of a disk fault.
-fn begin_again(cluster: &Cluster) {
-    let members = cluster.members.clone();
-    let world = cluster.world.clone();
-    members.iter().for_each(|member| member.may_end());
-
-    cluster.clients.spawn("supervisor", async move {
-        loop {
-            world.sleep(Duration::from_millis(100)).await;
-            for member in members.iter().filter(|member| member.has_ended()) {
-                member.node.power_loss();
-                world.sleep(Duration::from_millis(500)).await;
-                if !member.node.is_up() {
-                    member.boot();
-                }
-            }
-        }
-    });
-}
-
-fn under_bad_disks(seed: u64) -> RunResult {
-    run(seed, LIMIT, move |world: World| async move {
-        let cluster = Cluster::start(&world, "").await;
-        begin_again(&cluster);
-        let left = cluster.produce(300);
-        if seed.is_multiple_of(2) {
-            cluster.produce_unreliably();
-        }
-
-        for _ in 0..8 {
-            strike_disk(&cluster).await;
-        }
-        settle_and_check(&cluster, &left).await;
-    })
-}
+const FAULTS: [&str; 7] = [
+    "file-fault file=segment op=read harm=eio times=3",
+    "short-reads percent=33 us=2000000",
+    "file-fault file=segment op=write harm=enospc times=9",
+    "hiccups percent=33 by_us=300000 us=2000000",
+    "file-fault file=segment op=sync harm=eio times=1",
+    "file-fault file=segment op=write harm=eio times=1",
+    "stall us=2000000",
+];
 
 #[test]
 fn no_acknowledged_record_is_lost_with_disk_faults() {
     let marks = [
         "a leader became a follower",
         "a follower cut its log",
+        "an ISR shrank",
         "what a leader sent could not be appended",
-        "a broker ended as its disk failed",
+        "log: a sync failed",
     ];
-    seeds(12, &marks, under_bad_disks);
+
+    seeds(SEEDS, &marks, |seed| {
+        let mut random = Stream::new(seed, Salt::Faults, "sweep");
+        let mut lines = "\ntopic partitions=3 internal.segment.bytes=4000\n\
+             producer records=900 pause_us=60000\n\
+             producer records=900 pause_us=60000 mode=leader\n"
+            .to_owned();
+
+        for (second, fault) in (3..).step_by(3).zip(FAULTS) {
+            let sick = random.below(3);
+            lines += &format!("fault at_us={second}000000 node={sick} kind={fault}\n");
+
+            let crashed = random.below(3);
+            let how = if random.below(2) == 0 {
+                "kill"
+            } else {
+                "power"
+            };
+            lines +=
+                &format!("fault at_us={second}800000 node={crashed} kind={how} down_us=900000\n");
+        }
+        execute(plan(seed, &lines), &How::default()).result
+    });
 }

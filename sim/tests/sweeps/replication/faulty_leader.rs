@@ -2,13 +2,13 @@
 //! The partitions that it leads may lose records; all others are served.
 
 use std::ops::RangeInclusive;
-use std::sync::{Arc, Mutex};
-use std::time::Duration;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
 use milena_batch::{BatchBuilder, Compression};
 use milena_broker::BrokerService;
-use milena_rpc::{Call, Reply, Request, Service};
+use milena_rpc::{Call, Limits, Reply, Request, Service};
 use milena_runtime::{BoxFuture, Runtime};
 use milena_types::{
     ErrorCode, LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, Timestamp,
@@ -22,19 +22,18 @@ use milena_wire::messages::list_offsets_response::{
     ListOffsetsPartitionResponse, ListOffsetsResponse, ListOffsetsTopicResponse,
 };
 use milena_wire::{ApiKey, Records};
-use milena_world::{World, run};
 
-use super::topic_changes::seeds;
-use super::{Cluster, LIMIT, PARTITIONS};
+use super::operator::{FAILOVER_MS, PARTITIONS};
+use super::sweep;
 
-/// Whether a member sends random answers; shared with the test.
-pub type Faulty = Arc<Mutex<bool>>;
+/// Followers reach each broker through a [`FaultyLeader`] at this port.
+const FAULTY_PORT: u16 = 9099;
 
 /// A broker service that sends random answers to followers if requested.
-pub struct FaultyLeader {
-    pub honest: BrokerService,
-    pub runtime: Runtime,
-    pub is_faulty: Faulty,
+struct FaultyLeader {
+    honest: BrokerService,
+    runtime: Runtime,
+    is_faulty: AtomicBool,
 }
 
 impl Service for FaultyLeader {
@@ -46,7 +45,7 @@ impl Service for FaultyLeader {
         Box::pin(async move {
             // half of the time, so that followers make some progress
             let is_faulty =
-                *self.is_faulty.lock().expect("unpoisoned") && self.runtime.random_below(2) == 0;
+                self.is_faulty.load(Ordering::Relaxed) && self.runtime.random_below(2) == 0;
             if is_faulty && request.key == ApiKey::Fetch {
                 let fetch: FetchRequest = request.decode().expect("a follower's");
                 if fetch.replica_id >= 0 || fetch.replica_state.replica_id >= 0 {
@@ -231,35 +230,46 @@ fn random_answers_of_a_leader_do_not_harm_other_partitions() {
         "a follower restarted its log at its leader's start",
     ];
 
-    seeds(10, &marks, |seed| {
-        run(seed, LIMIT, move |world: World| async move {
-            let cluster = Cluster::start(&world, "").await;
-            for partition in 0..PARTITIONS {
-                cluster.write(partition, 20, 5).await;
+    let knobs = format!("advertised.listeners=PLAINTEXT://:9092,BROKERS://:{FAULTY_PORT}");
+
+    sweep(10, &knobs, &marks, async |operator| {
+        let mut leaders = Vec::new();
+        let mut servers = Vec::new();
+        for broker in &operator.brokers {
+            let runtime = broker.node.runtime().unwrap();
+            let leader = Arc::new(FaultyLeader {
+                honest: BrokerService(broker.broker().unwrap()),
+                runtime: runtime.clone(),
+                is_faulty: AtomicBool::new(false),
+            });
+            leaders.push(leader.clone());
+
+            let host = broker.node.name();
+            let listener = runtime.network.listen(&host, FAULTY_PORT).await.unwrap();
+            let server =
+                milena_rpc::serve(&runtime, "BROKERS", listener, leader, Limits::default());
+            servers.push(server);
+        }
+
+        operator.create_topic().await;
+        for partition in 0..PARTITIONS {
+            operator.write(partition, 20, 5).await;
+        }
+
+        // The followers will have batches that no leader has appended, with gaps between them.
+        let judge = operator.run.judge();
+        judge.suspend(&["log-state", "witness-overclaims"]);
+        leaders[0].is_faulty.store(true, Ordering::Relaxed);
+        operator.sleep_ms(20_000).await;
+
+        // without the faulty leader, the other brokers serve their partitions
+        let faulty = &operator.brokers[0];
+        faulty.take_down();
+        operator.sleep_ms(FAILOVER_MS).await;
+        for index in 0..PARTITIONS {
+            if operator.partition(index).replicas[0] != faulty.node_id() {
+                operator.write(index, 5, 5).await;
             }
-
-            let faulty = &cluster.members[0];
-            *faulty.is_faulty.lock().expect("unpoisoned") = true;
-            world.sleep(Duration::from_secs(20)).await;
-            *faulty.is_faulty.lock().expect("unpoisoned") = false;
-
-            // without the faulty leader, the other members serve their partitions
-            faulty.node.kill();
-            world.sleep(Duration::from_secs(5)).await;
-
-            for index in 0..PARTITIONS {
-                let partition = cluster
-                    .controller
-                    .partition(super::TOPIC, index)
-                    .expect("it is there");
-                let followed = partition
-                    .replicas
-                    .iter()
-                    .position(|replica| *replica == faulty.id);
-                if followed != Some(0) && partition.leader.is_some() {
-                    cluster.write(index, 5, 5).await;
-                }
-            }
-        })
+        }
     });
 }

@@ -2,19 +2,24 @@
 //! the topics of the cluster, not by what it knew when it began to load the group: else the members
 //! lose all tasks.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use milena_client::{
-    GroupState, InternalTopic, StreamsMember, StreamsMemberConfig, Subtopology, Tasks,
+    Client, ClientConfig, GroupState, HostPort, InternalTopic, StreamsMember, StreamsMemberConfig,
+    Subtopology, Tasks,
 };
+use milena_sim::plan::PORT;
 
-use super::*;
+use super::operator::{Operator, TOPIC};
+use super::sweep;
 
 const GROUP: &str = "counter";
 /// No session ends during a fault, so every change of tasks has another cause.
-const SETTINGS: &str = "offsets.topic.num.partitions=1\ngroup.streams.num.standby.replicas=1\n\
-    group.streams.min.heartbeat.interval.ms=200\ngroup.streams.heartbeat.interval.ms=200\n\
-    group.streams.max.session.timeout.ms=200000\ngroup.streams.session.timeout.ms=200000";
+const SETTINGS: &str = "offsets.topic.num.partitions=1 group.streams.num.standby.replicas=1 \
+    group.streams.min.heartbeat.interval.ms=200 group.streams.heartbeat.interval.ms=200 \
+    group.streams.max.session.timeout.ms=200000 group.streams.session.timeout.ms=200000";
 const SETTLING: Duration = Duration::from_secs(30);
 
 /// What the members have been told.
@@ -24,7 +29,7 @@ struct Told {
     changes: usize,
 }
 
-fn start_member(cluster: &Cluster, process: &'static str, told: Arc<Mutex<Told>>) {
+fn start_member(operator: &Operator, process: &'static str, told: Arc<Mutex<Told>>) {
     let mut first = Subtopology::default();
     let mut second = Subtopology::default();
     first.sources.insert(TOPIC.to_owned());
@@ -42,9 +47,20 @@ fn start_member(cluster: &Cluster, process: &'static str, told: Arc<Mutex<Told>>
         [("0".into(), first), ("1".into(), second)].into(),
     );
 
-    let client = cluster.client();
-    let world = cluster.world.clone();
-    cluster.clients.spawn("streams-member", async move {
+    let cluster = operator.run.cluster();
+    let addresses = (0..3).map(|index| HostPort {
+        host: cluster.host(index),
+        port: PORT,
+    });
+    let patient = ClientConfig {
+        request_timeout: Duration::from_secs(5),
+        api_timeout: Duration::from_secs(300),
+        ..ClientConfig::default()
+    };
+    let client = Client::new(&cluster.spare_runtime(), addresses.collect(), patient);
+
+    let world = operator.world.clone();
+    cluster.spawn("streams-member", async move {
         let mut member = StreamsMember::new(&client, config);
         let mut running = Tasks::default();
         loop {
@@ -80,15 +96,10 @@ fn record(told: &Mutex<Told>, process: &'static str, running: &Tasks) {
 }
 
 /// The epoch of the group, which must be stable.
-async fn stable_epoch(cluster: &Cluster) -> Option<i32> {
-    cluster.world.sleep(SETTLING).await;
-    let client = cluster.client();
-    let all = cluster
-        .clients
-        .run(|_| async move { client.describe_groups(&[GROUP]).await })
-        .await;
+async fn stable_epoch(operator: &Operator) -> Option<i32> {
+    operator.world.sleep(SETTLING).await;
+    let all = operator.run.client().describe_groups(&[GROUP]).await;
     let group = all
-        .expect("it runs")
         .expect("an answer")
         .remove(GROUP)
         .expect("a result")
@@ -99,49 +110,48 @@ async fn stable_epoch(cluster: &Cluster) -> Option<i32> {
 
 #[test]
 fn a_streams_group_forms_under_faults_and_keeps_its_tasks_when_all_brokers_restart() {
-    for seed in 0..SEEDS / 3 {
-        let result = run(seed, LIMIT, |world| async move {
-            let cluster = Cluster::start(&world, SETTINGS).await;
-            let told = Arc::default();
-            for process in ["a", "b", "c"] {
-                start_member(&cluster, process, Arc::clone(&told));
-                world
-                    .sleep(Duration::from_millis(world.random(Salt::Faults).below(500)))
-                    .await;
-                inject_fault(&cluster).await;
-            }
-            let now = || told.lock().expect("unpoisoned").clone();
-            let epoch = stable_epoch(&cluster).await;
-            let before: Told = now();
-            assert!(
-                before.tasks.values().all(|tasks| tasks.active.len() == 2),
-                "{before:?}"
-            );
-            assert_eq!(
-                before
-                    .tasks
-                    .values()
-                    .map(|tasks| tasks.standby.len())
-                    .sum::<usize>(),
-                3
-            );
+    let faults = [
+        "kill down_us",
+        "power down_us",
+        "pause us",
+        "node-cut other=-1 way=both us",
+        "node-cut other=3 way=both us",
+    ];
 
-            // while a broker stays down, no later change of the metadata corrects what a
-            // coordinator has loaded
-            for member in &cluster.members {
-                member.node.kill();
-                world.sleep(SETTLING / 3).await;
-                cluster.heal();
-                world.sleep(SETTLING / 3).await;
-            }
-            cluster
-                .members
-                .iter()
-                .for_each(|member| member.node.power_loss());
-            world.sleep(Duration::from_secs(1)).await;
-            cluster.heal();
-            assert_eq!((stable_epoch(&cluster).await, now()), (epoch, before));
-        });
-        result.expect();
-    }
+    sweep(4, SETTINGS, &[], async move |operator| {
+        operator.create_topic().await;
+        let told = Arc::default();
+        for process in ["a", "b", "c"] {
+            start_member(operator, process, Arc::clone(&told));
+            operator.sleep_ms(operator.random.below(500)).await;
+            operator.strike(&faults).await;
+        }
+
+        let now = || told.lock().expect("unpoisoned").clone();
+        let epoch = stable_epoch(operator).await;
+        let before: Told = now();
+        assert!(
+            before.tasks.values().all(|tasks| tasks.active.len() == 2),
+            "{before:?}"
+        );
+        assert_eq!(
+            before
+                .tasks
+                .values()
+                .map(|tasks| tasks.standby.len())
+                .sum::<usize>(),
+            3
+        );
+
+        // while a broker stays down, no later change of the metadata corrects what a
+        // coordinator has loaded
+        for broker in &operator.brokers {
+            broker.kill(SETTLING / 3);
+            operator.world.sleep(SETTLING * 2 / 3).await;
+        }
+        for broker in &operator.brokers {
+            broker.power_loss(Duration::from_secs(1));
+        }
+        assert_eq!((stable_epoch(operator).await, now()), (epoch, before));
+    });
 }
