@@ -115,19 +115,21 @@ impl Logins {
             let connection = self.log_in(credentials).await?;
 
             let now = self.runtime.clock.now();
-            self.sessions.with_now(|sessions| {
-                sessions.retain(|_, session| session.until > now);
-                if sessions.len() >= SESSIONS_MAX {
-                    let oldest = sessions
-                        .iter()
-                        .min_by_key(|(_, session)| session.until)
-                        .map(|(key, _)| key.clone());
-                    sessions.remove(&oldest.unwrap_or_default());
-                }
+            self.sessions
+                .with(|sessions| {
+                    sessions.retain(|_, session| session.until > now);
+                    if sessions.len() >= SESSIONS_MAX {
+                        let oldest = sessions
+                            .iter()
+                            .min_by_key(|(_, session)| session.until)
+                            .map(|(key, _)| key.clone());
+                        sessions.remove(&oldest.unwrap_or_default());
+                    }
 
-                let connection = connection.clone();
-                sessions.insert(key, Session { connection, until });
-            });
+                    let connection = connection.clone();
+                    sessions.insert(key, Session { connection, until });
+                })
+                .await;
 
             Ok(connection)
         })

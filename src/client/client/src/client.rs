@@ -195,15 +195,18 @@ impl Client {
         Box::pin(async move {
             let last = self
                 .known
-                .with_now(|known| known.last_broker.get(&question).cloned());
+                .with(|known| known.last_broker.get(&question).cloned())
+                .await;
             let (address, connection) = self.reach_any(last).await?;
 
-            self.known.with_now(|known| {
-                if known.last_broker.len() >= QUESTIONS_MAX {
-                    known.last_broker.clear();
-                }
-                known.last_broker.insert(question, address);
-            });
+            self.known
+                .with(|known| {
+                    if known.last_broker.len() >= QUESTIONS_MAX {
+                        known.last_broker.clear();
+                    }
+                    known.last_broker.insert(question, address);
+                })
+                .await;
             Ok(connection)
         })
     }
@@ -226,7 +229,8 @@ impl Client {
             let first = if candidates.is_empty() {
                 candidates.extend_from_slice(&self.bootstrap);
                 self.known
-                    .with_now(|known| known.next_turn(candidates.len()))
+                    .with(|known| known.next_turn(candidates.len()))
+                    .await
             } else {
                 self.runtime.random_below(candidates.len() as u64) as usize
             };
@@ -329,12 +333,15 @@ impl Client {
     /// Forgets all brokers, so that the next request goes to a bootstrap server (KIP-1102). A proxy
     /// asks for this when the addresses that it has handed out no longer lead to the right brokers.
     async fn rebootstrap(&self) {
-        self.known.with_now(|known| {
-            known.cluster.brokers.clear();
-            known.fetched.clear();
-        });
+        self.known
+            .with(|known| {
+                known.cluster.brokers.clear();
+                known.fetched.clear();
+            })
+            .await;
         self.coordinators
-            .with_now(|coordinators| *coordinators = Coordinators::default());
+            .with(|coordinators| *coordinators = Coordinators::default())
+            .await;
         self.pool.keep(&[]).await;
     }
 

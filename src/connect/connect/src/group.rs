@@ -163,19 +163,22 @@ impl Group {
 
     async fn join(&mut self) -> Result<(), ClientError> {
         let worker = self.worker.clone();
-        worker.local.with_now(|local| local.is_rebalancing = true);
+        worker.local.with(|local| local.is_rebalancing = true).await;
 
         let connection = self.coordinator().await?;
         let version = worker.configs.with(|configs| configs.version);
 
         // A task that is still stopping counts as held, like those of the last assignment.
-        let held = worker.local.with_now(|local| {
-            let own = local
-                .membership
-                .iter()
-                .flat_map(|membership| &membership.own);
-            own.chain(local.running.keys()).cloned().collect()
-        });
+        let held = worker
+            .local
+            .with(|local| {
+                let own = local
+                    .membership
+                    .iter()
+                    .flat_map(|membership| &membership.own);
+                own.chain(local.running.keys()).cloned().collect()
+            })
+            .await;
 
         let metadata = to_json(&Member {
             worker_id: worker.id.clone(),

@@ -28,12 +28,15 @@ pub(crate) async fn run(worker: Arc<Inner>) {
             () = worker.runtime.sleep(LOG_INTERVAL) => {}
         }
 
-        let has_changed = worker.local.with_now(|local| {
-            local.reports.finish_recoveries(worker.runtime.clock.now());
-            let was_urgent = std::mem::take(&mut local.reports.is_urgent);
-            let had_changed = std::mem::take(&mut local.reports.has_changed);
-            was_urgent || had_changed
-        });
+        let has_changed = worker
+            .local
+            .with(|local| {
+                local.reports.finish_recoveries(worker.runtime.clock.now());
+                let was_urgent = std::mem::take(&mut local.reports.is_urgent);
+                let had_changed = std::mem::take(&mut local.reports.has_changed);
+                was_urgent || had_changed
+            })
+            .await;
 
         if has_changed || worker.runtime.clock.now().since(checked) >= CHECK_INTERVAL {
             checked = worker.runtime.clock.now();
@@ -41,7 +44,8 @@ pub(crate) async fn run(worker: Arc<Inner>) {
                 tracing::debug!("Connect cannot write its statuses: {error}");
                 worker
                     .local
-                    .with_now(|local| local.reports.has_changed = true);
+                    .with(|local| local.reports.has_changed = true)
+                    .await;
             }
         }
     }

@@ -194,7 +194,7 @@ impl Keeper {
             tracing::warn!(
                 "a mirror has taken the topics of Connect over, so its tasks have stopped"
             );
-            self.api.0.with_now(|worker| *worker = None);
+            self.api.0.with(|worker| *worker = None).await;
             inner = select! {
                 _ = &mut stopped => return,
                 loaded = self.until_loaded_again() => loaded,
@@ -245,7 +245,10 @@ impl Keeper {
                 Err(error) => return Err(StartError(error.to_string())),
             }
         };
-        self.api.0.with_now(|worker| *worker = Some(inner.clone()));
+        self.api
+            .0
+            .with(|worker| *worker = Some(inner.clone()))
+            .await;
         Ok(inner)
     }
 }

@@ -125,15 +125,17 @@ async fn run(client: Client, state: Shared<State>, changed: Arc<Signal>) {
         changed.until(is_used).await;
 
         let started = runtime.clock.now();
-        let previous = state.with_now(|state| state.latest.clone());
+        let previous = state.with(|state| state.latest.clone()).await;
         let sample = Sample::take(&client, &previous.unwrap_or_default()).await;
 
         let time = runtime.clock.wall();
         let values = sample.values();
-        state.with_now(|state| {
-            state.history.add(time, values);
-            state.latest = Some(Arc::new(sample));
-        });
+        state
+            .with(|state| {
+                state.history.add(time, values);
+                state.latest = Some(Arc::new(sample));
+            })
+            .await;
         changed.raise();
 
         let duration = runtime.clock.now().since(started);
@@ -142,11 +144,13 @@ async fn run(client: Client, state: Shared<State>, changed: Arc<Signal>) {
         runtime.sleep(pause).await;
 
         let now = runtime.clock.now();
-        state.with_now(|state| {
-            if state.last_use.is_some_and(|at| now.since(at) > IDLE_MAX) {
-                *state = State::default();
-            }
-        });
+        state
+            .with(|state| {
+                if state.last_use.is_some_and(|at| now.since(at) > IDLE_MAX) {
+                    *state = State::default();
+                }
+            })
+            .await;
     }
 }
 

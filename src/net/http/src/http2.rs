@@ -88,10 +88,12 @@ fn with_host_header(mut request: hyper::Request<Incoming>) -> hyper::Request<Inc
 async fn idle_too_long(runtime: &Runtime, requests: &Shared<Requests>, timeout: Duration) {
     loop {
         let now = runtime.clock.now();
-        let (open, last_end) = requests.with_now(|requests| {
-            let open: Vec<_> = requests.open.values().cloned().collect();
-            (open, requests.last_end)
-        });
+        let (open, last_end) = requests
+            .with(|requests| {
+                let open: Vec<_> = requests.open.values().cloned().collect();
+                (open, requests.last_end)
+            })
+            .await;
         let idle_since = open
             .iter()
             .map(|activity| activity.with_now(|activity| activity.idle_since.unwrap_or(now)))

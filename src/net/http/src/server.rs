@@ -262,7 +262,9 @@ impl Port {
             let port = port.clone();
             let activity = service_activity.clone();
             Box::pin(async move {
-                activity.with_now(|activity| *activity = Activity::default());
+                activity
+                    .with(|activity| *activity = Activity::default())
+                    .await;
                 let response = port.respond(request, peer, is_admitted).await;
                 Ok::<_, Infallible>(Outgoing::of(response, &port.runtime, &activity))
             })
@@ -301,7 +303,9 @@ impl Port {
     async fn idle_too_long(&self, activity: &Shared<Activity>) {
         loop {
             let now = self.runtime.clock.now();
-            let idle_since = activity.with_now(|activity| activity.idle_since.unwrap_or(now));
+            let idle_since = activity
+                .with(|activity| activity.idle_since.unwrap_or(now))
+                .await;
             let deadline = idle_since.after(self.config.timeout);
             if deadline <= now {
                 return;

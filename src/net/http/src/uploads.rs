@@ -86,7 +86,7 @@ impl Uploads {
                 return Err(too_late(self.timeout));
             }
             let is_stalled = bytes.len() - length_before < PROGRESS_BYTES_MIN;
-            if is_stalled && self.waiting.with_now(|waiting| *waiting > 0) {
+            if is_stalled && self.waiting.with(|waiting| *waiting > 0).await {
                 let message =
                     "The body arrived too slowly while others waited (milena.http.max.requests)";
                 return Err((StatusCode::REQUEST_TIMEOUT, message.to_owned()));

@@ -110,7 +110,7 @@ impl Loader {
             // Load when the time is up, or as soon as a login waits.
             let _ = self.runtime.timeout(pause, wanted).await;
 
-            let requested = self.state.with_now(|state| state.requested);
+            let requested = self.state.with(|state| state.requested).await;
             match load(&self.location).await {
                 Ok(keys) => {
                     failures = 0;
@@ -127,7 +127,7 @@ impl Loader {
                 }
             }
 
-            self.state.with_now(|state| state.served = requested);
+            self.state.with(|state| state.served = requested).await;
             self.changed.raise();
         }
     }
@@ -173,15 +173,17 @@ impl KeySource for Current {
             } = &*self.loader;
 
             let now = runtime.clock.now();
-            let (wanted, requested_at) = state.with_now(|state| match state.last_request {
-                // Logins share a recent request, so that made-up key ids cannot flood the provider.
-                Some(last) if now.since(last) < UNKNOWN_KEY_PAUSE => (state.requested, last),
-                _ => {
-                    state.requested += 1;
-                    state.last_request = Some(now);
-                    (state.requested, now)
-                }
-            });
+            let (wanted, requested_at) = state
+                .with(|state| match state.last_request {
+                    // Logins share a recent request, so that made-up key ids cannot flood the provider.
+                    Some(last) if now.since(last) < UNKNOWN_KEY_PAUSE => (state.requested, last),
+                    _ => {
+                        state.requested += 1;
+                        state.last_request = Some(now);
+                        (state.requested, now)
+                    }
+                })
+                .await;
             changed.raise();
 
             // After the wait, the token is checked with the keys that there are.

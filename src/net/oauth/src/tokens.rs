@@ -152,22 +152,24 @@ impl TokenEndpoint {
     async fn renew(&self) -> Result<String, ClientError> {
         let answer = self.request().await;
         let now = self.runtime.clock.now();
-        self.last.with_now(|last| {
-            let error = match answer {
-                Ok(issued) => return Ok(last.insert(issued).token.clone()),
-                Err(error) => error,
-            };
-            let Some(issued) = last.as_mut().filter(|issued| now < issued.expires) else {
-                return Err(error);
-            };
+        self.last
+            .with(|last| {
+                let error = match answer {
+                    Ok(issued) => return Ok(last.insert(issued).token.clone()),
+                    Err(error) => error,
+                };
+                let Some(issued) = last.as_mut().filter(|issued| now < issued.expires) else {
+                    return Err(error);
+                };
 
-            tracing::warn!(
-            %error,
-            "no new token was issued; the last one stays in use until it expires"
-                    );
-            issued.renew = now.after(RENEWAL_PAUSE).min(issued.expires);
-            Ok(issued.token.clone())
-        })
+                tracing::warn!(
+                %error,
+                "no new token was issued; the last one stays in use until it expires"
+                        );
+                issued.renew = now.after(RENEWAL_PAUSE).min(issued.expires);
+                Ok(issued.token.clone())
+            })
+            .await
     }
 }
 

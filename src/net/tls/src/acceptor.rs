@@ -122,7 +122,7 @@ impl TlsAcceptor {
     /// the reason is logged.
     pub async fn reconfigure(&self, settings: TlsSettings) {
         match MappingRules::parse(&settings.principal_mapping_rules) {
-            Ok(parsed) => self.rules.with_now(|rules| *rules = Arc::new(parsed)),
+            Ok(parsed) => self.rules.with(|rules| *rules = Arc::new(parsed)).await,
             Err(error) => return tracing::error!("the earlier TLS settings stay in use: {error}"),
         }
         self.stores.reconfigure(&self.runtime, settings).await;

@@ -206,7 +206,7 @@ impl Archive {
         let Some(number) = self.last_revision(key).await? else {
             return original;
         };
-        self.keeps_revisions.with_now(|keeps| *keeps = true);
+        self.keeps_revisions.with(|keeps| *keeps = true).await;
         self.read(&revision_key(key, number)).await
     }
 
@@ -256,14 +256,14 @@ impl Archive {
 
     /// Replaces the document of the object `key`, or else adds a revision of it.
     pub(crate) async fn rewrite(&self, key: &str, document: &impl Serialize) -> Result<()> {
-        if !self.keeps_revisions.with_now(|keeps| *keeps) {
+        if !self.keeps_revisions.with(|keeps| *keeps).await {
             match self.put(key, seal(key, document).into()).await {
                 Ok(()) => return self.check_stored(key).await,
                 // Keys that have expired cannot read either.
                 Err(Error::Refused(_)) => self.check_mounted().await?,
                 Err(error) => return Err(error),
             }
-            self.keeps_revisions.with_now(|keeps| *keeps = true);
+            self.keeps_revisions.with(|keeps| *keeps = true).await;
         }
 
         let number = self.last_revision(key).await?.map_or(0, |last| last + 1);
@@ -293,7 +293,7 @@ impl Archive {
     }
 
     pub(crate) async fn check_mounted(&self) -> Result<()> {
-        let landmark = self.landmark.with_now(|landmark| landmark.clone());
+        let landmark = self.landmark.with(|landmark| landmark.clone()).await;
         self.get(&landmark, Some(0..1)).await.map(drop)
     }
 

@@ -45,7 +45,7 @@ pub async fn run(
     let workload = describe(&load, options);
     (controls.progress)(&format!("topic {}: {workload}", load.topic));
 
-    let begin = load.measurements.with_now(|measured| measured.begin);
+    let begin = load.measurements.with(|measured| measured.begin).await;
     let now = runtime.now();
     let begin_time = Timestamp(now.wall.get() + begin.since(now.monotonic).as_millis() as i64);
 
@@ -57,7 +57,8 @@ pub async fn run(
 
     let now = load.now();
     load.measurements
-        .with_now(|measured| measured.end = measured.end.min(now));
+        .with(|measured| measured.end = measured.end.min(now))
+        .await;
     load.stop();
 
     if was_interrupted {
@@ -74,8 +75,8 @@ pub async fn run(
         topic: load.topic.to_string(),
         workload,
         begin_time,
-        measured: load.measurements.with_now(|measured| measured.clone()),
-        findings: load.ledger.with_now(|ledger| ledger.findings().clone()),
+        measured: load.measurements.with(|measured| measured.clone()).await,
+        findings: load.ledger.with(|ledger| ledger.findings().clone()).await,
         was_interrupted,
     })
 }
@@ -150,7 +151,7 @@ impl Drop for Tasks {
 
 /// Shows progress until the time is up, or the run has failed.
 async fn watch(load: &Load, tasks: &mut Tasks, duration: Duration, controls: Controls<'_>) {
-    let end = load.measurements.with_now(|measured| measured.end);
+    let end = load.measurements.with(|measured| measured.end).await;
     let interval = (duration / PROGRESS_LINES).max(PROGRESS_INTERVAL_MIN);
     let mut progress = Progress::new(load, interval);
 
@@ -188,10 +189,13 @@ async fn finish(load: &Load, tasks: &mut Tasks, controls: Controls<'_>) -> Resul
                 .ok();
         }
 
-        let (is_done, findings) = load.ledger.with_now(|ledger| {
-            let is_done = ends.as_ref().is_some_and(|ends| ledger.has_read_to(ends));
-            (is_done, ledger.findings().clone())
-        });
+        let (is_done, findings) = load
+            .ledger
+            .with(|ledger| {
+                let is_done = ends.as_ref().is_some_and(|ends| ledger.has_read_to(ends));
+                (is_done, ledger.findings().clone())
+            })
+            .await;
         load.check()?;
         if is_done {
             return Ok(());
@@ -203,7 +207,7 @@ async fn finish(load: &Load, tasks: &mut Tasks, controls: Controls<'_>) -> Resul
             last_news = now;
         }
         if now.since(last_news) > READ_BACK_PATIENCE {
-            load.ledger.with_now(|ledger| ledger.give_up());
+            load.ledger.with(|ledger| ledger.give_up()).await;
             return Ok(());
         }
 

@@ -148,12 +148,15 @@ impl Load {
         let text = error.to_string();
         if error.is_retriable() {
             self.measurements
-                .with_now(|measured| measured.last_error = Some(text));
+                .with(|measured| measured.last_error = Some(text))
+                .await;
             self.layout_is_stale.notify_one();
         } else {
-            self.failure.with_now(|failure| {
-                failure.get_or_insert(text);
-            });
+            self.failure
+                .with(|failure| {
+                    failure.get_or_insert(text);
+                })
+                .await;
             self.stop();
         }
 
@@ -169,7 +172,7 @@ impl Load {
             if let Ok(Ok(mut layout)) = self.runtime.timeout(METADATA_TIMEOUT, asked).await {
                 // Partitions that were added meanwhile are not part of the run.
                 layout.leaders.resize(self.partitions, NodeId::NONE);
-                self.layout.with_now(|known| *known = Arc::new(layout));
+                self.layout.with(|known| *known = Arc::new(layout)).await;
             }
 
             // A partition without a leader has no reader, so no error would ask again.

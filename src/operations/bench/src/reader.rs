@@ -199,7 +199,8 @@ impl Reader {
 
         let has_moved = load
             .ledger
-            .with_now(|ledger| ledger.expire(index, start.offset));
+            .with(|ledger| ledger.expire(index, start.offset))
+            .await;
 
         // Otherwise the log has lost its end. The ledger finds out which batches are gone.
         if !has_moved {

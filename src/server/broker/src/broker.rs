@@ -530,7 +530,7 @@ impl Broker {
         self.recorder.report_metrics(report);
         self.sickness.report_metrics(report);
         self.remote_reads.report_metrics(report);
-        if let Some(mirrors) = self.mirrors.with_now(|slot| slot.clone()) {
+        if let Some(mirrors) = self.mirrors.with(|slot| slot.clone()).await {
             mirrors.report_metrics(&self.snapshot_now(), report);
         }
         if let Some(tier) = &self.tier {

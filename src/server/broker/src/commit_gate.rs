@@ -35,7 +35,9 @@ impl CommitGate {
         }
 
         let now = self.runtime.clock.now();
-        self.holds.with_now(|holds| holds.pass(has_timed_out, now));
+        self.holds
+            .with(|holds| holds.pass(has_timed_out, now))
+            .await;
         Passed(self.holds.clone())
     }
 

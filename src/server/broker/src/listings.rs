@@ -76,10 +76,13 @@ impl Listings {
     }
 
     async fn turn(&self, listing: Listing) -> OwnedSemaphorePermit {
-        let turns = self.turns.with_now(|turns| {
-            let new = || Arc::new(Semaphore::new(self.at_once));
-            turns.entry(listing).or_insert_with(new).clone()
-        });
+        let turns = self
+            .turns
+            .with(|turns| {
+                let new = || Arc::new(Semaphore::new(self.at_once));
+                turns.entry(listing).or_insert_with(new).clone()
+            })
+            .await;
         let turn = turns.acquire_owned().await.expect("it is never closed");
 
         // Requests that have arrived during the previous turn go first.

@@ -170,10 +170,13 @@ impl MetadataView {
     ) {
         let is_met = || self.snapshot.with_now(|snapshot| condition(snapshot));
         while !is_met() {
-            let change = self.watched.with_now(|watched| {
-                let entry = watched.entry(id);
-                entry.or_insert_with(|| Arc::new(Semaphore::new(0))).clone()
-            });
+            let change = self
+                .watched
+                .with(|watched| {
+                    let entry = watched.entry(id);
+                    entry.or_insert_with(|| Arc::new(Semaphore::new(0))).clone()
+                })
+                .await;
 
             // A snapshot may have been published just before the entry was made.
             if !is_met() {

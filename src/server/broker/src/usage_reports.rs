@@ -59,10 +59,13 @@ impl UsageReports {
         let reports = self.clone();
         self.runtime.spawn(Lane::Data, "disk usage", async move {
             let usage = reports.measure().await;
-            reports.state.with_now(|state| {
-                state.is_measuring = false;
-                state.ready = usage;
-            });
+            reports
+                .state
+                .with(|state| {
+                    state.is_measuring = false;
+                    state.ready = usage;
+                })
+                .await;
         });
     }
 

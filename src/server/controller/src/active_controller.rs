@@ -233,7 +233,8 @@ impl ActiveController {
         for event in round.events.into_iter().chain(cancellations) {
             tracing::info!("{}: {}", event.subject, event.text);
             self.history
-                .with_now(|history| history.record(now.wall, event));
+                .with(|history| history.record(now.wall, event))
+                .await;
         }
 
         match self.append_all(log, records).await {

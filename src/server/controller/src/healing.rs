@@ -105,11 +105,11 @@ impl Rounds {
             let Some(status) = self.round().await else {
                 // An active controller gives no view during a metadata transaction.
                 if self.controller.metrics.active.get() == 0 {
-                    self.status.with_now(|latest| *latest = None);
+                    self.status.with(|latest| *latest = None).await;
                 }
                 continue;
             };
-            self.status.with_now(|latest| *latest = Some(status));
+            self.status.with(|latest| *latest = Some(status)).await;
 
             let rest = self.runtime.clock.now().since(began) * REST_FACTOR;
             self.runtime.sleep(rest.clamp(REST_MIN, REST_MAX)).await;

@@ -85,7 +85,11 @@ impl ControllerService {
         self.controller.metrics.report(report);
         self.healing.report_metrics(report);
 
-        let bytes = self.controller.history.with_now(|history| history.bytes());
+        let bytes = self
+            .controller
+            .history
+            .with(|history| history.bytes())
+            .await;
         report.add_limit("controller.history.cache.bytes", bytes, History::BYTES_MAX);
 
         let counting = self.controller.read(ClusterCounts::of);

@@ -57,7 +57,7 @@ impl Fetcher {
 
     async fn work(self, run: Arc<Run>, source: Client, address: HostPort) {
         if let Err(error) = self.fetch_from(&run, &source, &address).await {
-            for link in self.0.with_now(Option::take).unwrap_or_default() {
+            for link in self.0.with(Option::take).await.unwrap_or_default() {
                 link.fail(error.clone());
             }
         }
@@ -158,7 +158,7 @@ async fn fetch(
         wait_max
     };
     let rate = run.mirror.options.throttle.map_or(u64::MAX, u64::from);
-    let size = run.fetch_size.with_now(|size| *size);
+    let size = run.fetch_size.with(|size| *size).await;
     let max_bytes = i32::try_from(rate).unwrap_or(i32::MAX).min(size.get());
 
     let asked_at = run.runtime.now();
@@ -171,12 +171,12 @@ async fn fetch(
                     .iter()
                     .for_each(|link| run.status.set_error(&link.leader, &error));
             }
-            run.fetch_size.with_now(FetchSize::shrink);
+            run.fetch_size.with(FetchSize::shrink).await;
             run.runtime.sleep(pause.min(QUOTA_WAIT_MAX)).await;
             return Ok(0);
         }
         Err(error) => {
-            run.fetch_size.with_now(FetchSize::shrink);
+            run.fetch_size.with(FetchSize::shrink).await;
             return Err(unavailable(error));
         }
     };
@@ -188,7 +188,7 @@ async fn fetch(
         .map(|answer| answer.records.len())
         .sum();
     let time = run.runtime.clock.now().since(asked_at.monotonic);
-    run.fetch_size.with_now(|size| size.answered(bytes, time));
+    run.fetch_size.with(|size| size.answered(bytes, time)).await;
 
     let mut appends = Vec::new();
     for ((link, position), answer) in asked.into_iter().zip(answers) {
@@ -207,9 +207,12 @@ async fn throttle(run: &Run, bytes: usize) {
     };
     let cost = Duration::from_secs_f64(bytes as f64 / rate.get() as f64);
     let now = run.runtime.clock.now();
-    let paid_at = run.next_fetch.with_now(|next| {
-        *next = now.max(*next).after(cost);
-        *next
-    });
+    let paid_at = run
+        .next_fetch
+        .with(|next| {
+            *next = now.max(*next).after(cost);
+            *next
+        })
+        .await;
     run.runtime.sleep_until(paid_at).await;
 }

@@ -162,7 +162,7 @@ impl Link {
         if follower == self.follower() {
             return Err(unavailable("the leader is not ready"));
         }
-        self.state.with_now(|state| state.follower = follower);
+        self.state.with(|state| state.follower = follower).await;
         Ok(())
     }
 
@@ -187,7 +187,7 @@ impl Link {
         if append != Append::default() {
             Box::pin(self.append(position, append)).await?;
         }
-        self.state.with_now(|state| state.follower = follower);
+        self.state.with(|state| state.follower = follower).await;
         if follower != Follower::Following {
             return Ok(());
         }
@@ -246,16 +246,18 @@ impl Link {
 
         let end = self.leader.position()?.end;
         let now = self.run.runtime.clock.now();
-        self.state.with_now(|state| {
-            state.served_at = now;
-            state.window_bytes += batches.iter().map(|batch| batch.bytes.len()).sum::<usize>();
+        self.state
+            .with(|state| {
+                state.served_at = now;
+                state.window_bytes += batches.iter().map(|batch| batch.bytes.len()).sum::<usize>();
 
-            // A reset of the producers waits until everything before it is committed.
-            if end < last.header.next_offset() {
-                state.window_start = end;
-                state.window_bytes = WINDOW_BYTES;
-            }
-        });
+                // A reset of the producers waits until everything before it is committed.
+                if end < last.header.next_offset() {
+                    state.window_start = end;
+                    state.window_bytes = WINDOW_BYTES;
+                }
+            })
+            .await;
         Ok(())
     }
 

@@ -44,7 +44,7 @@ impl Copier {
     pub fn run(&self, target: Client) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             let mut runs = BTreeMap::new();
-            while !self.is_stopped.with_now(|flag| *flag) {
+            while !self.is_stopped.with(|flag| *flag).await {
                 self.review(&mut runs, &target);
                 self.runtime.sleep(POLL_INTERVAL).await;
             }

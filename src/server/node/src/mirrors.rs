@@ -95,7 +95,7 @@ impl Mirrors {
         let service = for_own_services(Arc::new(BrokerService(self.broker.clone())));
         let listener = serve(runtime, config, name, service, sasl).await?;
         let address = listener.local_addr();
-        self.listener.with_now(|slot| *slot = Some(listener));
+        self.listener.with(|slot| *slot = Some(listener)).await;
 
         let security = Security::from(self.inter_broker.clone()).with_own_node(OwnNode {
             service: MIRROR.to_owned(),

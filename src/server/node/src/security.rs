@@ -174,7 +174,7 @@ impl NodeSecurity {
         self.stores.set_acceptor(name, acceptor);
 
         if listener.sasl.is_empty() {
-            self.sasl.with_now(|all| all.remove(name));
+            self.sasl.with(|all| all.remove(name)).await;
         } else {
             let server = self.sasl_server(runtime, config, name).await?;
             self.set_sasl(name, &listener.sasl, server);
@@ -266,7 +266,8 @@ impl NodeSecurity {
 
         if let Some(login) = self.changed_login(runtime, old, new).await? {
             self.changed_login
-                .with_now(|current| *current = Some(login));
+                .with(|current| *current = Some(login))
+                .await;
         }
         Ok(())
     }

@@ -107,12 +107,14 @@ impl Log {
     /// Forgets all that was read.
     pub async fn start_over(&self) {
         let mut next = self.next.lock().await;
-        *next = Offset::ZERO;
         self.catalogue
-            .with_now(|catalogue| *catalogue = Arc::default());
-        self.outcomes.with_now(BTreeMap::clear);
+            .with(|catalogue| *catalogue = Arc::default())
+            .await;
+        *next = Offset::ZERO;
+        self.outcomes.with(BTreeMap::clear).await;
         self.authors
-            .with_now(|authors| *authors = Authors::default());
+            .with(|authors| *authors = Authors::default())
+            .await;
     }
 
     /// The catalogue as far as the log has been read.
@@ -124,7 +126,8 @@ impl Log {
     pub async fn catch_up(&self) -> Result<Arc<Catalogue>> {
         let end = self.topic.offset(PARTITION, OffsetSpec::Latest).await?;
         self.authors
-            .with_now(|authors| _ = authors.first_end.get_or_insert(end.get()));
+            .with(|authors| _ = authors.first_end.get_or_insert(end.get()))
+            .await;
 
         let mut next = self.next.lock().await;
         if *next < end {
@@ -141,9 +144,10 @@ impl Log {
             }
 
             milena_probe::always!(offset > *next, "no entry is applied twice");
-            *next = offset;
             self.catalogue
-                .with_now(|current| *current = Arc::new(catalogue));
+                .with(|current| *current = Arc::new(catalogue))
+                .await;
+            *next = offset;
             self.changed.raise();
         }
 
@@ -200,17 +204,20 @@ impl Log {
         let delivery = producer.send(record.partition(PARTITION)).await?;
         let offset = delivery.await?.offset.map_or(-1, Offset::get);
 
-        self.authors.with_now(|authors| {
-            authors.appended_here.insert(offset);
-            if authors.appended_here.len() > OUTCOMES_MAX {
-                authors.appended_here.pop_first();
-            }
-        });
+        self.authors
+            .with(|authors| {
+                authors.appended_here.insert(offset);
+                if authors.appended_here.len() > OUTCOMES_MAX {
+                    authors.appended_here.pop_first();
+                }
+            })
+            .await;
         self.catch_up().await?;
 
         let outcome = self
             .outcomes
-            .with_now(|outcomes| outcomes.get(&offset).cloned());
+            .with(|outcomes| outcomes.get(&offset).cloned())
+            .await;
         match outcome {
             Some((_, outcome)) => Ok((offset, outcome?)),
             None => Err(Error::Unavailable(

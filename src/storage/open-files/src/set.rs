@@ -190,13 +190,15 @@ impl FileSet {
         }
 
         let mut closed = Vec::new();
-        self.table.with_now(|table| {
-            for entry in &batch {
-                closed.extend(table.close(entry));
-                entry.end_closing();
-            }
-            table.batches_ended += 1;
-        });
+        self.table
+            .with(|table| {
+                for entry in &batch {
+                    closed.extend(table.close(entry));
+                    entry.end_closing();
+                }
+                table.batches_ended += 1;
+            })
+            .await;
         self.counters.evictions.inc_by(closed.len() as u64);
         drop(closed);
         self.changed.raise();
@@ -219,11 +221,11 @@ impl FileSet {
 
     /// Waits for the batch that runs now, if any. Returns the error if a batch has ever failed.
     pub(crate) async fn after_batch(&self) -> Option<String> {
-        let begun = self.table.with_now(|table| table.batches_begun);
+        let begun = self.table.with(|table| table.batches_begun).await;
         self.changed
             .until(|| self.table.with_now(|table| table.batches_ended >= begun))
             .await;
-        self.table.with_now(|table| table.failure.clone())
+        self.table.with(|table| table.failure.clone()).await
     }
 
     /// Keeps an open file open, because it is about to lose its name.

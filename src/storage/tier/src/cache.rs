@@ -184,7 +184,9 @@ impl<K: Ord + Clone + Send + Sync + 'static, V: Cached> Cache<K, V> {
         self.runtime.spawn(Lane::Data, "tier-download", async move {
             let result = download.await;
             let now = clock.now();
-            entries.with_now(|entries| entries.download_ended(&key, &result, now));
+            entries
+                .with(|entries| entries.download_ended(&key, &result, now))
+                .await;
 
             outcome.result.get_or_init(|| result.map(Arc::new));
             outcome.ended.raise();

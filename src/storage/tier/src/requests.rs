@@ -150,12 +150,15 @@ impl BlockRequests {
             self.runtime.sleep(IDLE_MAX / 2).await;
 
             let now = self.runtime.clock.now();
-            let has_waiting = self.responses.with_now(|responses| {
-                let waiting = &mut responses.waiting;
-                waiting.retain(|_, response| now.since(response.since) < IDLE_MAX);
-                responses.is_watched = !waiting.is_empty();
-                responses.is_watched
-            });
+            let has_waiting = self
+                .responses
+                .with(|responses| {
+                    let waiting = &mut responses.waiting;
+                    waiting.retain(|_, response| now.since(response.since) < IDLE_MAX);
+                    responses.is_watched = !waiting.is_empty();
+                    responses.is_watched
+                })
+                .await;
             if !has_waiting {
                 return;
             }

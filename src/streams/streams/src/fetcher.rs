@@ -242,15 +242,17 @@ impl Inner {
 
     async fn run(self: Arc<Inner>) {
         let runtime = self.client.runtime();
-        while !self.slots.with_now(|slots| slots.is_closed) {
+        while !self.slots.with(|slots| slots.is_closed).await {
             let mut ids = Vec::new();
             let mut partitions = Vec::new();
-            self.slots.with_now(|slots| {
-                for (id, slot) in &slots.by_id {
-                    ids.push(*id);
-                    partitions.push(slot.partition.clone());
-                }
-            });
+            self.slots
+                .with(|slots| {
+                    for (id, slot) in &slots.by_id {
+                        ids.push(*id);
+                        partitions.push(slot.partition.clone());
+                    }
+                })
+                .await;
 
             let (leaders, is_stale) = self.client.leaders(&partitions).await;
             let mut by_leader: BTreeMap<NodeId, Vec<u64>> = BTreeMap::new();
@@ -261,14 +263,17 @@ impl Inner {
             }
 
             for (node, led) in by_leader {
-                let planned = self.slots.with_now(|slots| {
-                    if slots.busy.contains(&node) {
-                        return None;
-                    }
-                    let fetch = slots.plan(led, self.budget, runtime.clock.now())?;
-                    slots.busy.insert(node);
-                    Some(fetch)
-                });
+                let planned = self
+                    .slots
+                    .with(|slots| {
+                        if slots.busy.contains(&node) {
+                            return None;
+                        }
+                        let fetch = slots.plan(led, self.budget, runtime.clock.now())?;
+                        slots.busy.insert(node);
+                        Some(fetch)
+                    })
+                    .await;
 
                 if let Some(fetch) = planned {
                     let request = self.clone().fetch(node, fetch);
@@ -281,7 +286,7 @@ impl Inner {
                 slots.is_refreshing = true;
                 was_idle
             };
-            if is_stale && self.slots.with_now(begin_refresh) {
+            if is_stale && self.slots.with(begin_refresh).await {
                 let refresh = self.clone().refresh(partitions);
                 runtime.spawn(Lane::Data, "streams-fetch-metadata", refresh);
             }
@@ -312,17 +317,19 @@ impl Inner {
             let is_short = is_out_of_range && !self.was_deleted(partition, *offset).await;
 
             let now = self.client.runtime().clock.now();
-            self.slots.with_now(|slots| {
-                let Some(slot) = slots.by_id.get_mut(id) else {
-                    return;
-                };
-                if is_short && slot.on_short_log(now) {
-                    // Without a result, the fetch is repeated.
-                    result = None;
-                }
-                has_failed |= !slot.accept_result(result, now);
-                has_records |= slot.ready.is_some();
-            });
+            self.slots
+                .with(|slots| {
+                    let Some(slot) = slots.by_id.get_mut(id) else {
+                        return;
+                    };
+                    if is_short && slot.on_short_log(now) {
+                        // Without a result, the fetch is repeated.
+                        result = None;
+                    }
+                    has_failed |= !slot.accept_result(result, now);
+                    has_records |= slot.ready.is_some();
+                })
+                .await;
         }
 
         if has_failed && !has_records {

@@ -118,13 +118,15 @@ impl Instance {
         let cluster = self.client.describe_topics(topics).await?;
 
         let mut has_changed = false;
-        self.partitions.with_now(|known| {
-            for (topic, info) in &cluster.topics {
-                let count = info.partitions.len() as i32;
-                let previous = known.insert(topic.clone(), count);
-                has_changed |= previous.is_some_and(|previous| previous != count);
-            }
-        });
+        self.partitions
+            .with(|known| {
+                for (topic, info) in &cluster.topics {
+                    let count = info.partitions.len() as i32;
+                    let previous = known.insert(topic.clone(), count);
+                    has_changed |= previous.is_some_and(|previous| previous != count);
+                }
+            })
+            .await;
         if has_changed {
             self.control.update(|flags| flags.topics_version += 1);
         }
@@ -144,7 +146,8 @@ impl Instance {
             self.runtime.sleep(METADATA_MAX_AGE).await;
             let topics = self
                 .partitions
-                .with_now(|known| Vec::from_iter(known.keys().cloned()));
+                .with(|known| Vec::from_iter(known.keys().cloned()))
+                .await;
             if let Err(error) = self.describe(&topics).await {
                 tracing::warn!("{error}");
             }
@@ -155,7 +158,7 @@ impl Instance {
     pub(crate) async fn purge(self: Arc<Instance>) {
         loop {
             self.runtime.sleep(self.config.purge_interval).await;
-            for (partition, offset) in self.purgeable.with_now(take) {
+            for (partition, offset) in self.purgeable.with(take).await {
                 let below = [(partition, offset)].into();
                 if let Err(error) = self.client.delete_records(&below).await {
                     tracing::warn!(

@@ -83,7 +83,7 @@ impl Instance {
                 let is_sink = subtopologies
                     .iter()
                     .any(|subtopology| subtopology.sinks.contains(topic));
-                let mut assumed = self.limits.with_now(|known| known.assumed);
+                let mut assumed = self.limits.with(|known| known.assumed).await;
                 assumed.is_compacted &= is_sink;
                 assumed
             }
@@ -92,11 +92,13 @@ impl Instance {
         limits.max_request_bytes = self.config.max_request_bytes;
         limits.compression = self.config.compression;
 
-        self.limits.with_now(|known| {
-            if known.by_topic.get(topic) != Some(&limits) {
-                Arc::make_mut(&mut known.by_topic).insert(topic.clone(), limits);
-            }
-        });
+        self.limits
+            .with(|known| {
+                if known.by_topic.get(topic) != Some(&limits) {
+                    Arc::make_mut(&mut known.by_topic).insert(topic.clone(), limits);
+                }
+            })
+            .await;
         Ok(())
     }
 
@@ -115,7 +117,8 @@ impl Instance {
             self.runtime.sleep(RELOAD_INTERVAL_AFTER_SKIP).await;
             let has_skipped = self
                 .reports
-                .with_now(|reports| reports.totals().records.serialization_errors > 0);
+                .with(|reports| reports.totals().records.serialization_errors > 0)
+                .await;
             if has_skipped || self.runtime.clock.now().since(loaded_at) >= RELOAD_INTERVAL {
                 self.reload_limits().await;
                 loaded_at = self.runtime.clock.now();
@@ -145,7 +148,7 @@ impl Instance {
 
         // Assume that topics with unreadable settings have the limit that the error points to.
         let default = TopicLimits::of_default_topic();
-        let mut assumed = self.limits.with_now(|known| known.assumed);
+        let mut assumed = self.limits.with(|known| known.assumed).await;
         match code {
             ErrorCode::InvalidTimestamp => {
                 assumed.timestamp_after_max_ms = default.timestamp_after_max_ms
@@ -156,7 +159,7 @@ impl Instance {
             }
             _ => return false,
         }
-        self.limits.with_now(|known| known.assumed = assumed);
+        self.limits.with(|known| known.assumed = assumed).await;
 
         self.reload_limits().await;
         *self.limits() != *used

@@ -122,7 +122,7 @@ impl Membership {
     }
 
     pub(crate) async fn leave(self) {
-        self.state.with_now(|state| state.is_leaving = true);
+        self.state.with(|state| state.is_leaving = true).await;
         self.changed.notify_one();
         self.task.join().await;
     }
@@ -146,7 +146,7 @@ struct Heartbeats {
 impl Heartbeats {
     async fn run(mut self) {
         let runtime = self.instance.runtime.clone();
-        while !self.state.with_now(|state| state.is_leaving) {
+        while !self.state.with(|state| state.is_leaving).await {
             let pause = self.send_heartbeat().await;
             // A change is reported before the pause is over.
             _ = runtime.timeout(pause, self.changed.notified()).await;
@@ -167,12 +167,15 @@ impl Heartbeats {
     async fn send_heartbeat(&mut self) -> Duration {
         let now = self.instance.runtime.clock.now();
         let limit = self.instance.config.max_poll_interval;
-        let (running, is_silent) = self.state.with_now(|state| {
-            let is_stuck = state
-                .busy_since
-                .is_some_and(|since| now.since(since) > limit);
-            (state.running.clone(), state.is_lost || is_stuck)
-        });
+        let (running, is_silent) = self
+            .state
+            .with(|state| {
+                let is_stuck = state
+                    .busy_since
+                    .is_some_and(|since| now.since(since) > limit);
+                (state.running.clone(), state.is_lost || is_stuck)
+            })
+            .await;
         if is_silent {
             return EAGER_INTERVAL;
         }

@@ -251,7 +251,8 @@ pub(crate) async fn follow_global(instance: Arc<Instance>, spec: StoreSpec) {
             claim.set_role(Role::Global);
             instance
                 .reports
-                .with_now(|reports| reports.loaded_globals += 1);
+                .with(|reports| reports.loaded_globals += 1)
+                .await;
             instance.control.changed.raise();
         }
 
@@ -513,7 +514,8 @@ impl<'a> Follower<'a> {
                 .apply(entries.into_iter(), writes.expired, Some(end));
             self.instance
                 .reports
-                .with_now(|reports| reports.restored += count);
+                .with(|reports| reports.restored += count)
+                .await;
             self.instance.state.until_room().await;
         }
 

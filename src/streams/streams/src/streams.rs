@@ -263,6 +263,6 @@ async fn run(
 
     drop(jobs);
     instance.state.close().await;
-    has_ended.with_now(|has_ended| *has_ended = true);
+    has_ended.with(|has_ended| *has_ended = true).await;
     instance.control.changed.raise();
 }

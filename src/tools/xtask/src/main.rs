@@ -15,6 +15,7 @@ mod sweeps;
 mod test;
 mod test_targets;
 mod tidy;
+mod yields;
 
 use std::path::Path;
 use std::process::ExitCode;

@@ -4,7 +4,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::{docs, layers, module_loops, request_fields, shared_build, test_targets};
+use crate::{docs, layers, module_loops, request_fields, shared_build, test_targets, yields};
 
 /// The files that may use plain locks, atomics or thread-locals, because they implement the
 /// replacement for them, or because the order of their accesses changes no answer.
@@ -94,6 +94,10 @@ fn check_file(name: &str, text: &str, found: &mut Vec<String>) {
     let is_test = name.contains("/tests/") || name.contains("/benches/");
     let is_environment = ENVIRONMENTS.iter().any(|folder| name.starts_with(folder));
     let is_simulated = !is_test && !is_environment;
+
+    if is_simulated && !name.ends_with("tests.rs") && !name.starts_with("src/base/runtime/") {
+        found.extend(yields::problems(name, text));
+    }
 
     for (number, line) in text.lines().enumerate() {
         let number = number + 1;

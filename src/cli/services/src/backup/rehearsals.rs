@@ -75,7 +75,7 @@ pub(super) async fn keep_schedule(
         let known = backups::find(live, archive.url()).await.ok().flatten();
         passed_ms = passed_ms.max(known.as_ref().and_then(|known| known.rehearsed_ms()));
 
-        let is_writer = has_written.with_now(std::mem::take);
+        let is_writer = has_written.with(std::mem::take).await;
         let age = passed_ms
             .map(|time_ms| Duration::from_millis(runtime.clock.wall().get().abs_diff(time_ms)));
         if let Some(interval) = schedule

@@ -293,7 +293,8 @@ impl Inner {
     ) -> Result<PartitionIndex, ProduceError> {
         if let Some(partition) = partition {
             self.status
-                .with_now(|status| status.has_named_partitions = true);
+                .with(|status| status.has_named_partitions = true)
+                .await;
             return Ok(partition);
         }
 

@@ -161,7 +161,10 @@ fn topic_ids(
 /// Requests the metadata of `topics`, at most once per retry backoff.
 async fn refresh(inner: Arc<Inner>, topics: BTreeSet<TopicName>) {
     let topics: Vec<TopicName> = topics.into_iter().collect();
-    let has_named_partitions = inner.status.with_now(|status| status.has_named_partitions);
+    let has_named_partitions = inner
+        .status
+        .with(|status| status.has_named_partitions)
+        .await;
     let create = has_named_partitions && inner.client.config.allow_auto_create_topics;
 
     match inner.client.ask_metadata(Some(&topics), create).await {
@@ -209,7 +212,8 @@ async fn refuse_missing_partitions(
 ) {
     let waiting: Vec<TopicPartition> = inner
         .core
-        .with_now(|core| core.waiting().cloned().collect());
+        .with(|core| core.waiting().cloned().collect())
+        .await;
 
     let mut missing = Vec::new();
     for partition in waiting {
@@ -227,7 +231,8 @@ async fn refuse_missing_partitions(
     let now = inner.client.runtime.clock.now();
     let overdue = inner
         .status
-        .with_now(|status| status.missing.observe(missing, now));
+        .with(|status| status.missing.observe(missing, now))
+        .await;
     for partition in overdue {
         let topic = &partition.topic;
         let message = match inner.client.partitions(topic).await.len() {

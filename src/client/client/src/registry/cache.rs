@@ -22,18 +22,21 @@ impl<T: Clone + Send> Cache<T> {
         id: SchemaId,
         load: impl Future<Output = Result<T, RegistryError>>,
     ) -> Result<T, RegistryError> {
-        if let Some(known) = self.0.with_now(|entries| entries.get(&id).cloned()) {
+        if let Some(known) = self.0.with(|entries| entries.get(&id).cloned()).await {
             return Ok(known);
         }
 
         let loaded = load.await?;
-        self.0.with_now(|entries| {
-            if entries.len() >= ENTRIES_MAX {
-                // The lowest id is the oldest schema.
-                entries.pop_first();
-            }
-            entries.insert(id, loaded.clone());
-        });
+        let cached = loaded.clone();
+        self.0
+            .with(|entries| {
+                if entries.len() >= ENTRIES_MAX {
+                    // The lowest id is the oldest schema.
+                    entries.pop_first();
+                }
+                entries.insert(id, cached);
+            })
+            .await;
 
         Ok(loaded)
     }

@@ -83,7 +83,7 @@ async fn stay(inner: &Inner) {
         // milliseconds after the heartbeat that caused that. A whole interval would be seconds.
         let interval = u64::try_from(reply.heartbeat_interval_ms).unwrap_or(0);
         let mut interval = Duration::from_millis(interval).max(FIRST_INTERVAL);
-        if inner.state.with_now(|state| state.assignment.is_empty()) {
+        if inner.state.with(|state| state.assignment.is_empty()).await {
             interval = exponential_backoff(FIRST_INTERVAL, interval, unchanged);
         }
         runtime.sleep(interval).await;

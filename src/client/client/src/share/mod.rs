@@ -100,7 +100,8 @@ impl ShareConsumer {
         let inner = &self.inner;
         inner
             .state
-            .with_now(|state| state.ledger.last_failure = None);
+            .with(|state| state.ledger.last_failure = None)
+            .await;
         inner.start_closing();
 
         let is_closed = || inner.state.with_now(|state| state.is_closed);
@@ -108,7 +109,8 @@ impl ShareConsumer {
 
         let failure = inner
             .state
-            .with_now(|state| state.ledger.last_failure.take());
+            .with(|state| state.ledger.last_failure.take())
+            .await;
         failure.map_or(Ok(()), Err)
     }
 

@@ -25,7 +25,10 @@ async fn follow(inner: &Arc<Inner>) {
     loop {
         let is_stale = || inner.state.with_now(|state| state.are_routes_stale);
         inner.changed.until(is_stale).await;
-        inner.state.with_now(|state| state.are_routes_stale = false);
+        inner
+            .state
+            .with(|state| state.are_routes_stale = false)
+            .await;
 
         let resume = match refresh(inner).await {
             Ok(()) => {
@@ -34,7 +37,10 @@ async fn follow(inner: &Arc<Inner>) {
                 runtime.clock.now().after(inner.client.config.retry_backoff)
             }
             Err(error) => {
-                inner.state.with_now(|state| state.are_routes_stale = true);
+                inner
+                    .state
+                    .with(|state| state.are_routes_stale = true)
+                    .await;
                 failures.add(inner, error)
             }
         };
@@ -48,15 +54,18 @@ async fn refresh(inner: &Arc<Inner>) -> Result<(), ClientError> {
     let (_, errors) = client.ask_metadata(Some(&inner.topics), false).await?;
     let cluster = client.cluster().await;
 
-    let assignment = inner.state.with_now(|state| state.assignment.clone());
+    let assignment = inner.state.with(|state| state.assignment.clone()).await;
     let (routes, missing) = find(&cluster, &inner.topics, &assignment);
 
-    let new_sessions = inner.state.with_now(|state| {
-        let mut brokers: Vec<NodeId> = routes.keys().copied().collect();
-        brokers.retain(|broker| !state.is_closing && state.sessions.insert(*broker));
-        state.routes = routes;
-        brokers
-    });
+    let new_sessions = inner
+        .state
+        .with(|state| {
+            let mut brokers: Vec<NodeId> = routes.keys().copied().collect();
+            brokers.retain(|broker| !state.is_closing && state.sessions.insert(*broker));
+            state.routes = routes;
+            brokers
+        })
+        .await;
     for broker in new_sessions {
         inner.spawn("share-session", session::run(inner.clone(), broker));
     }

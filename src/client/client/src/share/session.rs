@@ -101,7 +101,10 @@ pub(super) async fn run(inner: Arc<Inner>, broker: NodeId) {
     }
 
     let inner = &session.inner;
-    inner.state.with_now(|state| state.sessions.remove(&broker));
+    inner
+        .state
+        .with(|state| state.sessions.remove(&broker))
+        .await;
     inner.changed.raise();
 }
 

@@ -84,7 +84,7 @@ impl Api {
             caller.audit(format_args!("administers connectors"));
         }
 
-        let worker = self.0.with_now(|worker| worker.clone());
+        let worker = self.0.with(|worker| worker.clone()).await;
         if method == "GET" && target.segments() == ["health"] {
             return Ok(health(worker.as_deref()));
         }
@@ -100,7 +100,7 @@ impl Api {
             return self.refusal(denial.status(), &denial.to_string());
         }
 
-        let worker = self.0.with_now(|worker| worker.clone());
+        let worker = self.0.with(|worker| worker.clone()).await;
         report_metrics(worker.as_deref(), &mut scrape.report);
         scrape.into_response()
     }

@@ -255,29 +255,31 @@ impl<S: State> Store<S> {
             Err(error) => return Err(error.into_error()),
         };
 
-        self.read.with_now(|Read { positions, state }| {
-            let position = positions.entry(partition).or_insert(Offset::ZERO);
-            for record in &records {
-                // An overlapping read has applied this record already.
-                if record.offset < *position {
-                    continue;
+        self.read
+            .with(|Read { positions, state }| {
+                let position = positions.entry(partition).or_insert(Offset::ZERO);
+                for record in &records {
+                    // An overlapping read has applied this record already.
+                    if record.offset < *position {
+                        continue;
+                    }
+
+                    let key = record.key.as_deref().map(str::from_utf8);
+                    let value = record.value.as_deref().map(serde_json::from_slice);
+                    match (key, value.transpose()) {
+                        (Some(Ok(key)), _) if key == S::BARRIER => {}
+                        (Some(Ok(key)), Ok(value)) => state.apply(record.offset.get(), key, value),
+                        _ => tracing::warn!(
+                            "record {} of {}-{partition} is not Connect's",
+                            record.offset,
+                            self.name()
+                        ),
+                    }
                 }
 
-                let key = record.key.as_deref().map(str::from_utf8);
-                let value = record.value.as_deref().map(serde_json::from_slice);
-                match (key, value.transpose()) {
-                    (Some(Ok(key)), _) if key == S::BARRIER => {}
-                    (Some(Ok(key)), Ok(value)) => state.apply(record.offset.get(), key, value),
-                    _ => tracing::warn!(
-                        "record {} of {}-{partition} is not Connect's",
-                        record.offset,
-                        self.name()
-                    ),
-                }
-            }
-
-            *position = next.max(*position);
-        });
+                *position = next.max(*position);
+            })
+            .await;
         Ok(())
     }
 }

@@ -241,7 +241,8 @@ impl Writer<'_> {
             task.counters.written.inc_by(record_count);
             task.progressed();
             self.committed
-                .with_now(|unreported| *unreported = latest(unreported.drain(..).chain(offsets)));
+                .with(|unreported| *unreported = latest(unreported.drain(..).chain(offsets)))
+                .await;
             earliest_commit = runtime.clock.now().after(COMMIT_SPACING);
         }
 

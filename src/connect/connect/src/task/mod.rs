@@ -129,7 +129,7 @@ impl Task {
             };
 
             let was_stable = self.runtime().clock.now().since(started) > STABLE;
-            let has_progressed = self.has_progressed.with_now(std::mem::take);
+            let has_progressed = self.has_progressed.with(std::mem::take).await;
             if has_progressed || was_stable {
                 failures = 0;
             }
@@ -175,14 +175,15 @@ impl Task {
         let worker = &self.worker;
         let resolved = worker.resolve(&self.connector.config).await;
         self.secrets
-            .with_now(|secrets| *secrets = resolved.secrets.clone());
+            .with(|secrets| *secrets = resolved.secrets.clone())
+            .await;
 
         let plugin = worker
             .plugins
             .of(&self.connector.config)
             .map_err(Error::Fatal)?;
         let found = Passwords::of(&self.connector.config, &all_keys(plugin));
-        self.passwords.with_now(|passwords| *passwords = found);
+        self.passwords.with(|passwords| *passwords = found).await;
 
         let problems = validate::problems(&worker.config, plugin, &resolved);
         if !problems.is_empty() {

@@ -36,7 +36,7 @@ impl Monitoring {
     pub async fn run(&self, task: &Task) {
         let has_monitor = || self.newest.with_now(|newest| newest.is_some());
         self.replaced.until(has_monitor).await;
-        let first = self.newest.with_now(Option::take);
+        let first = self.newest.with(|newest| newest.take()).await;
         let mut monitor = first.expect("nothing else takes the monitor");
 
         let mut has_warned = false;
@@ -50,14 +50,17 @@ impl Monitoring {
             has_warned = measured.is_err();
 
             // An old number would look like a current one, so a failure leaves none.
-            task.worker.local.with_now(|local| {
-                if let Some(running) = local.running.get_mut(&task.id) {
-                    running.measurements = measured.unwrap_or_default();
-                }
-            });
+            task.worker
+                .local
+                .with(|local| {
+                    if let Some(running) = local.running.get_mut(&task.id) {
+                        running.measurements = measured.unwrap_or_default();
+                    }
+                })
+                .await;
 
             task.runtime().sleep(INTERVAL).await;
-            if let Some(newer) = self.newest.with_now(Option::take) {
+            if let Some(newer) = self.newest.with(|newest| newest.take()).await {
                 monitor = newer;
             }
         }

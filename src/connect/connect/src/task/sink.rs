@@ -199,7 +199,8 @@ impl<'t> Running<'t> {
             let task = self.task;
             task.worker
                 .local
-                .with_now(|local| local.reports.cancel_recovery(&task.id));
+                .with(|local| local.reports.cancel_recovery(&task.id))
+                .await;
         }
 
         let first_uncommitted = *self

@@ -221,7 +221,7 @@ impl Reader<'_> {
     async fn run(mut self, queue: mpsc::Sender<Converted>) -> Result<()> {
         let queue_bytes = Arc::new(Semaphore::new(QUEUED_BYTES_MAX));
         loop {
-            let committed = self.committed.with_now(std::mem::take);
+            let committed = self.committed.with(std::mem::take).await;
             if !committed.is_empty() {
                 self.source.committed(&committed).await?;
             }

@@ -161,7 +161,7 @@ impl Observer {
                 Ok(answer) => return Some(answer),
                 // A broker may wait for a controller longer than we wait for the broker.
                 Err(error) if is_timeout(&error) => {
-                    self.lacks_controller.with_now(|lacks| *lacks = true);
+                    self.lacks_controller.with(|lacks| *lacks = true).await;
                 }
                 Err(error) => {
                     self.note_unknown(format!("{what}: {error}"));

@@ -129,20 +129,22 @@ impl Session {
                 Call::ready(Reply::Close { reason })
             }
             Step::Reply(reply) => {
-                self.state.with_now(|state| state.login = Some(login));
+                self.state.with(|state| state.login = Some(login)).await;
                 Call::ready(reply)
             }
             Step::Done(reply, renewed) => {
                 let lifetime = renewed.lifetime.unwrap_or(Duration::MAX);
                 let expires = runtime.clock.now().after(lifetime);
-                self.state.with_now(|state| {
-                    state.current = renewed;
-                    state.expires = expires;
-                });
+                self.state
+                    .with(|state| {
+                        state.current = renewed;
+                        state.expires = expires;
+                    })
+                    .await;
                 Call::ready(reply)
             }
             Step::Failed(reply, rejection) => {
-                self.state.with_now(|state| state.has_failed = true);
+                self.state.with(|state| state.has_failed = true).await;
                 audit.report(&self.info, &rejection).await;
                 let pause = runtime.sleep(security.failure_delay);
                 Call::barrier(Box::pin(async move {

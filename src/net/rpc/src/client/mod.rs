@@ -163,10 +163,13 @@ impl RpcClient {
                 client.versions = Arc::new(client.negotiate().await?);
 
                 let renewal = config.security.log_in(runtime, &client, host).await?;
-                client.state.with_now(|state| {
-                    state.is_established = true;
-                    state.renewal = renewal;
-                });
+                client
+                    .state
+                    .with(|state| {
+                        state.is_established = true;
+                        state.renewal = renewal;
+                    })
+                    .await;
                 Ok(client)
             });
 

@@ -108,7 +108,7 @@ pub fn rehearse<'a>(
         let mut notes = restore(scratch, archive, &plan, &progress).await?;
         let time = planning + clock.now().since(began);
         let rest = (all_bytes - bytes) as f64 / bytes.max(1) as f64;
-        let estimate = time + filling.with_now(|(_, time)| time.mul_f64(rest));
+        let estimate = time + filling.with(|(_, time)| time.mul_f64(rest)).await;
 
         let mut comparison = Comparison::new(scratch, live, &plan).await;
         Box::pin(comparison.read_topics(&expected)).await?;

@@ -47,7 +47,7 @@ impl<'a> Sender<'a> {
     }
 
     async fn send_once(&self, load: &Load) -> Result<()> {
-        let mut leaders = self.leaders.with_now(std::mem::take);
+        let mut leaders = self.leaders.with(std::mem::take).await;
         self.find_leaders(load, &mut leaders).await?;
 
         let mut by_leader = BTreeMap::<NodeId, Vec<_>>::new();
@@ -65,7 +65,7 @@ impl<'a> Sender<'a> {
         for sent in join_all(calls).await {
             sent?;
         }
-        self.leaders.with_now(|known| *known = leaders);
+        self.leaders.with(|known| *known = leaders).await;
         Ok(())
     }
 

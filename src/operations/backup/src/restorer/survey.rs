@@ -82,10 +82,12 @@ impl Survey {
             let mut needed_bytes = 0;
             for (extent, bytes) in pack.extents {
                 let batches = packs::batches(&pack.key, bytes.unwrap_or_default())?;
-                let is_needed = logs.with_now(|logs| {
-                    logs.get_mut(&extent.log)
-                        .is_some_and(|log| log.add(&extent, &batches, depth))
-                });
+                let is_needed = logs
+                    .with(|logs| {
+                        logs.get_mut(&extent.log)
+                            .is_some_and(|log| log.add(&extent, &batches, depth))
+                    })
+                    .await;
                 if is_needed {
                     needed_bytes += u64::from(extent.bytes);
                 }
@@ -98,7 +100,7 @@ impl Survey {
                 .extend(pack.damage.map(|error| error.to_string()));
         }
 
-        survey.logs = logs.with_now(std::mem::take);
+        survey.logs = logs.with(std::mem::take).await;
         for log in survey
             .logs
             .values_mut()

@@ -114,7 +114,7 @@ impl<'a> Claim<'a> {
 
     /// Lets the next writer begin at once. If this fails, the claim expires.
     pub async fn withdraw(&self) {
-        if !self.is_written.with_now(std::mem::take) {
+        if !self.is_written.with(std::mem::take).await {
             return;
         }
         let withdrawal = async {
@@ -137,7 +137,7 @@ impl<'a> Claim<'a> {
     /// Returns the key of the claim, and until when it is valid.
     async fn write(&self) -> Result<(String, Instant)> {
         let valid_until = self.archive.runtime.clock.now().after(VALIDITY);
-        self.is_written.with_now(|is_written| *is_written = true);
+        self.is_written.with(|is_written| *is_written = true).await;
         if !self.has_notes() {
             let key = key_of(&self.id);
             match self.archive.put(&key, Bytes::from_static(b"\n")).await {
@@ -149,10 +149,13 @@ impl<'a> Claim<'a> {
     }
 
     async fn note(&self, kind: &str) -> Result<String> {
-        let number = self.notes.with_now(|notes| {
-            *notes += 1;
-            *notes
-        });
+        let number = self
+            .notes
+            .with(|notes| {
+                *notes += 1;
+                *notes
+            })
+            .await;
         let key = format!(
             "{CLAIMS}/{:09}/{}-{number}.{kind}",
             self.wall_ms() / DIRECTORY_MS,
@@ -162,7 +165,7 @@ impl<'a> Claim<'a> {
 
         // A store that refuses everything gives no reason for notes.
         if number == 1 && matches!(written, Err(Error::Refused(_))) {
-            self.notes.with_now(|notes| *notes = 0);
+            self.notes.with(|notes| *notes = 0).await;
         }
         written.map(|()| key)
     }

@@ -150,10 +150,12 @@ pub async fn check_voter(
         epoch: quorum.leader_epoch,
         timestamp: caught_up_at(quorum.leader_id),
     };
-    let start = since.with_now(|since| {
-        since.take_if(|since| since.epoch != now.epoch);
-        *since.get_or_insert(now)
-    });
+    let start = since
+        .with(|since| {
+            since.take_if(|since| since.epoch != now.epoch);
+            *since.get_or_insert(now)
+        })
+        .await;
 
     if caught_up_at(id.get()) > start.timestamp {
         Ok(())

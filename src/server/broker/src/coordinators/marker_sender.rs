@@ -102,7 +102,7 @@ impl MarkerSender {
                 });
             }
 
-            match self.queue.with_now(|queue| queue.next_due()) {
+            match self.queue.with(|queue| queue.next_due()).await {
                 None => self.changed.notified().await,
                 Some(due) => select! {
                     () = self.changed.notified() => {}
@@ -127,12 +127,15 @@ impl MarkerSender {
         };
 
         let now = self.runtime.clock.now();
-        let reports = self.queue.with_now(|queue| {
-            if let Some(route) = route {
-                queue.release(route);
-            }
-            queue.answered(answers, now)
-        });
+        let reports = self
+            .queue
+            .with(|queue| {
+                if let Some(route) = route {
+                    queue.release(route);
+                }
+                queue.answered(answers, now)
+            })
+            .await;
         report(reports);
         self.changed.notify_one();
     }

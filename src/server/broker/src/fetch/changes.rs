@@ -33,7 +33,7 @@ impl<K: Ord + Send> Changes<K> {
 
     /// Waits until the set is not empty.
     pub(crate) async fn until_any(&self) {
-        while self.keys.with_now(|keys| keys.is_empty()) {
+        while self.keys.with(|keys| keys.is_empty()).await {
             self.until_added().await;
         }
     }

@@ -301,7 +301,7 @@ impl LogDirectories {
     /// Waits until the node must stop, and returns the reason: a sentence that names the directory.
     pub async fn failed(&self) -> String {
         self.failed.until(|| self.has_failed()).await;
-        if let Some(reason) = self.end.with_now(|end| end.clone()) {
+        if let Some(reason) = self.end.with(|end| end.clone()).await {
             return reason;
         }
 

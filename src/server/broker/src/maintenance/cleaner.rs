@@ -144,7 +144,7 @@ impl Cleaner {
     /// none, or if no further cleaning may run.
     async fn start_dirtiest(&mut self) -> bool {
         self.configure();
-        let running = self.schedule.with_now(|schedule| schedule.running());
+        let running = self.schedule.with(|schedule| schedule.running()).await;
         if running >= self.cleanings_max() {
             return false;
         }
@@ -163,14 +163,15 @@ impl Cleaner {
         let now = self.runtime.clock.now();
         let Some(index) = self
             .schedule
-            .with_now(|schedule| schedule.next(measured, now))
+            .with(|schedule| schedule.next(measured, now))
+            .await
         else {
             return false;
         };
 
         let candidate = candidates.swap_remove(index);
         let id = candidate.partition.id;
-        self.schedule.with_now(|schedule| schedule.begin(id));
+        self.schedule.with(|schedule| schedule.begin(id)).await;
         sometimes!(
             "logs of one directory were cleaned side by side",
             running > 0
@@ -179,7 +180,7 @@ impl Cleaner {
         let cleaner = self.clone();
         self.runtime.spawn(Lane::Data, "log-cleaning", async move {
             cleaner.clean_or_postpone(&candidate).await;
-            cleaner.schedule.with_now(|schedule| schedule.end(id));
+            cleaner.schedule.with(|schedule| schedule.end(id)).await;
             cleaner.cleaning_ended.notify_one();
         });
         true
@@ -191,10 +192,12 @@ impl Cleaner {
 
         let has_failed = matches!(result, Err(CleanError::NoSpace | CleanError::Read(_)));
         let state = &candidate.partition.state;
-        state.with_now(|state| state.has_failed_cleaning = has_failed);
+        state
+            .with(|state| state.has_failed_cleaning = has_failed)
+            .await;
 
         match result {
-            Ok(()) => self.schedule.with_now(|schedule| schedule.cleaned(id)),
+            Ok(()) => self.schedule.with(|schedule| schedule.cleaned(id)).await,
             // a log can be deleted while it is cleaned, and then its files cannot be written
             Err(CleanError::Write(_)) if candidate.is_gone().await => {
                 sometimes!("a log was deleted while it was cleaned");
@@ -252,7 +255,8 @@ impl Cleaner {
     async fn candidates(&self) -> Vec<Candidate> {
         let snapshot = self.metadata.snapshot().await;
         self.schedule
-            .with_now(|schedule| schedule.retain(|id| snapshot.hosted.contains_key(id)));
+            .with(|schedule| schedule.retain(|id| snapshot.hosted.contains_key(id)))
+            .await;
         let now = self.runtime.clock.now();
 
         let mut candidates = Vec::new();
@@ -265,7 +269,8 @@ impl Cleaner {
             let is_able = may_be_written(&partition.directory())
                 && self
                     .schedule
-                    .with_now(|schedule| schedule.may_be_cleaned(id, now));
+                    .with(|schedule| schedule.may_be_cleaned(id, now))
+                    .await;
             if is_compacted(settings) && is_able {
                 let cleaned_to = partition
                     .directory()
@@ -386,10 +391,12 @@ impl Partition {
         let high_watermark = committed.high_watermark.offset();
         let stable = committed.last_stable_offset().offset();
         let dirt = log.dirty_section(cleaned_to, stable, &rules, self.runtime.clock.wall());
-        self.state.with_now(|state| {
-            state.dirty_ratio = dirt.ratio();
-            state.has_failed_cleaning &= dirt.is_due(&rules);
-        });
+        self.state
+            .with(|state| {
+                state.dirty_ratio = dirt.ratio();
+                state.has_failed_cleaning &= dirt.is_due(&rules);
+            })
+            .await;
 
         Some(Candidate {
             partition: self.clone(),

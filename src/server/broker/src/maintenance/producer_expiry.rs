@@ -28,7 +28,7 @@ pub(crate) fn start(
                 for partition in metadata.snapshot().await.online_in(directory.id()) {
                     partition.expire_producers().await;
                 }
-                traffic.with_now(TopicTraffic::retire_unused);
+                traffic.with(TopicTraffic::retire_unused).await;
             }
         });
     }

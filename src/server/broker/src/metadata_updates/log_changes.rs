@@ -332,9 +332,9 @@ impl MetadataUpdates {
         } in results
         {
             match opened {
-                Some(opened) if queue.with_now(|queue| queue.is_unwanted(id)) => {
+                Some(opened) if queue.with(|queue| queue.is_unwanted(id)).await => {
                     let deletion = self.begin_deletion(name, id, opened.hosted);
-                    queue.with_now(|queue| queue.delete_unwanted(deletion));
+                    queue.with(|queue| queue.delete_unwanted(deletion)).await;
                 }
                 Some(opened) => {
                     wanted.push((id, opened));

@@ -122,7 +122,8 @@ impl LogWorkers {
         let now = self.runtime.clock.now();
         let since = self
             .deferred_since
-            .with_now(|since| *since.get_or_insert(now));
+            .with(|since| *since.get_or_insert(now))
+            .await;
 
         let node = self.stray_logs.node_id;
         select! {
@@ -166,7 +167,7 @@ impl LogWorkers {
 
     async fn open(&self, kind: TaskKind, mut wanted: WantedLog) -> Opened {
         let dir = wanted.name.to_string();
-        let is_leftover = self.leftovers.with_now(|names| names.remove(&dir));
+        let is_leftover = self.leftovers.with(|names| names.remove(&dir)).await;
         match (kind, wanted.only_in.clone()) {
             (TaskKind::OpenDeferred, Some(directory)) => {
                 self.examine_deferred(&mut wanted, &directory).await;
@@ -183,7 +184,7 @@ impl LogWorkers {
         if kind == TaskKind::OpenDeferred
             && let Hosted::Online(partition) = &hosted
         {
-            let completeness = partition.state.with_now(|state| state.completeness);
+            let completeness = partition.state.with(|state| state.completeness).await;
             always!(
                 completeness != Completeness::LogLost,
                 "{dir}: a lost log is known before the broker is unfenced"

@@ -146,7 +146,7 @@ impl Partition {
                 state.replica.check_append(acks)
             })
             .await?;
-        self.state.with_now(|state| state.check_gate())?;
+        self.state.with(|state| state.check_gate()).await?;
         self.check_space()?;
 
         let ambiguous = self.with_ambiguous_producer(&batches);
@@ -176,7 +176,7 @@ impl Partition {
                     && let Some(verification) = verification
                 {
                     // The transaction is open in the log now.
-                    self.verifications.with_now(|all| all.end(&verification));
+                    self.verifications.with(|all| all.end(&verification)).await;
                 }
                 appended
             }

@@ -147,7 +147,8 @@ impl Partition {
         let mut writer = self.writer.lock().await;
         let log = self.log_if(&mut writer, expected)?;
         self.state
-            .with_now(|state| state.replica.check_append(Acks::All))?;
+            .with(|state| state.replica.check_append(Acks::All))
+            .await?;
         self.check_space()?;
 
         let is_committed = self.committed_in_epoch(expected.epoch)?.offset() == expected.end;

@@ -28,7 +28,7 @@ impl Partition {
             .await?
             .high_watermark
             .offset();
-        let gate = self.state.with_now(|state| state.check_gate());
+        let gate = self.state.with(|state| state.check_gate()).await;
         gate.map_err(|refused| refused.code)?;
 
         let to = if to.get() == TO_HIGH_WATERMARK {
@@ -47,7 +47,8 @@ impl Partition {
 
         // A restored log that this empties must not be taken for one that awaits its records.
         self.state
-            .with_now(|state| state.has_nothing_to_restore = !state.awaits_restore());
+            .with(|state| state.has_nothing_to_restore = !state.awaits_restore())
+            .await;
 
         let raised = log.raise_start(to, high_watermark).await;
         let start = raised.map_err(|error| self.deletion_failed(&error))?;
@@ -82,7 +83,8 @@ impl Partition {
         let high_watermark = committed.high_watermark.offset();
         let bound = self
             .state
-            .with_now(|state| state.retention_bound(high_watermark));
+            .with(|state| state.retention_bound(high_watermark))
+            .await;
         match log.retain(bound, self.runtime.clock.wall()).await {
             Ok(done) if done.plan.delete > 0 => {
                 sometimes!("retention deleted segments");

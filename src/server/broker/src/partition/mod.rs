@@ -305,10 +305,12 @@ impl Partition {
     /// Applies the settings, then the leader. The caller has locked the writer. Does not wait for a
     /// disk.
     async fn apply(self: &Arc<Partition>, log: &mut Log, change: MetadataChange) {
-        self.state.with_now(|state| {
-            state.copy = change.copy;
-            state.elr = change.elr;
-        });
+        self.state
+            .with(|state| {
+                state.copy = change.copy;
+                state.elr = change.elr;
+            })
+            .await;
         self.apply_settings(log, change.settings).await;
         self.apply_leader(log, change.event).await;
     }
@@ -520,7 +522,10 @@ impl Partition {
             return;
         }
 
-        let high_watermark = self.state.with_now(|state| state.replica.high_watermark());
+        let high_watermark = self
+            .state
+            .with(|state| state.replica.high_watermark())
+            .await;
         log.replicated_up_to(high_watermark.offset());
         log.save_resume_point().await;
     }
@@ -533,7 +538,7 @@ impl Partition {
 
             // The view has the number of producers, and no append may follow that renews it.
             if !self.directory().has_failed() && log.fenced().is_none() {
-                self.state.with_now(|state| state.show(log.view()));
+                self.state.with(|state| state.show(log.view())).await;
             }
         }
     }

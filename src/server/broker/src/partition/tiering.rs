@@ -65,7 +65,8 @@ impl Partition {
             |view: &LogView| catalogue.recovered_epochs(&history_of(view), view.local_start());
 
         // appends do not wait for the usual case
-        if recovered(&self.state.with_now(|state| state.view())).is_none() {
+        let view = self.state.with(|state| state.view()).await;
+        if recovered(&view).is_none() {
             return;
         }
 

@@ -62,7 +62,8 @@ impl Partition {
 
         let now = self.runtime.clock.now();
         self.verifications
-            .with_now(|all| all.begin(batch, leader_epoch, now))
+            .with(|all| all.begin(batch, leader_epoch, now))
+            .await
             .map(Some)
     }
 
@@ -129,10 +130,12 @@ impl Partition {
         }
 
         let now = self.runtime.clock.now();
-        self.verifications.with_now(|all| {
-            let verification = all.begin(batch, leader_epoch, now)?;
-            Ok((verification, all.is_confirmed(&verification)))
-        })
+        self.verifications
+            .with(|all| {
+                let verification = all.begin(batch, leader_epoch, now)?;
+                Ok((verification, all.is_confirmed(&verification)))
+            })
+            .await
     }
 
     /// Calls `commit` if no marker ended the transaction since `verification` began.
@@ -175,10 +178,13 @@ impl Partition {
             }));
         }
 
-        let sent = self.verifications.with_now(|all| {
-            all.end_by_marker(&with_epoch_rule(log, new));
-            send()
-        });
+        let sent = self
+            .verifications
+            .with(|all| {
+                all.end_by_marker(&with_epoch_rule(log, new));
+                send()
+            })
+            .await;
         Ok(OffsetsMarker::Sent(sent))
     }
 
@@ -210,8 +216,8 @@ impl Partition {
 
         // A copy has refused the batches of this transaction, and a marker would end the source's
         // transaction with the same producer id. The coordinator would repeat a refused one for ever.
-        if self.state.with_now(|state| state.check_gate().is_err()) {
-            self.verifications.with_now(|all| all.end_by_marker(new));
+        if self.state.with(|state| state.check_gate().is_err()).await {
+            self.verifications.with(|all| all.end_by_marker(new)).await;
             return Ok(AckWait {
                 acks: Acks::All,
                 leader_epoch,
@@ -228,7 +234,7 @@ impl Partition {
             sometimes!("a marker was sent again");
             if !new.raises_epoch {
                 // the marker may belong to a later transaction without batches here
-                self.verifications.with_now(|all| all.end_by_marker(new));
+                self.verifications.with(|all| all.end_by_marker(new)).await;
             }
 
             return Ok(AckWait {
@@ -250,7 +256,9 @@ impl Partition {
             )
             .await?;
 
-        self.verifications.with_now(|all| all.end_by_marker(&ended));
+        self.verifications
+            .with(|all| all.end_by_marker(&ended))
+            .await;
         Ok(appended.wait)
     }
 }

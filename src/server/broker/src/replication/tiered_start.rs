@@ -72,7 +72,7 @@ impl TieredStarts {
             );
             return Ok(());
         };
-        if self.downloading.with_now(|downloading| downloading.len()) >= DOWNLOADS_MAX {
+        if self.downloading.with(|downloading| downloading.len()).await >= DOWNLOADS_MAX {
             return Ok(());
         }
         let Some(catalogue) = tier.known_catalogue(partition.id) else {
@@ -126,7 +126,9 @@ impl TieredStarts {
 
         self.runtime.spawn(Lane::Data, "tiered-start", async move {
             job.await;
-            downloading.with_now(|downloading| downloading.remove(&partition));
+            downloading
+                .with(|downloading| downloading.remove(&partition))
+                .await;
             ended.add(partition);
         });
     }

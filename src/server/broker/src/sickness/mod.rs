@@ -145,11 +145,13 @@ impl SicknessWatch {
         }
 
         let applied = self.metadata.offset().get();
-        self.awaited.with_now(|awaited| {
-            if awaited.is_none_or(|(offset, _)| offset <= applied) {
-                *awaited = Some((verdict.metadata_offset, self.runtime.clock.now()));
-            }
-        });
+        self.awaited
+            .with(|awaited| {
+                if awaited.is_none_or(|(offset, _)| offset <= applied) {
+                    *awaited = Some((verdict.metadata_offset, self.runtime.clock.now()));
+                }
+            })
+            .await;
 
         let snapshot = self.metadata.snapshot_now();
         for claim in verdict.deposed {

@@ -161,10 +161,13 @@ impl Catalogues {
             return Ok(());
         }
 
-        let (number, next) = replay.state.with_now(|state| {
-            state.reads_begun += 1;
-            (state.reads_begun, state.next)
-        });
+        let (number, next) = replay
+            .state
+            .with(|state| {
+                state.reads_begun += 1;
+                (state.reads_begun, state.next)
+            })
+            .await;
 
         let snapshot = self.metadata.snapshot().await;
         let reader =
@@ -185,15 +188,18 @@ impl Catalogues {
             topic_id: topic.id,
             partition: index,
         };
-        replay.state.with_now(|state| {
-            always!(
-                state.reads_begun == number,
-                "only the task that has the turn begins a read"
-            );
-            state.next = Some(next);
-            state.last_complete_read = number;
-            audit!(&state.catalogues, (source, next));
-        });
+        replay
+            .state
+            .with(|state| {
+                always!(
+                    state.reads_begun == number,
+                    "only the task that has the turn begins a read"
+                );
+                state.next = Some(next);
+                state.last_complete_read = number;
+                audit!(&state.catalogues, (source, next));
+            })
+            .await;
         Ok(())
     }
 

@@ -110,7 +110,7 @@ impl StoreIdentity {
     async fn judge(&self, topic: &Topic, found: Option<Uuid>) -> Result<Verdict, String> {
         let _turn = self.turn.lock().await;
 
-        let last = self.verdict.with_now(|verdict| *verdict);
+        let last = self.verdict.with(|verdict| *verdict).await;
         let still_holds = match last {
             Verdict::Open => false,
             Verdict::Accepted(id) => found == Some(id),
@@ -123,7 +123,7 @@ impl StoreIdentity {
         }
 
         let verdict = self.search(topic, found).await?;
-        self.verdict.with_now(|last| *last = verdict);
+        self.verdict.with(|last| *last = verdict).await;
         Ok(verdict)
     }
 

@@ -199,11 +199,16 @@ impl RemoteReads {
         let reads = self.0.as_ref()?;
         let id = partition.id;
         let watched = reads.watched.clone();
-        if watched.with_now(|watched| watched.insert((id, read.from))) {
+        if watched
+            .with(|watched| watched.insert((id, read.from)))
+            .await
+        {
             let waiters = partition.waiters.clone();
             reads.runtime.spawn(Lane::Data, "tier-wake", async move {
                 download.await;
-                watched.with_now(|watched| watched.remove(&(id, read.from)));
+                watched
+                    .with(|watched| watched.remove(&(id, read.from)))
+                    .await;
                 waiters.wake_all();
             });
         }

@@ -142,7 +142,8 @@ impl Round<'_> {
         let bound = self
             .partition
             .state
-            .with_now(|state| state.retention_bound(retained));
+            .with(|state| state.retention_bound(retained))
+            .await;
         let start = bound.max(replica.history.start);
         always!(
             retained >= replica.history.start,
@@ -287,9 +288,11 @@ impl Round<'_> {
 
             let metrics = &changes.tier.metrics;
             let clock = &changes.runtime.clock;
-            metrics.with_now(|metrics| metrics.begin_copy(clock.now()));
+            metrics
+                .with(|metrics| metrics.begin_copy(clock.now()))
+                .await;
             let copied = self.copy(epoch, *segment).await;
-            metrics.with_now(|metrics| metrics.end_copy(clock.now()));
+            metrics.with(|metrics| metrics.end_copy(clock.now())).await;
             copied?;
 
             let newest = changes.metadata.snapshot_now();
@@ -400,7 +403,8 @@ impl Round<'_> {
         changes
             .tier
             .metrics
-            .with_now(|metrics| metrics.sizes.remove(&id));
+            .with(|metrics| metrics.sizes.remove(&id))
+            .await;
 
         let local_start = self.readable(epoch).await?.view.local_start();
         self.partition

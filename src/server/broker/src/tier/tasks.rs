@@ -165,13 +165,16 @@ impl TierTasks {
             } else {
                 failures.saturating_add(1)
             };
-            self.tier().metrics.with_now(|metrics| match &result {
-                Err(problem) if failures >= FAILURES_LOGGED => {
-                    let reason = format!("{}: {problem}", partition.name);
-                    metrics.stalled.insert(id, reason)
-                }
-                _ => metrics.stalled.remove(&id),
-            });
+            self.tier()
+                .metrics
+                .with(|metrics| match &result {
+                    Err(problem) if failures >= FAILURES_LOGGED => {
+                        let reason = format!("{}: {problem}", partition.name);
+                        metrics.stalled.insert(id, reason)
+                    }
+                    _ => metrics.stalled.remove(&id),
+                })
+                .await;
 
             let wait = match result {
                 Ok(Next::Now) => continue,
@@ -198,8 +201,10 @@ impl TierTasks {
         let tier = self.tier();
         tier.stop_leading(id);
         tier.end_failure(StoreCall::FindCopy(id));
-        tier.metrics.with_now(|metrics| metrics.stalled.remove(&id));
-        self.tended.with_now(|tended| tended.remove(&id));
+        tier.metrics
+            .with(|metrics| metrics.stalled.remove(&id))
+            .await;
+        self.tended.with(|tended| tended.remove(&id)).await;
 
         // A change that came while this task was ending has found the partition tended.
         self.start_if_needed(&self.metadata.snapshot_now(), id);
@@ -251,9 +256,12 @@ impl TierTasks {
     ) -> BTreeMap<TopicIdPartition, Vec<Removal>> {
         let snapshot = self.metadata.snapshot().await;
         let image = &snapshot.image;
-        self.tier().metrics.with_now(|metrics| {
-            metrics.retain(|name| image.topic(name.as_str()).is_some());
-        });
+        self.tier()
+            .metrics
+            .with(|metrics| {
+                metrics.retain(|name| image.topic(name.as_str()).is_some());
+            })
+            .await;
 
         let mut dropped = BTreeMap::new();
         let Some(topic) = image.topic(METADATA_TOPIC) else {

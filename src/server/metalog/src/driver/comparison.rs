@@ -32,7 +32,7 @@ impl Driver {
         let is_empty = self.quorum.log_end().end == Offset::ZERO;
 
         Box::pin(async move {
-            let is_trusted = trusted.with_now(Option::take) == Some(leader);
+            let is_trusted = trusted.with(Option::take).await == Some(leader);
             if !is_trusted && !is_empty {
                 match own.compare_in_any_epoch(to, &endpoints).await? {
                     Verdict::Trusted => {}
@@ -49,7 +49,7 @@ impl Driver {
 
             let reply = own.port.ask(to, endpoints, fetch).await?;
             if !reply.response.error.is_error() {
-                trusted.with_now(|trusted| *trusted = Some(leader));
+                trusted.with(|trusted| *trusted = Some(leader)).await;
             }
             Ok(reply)
         })

@@ -95,7 +95,7 @@ impl Listening {
         serving: Serving,
     ) -> Result<Vec<Server>, StartError> {
         let mut locked = self.state.lock().await;
-        self.broker.with_now(|own| *own = Some(broker.clone()));
+        self.broker.with(|own| *own = Some(broker.clone())).await;
         let snapshot = broker.snapshot_now();
         let stored = dynamic(&snapshot.image, self.file.node_id);
 
@@ -201,7 +201,7 @@ impl Listening {
                 outcome = outcome.and(changed);
                 state.open.insert(name, open);
             } else {
-                self.metrics.with_now(|all| all.remove(&name));
+                self.metrics.with(|all| all.remove(&name)).await;
                 open.close().await;
             }
         }

@@ -82,7 +82,7 @@ impl Routes {
 
     async fn metrics(&self) -> Result<Response, Refusal> {
         let scraper = self.scraper.clone();
-        let parts = self.parts.with_now(|parts| parts.clone());
+        let parts = self.parts.with(|parts| parts.clone()).await;
 
         let scrape = Box::pin(async move { scraper.scrape(&parts).await });
         self.scrapes.run(scrape).await
@@ -99,7 +99,7 @@ impl Routes {
     async fn safe_to_stop(&self, shows_topics: bool) -> Result<Response, Refusal> {
         let runtime = self.runtime.clone();
         let node = self.node;
-        let parts = self.parts.with_now(|parts| parts.clone());
+        let parts = self.parts.with(|parts| parts.clone()).await;
 
         let check = Box::pin(async move {
             match safe_stop::verdict(&runtime, node, &parts).await {

@@ -74,7 +74,7 @@ impl Scraper {
             listener.report_metrics(&mut report);
         }
         if let Some(listeners) = &parts.broker_listeners {
-            for listener in listeners.with_now(|all| all.clone()).values() {
+            for listener in listeners.with(|all| all.clone()).await.values() {
                 listener.report_metrics(&mut report);
             }
         }

@@ -280,7 +280,9 @@ impl Tasks {
                     waiting.push_back((topic, partition.or(by_key).unwrap_or(0), record));
                 }
 
-                limits.check_memory(output_bytes + self.bytes.with_now(|bytes| *bytes))?;
+                // The sandbox polls this function only once, so it must not yield.
+                let stored_bytes = || self.bytes.with_now(|bytes| *bytes);
+                limits.check_memory(output_bytes + stored_bytes())?;
                 if !task.is_busy() {
                     break;
                 }

@@ -322,7 +322,8 @@ impl Server {
 
             if let Some(streams) = running
                 .report
-                .with_now(|report| report.streams(query.sequence))
+                .with(|report| report.streams(query.sequence))
+                .await
             {
                 let records = streams.metrics().records;
                 statistics += &format!(

@@ -163,7 +163,8 @@ impl Server {
                 .is_some_and(|latest| !latest.is_paused);
             let running = self
                 .running
-                .with_now(|running| running.get(application).cloned());
+                .with(|running| running.get(application).cloned())
+                .await;
             let has_failed = running
                 .is_some_and(|running| running.report.with_now(|report| report.error.is_some()));
             if !is_active || has_failed {

@@ -131,7 +131,8 @@ impl Server {
 
         // A server that was stopped while it loaded stays so.
         self.phase
-            .with_now(|phase| *phase = Phase::Ready.max(*phase));
+            .with(|phase| *phase = Phase::Ready.max(*phase))
+            .await;
         Ok(())
     }
 
@@ -142,7 +143,7 @@ impl Server {
             self.runtime.sleep(FOLLOW_INTERVAL).await;
 
             let caught_up = self.log.catch_up().await;
-            self.is_behind.with_now(|flag| *flag = caught_up.is_err());
+            self.is_behind.with(|flag| *flag = caught_up.is_err()).await;
             if let Err(error) = caught_up {
                 tracing::debug!("cannot read the command topic: {error}");
             }
@@ -151,11 +152,13 @@ impl Server {
 
     async fn load_again(&self, watch: &mut CopyWatch) {
         tracing::warn!("a mirror has taken the command topic over, so all queries stop");
-        self.phase.with_now(|phase| {
-            if *phase == Phase::Ready {
-                *phase = Phase::Loading;
-            }
-        });
+        self.phase
+            .with(|phase| {
+                if *phase == Phase::Ready {
+                    *phase = Phase::Loading;
+                }
+            })
+            .await;
         self.end_queries().await;
 
         self.log.start_over().await;
@@ -187,13 +190,13 @@ impl Server {
     /// Ends the queries of clients. The persistent queries commit and leave their groups, so that
     /// other servers continue them at once.
     pub async fn stop(&self) {
-        self.phase.with_now(|phase| *phase = Phase::Stopping);
+        self.phase.with(|phase| *phase = Phase::Stopping).await;
         self.end_queries().await;
     }
 
     async fn end_queries(&self) {
         // Dropping a client's query ends it.
-        self.transient.with_now(BTreeMap::clear);
+        self.transient.with(BTreeMap::clear).await;
         self.log.changed.raise();
         self.log
             .changed

@@ -143,10 +143,13 @@ impl Server {
                 tracing::warn!("query {id} has failed, and starts again in {backoff:?}: {error}");
             }
 
-            running.report.with_now(|report| {
-                report.error = Some((error.to_string(), self.runtime.clock.wall().get()));
-                report.failures += 1;
-            });
+            running
+                .report
+                .with(|report| {
+                    report.error = Some((error.to_string(), self.runtime.clock.wall().get()));
+                    report.failures += 1;
+                })
+                .await;
             _ = self
                 .runtime
                 .timeout(backoff, self.log.changed.until(is_outdated))
@@ -157,7 +160,8 @@ impl Server {
         // Once no query runs, a server that loads again empties its catalogue.
         let is_terminated = current().is_none();
         self.running
-            .with_now(|running| running.remove(&application));
+            .with(|running| running.remove(&application))
+            .await;
         self.log.changed.raise();
 
         if is_terminated && let Err(error) = self.clean_up(&application).await {
@@ -275,10 +279,13 @@ impl Server {
             &self.cluster.persistent_queries,
         );
         let streams = Arc::new(starting.await.map_err(failed)?);
-        running.report.with_now(|report| {
-            report.instance = Some((query.sequence, streams.clone()));
-            report.error = None;
-        });
+        running
+            .report
+            .with(|report| {
+                report.instance = Some((query.sequence, streams.clone()));
+                report.error = None;
+            })
+            .await;
         select! {
             _ = outdated => {}
             _ = streams.until_stopped() => {}
@@ -286,10 +293,13 @@ impl Server {
 
         let closed = streams.close().await;
         let processed = streams.metrics().records.processed;
-        running.report.with_now(|report| {
-            report.instance = None;
-            report.processed_earlier += processed;
-        });
+        running
+            .report
+            .with(|report| {
+                report.instance = None;
+                report.processed_earlier += processed;
+            })
+            .await;
         closed.map_err(failed)
     }
 

@@ -77,7 +77,7 @@ impl Server {
         };
 
         // A TIMEOUT may be longer than an HTTP request can otherwise take.
-        let place = self.waiting.with_now(|waiting| waiting.admit());
+        let place = self.waiting.with(|waiting| waiting.admit()).await;
         let (response, sender) = deferred(&self.runtime);
         self.runtime
             .spawn(Lane::Data, "sql waiting request", async move {

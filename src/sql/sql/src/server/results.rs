@@ -151,11 +151,12 @@ impl Server {
         let id = id.to_lowercase();
         let owner = self
             .transient
-            .with_now(|all| all.get(&id).map(|query| query.caller.clone()));
+            .with(|all| all.get(&id).map(|query| query.caller.clone()))
+            .await;
         if owner.is_some_and(|owner| owner.principal() != caller.principal()) {
             caller.require(&[Need::cluster(Operation::Alter)]).await?;
         }
-        Ok(self.transient.with_now(|all| all.remove(&id).is_some()))
+        Ok(self.transient.with(|all| all.remove(&id).is_some()).await)
     }
 
     /// Only administrators see those of other users.
@@ -164,21 +165,23 @@ impl Server {
         let sees_all = caller.grants(&needs).await?.allows(&needs[0]);
 
         let mut queries = Vec::new();
-        self.transient.with_now(|all| {
-            for (id, query) in all.iter() {
-                if sees_all || query.caller.principal() == caller.principal() {
-                    queries.push(json!({
-                        "id": id,
-                        "queryString": query.text,
-                        "sinks": [],
-                        "sinkKafkaTopics": [],
-                        "queryType": "PUSH",
-                        "statusCount": { "RUNNING": 1 },
-                        "state": "RUNNING",
-                    }));
+        self.transient
+            .with(|all| {
+                for (id, query) in all.iter() {
+                    if sees_all || query.caller.principal() == caller.principal() {
+                        queries.push(json!({
+                            "id": id,
+                            "queryString": query.text,
+                            "sinks": [],
+                            "sinkKafkaTopics": [],
+                            "queryType": "PUSH",
+                            "statusCount": { "RUNNING": 1 },
+                            "state": "RUNNING",
+                        }));
+                    }
                 }
-            }
-        });
+            })
+            .await;
         Ok(queries)
     }
 
@@ -210,7 +213,8 @@ impl Server {
 
         let is_admitted = self
             .transient
-            .with_now(|all| all.len() < queries_max && all.insert(id.clone(), transient).is_none());
+            .with(|all| all.len() < queries_max && all.insert(id.clone(), transient).is_none())
+            .await;
         if !is_admitted {
             return Err(Error::Unavailable(format!(
                 "Clients run {queries_max} queries already (ksql.max.concurrent.push.queries)."
@@ -256,7 +260,7 @@ impl Server {
                 () = events.closed() => Ok(""),
                 result = run.execute(&parsed.statement) => result.map(|()| done),
             };
-            self.transient.with_now(|all| all.remove(&id));
+            self.transient.with(|all| all.remove(&id)).await;
             _ = finished.send(outcome);
         });
 

@@ -304,7 +304,7 @@ impl Server {
                 delete_topic: true,
                 ..
             } => self.delete_topic(catalogue, name).await?,
-            Statement::Terminate(None) => self.transient.with_now(|all| all.clear()),
+            Statement::Terminate(None) => self.transient.with(|all| all.clear()).await,
             _ => {}
         }
 
@@ -368,11 +368,13 @@ impl Server {
 
             let running = self
                 .running
-                .with_now(|running| running.get(&self.application_id(old)).cloned());
+                .with(|running| running.get(&self.application_id(old)).cloned())
+                .await;
             if let Some(running) = running
                 && let Some(streams) = running
                     .report
-                    .with_now(|report| report.streams(old.sequence))
+                    .with(|report| report.streams(old.sequence))
+                    .await
             {
                 _ = self
                     .runtime

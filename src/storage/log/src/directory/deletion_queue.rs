@@ -84,7 +84,8 @@ impl DeletionQueue {
     pub async fn bytes(&self) -> u64 {
         let queued = self
             .state
-            .with_now(|state| Vec::from_iter(state.by_due.values().cloned()));
+            .with(|state| Vec::from_iter(state.by_due.values().cloned()))
+            .await;
 
         let mut paths = Vec::new();
         for what in queued {

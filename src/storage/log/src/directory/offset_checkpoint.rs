@@ -110,7 +110,7 @@ impl OffsetCheckpoint {
 
     /// Writes the file even if it has no entries, so that it exists from now on.
     pub async fn begin(&self) -> io::Result<()> {
-        self.state.with_now(|state| state.changes += 1);
+        self.state.with(|state| state.changes += 1).await;
         self.flush().await
     }
 
@@ -154,7 +154,8 @@ impl OffsetCheckpoint {
 
         let may_be_in_file = self
             .state
-            .with_now(|state| state.forgotten.contains_key(dir));
+            .with(|state| state.forgotten.contains_key(dir))
+            .await;
         if may_be_in_file {
             self.flush().await?;
         }
@@ -181,10 +182,10 @@ impl OffsetCheckpoint {
     /// Makes all earlier changes durable, with one write for concurrent callers. If it fails, the
     /// file has either the old or the new content, and a later flush retries.
     pub async fn flush(&self) -> io::Result<()> {
-        let required = self.state.with_now(|state| state.changes);
+        let required = self.state.with(|state| state.changes).await;
         let _writing = self.writing.lock().await;
 
-        let durable = self.state.with_now(|state| state.changes_durable);
+        let durable = self.state.with(|state| state.changes_durable).await;
         if durable >= required {
             // Another caller wrote these changes while this one waited, or there were none.
             return Ok(());
@@ -192,16 +193,19 @@ impl OffsetCheckpoint {
 
         let (changes, text) = self
             .state
-            .with_now(|state| (state.changes, encode_offsets(&state.offsets)));
+            .with(|state| (state.changes, encode_offsets(&state.offsets)))
+            .await;
         replace(&self.disk, self.name, text.into_bytes()).await?;
-        self.state.with_now(|state| {
-            always!(
-                state.changes_durable <= changes,
-                "the file has one writer at a time"
-            );
-            state.changes_durable = changes;
-            state.forgotten.retain(|_, change| *change > changes);
-        });
+        self.state
+            .with(|state| {
+                always!(
+                    state.changes_durable <= changes,
+                    "the file has one writer at a time"
+                );
+                state.changes_durable = changes;
+                state.forgotten.retain(|_, change| *change > changes);
+            })
+            .await;
 
         Ok(())
     }

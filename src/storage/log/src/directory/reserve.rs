@@ -71,14 +71,17 @@ impl Reserve {
     /// whether the file exists. Fails if the disk does.
     pub async fn fill(&self) -> io::Result<bool> {
         let _changing = self.changing.lock().await;
-        if self.state.with_now(|state| *state == State::Held) {
+        if self.state.with(|state| *state == State::Held).await {
             return Ok(true);
         }
 
         let made = self.make().await;
         let held = matches!(made, Ok(true));
         let after = if held { State::Held } else { State::Released };
-        let before = self.state.with_now(|state| std::mem::replace(state, after));
+        let before = self
+            .state
+            .with(|state| std::mem::replace(state, after))
+            .await;
 
         let directory = self.disk.path();
         match before {
@@ -98,7 +101,7 @@ impl Reserve {
     /// Deletes the file because the disk is full. Returns whether that released any space.
     pub async fn release(&self) -> bool {
         let _changing = self.changing.lock().await;
-        if self.state.with_now(|state| *state != State::Held) {
+        if self.state.with(|state| *state != State::Held).await {
             return false;
         }
 
@@ -108,7 +111,7 @@ impl Reserve {
             "the disk is full: topics are read-only until there is space; free some, or shorten \
              the retention of topics"
         );
-        self.state.with_now(|state| *state = State::Released);
+        self.state.with(|state| *state = State::Released).await;
 
         match self.disk.remove(RESERVE).await {
             Ok(()) => true,
@@ -134,7 +137,7 @@ impl Reserve {
     pub async fn probe(&self) -> io::Result<()> {
         // An open file would keep its space after a release.
         let _changing = self.changing.lock().await;
-        if self.state.with_now(|state| *state != State::Held) {
+        if self.state.with(|state| *state != State::Held).await {
             return Ok(());
         }
 

@@ -305,7 +305,7 @@ impl Journal {
     /// room. Only the committer calls this.
     pub(crate) async fn write(&self, builder: &mut GroupBuilder) -> io::Result<Option<Cursor>> {
         let len = builder.padded_len();
-        let (phase, ring) = self.0.state.with_now(|state| (state.phase, state.ring));
+        let (phase, ring) = self.0.state.with(|state| (state.phase, state.ring)).await;
         let position = ring.position_for(len).filter(|_| phase == Phase::InUse);
         let (Some(storage), Some(position)) = (&self.0.storage, position) else {
             reachable!("journal: it was full");
@@ -325,21 +325,27 @@ impl Journal {
                 reachable!("journal: the disk had no space for a group");
                 self.0
                     .state
-                    .with_now(|state| state.ring.abandoned(position));
+                    .with(|state| state.ring.abandoned(position))
+                    .await;
                 return Ok(None);
             }
             Err(error) => return Err(error),
         }
 
         sometimes!("journal: it wrapped around", position < ring.next.position);
-        Ok(Some(self.0.state.with_now(|state| {
-            always!(
-                state.ring.next == ring.next,
-                "only the committer writes groups, one at a time"
-            );
-            state.ring.written(position, len);
-            state.ring.next
-        })))
+        Ok(Some(
+            self.0
+                .state
+                .with(|state| {
+                    always!(
+                        state.ring.next == ring.next,
+                        "only the committer writes groups, one at a time"
+                    );
+                    state.ring.written(position, len);
+                    state.ring.next
+                })
+                .await,
+        ))
     }
 
     /// Syncs the groups that were written.
@@ -358,7 +364,7 @@ impl Journal {
     ) -> io::Result<()> {
         let turn = self.turn_of([dir.into()].into()).await;
         turn.sync(segments).await?;
-        self.0.state.with_now(|state| state.forget(writer));
+        self.0.state.with(|state| state.forget(writer)).await;
         Ok(())
     }
 

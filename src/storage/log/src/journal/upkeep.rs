@@ -215,11 +215,15 @@ impl Journal {
     /// Syncs the segments of all synced groups, and raises their recovery points. Returns the end of
     /// these groups.
     async fn sync_journaled_segments(&self) -> io::Result<Cursor> {
-        let end = self.0.state.with_now(|state| {
-            state.padding_units = padding_units(state, self.unit_bytes());
-            state.due = std::mem::take(&mut state.unsynced);
-            state.ring.synced
-        });
+        let end = self
+            .0
+            .state
+            .with(|state| {
+                state.padding_units = padding_units(state, self.unit_bytes());
+                state.due = std::mem::take(&mut state.unsynced);
+                state.ring.synced
+            })
+            .await;
 
         loop {
             // While this is held, no log of the step can leave the journal and be truncated. The
@@ -236,8 +240,9 @@ impl Journal {
             synced?;
 
             if step.is_empty() {
+                let is_all_synced = self.0.state.with(|state| state.due.is_empty()).await;
                 always!(
-                    self.0.state.with_now(|state| state.due.is_empty()),
+                    is_all_synced,
                     "groups are freed only when all their segments are synced"
                 );
                 return Ok(end);
@@ -247,12 +252,16 @@ impl Journal {
             }
             drop(turn);
 
-            let (pause, has_more) = self.0.state.with_now(|state| {
-                (
-                    state.policy.step(state.is_urgent()).pause,
-                    !state.due.is_empty(),
-                )
-            });
+            let (pause, has_more) = self
+                .0
+                .state
+                .with(|state| {
+                    (
+                        state.policy.step(state.is_urgent()).pause,
+                        !state.due.is_empty(),
+                    )
+                })
+                .await;
             if has_more && !pause.is_zero() {
                 self.0.runtime.sleep(pause).await;
             }
@@ -282,7 +291,9 @@ impl Journal {
     /// (rule 5), so it leaves that to the next commit, if one comes soon.
     async fn share_sync(&self) -> io::Result<()> {
         let state = &self.0.state;
-        let (phase, written) = state.with_now(|state| (state.phase, state.ring.next.sequence));
+        let (phase, written) = state
+            .with(|state| (state.phase, state.ring.next.sequence))
+            .await;
 
         if phase == Phase::InUse {
             // The sync of a group that is written already may have begun too early. That of any
@@ -327,7 +338,7 @@ impl Journal {
             }
             self.share_sync().await?;
 
-            if self.0.state.with_now(|state| state.is_urgent()) {
+            if self.0.state.with(|state| state.is_urgent()).await {
                 return Ok(step_end);
             }
         }

@@ -139,7 +139,7 @@ impl State {
             options,
         };
         let task = runtime.spawn(Lane::Data, "streams-save", keeper.run());
-        state.keeper.with_now(|slot| *slot = Some(task));
+        state.keeper.with(|slot| *slot = Some(task)).await;
         Ok(state)
     }
 
@@ -223,9 +223,9 @@ impl State {
     /// Saves all stores and releases the directory.
     pub(crate) async fn close(&self) {
         self.common.close();
-        if let Some(keeper) = self.keeper.with_now(Option::take) {
+        if let Some(keeper) = self.keeper.with(Option::take).await {
             keeper.join().await;
         }
-        self.stores.with_now(BTreeMap::clear);
+        self.stores.with(BTreeMap::clear).await;
     }
 }

@@ -252,13 +252,18 @@ impl Run {
     }
 
     async fn cached_index(&self, section: usize) -> Result<Arc<Index>, DiskError> {
-        if let Some(index) = self.cache.with_now(|cache| cache.get(&(self.id, section))) {
+        if let Some(index) = self
+            .cache
+            .with(|cache| cache.get(&(self.id, section)))
+            .await
+        {
             return Ok(index);
         }
 
         let index = Arc::new(self.index(section).await?);
         self.cache
-            .with_now(|cache| cache.insert((self.id, section), index.clone(), index.bytes()));
+            .with(|cache| cache.insert((self.id, section), index.clone(), index.bytes()))
+            .await;
         Ok(index)
     }
 

@@ -108,13 +108,20 @@ impl LocalStore {
             // Take a page from each layer, the newest layer first.
             let mut pages = Vec::new();
             if let Some(changes) = uncommitted {
-                pages.push(changes.with_now(|changes| changes.table.page(&span, size)));
+                pages.push(
+                    changes
+                        .with(|changes| changes.table.page(&span, size))
+                        .await,
+                );
             }
-            let runs = self.layers.with_now(|layers| {
-                pages.push(layers.table.page(&span, size));
-                pages.extend(layers.saving.as_ref().map(|table| table.page(&span, size)));
-                layers.runs.clone()
-            });
+            let runs = self
+                .layers
+                .with(|layers| {
+                    pages.push(layers.table.page(&span, size));
+                    pages.extend(layers.saving.as_ref().map(|table| table.page(&span, size)));
+                    layers.runs.clone()
+                })
+                .await;
 
             for run in runs.iter() {
                 let page = run.page(&span, size).await;

@@ -126,17 +126,19 @@ impl Upstream {
 impl Checker {
     async fn run(self: Arc<Checker>, instance: Arc<Instance>, source: Source, wake: Arc<Notify>) {
         loop {
-            while !self.checks.with_now(|checks| checks.is_due()) {
+            while !self.checks.with(|checks| checks.is_due()).await {
                 self.requested.notified().await;
             }
 
             let began = instance.runtime.clock.now();
             match check(&instance, &source).await {
                 Ok(ends) => {
-                    self.checks.with_now(|checks| {
-                        checks.began = Some(began);
-                        checks.ends = ends;
-                    });
+                    self.checks
+                        .with(|checks| {
+                            checks.began = Some(began);
+                            checks.ends = ends;
+                        })
+                        .await;
                     wake.notify_one();
                 }
                 Err(failure) => {

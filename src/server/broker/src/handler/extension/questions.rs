@@ -47,7 +47,7 @@ pub(super) async fn handle(
 }
 
 async fn samples(broker: &Broker) -> Result<Vec<Sample>, String> {
-    let collect = broker.node_metrics.with_now(|collect| collect.clone());
+    let collect = broker.node_metrics.with(|collect| collect.clone()).await;
     let collect = collect.ok_or("the node is still starting")?;
     collect().await
 }
