@@ -73,9 +73,7 @@ pub(super) async fn check(nodes: &Nodes, users: &Users, skips: &[Skip]) -> Falli
             continue;
         }
 
-        // A log does not sync its note of an expiry, and no simulated kernel writes it back.
-        let may_lose_expiry = skip.restart == Last::Power;
-        if may_lose_expiry || Kind::Producers.count(&users.reconnect()).await? > 0 {
+        if Kind::Producers.count(&users.reconnect()).await? > 0 {
             ages.producers_found = world.now();
         }
         nodes.restart(skip.restart).await?;

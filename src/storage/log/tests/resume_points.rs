@@ -140,6 +140,19 @@ fn expired_producers_do_not_return_after_a_kill() {
 }
 
 #[test]
+fn expired_producers_do_not_return_after_a_power_loss() {
+    let mut test = Test::new();
+    test.append([produced(0, 1, 1000, 7, 0, 0)], 0);
+    test.checkpoint();
+    test.log.expire_producers(EXPIRY);
+    block_on(test.log.save_resume_point());
+
+    test.disk.power_loss_losing_all();
+    test.kill_and_open();
+    assert!(test.producer_ids().is_empty());
+}
+
+#[test]
 fn expired_producers_do_not_return_from_the_snapshot_of_an_empty_segment() {
     let mut test = Test::new();
     test.append([produced(0, 1, 1000, 7, 0, 0)], 0);

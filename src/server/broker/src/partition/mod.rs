@@ -518,7 +518,7 @@ impl Partition {
     }
 
     async fn save_resume_point_of(&self, log: &mut Log) {
-        if self.directory().has_failed() {
+        if self.directory().has_failed() || log.fenced().is_some() {
             return;
         }
 
@@ -528,6 +528,9 @@ impl Partition {
             .await;
         log.replicated_up_to(high_watermark.offset());
         log.save_resume_point().await;
+        if let Some(cause) = log.fenced() {
+            self.directory().fail(&format!("{}: {cause}", self.name));
+        }
     }
 
     /// Removes the state of producers that have been inactive for too long.

@@ -3,8 +3,8 @@
 //!
 //! # Rules
 //!
-//! 1. **A resume point only saves work.** It is never synced. If its checksum is wrong, the segment
-//!    is read.
+//! 1. **A resume point is synced only if it records a new expiry.** Any other one only saves work,
+//!    and the one before it stays for another round. If its checksum is wrong, the segment is read.
 //! 2. **It stands in only for batches below the recovery point.** Those above may be torn, and are
 //!    read. There it only tells which producers had expired.
 //! 3. **It is removed, durably, before other records can take the place of its own:** by a
@@ -35,7 +35,8 @@ const PRODUCER_BYTES: usize = 100;
 
 impl Log {
     /// Writes a resume point if enough was appended since the last one, or if producers have
-    /// expired. Call this after [`crate::RecoveryPoints::flush`]. A failure is only logged.
+    /// expired. Call this after [`crate::RecoveryPoints::flush`]. A failed sync fences the log, and
+    /// other failures are only logged.
     pub async fn save_resume_point(&mut self) {
         if self.fenced.is_none()
             && let Err(error) = self.renew_resume_points().await
@@ -69,7 +70,6 @@ impl Log {
         }
 
         self.write_resume_point().await?;
-        self.has_unsaved_expiry = false;
 
         let newest = self.active.end;
         self.remove_resume_points(|end| synced < end && end < newest)
@@ -123,6 +123,17 @@ impl Log {
         let file = self.disk.open(&path, Open::Write).await?;
         file.write_at(0, &[content]).await?;
         file.set_len(len).await?;
+
+        if self.has_unsaved_expiry {
+            let mut synced = self.disk.sync(&file).await;
+            if synced.is_ok() {
+                synced = self.disk.sync_dir(&self.dir).await;
+            }
+
+            // The system reports an error only once, and it may concern the name of a segment.
+            synced.inspect_err(|error| self.fence(format!("syncing a resume point: {error}")))?;
+            self.has_unsaved_expiry = false;
+        }
 
         reachable!("log: a resume point was written");
         Ok(())
