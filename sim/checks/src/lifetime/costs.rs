@@ -30,21 +30,6 @@ const HELD: [(&str, u64); 5] = [
     ("bytes of files", 16 << 10),
 ];
 
-/// The history of `milena explain` outlives its subjects, up to a limit. This is what it takes in the
-/// units of [`HELD`]: for a subject with all 64 events, and for one that a client has used once.
-const FULL_HISTORY: [u64; 5] = [16 << 10, 72, 0, 0, 0];
-const SHORT_HISTORY: [u64; 5] = [2 << 10, 12, 0, 0, 0];
-/// How many groups and transactional ids may be used again and again.
-const BUSY_GROUPS: u64 = 6;
-const BUSY_IDS: u64 = 2;
-
-/// The subjects of that history.
-pub(super) struct Subjects {
-    pub(super) topics: u64,
-    pub(super) groups: u64,
-    pub(super) transactional_ids: u64,
-}
-
 /// The work of each task, in the units of [`WORK`].
 #[derive(Default)]
 pub(super) struct Costs(BTreeMap<&'static str, [u64; 3]>);
@@ -169,26 +154,9 @@ impl Footprint {
             .map_err(|excess| format!("after {SCALE} times the history, the nodes have {excess}"))
     }
 
-    /// Checks it against the footprint before these `subjects` came and went.
-    pub(super) fn returns_to(&self, new: &Footprint, subjects: &Subjects) -> Result<(), String> {
-        let mut limits = new.sums();
-        for (unit, limit) in limits.iter_mut().enumerate() {
-            let full = FULL_HISTORY[unit];
-            let short = SHORT_HISTORY[unit];
-            let recorded_by = [
-                ("controller", full * subjects.topics),
-                ("coordinator", full * BUSY_GROUPS + short * subjects.groups),
-                (
-                    "rpc-connection",
-                    full * BUSY_IDS + short * subjects.transactional_ids,
-                ),
-            ];
-            for (task, history) in recorded_by {
-                *limit += self.growth(new, unit, task).min(history * self.nodes);
-            }
-        }
-
-        self.check(new, limits)
+    /// Checks it against the footprint before the history.
+    pub(super) fn returns_to(&self, new: &Footprint) -> Result<(), String> {
+        self.check(new, new.sums())
             .map_err(|excess| format!("when all is deleted or expired, the nodes have {excess}"))
     }
 
@@ -258,15 +226,9 @@ mod tests {
     }
 
     #[test]
-    fn only_the_tasks_that_record_the_history_may_keep_something_of_a_name() {
-        let subjects = Subjects {
-            topics: 0,
-            groups: 300,
-            transactional_ids: 0,
-        };
-        let check = |task, count| blocks(task, count).returns_to(&blocks(task, 0), &subjects);
-        assert_eq!(check("coordinator", 3_000), Ok(()));
-        assert!(check("coordinator", 6_000).is_err());
-        assert!(check("open-log", 300).is_err());
+    fn one_block_for_each_name_is_a_leftover() {
+        let check = |count| blocks("a", count).returns_to(&blocks("a", 1_000));
+        assert_eq!(check(1_100), Ok(()));
+        assert!(check(1_300).is_err());
     }
 }

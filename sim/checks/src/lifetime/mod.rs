@@ -45,16 +45,13 @@ async fn live(context: &RunContext, lifetime: &Lifetime) -> Fallible {
 
     users.create_topics().await?;
     growth::check(&nodes, &users, lifetime).await?;
-    let subjects = users.count_subjects().await?;
     ageing::check(&nodes, &users, &lifetime.skips).await?;
 
     if context.cluster.node.incarnation() == 1 {
         nodes.did("lifetime: kept its processes");
     }
     let old = empty(&nodes, &users).await?;
-    context
-        .judge
-        .check(&LEFTOVERS, old.returns_to(&new, &subjects));
+    context.judge.check(&LEFTOVERS, old.returns_to(&new));
     Ok(())
 }
 

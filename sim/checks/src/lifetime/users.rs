@@ -6,14 +6,12 @@ use std::fmt;
 use std::time::Duration;
 
 use milena_client::{
-    Client, CommittedOffset, ConfigChange, GroupFilter, GroupMetadata, NewTopic, Producer,
-    ProducerConfig, ProducerRecord, ShareConsumer, ShareConsumerConfig, TransactionConfig,
-    TransactionFilter, TransactionalProducer,
+    Client, CommittedOffset, ConfigChange, GroupMetadata, NewTopic, Producer, ProducerConfig,
+    ProducerRecord, ShareConsumer, ShareConsumerConfig, TransactionConfig, TransactionalProducer,
 };
 use milena_types::{ErrorCode, Offset, PartitionIndex, TopicName, TopicPartition, Uuid};
 use milena_wire::ApiKey;
 
-use super::costs::Subjects;
 use super::lines::{Repeated, Session, apis};
 use super::nodes::Fallible;
 use crate::observation::{Asked, Form};
@@ -119,21 +117,6 @@ impl Users {
         }
         self.topic_id.set(self.create(&client, REQUESTS).await?);
         produce(&client, JOBS).await
-    }
-
-    /// How many topics, groups and transactional ids there are.
-    pub(super) async fn count_subjects(&self) -> Fallible<Subjects> {
-        let client = self.reconnect();
-        let topics = client.list_topics().await?.topics;
-        let groups = client.list_groups(&GroupFilter::default()).await?;
-        let ids = client
-            .list_transactions(&TransactionFilter::default())
-            .await?;
-        Ok(Subjects {
-            topics: topics.len() as u64,
-            groups: groups.len() as u64,
-            transactional_ids: ids.len() as u64,
-        })
     }
 
     pub(super) async fn do_everything(&self) -> Fallible {

@@ -20,6 +20,8 @@ const KINDS: usize = 4;
 const SUBJECT_BYTES: usize = 512;
 /// The estimated memory of an event without its text.
 const EVENT_BYTES: usize = 128;
+/// A week, after which unused groups and transactional ids expire by default.
+const QUIET_MS_MAX: i64 = 7 * 24 * 3_600_000;
 
 /// The history of one broker or controller.
 #[derive(Debug)]
@@ -70,6 +72,45 @@ impl History {
 
         let subjects = self.by_kind.entry(new.subject.kind()).or_default();
         subjects.add(new.subject.name(), event);
+    }
+
+    /// Forgets a subject that was deleted. A new one with its name must not inherit its events.
+    pub fn forget(&mut self, subject: &Subject) {
+        if let Some(subjects) = self.by_kind.get_mut(subject.kind()) {
+            subjects.remove(&subject.name());
+        }
+    }
+
+    /// Forgets the topics that no longer exist.
+    pub fn retain_topics(&mut self, exists: impl Fn(&str) -> bool) {
+        self.forget_if(|subject, _| matches!(subject, Subject::Topic(name) if !exists(name)));
+    }
+
+    /// Forgets the groups and transactional ids that have had no event for a week. A broker cannot
+    /// wait for their deletion, since another one may be their coordinator by then.
+    pub fn expire(&mut self, now: Timestamp) {
+        self.forget_if(|subject, newest| {
+            let is_quiet = now.get().saturating_sub(newest.last_time) >= QUIET_MS_MAX;
+            is_quiet && matches!(subject, Subject::Group(_) | Subject::Transaction(_))
+        });
+    }
+
+    /// `is_over` gets each subject with its newest event.
+    fn forget_if(&mut self, is_over: impl Fn(&Subject, &Event) -> bool) {
+        let mut over = Vec::new();
+        for (kind, subjects) in &self.by_kind {
+            for (name, entry) in &subjects.entries {
+                let subject = Subject::parse(kind, name).expect("a subject gave both");
+                let newest = entry.events.back().expect("an entry has an event");
+                if is_over(&subject, newest) {
+                    over.push(subject);
+                }
+            }
+        }
+
+        for subject in over {
+            self.forget(&subject);
+        }
     }
 
     /// The events of `subject`, oldest first.
@@ -171,6 +212,26 @@ mod tests {
         let last = &events[EVENTS_MAX - 1];
         assert_eq!((last.time, last.last_time, last.count), (100, 999, 900));
         assert_eq!(last.text, "€".repeat(341));
+    }
+
+    #[test]
+    fn quiet_groups_and_deleted_topics_are_forgotten() {
+        let mut history = History::new(NodeId(1));
+        let quiet = Subject::Group("quiet".to_owned());
+        let busy = Subject::Group("busy".to_owned());
+        let deleted = Subject::Topic("deleted".to_owned());
+        let kept = Subject::Topic("kept".to_owned());
+        let broker = Subject::Broker(NodeId(2));
+        let mut subjects = vec![&quiet, &busy, &deleted, &kept, &broker];
+        for subject in &subjects {
+            record(&mut history, 0, subject, "changed");
+        }
+        record(&mut history, 1, &busy, "changed");
+
+        history.expire(Timestamp(QUIET_MS_MAX));
+        history.retain_topics(|name| name == "kept");
+        subjects.retain(|subject| !history.events(subject).is_empty());
+        assert_eq!(subjects, [&busy, &kept, &broker]);
     }
 
     #[test]

@@ -389,6 +389,7 @@ impl Broker {
             directories,
             metadata,
             &self.updates.opening.services.counters.traffic,
+            &self.recorder,
             server.producer_expiry_interval,
         );
         mover.start();

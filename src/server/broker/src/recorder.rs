@@ -48,6 +48,12 @@ impl Recorder {
         }
     }
 
+    /// Forgets the groups and transactional ids that have long been quiet.
+    pub(crate) async fn expire(&self) {
+        let now = self.clock.wall();
+        self.history.with(|history| history.expire(now)).await;
+    }
+
     /// The events of `subject`, oldest first.
     pub(crate) fn events(&self, subject: &Subject) -> Vec<Event> {
         self.history.with_now(|history| history.events(subject))

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use milena_healing::MoveEvents;
-use milena_history::History;
+use milena_history::{History, Subject};
 use milena_metadata::{ConfigResource, DecisionEvents, Image, Request, RequestInput, Settings};
 use milena_metalog::{AppendError, MetaEvent};
 use milena_probe::{always, audit, sometimes};
@@ -188,6 +188,10 @@ impl Shell {
                 self.committed = Image::restore(&records, id.end);
                 audit!(&self.committed, "controller");
                 self.events = DecisionEvents::default();
+                let image = &self.committed;
+                self.history
+                    .with(|history| history.retain_topics(|name| image.topic(name).is_some()))
+                    .await;
                 self.liveness.update(&self.committed);
                 self.publish_summary().await;
                 Ok(())
@@ -205,6 +209,12 @@ impl Shell {
                 );
 
                 for (i, record) in records.iter().enumerate() {
+                    if let MetadataRecord::RemoveTopic(removal) = record
+                        && let Some(topic) = self.committed.topic_by_id(removal.topic_id)
+                    {
+                        let subject = Subject::Topic(topic.name.to_string());
+                        self.history.with(|history| history.forget(&subject)).await;
+                    }
                     self.events.observe(&self.committed, record);
                     self.committed.apply(record, base_offset.plus(i as i64));
                 }
