@@ -3,10 +3,9 @@
 
 use milena_world::{Ratio, Salt, Stream};
 
-use super::settings::add_missing;
 use crate::fault::process::sickness;
+use crate::plan::Plan;
 use crate::plan::act::{MOVE_DIRECTORY, REASSIGN, VOTERS};
-use crate::plan::{Args, Plan};
 
 /// How many seeds are such: without a focus, and of those about replication.
 pub(super) const OF_UNFOCUSED: Ratio = Ratio::new(1, 10);
@@ -44,8 +43,6 @@ pub(super) fn add_sickness(plan: &mut Plan, share: Ratio) {
     plan.acts
         .retain(|act| ![VOTERS, REASSIGN, MOVE_DIRECTORY].contains(&act.kind.as_str()));
     for knobs in &mut plan.knobs {
-        // A blocked broker that leads nothing has no symptom, and leaves the ISR only for its lag.
-        add_missing(knobs, &Args::new().with("replica.lag.time.max.ms", 5_000));
         for key in DEFAULT_KNOBS {
             *knobs = std::mem::take(knobs).without(key);
         }

@@ -234,7 +234,11 @@ impl Lifecycle {
             !offline_log_dirs.is_empty() && !self.directories.has_failed()
         );
 
-        let symptoms = self.sickness.symptoms().map(|symptoms| symptoms.to_tags());
+        let symptoms = self
+            .sickness
+            .symptoms()
+            .await
+            .map(|symptoms| symptoms.to_tags());
         let mut request = BrokerHeartbeatRequest {
             broker_id: self.registration.node_id.get(),
             broker_epoch: self.registration.epoch().get(),

@@ -34,13 +34,23 @@ pub(super) type Reports = BTreeMap<i32, Report>;
 pub(super) fn diagnose(reports: &Reports, now: Instant) -> Vec<Sidelined> {
     let mut sick = sick_disks(reports, now);
 
-    let without_metadata = reports
-        .iter()
-        .filter(|(_, report)| report.symptoms.misses_metadata)
-        .map(|(broker, _)| *broker);
+    let brokers_with = |has_symptom: fn(&Symptoms) -> bool| {
+        let affected = reports
+            .iter()
+            .filter(|(_, report)| has_symptom(&report.symptoms));
+        Vec::from_iter(affected.map(|(broker, _)| *broker))
+    };
+    // If a broker has several of these, the verdict names the last one.
     let whole_brokers = [
+        (
+            Sickness::Blocked,
+            brokers_with(|symptoms| symptoms.is_blocked),
+        ),
         (Sickness::Unreachable, cut_off(reports, now)),
-        (Sickness::MissesMetadata, without_metadata.collect()),
+        (
+            Sickness::MissesMetadata,
+            brokers_with(|symptoms| symptoms.misses_metadata),
+        ),
     ];
 
     for (sickness, brokers) in whole_brokers {

@@ -22,6 +22,8 @@ pub struct Symptoms {
     pub is_metadata_disk_sick: bool,
     /// Whether, on such a disk, its metadata stands still while the controller has more.
     pub misses_metadata: bool,
+    /// Whether its threads for clients and replication have started no task for a while.
+    pub is_blocked: bool,
     /// The `min.insync.replicas` of its own settings, which the metadata may not show.
     pub min_insync_replicas: usize,
     /// While it is sidelined: the partitions that it believes it leads.
@@ -91,6 +93,8 @@ pub enum Sickness {
     Unreachable,
     /// The broker cannot store new metadata.
     MissesMetadata,
+    /// The threads that serve clients and replication are blocked.
+    Blocked,
     /// The sickness is over, but its probation is not.
     Recovering,
     /// A reason of a later release.
@@ -130,6 +134,7 @@ impl Sickness {
             Sickness::Slow => format!("the disk of {disk} is far slower than those of its peers"),
             Sickness::Unreachable => "connections between it and other brokers fail".to_owned(),
             Sickness::MissesMetadata => "the disk of its metadata log takes no writes".to_owned(),
+            Sickness::Blocked => "its threads for clients and replication are blocked".to_owned(),
             Sickness::Recovering => "it has recovered only a short time ago".to_owned(),
             Sickness::Other => "the controller finds it sick".to_owned(),
         }

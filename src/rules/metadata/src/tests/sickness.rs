@@ -15,6 +15,7 @@ enum Health {
     Probes(u64, u64),
     CannotReach(&'static [i32]),
     MissesMetadata,
+    Blocked,
 }
 use Health::*;
 
@@ -40,6 +41,7 @@ fn symptoms(broker: i32, health: Health) -> Symptoms {
         }
         CannotReach(peers) => symptoms.unreachable = peers.to_vec(),
         MissesMetadata => symptoms.misses_metadata = true,
+        Blocked => symptoms.is_blocked = true,
     }
 
     symptoms.disks.push(disk);
@@ -96,7 +98,9 @@ fn a_sick_replica_leaves_only_if_enough_others_are_better() {
         ([Well, CannotReach(&[1, 3]), Well], 1, &[1, 3]),
         ([Full, SLOW, Well], 2, &[2, 3]),
         ([Hung, SLOW, Well], 2, &[2, 3]),
+        ([Well, Well, Blocked], 1, &[1, 2]),
         // Nothing would be gained.
+        ([Blocked, Blocked, Well], 1, &[1, 2, 3]),
         ([Hung, Hung, Hung], 1, &[1, 2, 3]),
         ([SLOW, SLOW, SLOW], 1, &[1, 2, 3]),
         ([SLOW, SLOW, Well], 1, &[1, 2, 3]),

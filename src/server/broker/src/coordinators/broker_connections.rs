@@ -91,7 +91,11 @@ impl BrokerConnections {
 
     fn is_cut_off(&self, node: NodeId) -> bool {
         self.metadata.sidelined().iter().any(|sidelined| {
-            sidelined.broker == node.get() && sidelined.sickness == Sickness::Unreachable
+            sidelined.broker == node.get()
+                && matches!(
+                    sidelined.sickness,
+                    Sickness::Unreachable | Sickness::Blocked
+                )
         })
     }
 

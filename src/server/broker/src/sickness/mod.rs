@@ -3,6 +3,7 @@
 //! probes wait for a disk or a peer.
 
 mod disk_probe;
+mod lane_probe;
 pub(crate) mod peer_probes;
 mod probe_times;
 
@@ -25,6 +26,7 @@ use crate::recorder::Recorder;
 use crate::registration::Registration;
 use crate::snapshot::Hosted;
 use disk_probe::DiskProbe;
+use lane_probe::LaneProbe;
 use peer_probes::PeerProbes;
 
 /// On a sick disk, metadata that has not arrived within this time will not come soon.
@@ -42,7 +44,7 @@ const PROBE: Metric = Metric::gauge(
     "The shortest recent write and sync of one block; 0 while there is no other broker.",
 );
 
-/// Watches this broker's disks and peers.
+/// Watches this broker's disks, threads and peers.
 pub(crate) struct SicknessWatch {
     runtime: Runtime,
     node: NodeId,
@@ -50,6 +52,8 @@ pub(crate) struct SicknessWatch {
     recorder: Recorder,
     /// Empty if `milena.replica.sick.time.ms` turns the reports off.
     disks: Vec<DiskProbe>,
+    /// `None` if the reports are off.
+    lane: Option<LaneProbe>,
     pub(crate) peers: PeerProbes,
     /// `min.insync.replicas` in the settings that this broker started with.
     min_insync_replicas: usize,
@@ -67,8 +71,9 @@ impl SicknessWatch {
         metadata: &MetadataView,
         recorder: &Recorder,
     ) -> SicknessWatch {
+        let sick_time = config.server.replication.sick_time;
         let mut disks = Vec::new();
-        if let Some(sick_time) = config.server.replication.sick_time {
+        if let Some(sick_time) = sick_time {
             for directory in directories.all() {
                 disks.push(DiskProbe::new(runtime, directory, sick_time));
             }
@@ -80,6 +85,7 @@ impl SicknessWatch {
             metadata: metadata.clone(),
             recorder: recorder.clone(),
             disks,
+            lane: sick_time.map(|sick_time| LaneProbe::new(runtime, sick_time)),
             peers: PeerProbes::new(runtime, config, metadata),
             min_insync_replicas: config
                 .server
@@ -101,13 +107,15 @@ impl SicknessWatch {
     }
 
     /// What the next heartbeat reports. `None` if reports are off, or there is no other broker.
-    pub(crate) fn symptoms(&self) -> Option<Symptoms> {
+    pub(crate) async fn symptoms(&self) -> Option<Symptoms> {
+        let lane = self.lane.as_ref()?;
         let is_alone = self.metadata.snapshot_now().image.brokers().count() < 2;
-        if self.disks.is_empty() || is_alone {
+        if is_alone {
             return None;
         }
 
         let mut symptoms = Symptoms {
+            is_blocked: lane.check().await,
             unreachable: self.peers.unreachable(),
             min_insync_replicas: self.min_insync_replicas,
             ..Symptoms::default()
