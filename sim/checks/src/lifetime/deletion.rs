@@ -49,8 +49,11 @@ async fn delete_settings(client: &Client, image: &Image) -> Fallible {
             });
         }
     }
-    client.any_connection().await?.call(&request).await?;
-    Ok(())
+    let response = client.any_connection().await?.call(&request).await?;
+    check_codes(
+        "settings",
+        response.responses.iter().map(|result| result.error_code),
+    )
 }
 
 async fn delete_passwords(client: &Client, image: &Image) -> Fallible {
@@ -64,8 +67,11 @@ async fn delete_passwords(client: &Client, image: &Image) -> Fallible {
             ..Default::default()
         });
     }
-    client.any_connection().await?.call(&request).await?;
-    Ok(())
+    let response = client.any_connection().await?.call(&request).await?;
+    check_codes(
+        "passwords",
+        response.results.iter().map(|result| result.error_code),
+    )
 }
 
 async fn delete_quotas(client: &Client) -> Fallible {
@@ -95,6 +101,17 @@ async fn delete_quotas(client: &Client) -> Fallible {
             ..Default::default()
         });
     }
-    connection.call(&request).await?;
-    Ok(())
+    let response = connection.call(&request).await?;
+    check_codes(
+        "quotas",
+        response.entries.iter().map(|result| result.error_code),
+    )
+}
+
+/// A refusal would otherwise look like a leak.
+fn check_codes(what: &str, mut codes: impl Iterator<Item = i16>) -> Fallible {
+    match codes.find(|code| *code != 0) {
+        Some(code) => Err(format!("deleting {what} fails with the error code {code}").into()),
+        None => Ok(()),
+    }
 }
