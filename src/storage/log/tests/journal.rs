@@ -5,6 +5,7 @@ mod model;
 mod padding;
 mod process;
 mod routes;
+mod threads;
 
 use std::time::Duration;
 

@@ -11,7 +11,7 @@ use milena_log::journal::format::Header;
 use milena_log::{
     Committer, Journal, JournalConfig, Log, LogConfig, LogError, LogFiles, RecoveryPoints,
 };
-use milena_runtime::{Disk, Lane, Runtime};
+use milena_runtime::{Disk, Lane, Runtime, Task};
 use milena_types::{Offset, Timestamp, Uuid};
 use milena_world::CrashDisk;
 
@@ -35,6 +35,7 @@ pub struct Process {
     pub points: RecoveryPoints,
     pub journal: Journal,
     pub committer: Committer,
+    pub upkeep: Task,
     log_config: LogConfig,
 }
 
@@ -45,13 +46,22 @@ impl Process {
         config: JournalConfig,
         log_config: LogConfig,
     ) -> Result<Process, LogError> {
-        let runtime = disk.runtime();
+        Process::start_with(disk.runtime(), disk, config, log_config).await
+    }
+
+    /// Like [`Process::start`], with another `runtime` than the one of the disk's machine.
+    pub async fn start_with(
+        runtime: Runtime,
+        disk: &CrashDisk,
+        config: JournalConfig,
+        log_config: LogConfig,
+    ) -> Result<Process, LogError> {
         let mounted = disk.mount();
         let points = RecoveryPoints::load(&runtime, &mounted).await?;
         let journal = Journal::recover(&runtime, &mounted, &points, config).await?;
 
         let kept_up = journal.clone();
-        runtime.spawn(Lane::Data, "journal", async move {
+        let upkeep = runtime.spawn(Lane::Data, "journal", async move {
             // an error fences the directory, so the next commit reports it
             let _ = kept_up.keep_up().await;
         });
@@ -62,6 +72,7 @@ impl Process {
             mounted,
             points,
             journal,
+            upkeep,
             log_config,
         })
     }
