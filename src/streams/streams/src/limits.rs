@@ -148,18 +148,22 @@ impl Instance {
 
         // Assume that topics with unreadable settings have the limit that the error points to.
         let default = TopicLimits::of_default_topic();
-        let mut assumed = self.limits.with(|known| known.assumed).await;
-        match code {
-            ErrorCode::InvalidTimestamp => {
-                assumed.timestamp_after_max_ms = default.timestamp_after_max_ms
+        let assume = |assumed: &mut TopicLimits| {
+            match code {
+                ErrorCode::InvalidTimestamp => {
+                    assumed.timestamp_after_max_ms = default.timestamp_after_max_ms
+                }
+                ErrorCode::InvalidRecord => assumed.is_compacted |= blames_compaction,
+                ErrorCode::MessageTooLarge | ErrorCode::RecordListTooLarge => {
+                    assumed.max_message_bytes = default.max_message_bytes;
+                }
+                _ => return false,
             }
-            ErrorCode::InvalidRecord => assumed.is_compacted |= blames_compaction,
-            ErrorCode::MessageTooLarge | ErrorCode::RecordListTooLarge => {
-                assumed.max_message_bytes = default.max_message_bytes;
-            }
-            _ => return false,
+            true
+        };
+        if !self.limits.with(|known| assume(&mut known.assumed)).await {
+            return false;
         }
-        self.limits.with(|known| known.assumed = assumed).await;
 
         self.reload_limits().await;
         *self.limits() != *used
