@@ -23,6 +23,15 @@ fn a_lone_record_waits_for_one_sync_and_one_round_trip() {
 }
 
 #[test]
+fn three_replicas_acknowledge_within_three_syncs() {
+    // Followers that fetch and sync in turn need more than four.
+    let load = "--rate 400 --batch-records 1 --connections 4 -d 1s --warm-up 2s";
+    let report = passed(&format!("--nodes 3 --sync 15ms {load}"));
+    let p99 = &report["load"]["latency_ms"]["acknowledgement"]["p99"];
+    assert!(p99.as_f64().unwrap() < 45.0, "{p99}");
+}
+
+#[test]
 fn the_disk_limits_the_rate() {
     let report = passed("--disk-rate 5 --connections 2 --warm-up 3s");
     let rate = report["load"]["bytes_per_second"].as_f64().unwrap();

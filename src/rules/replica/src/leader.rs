@@ -43,8 +43,8 @@ pub(crate) struct Follower {
     pub log_start: LogStartOffset,
     /// The broker epoch of its last fetch; -1 when unknown.
     pub broker_epoch: BrokerEpoch,
-    /// The leader's log end offset at its last fetch, and the time of that fetch.
-    last_fetch: Option<(LogEndOffset, Instant)>,
+    /// The leader's log end offset at a recent fetch, and the time of that fetch.
+    catch_up_target: Option<(LogEndOffset, Instant)>,
     /// When it last had the whole log of the leader; `None` if not in this epoch.
     caught_up_at: Option<Instant>,
 }
@@ -55,7 +55,7 @@ impl Follower {
             log_end: None,
             log_start: LogStartOffset(Offset(-1)),
             broker_epoch: UNKNOWN,
-            last_fetch: None,
+            catch_up_target: None,
             caught_up_at,
         }
     }
@@ -63,7 +63,7 @@ impl Follower {
     /// Records a fetch at `now`, when the leader's log ended at `leader_end`. If the follower now
     /// has everything that existed at its previous fetch, it was caught up at that time.
     fn fetched(&mut self, fetch: &FollowerFetch, leader_end: LogEndOffset, now: Instant) {
-        let caught_up = match self.last_fetch {
+        let caught_up = match self.catch_up_target {
             _ if fetch.log_end >= leader_end => Some(now),
             Some((previous_end, fetched_at)) if fetch.log_end >= previous_end => Some(fetched_at),
             _ => None,
@@ -73,10 +73,10 @@ impl Follower {
         // of them set a new aim, it would never count as caught up under load.
         let is_syncing_up_to = |end| fetch.log_end < end && end <= fetch.received_end;
         if !self
-            .last_fetch
+            .catch_up_target
             .is_some_and(|(end, _)| is_syncing_up_to(end))
         {
-            self.last_fetch = Some((leader_end, now));
+            self.catch_up_target = Some((leader_end, now));
         }
 
         self.caught_up_at = self.caught_up_at.max(caught_up);

@@ -34,7 +34,7 @@
 //!    ListOffsets LATEST: [`Replica::latest_for_client`] (KIP-207).
 //! 7. A follower's fetch: [`Replica::check_follower`], then [`divergence`]. If the logs agree, send
 //!    [`Event::Fetched`] and read up to the log end offset, durable or not.
-//! 8. On a follower: send the fetch that [`Replica::next_fetch`] returns, pass the answer to
+//! 8. On a follower: send [`Replica::next_fetch`] or [`Replica::fetch_ahead`], pass the answer to
 //!    [`Replica::check_answer`] under the partition's writer lock, and follow the verdict. Either
 //!    append the records and report [`Event::Appended`] and [`Event::LeaderHighWatermark`], or
 //!    truncate the log and report [`Event::Truncated`].

@@ -266,14 +266,7 @@ impl Partition {
         };
 
         // all submissions must have ended before the log can be marked as synced
-        self.until_synced().await;
-        if !self.directory().has_failed()
-            && let Some(unsynced) = log.take_unsynced()
-        {
-            self.state.with(|state| state.flush.under_way += 1).await;
-            self.submit(unsynced);
-            self.until_synced().await;
-        }
+        self.sync_everything(&mut log).await;
 
         if self.directory().has_failed() {
             let reason = self.directory().failed().await;
@@ -307,6 +300,18 @@ impl Partition {
         log.delete(unique)
             .await
             .map_err(|error| format!("{}: {error}", self.name))
+    }
+
+    /// Syncs all records of `log`, also those that are not due, unless its directory fails.
+    pub(crate) async fn sync_everything(self: &Arc<Partition>, log: &mut Log) {
+        self.until_synced().await;
+        if !self.directory().has_failed()
+            && let Some(unsynced) = log.take_unsynced()
+        {
+            self.state.with(|state| state.flush.under_way += 1).await;
+            self.submit(unsynced);
+            self.until_synced().await;
+        }
     }
 
     /// Waits until all submissions have ended.

@@ -357,7 +357,7 @@ impl Partition {
     }
 
     /// Records that must be synced under the new settings are submitted immediately, as there may
-    /// be no further append: a follower fetches more only once everything that it has is synced.
+    /// be no further append: a follower may wait for that sync before it fetches more.
     async fn apply_settings(self: &Arc<Partition>, log: &mut Log, settings: PartitionSettings) {
         self.state
             .with(|state| {

@@ -35,7 +35,7 @@ use crate::replication::fetch_requests::{
 use crate::replication::followed_partitions::{FollowedPartitions, Inbox};
 use crate::replication::follower::{FetchPosition, LeaderAnswer, NextStep};
 use crate::replication::leader_offsets::LeaderOffsets;
-use crate::replication::syncing_answers::{Appended, SyncingAnswers};
+use crate::replication::syncing_answers::{SyncingAnswers, SyncingEnds};
 use crate::replication::tiered_start::TieredStarts;
 use crate::replication_throttles::Throttle;
 use crate::sickness::peer_probes::PeerProbes;
@@ -111,17 +111,19 @@ pub(crate) fn start(context: &FetcherContext, leader: NodeId) -> Inbox {
 
 impl Fetcher {
     async fn run_round(&mut self) {
+        // This comes before the pause, which forgets the answers that have become durable.
         for id in self.syncing.partitions() {
             self.followed.look_again(id);
         }
-        self.syncing.pause(&self.context.runtime).await;
+        let longest = self.context.config.server.replication.fetch_wait_max;
+        let may_wait = self.syncing.pause(&self.context.runtime, longest).await;
 
         // A partition that misses this fetch cannot acknowledge its records until the leader answers
         // for the others, which may be idle. So each other sync is waited for, also one that the
         // partition's previous fetcher has begun.
         let mut now = self.context.runtime.clock.now();
         let without_position = self.update_wanted(now).await;
-        if !without_position.is_empty() {
+        if may_wait && !without_position.is_empty() {
             self.until_synced(without_position).await;
             now = self.context.runtime.clock.now();
             self.update_wanted(now).await;
@@ -307,6 +309,7 @@ impl Fetcher {
                 fetch_requests::fetch(&follower, &client, &mut self.session, &self.wanted).await?;
             Ok::<_, FetchError>((client, answers))
         };
+        let sent_at = self.context.runtime.clock.now();
         let answered = select! {
             answered = request => Some(answered?),
             () = until_obsolete(&self.followed.inbox.changes, &self.wanted) => None,
@@ -319,9 +322,17 @@ impl Fetcher {
             return Ok(());
         };
 
+        self.syncing
+            .note_fetch(self.context.runtime.clock.now().since(sent_at));
+        let applied = self.apply_answers(answers).await;
+        if self.session.serves_ahead {
+            let ends = syncing_ends(&applied).await;
+            self.syncing.add(ends, self.context.runtime.clock.now());
+        }
+
         let mut out_of_range = Vec::new();
         let mut moved_to_tier = Vec::new();
-        for (fetched, next_step) in self.apply_answers(answers).await {
+        for (fetched, next_step) in applied {
             let partition = &fetched.partition;
             match next_step {
                 NextStep::Fetch => self.backoff.clear(partition.id),
@@ -341,7 +352,7 @@ impl Fetcher {
         Ok(())
     }
 
-    /// Passes the answers to their partitions, and notes which of them have begun to sync.
+    /// Passes the answers to their partitions.
     async fn apply_answers(
         &mut self,
         answers: BTreeMap<TopicIdPartition, LeaderAnswer>,
@@ -369,27 +380,6 @@ impl Fetcher {
             }
         }
         applied.extend(join_all(group).await);
-
-        if self.session.serves_ahead {
-            let mut appended = Appended::new();
-            for (
-                PartitionToFetch {
-                    partition,
-                    position,
-                },
-                _,
-            ) in &applied
-            {
-                if let Some(current) = partition.fetch_position().await
-                    && current.next.from > position.next.from
-                    && current.is_ahead()
-                {
-                    appended.insert(partition.id, (partition.clone(), current.next.from));
-                }
-            }
-            self.syncing.add(appended, self.context.runtime.clock.now());
-        }
-
         applied
     }
 
@@ -472,6 +462,21 @@ impl Fetcher {
             sometimes!("a fetcher went on without a partition that the disk was slow with");
         }
     }
+}
+
+/// Those of the `applied` partitions that got records, and are syncing them.
+async fn syncing_ends(applied: &[(PartitionToFetch, NextStep)]) -> SyncingEnds {
+    let mut ends = SyncingEnds::new();
+    for (fetched, _) in applied {
+        let partition = &fetched.partition;
+        if let Some(current) = partition.fetch_position().await
+            && current.next.from > fetched.position.next.from
+            && current.is_ahead()
+        {
+            ends.insert(partition.id, (partition.clone(), current.next.from));
+        }
+    }
+    ends
 }
 
 /// The connection to the leader, which is opened if there is none that works.

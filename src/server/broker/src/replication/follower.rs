@@ -167,7 +167,7 @@ impl Partition {
 
         let is_current = self
             .state
-            .with(|state| state.replica.next_fetch() == Some(fetch))
+            .with(|state| state.replica.fetch_ahead() == Some(fetch))
             .await;
         let are_bounds_valid = leader_start <= leader_end && leader_start <= OFFSET_MAX;
         if !is_current || self.directory().has_failed() || !are_bounds_valid {
@@ -206,7 +206,7 @@ impl Partition {
 
         let is_current = self
             .state
-            .with(|state| state.replica.next_fetch() == Some(fetch))
+            .with(|state| state.replica.fetch_ahead() == Some(fetch))
             .await;
         let is_ahead = log.log_end_offset().offset() < at && at <= OFFSET_MAX;
         if !is_current || !is_ahead || self.directory().has_failed() {
@@ -278,15 +278,17 @@ impl Partition {
 
     /// Truncates the log to `to`. The leader's log starts at `leader_start`.
     async fn truncate(
-        &self,
+        self: &Arc<Partition>,
         writer: &mut Option<Log>,
         to: Offset,
         leader_start: Offset,
     ) -> NextStep {
-        self.until_synced().await;
         let Some(log) = writer.as_mut() else {
             return NextStep::BackOff;
         };
+
+        // Afterwards nothing would report the remaining records as durable.
+        self.sync_everything(log).await;
         if self.directory().has_failed() {
             return NextStep::BackOff;
         }
