@@ -1,18 +1,23 @@
 //! The context of a drill: the world, the users' machine, the faults of its plan, and a way to fail.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::fmt::{Debug, Display};
 use std::time::Duration;
 
-use futures_util::future::{join, join_all};
-use milena_runtime::{Runtime, Signal};
+use futures_util::future::join;
+use milena_runtime::{Runtime, Signal, select};
+use milena_sim_cluster::cluster::Cluster;
 use milena_sim_cluster::plan::Plan;
-use milena_world::{Node, Salt, World};
+use milena_world::{Salt, World};
 
-use crate::fault;
+use crate::rounds;
+use crate::site::PATIENCE;
 
 /// After this time without a fault, all nodes know their leaders.
 const SETTLING: Duration = Duration::from_secs(5);
+
+/// Longer than any run.
+const FOREVER_MS: u64 = 86_400_000;
 
 /// A promise that a drill checks.
 #[derive(Clone, Copy, Debug)]
@@ -38,27 +43,66 @@ pub struct Watch {
     pub count: Box<dyn Fn(&'static str)>,
 }
 
+/// Starts a cluster with its oracles, which are in a crate above this one.
+pub type Starter = Box<dyn Fn(&Cluster)>;
+
 pub(crate) struct Context {
     pub world: World,
     pub plan: Plan,
-    /// The machine of the clients and of the operator, which no fault strikes.
+    /// The machine of the clients and of the operator, which never goes down.
     pub users: Runtime,
     watch: Watch,
+    starter: Starter,
+    clusters: RefCell<Vec<Cluster>>,
     next_round: Cell<u16>,
 }
 
 impl Context {
-    pub fn new(world: World, plan: Plan, watch: Watch) -> Context {
+    pub fn new(world: World, plan: Plan, watch: Watch, starter: Starter) -> Context {
         let machine = world.node(&Plan::client_name(0));
-        machine.boot_idle();
+        if !machine.is_up() {
+            machine.boot_idle();
+        }
 
         Context {
-            users: machine.runtime().expect("it was just started"),
+            users: machine.runtime().expect("it is up"),
             world,
             plan,
             watch,
+            starter,
+            clusters: RefCell::default(),
             next_round: Cell::new(0),
         }
+    }
+
+    /// `shape` with the faults of site `number`, from which its oracles learn what may happen.
+    pub fn plan_of_site(&self, number: u16, mut shape: Plan) -> Plan {
+        let faults = self
+            .plan
+            .faults
+            .iter()
+            .filter(|fault| fault.site() == Some(number));
+        shape.faults = faults.map(|fault| rounds::wrapped(fault, &shape)).collect();
+
+        // A fault that waits for its moment ends with its round.
+        shape.safety_ms = FOREVER_MS;
+        shape.with_journal()
+    }
+
+    /// Starts `cluster`. An earlier cluster on any of its machines has reached the end of its history.
+    pub fn start(&self, cluster: &Cluster) {
+        let machines = Vec::from_iter(cluster.nodes().map(|member| member.node.index()));
+        for earlier in self.clusters.borrow().iter() {
+            if earlier
+                .nodes()
+                .any(|member| machines.contains(&member.node.index()))
+            {
+                earlier.retire();
+            }
+        }
+
+        self.clusters.borrow_mut().push(cluster.clone());
+        (self.starter)(cluster);
     }
 
     /// A random number below `bound`.
@@ -107,30 +151,43 @@ impl Context {
         self.require(check, found == expected, message);
     }
 
-    /// Runs `work` while the plan's next round of faults strikes `sites`. Faults that have not begun
-    /// when it is done are left out. Afterwards all is repaired.
-    pub async fn under_faults<T>(&self, sites: &[&[Node]], work: impl Future<Output = T>) -> T {
+    /// Runs `work` while the plan's next round of faults strikes `sites`. All is repaired when the
+    /// work is done or the round is over, whichever comes first.
+    pub async fn under_faults<T>(&self, sites: &[&Cluster], work: impl Future<Output = T>) -> T {
         let round = self.next_round.replace(self.next_round.get() + 1);
         let is_done = &Cell::new(false);
         let signal = &Signal::new();
 
-        let of_round = fault::of_plan(&self.plan).filter(|(_, fault)| fault.round == round);
-        let faults = of_round.map(|(delay, fault)| async move {
-            let done = signal.until(|| is_done.get());
-            if self.users.timeout(delay, done).await.is_err() {
-                (self.watch.count)(fault::KIND.name);
-                fault.strike(&self.world, sites).await;
+        let faults = async {
+            select! {
+                () = signal.until(|| is_done.get()) => {}
+                () = rounds::strike(self, round, sites) => {}
             }
-        });
+            self.world.note("heal", format!("round {round} is over"));
+            for site in sites {
+                rounds::repair(site, round);
+            }
+        };
         let work = async {
             let result = Box::pin(work).await;
             is_done.set(true);
             signal.raise();
             result
         };
-        let (result, _) = join(work, join_all(faults)).await;
+        let (result, _) = join(work, faults).await;
 
-        self.world.note("heal", format!("round {round} is over"));
+        for site in sites {
+            let deadline = self.world.now() + PATIENCE;
+            while !site.serves() && self.world.now() < deadline {
+                self.world.sleep(SETTLING / 10).await;
+            }
+            if !site.serves() {
+                self.world.fail(
+                    "liveness",
+                    format!("not all nodes serve: {}", site.recent_failures()),
+                );
+            }
+        }
         self.world.sleep(SETTLING).await;
         result
     }

@@ -1,12 +1,13 @@
 //! The description of a drill, from which its plans are drawn, read and run.
 
 use futures_util::future::LocalBoxFuture;
+use milena_sim_cluster::cluster::Cluster;
 use milena_sim_cluster::plan::{Act, Args, Plan};
 use milena_world::{Ratio, Salt, Stream, World};
 
-use crate::context::{Check, Context, Watch};
+use crate::context::{Check, Context, Starter, Watch};
 use crate::kind::Kind;
-use crate::{DRILLS, fault};
+use crate::{DRILLS, precautions, rounds};
 
 /// The longest round of faults that a seed draws.
 const ROUND_MS: u64 = 30_000;
@@ -17,17 +18,23 @@ pub struct Drill {
     pub kind: Kind,
     /// What it checks.
     pub checks: &'static [Check],
-    /// How often the story calls `Context::under_faults`.
-    pub(crate) rounds: u16,
+    /// For each call of `Context::under_faults`, the sites that a line `fault` can strike.
+    pub(crate) rounds: &'static [&'static [u16]],
+    /// The kinds of faults that its seeds lack, because its checks cannot judge their effect.
+    pub(crate) spared: &'static [&'static str],
     /// Draws the arguments of its `act`.
     pub(crate) draw: fn(&mut Stream) -> Args,
     /// Plays the story with those arguments.
     pub(crate) story: fn(Context, Args) -> LocalBoxFuture<'static, ()>,
 }
 
-/// The kinds of `act` that plans of drills have.
+/// The kinds of `act` that this crate performs.
 pub fn kinds() -> impl Iterator<Item = &'static Kind> {
-    DRILLS.iter().map(|drill| &drill.kind).chain([&fault::KIND])
+    DRILLS
+        .iter()
+        .map(|drill| &drill.kind)
+        .chain([&rounds::KIND])
+        .chain(precautions::KINDS)
 }
 
 /// The checks of all drills.
@@ -53,9 +60,21 @@ impl Drill {
     pub fn plan(&self, seed: u64, nodes: u16) -> Plan {
         let mut random = Stream::new(seed, Salt::Config, self.kind.name);
         let mut acts = vec![Act::new(0, 0, self.kind.name, (self.draw)(&mut random))];
-        for round in 0..self.rounds {
-            acts.extend(fault::draw(&mut random, round, ROUND_MS * 1_000));
+        let mut families = Stream::new(seed, Salt::Faults, self.kind.name);
+        let mut faults = Vec::new();
+        for (round, sites) in (0..).zip(self.rounds) {
+            acts.extend(rounds::draw(&mut random, round, ROUND_MS * 1_000));
+            for site in *sites {
+                faults.extend(rounds::draw_families(
+                    &mut families,
+                    round,
+                    *site,
+                    ROUND_MS * 1_000,
+                ));
+            }
         }
+        faults.retain(|fault| !self.spared.contains(&fault.kind.as_str()));
+        faults.sort_by_key(|fault| (fault.round(), fault.at_us));
 
         Plan {
             seed,
@@ -64,22 +83,43 @@ impl Drill {
             buggify: random.chance(Ratio::new(1, 3)),
             yield_percent: [0, 0, 5, 30][random.below(4) as usize],
             acts,
+            faults,
             ..Plan::default()
         }
+    }
+
+    /// As [`Drill::run_judged`], with only the drill's own checks.
+    pub fn run(&self, world: World, plan: Plan, watch: Watch) -> LocalBoxFuture<'static, ()> {
+        self.run_judged(world, plan, watch, Box::new(Cluster::supervise))
     }
 
     /// Runs `plan` in `world`.
     ///
     /// # Panics
-    /// If `plan` is no drill, or has a fault in a round that this drill lacks.
-    pub fn run(&self, world: World, plan: Plan, watch: Watch) -> LocalBoxFuture<'static, ()> {
+    /// If `plan` is no drill, or has a fault in a round or of a site that this drill lacks.
+    pub fn run_judged(
+        &self,
+        world: World,
+        plan: Plan,
+        watch: Watch,
+        starter: Starter,
+    ) -> LocalBoxFuture<'static, ()> {
+        let sites_of = |round: u16| self.rounds.get(usize::from(round));
         assert!(
-            fault::of_plan(&plan).all(|(_, fault)| fault.round < self.rounds),
+            rounds::site_faults(&plan).all(|(_, fault)| sites_of(fault.round).is_some()),
             "the plan is invalid: `round=` must be below {}",
-            self.rounds
+            self.rounds.len()
         );
+        for fault in &plan.faults {
+            let place = fault.round().and_then(sites_of).zip(fault.site());
+            assert!(
+                place.is_some_and(|(sites, site)| sites.contains(&site)),
+                "the plan is invalid: the sites of its rounds are {:?}",
+                self.rounds
+            );
+        }
 
         let args = plan.drill().expect("the plan of a drill").args.clone();
-        (self.story)(Context::new(world, plan, watch), args)
+        (self.story)(Context::new(world, plan, watch, starter), args)
     }
 }

@@ -1,15 +1,19 @@
 //! Drills: simulated runs in which an operator copies, loses and recovers whole clusters.
 //!
-//! The oracles of other runs follow one cluster that keeps its history. A drill has several
-//! clusters, the *sites*, or one that loses a part of its history. So each [`Drill`] is a story with
-//! checks of its own. It is an ordinary plan, which is saved, replayed and shrunk like any other.
+//! Each [`Drill`] is a story about one or two clusters, the *sites*. They are the clusters of all
+//! other runs, with the same faults and oracles, and the story adds checks of its own. A drill is a
+//! plan, which is saved, replayed and shrunk like any other.
+//!
+//! [`Precautions`] brings the same commands to the cluster of an ordinary plan.
 
 #![recursion_limit = "256"]
 
 mod context;
 mod drill;
-mod fault;
 mod kind;
+mod ledger;
+mod precautions;
+mod rounds;
 mod site;
 #[cfg(test)]
 mod testing;
@@ -19,9 +23,10 @@ mod healing;
 mod mirror;
 mod recovery;
 
-pub use context::{Check, Watch};
+pub use context::{Check, Starter, Watch};
 pub use drill::{Drill, checks, kinds};
 pub use kind::Kind;
+pub use precautions::Precautions;
 
 /// Every drill. To add one, write its folder, and name it here and in `plan::drills`.
 pub const DRILLS: &[&Drill] = &[

@@ -1,4 +1,4 @@
-//! One cluster, and what its users do. Their calls are repeated until they succeed.
+//! What the users of a cluster do. Their calls are repeated until they succeed.
 
 use std::collections::BTreeSet;
 use std::fmt::Debug;
@@ -9,10 +9,10 @@ use milena_client::{
     Client, ClientError, CommittedOffset, CommittedOffsets, FetchOptions, NewTopic, OffsetSpec,
     ProducerState, Record, RpcClient,
 };
-use milena_config::{ServerConfig, parse_properties};
 use milena_mirror_client::source::client_config;
-use milena_node::{Format, Formatting};
 use milena_runtime::Runtime;
+use milena_sim_cluster::cluster::Cluster;
+use milena_sim_cluster::plan::{PORT, Plan};
 use milena_types::{
     ErrorCode, Isolation, Offset, PartitionIndex, ProducerEpoch, ProducerId, Sequence, TopicName,
     TopicPartition,
@@ -24,10 +24,33 @@ use milena_wire::messages::delete_records_request::{
 use milena_wire::messages::produce_request::{
     PartitionProduceData, ProduceRequest, TopicProduceData,
 };
-use milena_world::{Node, World, start};
+use milena_world::DiskControl;
+
+use crate::context::Context;
+
+/// The disk of the metadata log.
+pub const METADATA: &str = milena_sim_cluster::plan::DATA;
+/// The disk of the partitions, if a broker has two.
+pub const DATA: &str = "data2";
 
 pub const GROUP: &str = "readers";
-const PATIENCE: Duration = Duration::from_secs(120);
+pub const PATIENCE: Duration = Duration::from_secs(120);
+
+/// The paths and the contents of the files of a disk.
+pub type Files = Vec<(String, Vec<u8>)>;
+
+pub fn files_of(disk: &DiskControl) -> Files {
+    let with_contents = |path: String| disk.contents(&path).map(|bytes| (path, bytes));
+    disk.files().into_iter().filter_map(with_contents).collect()
+}
+
+/// Replaces `disk` by one that has `files`.
+pub fn restore_files(disk: &DiskControl, files: &Files) {
+    disk.replace();
+    for (path, bytes) in files {
+        disk.write_durable(path, bytes);
+    }
+}
 
 pub fn partition(topic: &str, index: i32) -> TopicPartition {
     TopicPartition {
@@ -36,86 +59,97 @@ pub fn partition(topic: &str, index: i32) -> TopicPartition {
     }
 }
 
+/// The plan of a cluster of `nodes` that have both roles.
+pub fn of_size(nodes: u16) -> Plan {
+    Plan {
+        nodes,
+        ..Plan::default()
+    }
+}
+
+/// A client of `brokers` on the machine of `runtime`.
+pub fn client_of(brokers: &[Cluster], runtime: &Runtime, id: &str) -> Client {
+    let bootstrap = brokers
+        .iter()
+        .map(|broker| address(broker).parse().unwrap());
+    brokers[0].open_client(runtime, bootstrap.collect(), client_config(id))
+}
+
+fn address(broker: &Cluster) -> String {
+    format!("{}:{PORT}", broker.node.name())
+}
+
+/// Short sessions, and small topics for coordinators.
+fn usual_settings(plan: &Plan) -> String {
+    let replicas = plan.replicas();
+    let in_sync = replicas.min(2);
+    format!(
+        "broker.heartbeat.interval.ms=500
+         broker.session.timeout.ms=2000
+         replica.lag.time.max.ms=3000
+         min.insync.replicas={in_sync}
+         offsets.topic.num.partitions=1
+         offsets.topic.replication.factor={replicas}
+         transaction.state.log.num.partitions=1
+         transaction.state.log.replication.factor={replicas}
+         transaction.state.log.min.isr={in_sync}
+         share.coordinator.state.topic.num.partitions=1
+         share.coordinator.state.topic.replication.factor={replicas}
+         share.coordinator.state.topic.min.isr={in_sync}
+         log.cleaner.backoff.ms=1000
+         log.cleaner.dedupe.buffer.size=2097152
+         unclean.leader.election.interval.ms=1000"
+    )
+}
+
+/// A cluster, and a client on the users' machine.
 pub struct Site {
-    pub world: World,
-    pub nodes: Vec<Node>,
+    pub cluster: Cluster,
     pub servers: Vec<String>,
     pub client: Client,
-    /// Further lines for the properties of its nodes.
-    pub settings: &'static str,
 }
 
 impl Site {
-    /// Starts the nodes `{name}1` and so on. `runtime` is that of the users' machine.
-    pub fn start_with(
-        world: &World,
-        runtime: &Runtime,
-        name: &str,
-        size: usize,
-        settings: &'static str,
-    ) -> Site {
-        let nodes = Vec::from_iter((1..=size).map(|id| world.node(&format!("{name}{id}"))));
-        let servers = Vec::from_iter(nodes.iter().map(|node| format!("{}:9092", node.name())));
-        let bootstrap = servers
-            .iter()
-            .map(|server| server.parse().unwrap())
-            .collect();
-        let client = Client::new(runtime, bootstrap, client_config("user"));
-
-        let site = Site {
-            world: world.clone(),
-            nodes,
-            servers,
-            client,
-            settings,
-        };
-        site.boot(name);
-        site
+    /// Starts the nodes `{name}1` and so on, with further lines of `settings`.
+    pub fn start(context: &Context, name: &str, plan: &Plan, settings: &str) -> Site {
+        let hosts = (1..=plan.node_count()).map(|id| format!("{name}{id}"));
+        Site::start_on(context, hosts.collect(), name, plan, settings)
     }
 
-    /// Starts all nodes. Empty disks join a cluster whose id is made from `name`.
-    pub fn boot(&self, name: &str) {
-        for (id, node) in (1..).zip(&self.nodes) {
-            let settings = parse_properties(&self.properties(id, &node.name()), "test").unwrap();
-            let (config, _) = ServerConfig::new(settings).unwrap();
-            let cluster_id = format!("{name:A<22}");
-            node.boot(start(move |runtime| {
-                serve(runtime, config.clone(), cluster_id.clone())
-            }));
+    /// As [`Site::start`], on `hosts`. A broker with two disks has only its metadata on the first.
+    pub fn start_on(
+        context: &Context,
+        hosts: Vec<String>,
+        name: &str,
+        plan: &Plan,
+        settings: &str,
+    ) -> Site {
+        let cluster = Cluster::at_site(&context.world, plan, name, hosts);
+        for node in cluster.nodes() {
+            node.add_properties(&usual_settings(plan));
+            node.add_properties(settings);
+            if node.disks().count() == 2 {
+                node.add_properties(&format!("metadata.log.dir={METADATA}\nlog.dirs={DATA}"));
+            }
+        }
+
+        context.start(&cluster);
+        Site::through(context, &Vec::from_iter(cluster.members()))
+    }
+
+    /// A running cluster, with a new client that first knows only `brokers`.
+    pub fn through(context: &Context, brokers: &[Cluster]) -> Site {
+        Site {
+            cluster: brokers[0].at(0),
+            servers: brokers.iter().map(address).collect(),
+            client: client_of(brokers, &context.users, "user"),
         }
     }
 
-    fn properties(&self, id: usize, host: &str) -> String {
-        let size = self.nodes.len();
-        let in_sync = size.min(2);
-        let voters = (1..)
-            .zip(&self.nodes)
-            .map(|(id, node)| format!("{id}@{}:9093", node.name()));
-        let voters = Vec::from_iter(voters).join(",");
-        format!(
-            "process.roles=broker,controller
-             node.id={id}
-             log.dirs=/data
-             listeners=PLAINTEXT://{host}:9092,CONTROLLER://{host}:9093
-             advertised.listeners=PLAINTEXT://{host}:9092
-             controller.quorum.voters={voters}
-             broker.heartbeat.interval.ms=500
-             broker.session.timeout.ms=2000
-             replica.lag.time.max.ms=3000
-             default.replication.factor={size}
-             min.insync.replicas={in_sync}
-             offsets.topic.num.partitions=1
-             offsets.topic.replication.factor={size}
-             transaction.state.log.num.partitions=1
-             transaction.state.log.replication.factor={size}
-             transaction.state.log.min.isr={in_sync}
-             log.cleaner.backoff.ms=1000
-             log.cleaner.dedupe.buffer.size=2097152
-             unclean.leader.election.interval.ms=1000
-             milena.log.journal.bytes=262144
-             {}",
-            self.settings
-        )
+    /// Kills all nodes for the rest of the run.
+    pub fn shut_down(&self) {
+        self.cluster.nodes().for_each(|node| node.take_down());
+        self.cluster.retire();
     }
 
     /// Repeats `attempt` until it succeeds. The run fails if that takes too long.
@@ -124,14 +158,17 @@ impl Site {
         what: &str,
         attempt: impl AsyncFn() -> Result<T, E>,
     ) -> T {
-        let deadline = self.world.now() + PATIENCE;
+        let deadline = self.cluster.world.now() + PATIENCE;
         loop {
             match attempt().await {
                 Ok(value) => return value,
-                Err(_) if self.world.now() < deadline => {}
-                Err(error) => self.world.fail("liveness", format!("{what}: {error:?}")),
+                Err(_) if self.cluster.world.now() < deadline => {}
+                Err(error) => self
+                    .cluster
+                    .world
+                    .fail("liveness", format!("{what}: {error:?}")),
             }
-            self.world.sleep(Duration::from_millis(200)).await;
+            self.cluster.world.sleep(Duration::from_millis(200)).await;
         }
     }
 
@@ -316,13 +353,4 @@ fn final_answer(code: i16) -> Result<Result<(), ErrorCode>, ClientError> {
         code if code.is_retriable() => Err(ClientError::Incomplete(code.to_string())),
         code => Ok(Err(code)),
     }
-}
-
-async fn serve(runtime: Runtime, config: ServerConfig, cluster_id: String) {
-    let formatting = Formatting::of_the_rest(&cluster_id, Format::Configured);
-    milena_node::format(&runtime, &config, formatting)
-        .await
-        .unwrap();
-    let node = milena_node::Node::start(&runtime, config).await.unwrap();
-    panic!("a node has failed: {}", node.failed().await);
 }

@@ -1,6 +1,9 @@
-//! Runs drills and other stories as tests of this crate, which builds much sooner than the
-//! simulator. `DRILL_SEEDS=100..200` chooses the seeds, and `RUST_LOG` shows the log of the nodes.
+//! Runs drills and other stories as tests of this crate, with all oracles.
+//! `DRILL_SEEDS=100..200` chooses the seeds, and `RUST_LOG` shows the log of the nodes.
 
+use milena_sim_checks::oracle::Judge;
+use milena_sim_checks::run::start_judged;
+use milena_sim_cluster::cluster::Cluster;
 use milena_sim_cluster::plan::Plan;
 use milena_sim_cluster::run::options_of;
 use milena_world::{RunResult, run_with};
@@ -25,8 +28,13 @@ where
             only: None,
             count: Box::new(|what| tracing::info!("{what}")),
         };
-        Box::pin(story(Context::new(world, plan, watch))).await;
+        Box::pin(story(Context::new(world, plan, watch, Box::new(start)))).await;
     })
+}
+
+fn start(cluster: &Cluster) {
+    let judge = Judge::new(&cluster.world, cluster.plan(), None, &Default::default());
+    start_judged(cluster, judge);
 }
 
 /// Runs the same seeds as `sim run --focus NAME`.

@@ -62,7 +62,7 @@ A run checks these itself. All but the first two need a [lifetime](lifetimes.md)
 const DRILLS: &str = "\
 ## Checks of drills
 
-A [drill](drills.md) has these checks and `liveness` in place of those above.
+A [drill](drills.md) adds these checks to those above.
 
 | check | promise |
 | --- | --- |

@@ -21,7 +21,7 @@ mod wait;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use milena_sim_cluster::run::{options_of, rule_of};
-use milena_sim_sites::{Drill, Watch};
+use milena_sim_sites::{Drill, Starter, Watch};
 use milena_world::{RunResult, run_with};
 
 use crate::lifetime;
@@ -75,15 +75,17 @@ pub fn execute(mut plan: Plan, how: &How) -> Outcome {
             // A log line costs its node memory, so it would change what a lifetime counts.
             let level = how.log.filter(|_| !plan.is_lifetime());
             let _kept = level.map(|level| keep_logs(&world, level));
+            let watch = watch_of_drill(how.clone(), counts.clone());
+            let starter = starter(how.clone(), counts.clone());
             if let Some(drill) = Drill::of(&plan) {
-                return drill.run(world, plan, watch_of_drill(how, counts)).await;
+                return drill.run_judged(world, plan, watch, starter).await;
             }
 
             let judge = Judge::new(&world, &plan, how.only.as_deref(), &counts);
             if plan.is_lifetime() {
                 return lifetime::run(&world, &plan, judge).await;
             }
-            phases::run_phases(world, plan, judge).await;
+            phases::run_phases(world, plan, judge, watch, starter).await;
         })
     };
 
@@ -96,6 +98,14 @@ pub fn execute(mut plan: Plan, how: &How) -> Outcome {
         result,
         counts,
     }
+}
+
+/// Gives each further cluster of a run its own judge.
+fn starter(how: How, counts: Arc<Mutex<Counts>>) -> Starter {
+    Box::new(move |cluster| {
+        let judge = Judge::new(&cluster.world, cluster.plan(), how.only.as_deref(), &counts);
+        start_judged(cluster, judge);
+    })
 }
 
 fn watch_of_drill(how: How, counts: Arc<Mutex<Counts>>) -> Watch {

@@ -5,6 +5,7 @@
 use std::time::Duration;
 
 use milena_runtime::{Lane, Runtime};
+use milena_sim_sites::{Precautions, Starter, Watch};
 use milena_types::{ErrorCode, Offset, TopicPartition};
 use milena_world::World;
 
@@ -29,6 +30,7 @@ use crate::observation::Observation;
 use crate::oracle::Judge;
 use crate::oracle::progress::core::{Broken, core_of};
 use crate::plan::act::retention_ms;
+use crate::plan::drills::OF_OPERATORS;
 use crate::plan::topics::COMPACTED;
 use crate::plan::{Damage, DataLoss, Fault, Last, Plan, PlanPartition, ReaderKind};
 use crate::probes::HEARTBEAT_LEFT_OUT;
@@ -52,7 +54,13 @@ const SERVE_TIMEOUT_BEYOND: Duration = Duration::from_secs(5);
 const READ_TIMEOUT_BEYOND: Duration = Duration::from_secs(3);
 
 /// Runs all phases of `plan`.
-pub(super) async fn run_phases(world: World, plan: Plan, judge: Judge) {
+pub(super) async fn run_phases(
+    world: World,
+    plan: Plan,
+    judge: Judge,
+    watch: Watch,
+    starter: Starter,
+) {
     let cluster = Cluster::new(&world, &plan);
     start_judged(&cluster, judge.clone());
     let context = RunContext::new(cluster.clone(), judge);
@@ -76,6 +84,7 @@ pub(super) async fn run_phases(world: World, plan: Plan, judge: Judge) {
         });
     }
 
+    let precautions = Precautions::start(&cluster, watch, starter);
     start_clients(&context, &plan);
     for service in &plan.services {
         companion::start(service, &context);
@@ -85,11 +94,16 @@ pub(super) async fn run_phases(world: World, plan: Plan, judge: Judge) {
     world
         .sleep_until(plan.safety().max(world.now()) + Duration::from_millis(1))
         .await;
-    repair_and_check(&context, &plan, tiers).await;
+    repair_and_check(&context, &plan, tiers, precautions).await;
 }
 
 /// The phases after the faults.
-pub(super) async fn repair_and_check(context: &RunContext, plan: &Plan, tiers: Option<TierWatch>) {
+pub(super) async fn repair_and_check(
+    context: &RunContext,
+    plan: &Plan,
+    tiers: Option<TierWatch>,
+    precautions: Option<Precautions>,
+) {
     let cluster = &context.cluster;
     let world = &cluster.world;
     world.note("heal", "");
@@ -106,7 +120,7 @@ pub(super) async fn repair_and_check(context: &RunContext, plan: &Plan, tiers: O
         return;
     }
 
-    if let Err(what) = check_all(context, plan, tiers).await {
+    if let Err(what) = check_all(context, plan, tiers, precautions).await {
         // the reason tells different failures of this kind apart
         let why = cluster
             .last_failure()
@@ -149,6 +163,10 @@ pub(super) fn start_clients(context: &RunContext, plan: &Plan) {
     }
 
     for act in &plan.acts {
+        if OF_OPERATORS.contains(&act.kind.as_str()) {
+            continue;
+        }
+
         let act = act.clone();
         start(context, act.client, "act", |context, runtime| async move {
             let world = context.cluster.world.clone();
@@ -297,6 +315,7 @@ async fn check_all(
     context: &RunContext,
     plan: &Plan,
     tiers: Option<TierWatch>,
+    precautions: Option<Precautions>,
 ) -> Result<(), String> {
     let cluster = &context.cluster;
     let progress = &context.progress;
@@ -351,6 +370,11 @@ async fn check_all(
     transactions_end(context, plan).await?;
     start_last_workers(context, plan).await?;
     check_queues(context, plan).await?;
+
+    if let Some(precautions) = &precautions {
+        precautions.recover_quorum().await;
+        until_serving(context, "not all nodes serve with a recovered quorum").await?;
+    }
 
     // The last restart of all nodes.
     match plan.last {
@@ -412,6 +436,10 @@ async fn check_all(
     check_replicas_serve(context, plan).await?;
     check_health(context, plan).await?;
     report_files(context, plan);
+
+    if let Some(precautions) = precautions {
+        precautions.check_copies().await;
+    }
     Ok(())
 }
 

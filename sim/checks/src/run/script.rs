@@ -78,6 +78,6 @@ impl ScriptedRun {
     pub async fn finish(&self) {
         let cluster = self.cluster();
         cluster.nodes().for_each(|node| node.let_start());
-        repair_and_check(&self.0, cluster.plan(), None).await;
+        repair_and_check(&self.0, cluster.plan(), None, None).await;
     }
 }

@@ -178,6 +178,11 @@ impl MetadataReader {
         look(&self.lock().image)
     }
 
+    /// Whether a topic of this name was ever deleted.
+    pub fn was_deleted(&self, topic: &str) -> bool {
+        self.with_topics(|topics| topics.deleted.contains(topic))
+    }
+
     pub(super) fn with_topics<T>(&self, look: impl FnOnce(&TopicHistory) -> T) -> T {
         look(&self.lock().topics)
     }

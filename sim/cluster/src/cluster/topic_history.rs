@@ -9,6 +9,8 @@ use milena_wire::metadata_record::MetadataRecord;
 pub(super) struct TopicHistory {
     /// The partitions that were deleted, or have got other replicas.
     pub(super) removed: BTreeSet<String>,
+    /// The topics that were deleted.
+    pub(super) deleted: BTreeSet<String>,
     compacted: BTreeSet<String>,
 }
 
@@ -18,6 +20,7 @@ impl TopicHistory {
         match record {
             MetadataRecord::RemoveTopic(removal) => {
                 let topic = image.topic_by_id(removal.topic_id)?;
+                self.deleted.insert(topic.name.to_string());
                 for index in topic.partitions.keys() {
                     self.removed.insert(format!("{}-{index}", topic.name));
                 }

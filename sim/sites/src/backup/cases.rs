@@ -26,7 +26,7 @@ use super::lab::{Lab, PREFIX, archive};
 use super::policy::Policy;
 use super::users::{COMPACTED, Users};
 use super::{checks, mishaps};
-use crate::site::{GROUP, partition};
+use crate::site::{GROUP, files_of, partition};
 
 const YEAR_MS: i64 = 365 * 24 * 3_600_000;
 
@@ -155,24 +155,13 @@ fn each_checkpoint_keeps_its_own_life_of_a_topic() {
 #[test]
 fn a_partition_that_has_lost_and_rewritten_records_is_copied_anew() {
     run(async |lab| {
-        let node = &lab.east.nodes[0];
-        let disk = node.disk("/data");
         lab.context.world.sleep(Duration::from_secs(1)).await;
         save(lab).await;
-        let image = Vec::from_iter(
-            disk.files()
-                .into_iter()
-                .map(|path| (disk.contents(&path).unwrap(), path)),
-        );
+        let image = files_of(&lab.east.cluster.disk());
         lab.write("log", "lost").await;
         let before = save(lab).await;
 
-        node.power_loss();
-        disk.replace();
-        image
-            .iter()
-            .for_each(|(content, path)| disk.write_durable(path, content));
-        node.restart();
+        lab.start_east_from(&image);
         lab.write("log", "b").await;
         lab.write("log", "c").await;
 
@@ -235,10 +224,7 @@ fn the_retention_keeps_every_moment_within_it_and_frees_the_rest() {
 fn an_empty_cluster_with_the_old_id_is_refused_and_can_be_restored() {
     run(async |lab| {
         save(lab).await;
-        let node = &lab.east.nodes[0];
-        node.power_loss();
-        node.disk("/data").replace();
-        node.restart();
+        lab.start_east_from(&Vec::new());
 
         let error = lab.try_save(&lab.east, &Job::default()).await.unwrap_err();
         assert!(error.to_string().contains("an earlier cluster"), "{error}");
@@ -334,8 +320,8 @@ fn a_topic_without_a_leader_keeps_its_records_and_holds_up_no_other() {
             .next()
             .unwrap()
             .leader;
-        let node = &lab.east.nodes[leader.get() as usize - 1];
-        node.kill();
+        let node = lab.east.cluster.at(leader.get() as u16 - 1);
+        node.take_down();
         lab.context.world.sleep(Duration::from_secs(10)).await;
         lab.write("log", "b").await;
 
@@ -348,7 +334,7 @@ fn a_topic_without_a_leader_keeps_its_records_and_holds_up_no_other() {
         assert_eq!(status.checkpoint_ms, Some(complete.time_ms));
         assert!(status.is_overdue(lab.context.users.clock.wall()));
 
-        node.restart();
+        node.let_start();
         lab.context.world.sleep(Duration::from_secs(10)).await;
         let error = lab
             .try_restore(&lab.east, &lab.beside("log", None))
@@ -541,24 +527,13 @@ fn a_clock_that_jumps_dates_no_checkpoint_and_expires_none() {
 fn a_running_backup_notices_a_log_that_was_rewritten_in_the_same_epoch() {
     run(async |lab| {
         let world = &lab.context.world;
-        let node = &lab.east.nodes[0];
-        let disk = node.disk("/data");
         save(lab).await;
         world.sleep(Duration::from_secs(1)).await;
-        let image = Vec::from_iter(
-            disk.files()
-                .into_iter()
-                .map(|path| (disk.contents(&path).unwrap(), path)),
-        );
+        let image = files_of(&lab.east.cluster.disk());
 
         // Each start from the same image leads to the same epoch.
         let start_from_image = async |value| {
-            node.power_loss();
-            disk.replace();
-            image
-                .iter()
-                .for_each(|(content, path)| disk.write_durable(path, content));
-            node.restart();
+            lab.start_east_from(&image);
             lab.write("log", value).await;
         };
         start_from_image("lost").await;
@@ -643,7 +618,7 @@ fn no_commit_waits_for_a_distant_backup() {
         let far = world.node("far");
         let nanos = DISTANCE.as_nanos() as u64;
         far.boot_idle();
-        for node in &lab.east.nodes {
+        for node in &lab.east.cluster.node_machines() {
             world.link(&far, node, |link| link.latency_ns = (nanos, nanos));
         }
 

@@ -13,7 +13,7 @@ use milena_world::Bucket;
 
 use super::policy::Policy;
 use crate::context::Context;
-use crate::site::{Site, partition};
+use crate::site::{Site, of_size, partition};
 
 const BUCKET: &str = "backups";
 pub const PREFIX: &str = "east/";
@@ -48,37 +48,35 @@ pub fn archive(runtime: &Runtime, policy: Policy) -> Archive {
 
 impl Lab {
     pub fn start(context: Context, policy: Policy) -> Lab {
+        let plan = context.plan_of_site(0, of_size(context.plan.nodes));
         Lab {
-            east: Site::start_with(
-                &context.world,
-                &context.users,
-                "east",
-                context.plan.nodes.into(),
-                AUTHORIZER,
-            ),
+            east: Site::start(&context, "east", &plan, AUTHORIZER),
             archive: archive(&context.users, policy),
             context,
         }
     }
 
-    pub fn new_site(&self, size: usize) -> Site {
-        Site::start_with(
-            &self.context.world,
-            &self.context.users,
-            "west",
-            size,
-            AUTHORIZER,
-        )
+    pub fn new_site(&self, size: u16) -> Site {
+        let plan = self.context.plan_of_site(1, of_size(size));
+        Site::start(&self.context, "west", &plan, AUTHORIZER)
+    }
+
+    /// The only node of the east begins another history, on a disk with `files`.
+    #[cfg(test)]
+    pub fn start_east_from(&self, files: &crate::site::Files) {
+        let east = &self.east.cluster;
+        east.power_loss(Duration::ZERO);
+        crate::site::restore_files(&east.disk(), files);
+        Site::start(&self.context, "east", east.plan(), AUTHORIZER);
     }
 
     /// The empty node of a rehearsal.
     pub async fn scratch(&self) -> Site {
-        let Context { world, users, .. } = &self.context;
-        let site = Site::start_with(
-            world,
-            users,
-            &format!("scratch{}x", world.serial()),
-            1,
+        let name = format!("scratch{}x", self.context.world.serial());
+        let site = Site::start(
+            &self.context,
+            &name,
+            &of_size(1),
             "log.cleaner.enable=false",
         );
         site.eventually("starting", async || site.client.list_topics().await)

@@ -160,7 +160,7 @@ impl Scene<'_> {
         let scratch = self.lab.scratch().await;
         let rehearsed = rehearse(&scratch.client, None, archive, &Rehearsal::default()).await;
         context.confirm("backup rehearse", rehearsed.is_err(), &message);
-        scratch.nodes[0].kill();
+        scratch.shut_down();
 
         request.skips_damage = true;
         let lost = prepare(&east.client, archive, &request).await.unwrap().lost;
@@ -308,7 +308,7 @@ impl Scene<'_> {
             is_sample || is_whole,
             format!("its node has {found:?} after {report:?}"),
         );
-        scratch.nodes[0].kill();
+        scratch.shut_down();
     }
 
     async fn require_restorable(&self, at_ms: Option<i64>) {

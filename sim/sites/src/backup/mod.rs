@@ -4,31 +4,29 @@
 
 #[cfg(test)]
 mod cases;
-mod checks;
-mod lab;
+pub(crate) mod checks;
+pub(crate) mod lab;
 mod mishaps;
-mod policy;
+pub(crate) mod policy;
 mod users;
 
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures_util::future::join3;
 use milena_backup::restorer::Request;
 use milena_backup::writer::{self, Job, Mode};
-use milena_client::Client;
-use milena_mirror_client::source::client_config;
-use milena_runtime::{Runtime, select};
-use milena_sim_cluster::plan::Args;
+use milena_runtime::select;
+use milena_sim_cluster::cluster::Cluster;
 use milena_sim_cluster::plan::typed::{Arguments, arguments};
-use milena_world::{Node, Ratio, Stream, start};
+use milena_sim_cluster::plan::{Args, Plan, Service, ServiceKind};
+use milena_world::{Ratio, Stream};
 
 use self::checks::{EQUAL, MOMENT, SOUND, WHOLE};
 use self::lab::{Lab, archive};
 use self::policy::Policy;
 use self::users::Users;
 use crate::context::Context;
+use crate::site::client_of;
 use crate::{Drill, Kind};
 
 pub(crate) const DRILL: Drill = Drill {
@@ -37,7 +35,9 @@ pub(crate) const DRILL: Drill = Drill {
         "a drill: a cluster is backed up, lost after `us`, and restored into a second one",
     ),
     checks: &[EQUAL, WHOLE, MOMENT, SOUND],
-    rounds: 2,
+    rounds: &[&[0], &[1]],
+    // The moment of a checkpoint is compared with the clocks of the cluster and its users.
+    spared: &["clock-jump", "clock-drift"],
     draw,
     story: |context, args| Box::pin(story(context, Backup::of(&args))),
 };
@@ -102,13 +102,13 @@ async fn story(context: Context, args: Backup) {
     let west = &lab.new_site(if args.replicated { 3 } else { 1 });
     let request = Request {
         at_ms: args.earlier.then_some(id.time_ms),
-        replication_factor: Some(west.nodes.len() as i16),
+        replication_factor: Some(west.servers.len() as i16),
         ..Request::default()
     };
     west.eventually("starting", async || west.client.list_topics().await)
         .await;
     let restoring = with_store_faults(lab, args, lab.restore_interrupted(west, &request));
-    context.under_faults(&[&west.nodes], restoring).await;
+    context.under_faults(&[&west.cluster], restoring).await;
     context.did("backup: restored");
     if id.series > 1 {
         context.did("backup: restored after a series had expired");
@@ -125,7 +125,7 @@ async fn story(context: Context, args: Backup) {
     east.eventually("saving again", async || lab.try_save(east, &job).await)
         .await;
 
-    west.nodes.iter().for_each(Node::kill);
+    west.shut_down();
     for _ in 0..2 {
         Box::pin(mishaps::play(lab, context.draw(mishaps::MISHAPS))).await;
     }
@@ -134,48 +134,32 @@ async fn story(context: Context, args: Backup) {
 
 async fn use_and_lose(lab: &Lab, users: &Users<'_>, job: &Job, policy: Policy, args: Backup) {
     let Lab { context, east, .. } = lab;
-    let is_lost = Arc::new(AtomicBool::new(false));
-    let machines = ["saver1", "saver2"].map(|name| context.world.node(name));
-    for machine in &machines {
-        let saver = Saver {
-            servers: east.servers.clone(),
-            job: job.clone(),
-            policy,
-            is_lost: is_lost.clone(),
-        };
-        machine.boot(start(move |runtime| saver.clone().run(runtime)));
-    }
+    let savers = start_savers(&east.cluster, job, policy);
 
     let disaster = async {
         select! {
             () = with_store_faults(lab, args, context.world.sleep(args.us)) => {}
-            () = jump_clocks(context, &machines) => {}
+            () = jump_clocks(context, &savers) => {}
         }
-        is_lost.store(true, Ordering::Relaxed);
         users.stop();
 
-        let running = Vec::from_iter(
-            east.nodes
-                .iter()
-                .chain(&machines)
-                .filter(|node| node.is_up())
-                .cloned(),
-        );
-        running.iter().for_each(Node::power_loss);
-        running.iter().for_each(Node::restart);
+        savers.supervised().for_each(|saver| saver.keep_down());
+        for machine in east.cluster.nodes().chain(savers.supervised()) {
+            machine.power_loss(Duration::ZERO);
+        }
     };
     let work = join3(disaster, users.write(), users.administer());
-    context.under_faults(&[&east.nodes, &machines], work).await;
+    context.under_faults(&[&east.cluster, &savers], work).await;
 
     // A write that has timed out may still arrive.
     context.world.sleep(Duration::from_secs(5)).await;
 }
 
 /// Now and then, the clock of a machine is wrong by up to a year.
-async fn jump_clocks(context: &Context, machines: &[Node; 2]) {
+async fn jump_clocks(context: &Context, savers: &Cluster) {
     loop {
         context.pause(30_000).await;
-        let machine = &machines[context.draw(2) as usize];
+        let machine = savers.at(context.draw(2) as u16).node;
         let jump_ms = [1, -1, 8_760, -8_760][context.draw(4) as usize] * 3_600_000;
         context.did("backup: a clock jumped");
         machine.jump_wall(jump_ms);
@@ -184,39 +168,38 @@ async fn jump_clocks(context: &Context, machines: &[Node; 2]) {
     }
 }
 
-/// The process of a backup machine.
-#[derive(Clone)]
-struct Saver {
-    servers: Vec<String>,
-    job: Job,
-    policy: Policy,
-    /// From then on, a machine that starts does nothing.
-    is_lost: Arc<AtomicBool>,
-}
+/// Two machines that compete to back up `source`.
+pub(crate) fn start_savers(source: &Cluster, job: &Job, policy: Policy) -> Cluster {
+    let service = Service {
+        kind: ServiceKind::App,
+        instances: 2,
+        args: Args::new(),
+    };
+    let plan = Plan {
+        nodes: 0,
+        services: vec![service],
+        ..Plan::default()
+    };
+    let hosts = vec!["saver1".to_owned(), "saver2".to_owned()];
+    let savers = Cluster::at_site(&source.world, &plan, "savers", hosts);
 
-impl Saver {
-    async fn run(self, runtime: Runtime) {
-        if self.is_lost.load(Ordering::Relaxed) {
-            return std::future::pending().await;
-        }
-        let servers = self
-            .servers
-            .iter()
-            .map(|server| server.parse().unwrap())
-            .collect();
-        let client = Client::new(&runtime, servers, client_config("backup"));
-        let never = Box::pin(std::future::pending());
-        let ended = writer::run(
-            &client,
-            &archive(&runtime, self.policy),
-            &self.job,
-            Mode::Standby,
-            &|_| {},
-            never,
-        )
-        .await;
-        panic!("a backup has ended: {ended:?}");
+    for saver in savers.supervised() {
+        let brokers = Vec::from_iter(source.members());
+        let job = job.clone();
+        saver.keep_running(move |runtime, _| {
+            let client = client_of(&brokers, &runtime, "backup");
+            let archive = archive(&runtime, policy);
+            let job = job.clone();
+            async move {
+                let never = Box::pin(std::future::pending());
+                let ended =
+                    writer::run(&client, &archive, &job, Mode::Standby, &|_| {}, never).await;
+                panic!("a backup has ended: {ended:?}");
+            }
+        });
     }
+    savers.supervise();
+    savers
 }
 
 async fn with_store_faults(lab: &Lab, args: Backup, work: impl Future<Output = ()>) {

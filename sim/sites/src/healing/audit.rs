@@ -1,9 +1,9 @@
 //! Reads the committed metadata log, and judges each change of a partition.
 
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::cell::{RefCell, RefMut};
 
 use milena_metadata::{ConfigResource, Image, LeaderRecovery, Partition};
-use milena_metalog::{MetaEvent, MetaLog};
+use milena_sim_cluster::cluster::MetadataReader;
 use milena_types::{NodeId, Offset, PartitionIndex};
 use milena_wire::metadata_record::MetadataRecord;
 
@@ -20,9 +20,10 @@ pub enum Mover {
     Operator,
 }
 
-/// Clones share it.
-#[derive(Clone, Default)]
-pub struct Audit(Arc<Mutex<State>>);
+pub struct Audit {
+    reader: MetadataReader,
+    state: RefCell<State>,
+}
 
 #[derive(Default)]
 pub struct State {
@@ -34,32 +35,24 @@ pub struct State {
 }
 
 impl Audit {
-    pub fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap()
+    pub fn new(reader: &MetadataReader) -> Audit {
+        Audit {
+            reader: reader.clone(),
+            state: RefCell::default(),
+        }
     }
 
-    /// Follows the log of one node. Each record counts when the first node has it.
-    pub async fn follow(self, metalog: MetaLog) {
-        let mut subscription = metalog.subscribe(Offset::ZERO);
-        while let Some(event) = subscription.next().await {
-            if let MetaEvent::Committed {
-                base_offset,
-                last_offset,
-                records,
-                ..
-            } = event
-            {
-                let mut state = self.state();
-                if base_offset != state.image.next_offset() {
-                    continue;
-                }
-
-                for (offset, record) in (base_offset.get()..).zip(records.iter()) {
-                    state.apply(record, Offset(offset));
-                }
-                state.image.skip_to(last_offset.next());
+    /// The state after all records that any node has read.
+    pub fn state(&self) -> RefMut<'_, State> {
+        let mut state = self.state.borrow_mut();
+        while let Some(part) = self.reader.part_from(state.image.next_offset()) {
+            assert!(!part.is_snapshot, "the drill's nodes keep their whole log");
+            for (offset, record) in (state.image.next_offset().get()..).zip(&part.records) {
+                state.apply(record, Offset(offset));
             }
+            state.image.skip_to(part.end);
         }
+        state
     }
 }
 

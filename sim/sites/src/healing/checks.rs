@@ -1,15 +1,12 @@
 //! What a cluster that heals owes its users, as clients can see it.
 
-use std::cell::RefCell;
-use std::collections::BTreeMap;
 use std::time::Duration;
 
-use milena_client::{Producer, ProducerConfig, ProducerRecord};
-use milena_types::Isolation::ReadUncommitted;
-use milena_types::Offset;
+use milena_client::{Producer, ProducerConfig};
 
 use crate::Check;
 use crate::context::Context;
+use crate::ledger::Ledger;
 use crate::site::{Site, partition};
 
 pub const RECORDS: Check = Check {
@@ -28,50 +25,21 @@ pub const DOCTOR: Check = Check {
 pub const TOPIC: &str = "orders";
 pub const PARTITIONS: i32 = 7;
 
-/// The records that were acknowledged, with their partitions.
-#[derive(Default)]
-pub struct Written(RefCell<Vec<(i32, Offset, String)>>);
-
-impl Written {
-    /// Writes `count` records of `bytes` each, to one partition after the other.
-    pub async fn write(
-        &self,
-        context: &Context,
-        site: &Site,
-        count: usize,
-        bytes: usize,
-        pause_ms: u64,
-    ) {
-        let producer = &Producer::new(&site.client, ProducerConfig::default());
-        for index in (0..PARTITIONS).cycle().take(count) {
-            let at = partition(TOPIC, index);
-            let value = format!("{:bytes$}", context.world.serial());
-            let send = async || {
-                let record = ProducerRecord::new(at.topic.clone(), value.clone());
-                producer.send(record.partition(at.partition)).await?.await
-            };
-            if let Some(offset) = site.eventually("writing", send).await.offset {
-                self.0.borrow_mut().push((index, offset, value));
-            }
-            context.pause(pause_ms).await;
-        }
-    }
-
-    pub async fn check(&self, context: &Context, site: &Site) {
-        let mut found = BTreeMap::new();
-        for index in 0..PARTITIONS {
-            for record in site.read(&partition(TOPIC, index), ReadUncommitted).await {
-                found.insert((index, record.offset), record.value.unwrap_or_default());
-            }
-        }
-
-        for (index, offset, value) in self.0.borrow().iter() {
-            let is_there = found
-                .get(&(*index, *offset))
-                .is_some_and(|read| read == value.as_bytes());
-            let message = format!("{TOPIC}-{index} lacks {} at offset {offset}", value.trim());
-            context.require(RECORDS, is_there, message);
-        }
+/// Writes `count` records of `bytes` each, to one partition after the other.
+pub async fn write(
+    ledger: &Ledger,
+    context: &Context,
+    site: &Site,
+    count: usize,
+    bytes: usize,
+    pause_ms: u64,
+) {
+    let producer = Producer::new(&site.client, ProducerConfig::default());
+    for index in (0..PARTITIONS).cycle().take(count) {
+        ledger
+            .write(site, &producer, &partition(TOPIC, index), bytes)
+            .await;
+        context.pause(pause_ms).await;
     }
 }
 

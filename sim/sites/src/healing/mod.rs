@@ -4,16 +4,16 @@
 
 mod audit;
 mod checks;
-mod machines;
+mod operator;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures_util::future::select;
-use milena_client::{Client, ClientError, ConfigChange, Configured, Move};
-use milena_mirror_client::source::client_config;
-use milena_sim_cluster::plan::Args;
+use milena_client::{ClientError, ConfigChange, Configured, Move};
+use milena_sim_cluster::cluster::Cluster;
 use milena_sim_cluster::plan::typed::{Arguments, arguments, words};
+use milena_sim_cluster::plan::{Args, Plan};
 use milena_types::NodeId;
 use milena_upkeep::healing::{self, Order};
 use milena_upkeep::moves::Pace;
@@ -22,11 +22,12 @@ use milena_upkeep::{Problem, balance, drain, roll};
 use milena_wire::messages::unregister_broker_request::UnregisterBrokerRequest;
 use milena_world::Stream;
 
-use self::audit::{Mover, REPLICAS, State, target};
-use self::checks::{DOCTOR, MOVES, PARTITIONS, RECORDS, TOPIC, Written, check_doctor};
-use self::machines::{ABSENCE, BYTES_PER_SECOND, DATA, Machines, NEW, VOTERS};
+use self::audit::{Audit, Mover, REPLICAS, State, target};
+use self::checks::{DOCTOR, MOVES, PARTITIONS, RECORDS, TOPIC, check_doctor, write};
+use self::operator::Person;
 use crate::context::Context;
-use crate::site::{Site, partition};
+use crate::ledger::Ledger;
+use crate::site::{DATA, Site, of_size, partition};
 use crate::{Drill, Kind};
 
 pub(crate) const DRILL: Drill = Drill {
@@ -35,13 +36,24 @@ pub(crate) const DRILL: Drill = Drill {
         "a drill: a broker is destroyed, a disk fills and a broker joins; `by` says who repairs that",
     ),
     checks: &[RECORDS, MOVES, DOCTOR],
-    rounds: 3,
+    // Nothing may move in the first round, so no broker may stay away for long.
+    rounds: &[&[], &[0], &[0]],
+    // The story has its own operator, and `doctor` must end without a finding.
+    spared: &["roll", "balance", "clock-jump", "clock-drift"],
     draw,
     story: |context, args| Box::pin(story(context, Healing::of(&args))),
 };
 
 const BROKERS: i32 = 5;
 const RACKS: i32 = 3;
+/// The nodes from 1 to this one are the voters.
+const VOTERS: i32 = 3;
+/// The node that joins later.
+const NEW: NodeId = NodeId(6);
+/// Longer than the faults of a round keep a broker away.
+const ABSENCE: Duration = Duration::from_secs(20);
+/// The throttle of moves, under which a partition takes some seconds.
+const BYTES_PER_SECOND: u64 = 60_000;
 /// The topic that a person moves.
 const PERSONAL: &str = "personal";
 /// The finding for a broker that was restarted or fenced often, which the faults really do.
@@ -83,7 +95,8 @@ fn draw(random: &mut Stream) -> Args {
 struct Story<'a> {
     context: &'a Context,
     args: Healing,
-    machines: Machines,
+    audit: Audit,
+    person: Person,
     site: Site,
     lost: NodeId,
 }
@@ -107,24 +120,22 @@ async fn story(context: Context, args: Healing) {
         })
         .await;
     site.create(TOPIC, PARTITIONS, &[]).await;
-    let written = Written::default();
-    written
-        .write(context, site, 3 * PARTITIONS as usize, 40_000, 1)
-        .await;
+    let written = Ledger::default();
+    write(&written, context, site, 3 * PARTITIONS as usize, 40_000, 1).await;
     check_doctor(context, site, &[], &[UNSTABLE]).await;
 
     let events = async {
-        context.under_faults(&[&site.nodes], story.roll()).await;
+        context.under_faults(&[&site.cluster], story.roll()).await;
         story.lose_broker().await;
         story.add_broker_and_fill_disk().await;
     };
     select(
         Box::pin(events),
-        Box::pin(written.write(context, site, usize::MAX, 10, 1_500)),
+        Box::pin(write(&written, context, site, usize::MAX, 10, 1_500)),
     )
     .await;
 
-    written.check(context, site).await;
+    written.check(context, site, RECORDS).await;
     story.check_end().await;
 }
 
@@ -135,30 +146,45 @@ impl Story<'_> {
         } else {
             "advise"
         };
-        let machines = Machines::new(&context.world, mode);
-        for id in 1..=BROKERS {
-            machines.boot(NodeId(id), id % RACKS);
-        }
-
-        let nodes = Vec::from_iter((1..=NEW.get()).map(|id| machines.node(NodeId(id))));
-        let servers = Vec::from_iter(nodes.iter().map(|node| format!("{}:9092", node.name())));
-        let bootstrap = servers.iter().map(|server| server.parse().unwrap());
-        let site = Site {
-            settings: "",
-            world: context.world.clone(),
-            client: Client::new(&context.users, bootstrap.collect(), client_config("user")),
-            nodes,
-            servers,
+        let settings = format!(
+            "controller.quorum.voters=1@east1:9093,2@east2:9093,3@east3:9093
+             log.segment.delete.delay.ms=5000
+             milena.log.journal.bytes=65536
+             milena.healing.mode={mode}
+             milena.healing.absence.ms={}
+             milena.healing.bytes.per.second={BYTES_PER_SECOND}",
+            ABSENCE.as_millis()
+        );
+        let shape = Plan {
+            disks: 2,
+            ..of_size(NEW.get() as u16)
         };
+        let site = Site::start(context, "east", &context.plan_of_site(0, shape), &settings);
+        for (id, node) in (1..).zip(site.cluster.nodes()) {
+            node.add_properties(&format!("broker.rack=rack{}", id % RACKS));
+            if id > VOTERS {
+                node.add_properties(&format!(
+                    "process.roles=broker\nlisteners=PLAINTEXT://east{id}:9092"
+                ));
+            }
+            if id == NEW.get() {
+                node.keep_down();
+            }
+        }
 
         let lost = NodeId(1 + i32::from(args.lost) % BROKERS);
         Story {
             context,
             args,
-            machines,
+            audit: Audit::new(site.cluster.metadata()),
+            person: Person(site.cluster.clone()),
             site,
             lost,
         }
+    }
+
+    fn node(&self, id: NodeId) -> Cluster {
+        self.site.cluster.at(id.get() as u16 - 1)
     }
 
     async fn roll(&self) {
@@ -166,7 +192,7 @@ impl Story<'_> {
             return;
         }
 
-        let nodes = &self.site.nodes[..BROKERS as usize];
+        let nodes = &self.site.cluster.node_machines()[..BROKERS as usize];
         let before = Vec::from_iter(nodes.iter().map(|node| node.incarnation()));
         let options = roll::Options {
             nodes: Vec::new(),
@@ -174,7 +200,7 @@ impl Story<'_> {
             allow_downtime: false,
         };
         let command =
-            async || roll::run(&self.site.client, &self.machines, &self.machines, &options).await;
+            async || roll::run(&self.site.client, &self.person, &self.person, &options).await;
         self.site.eventually("rolling", command).await;
 
         for (node, before) in nodes.iter().zip(before) {
@@ -204,7 +230,8 @@ impl Story<'_> {
             })
             .await;
         }
-        self.machines.node(*lost).power_loss();
+        self.node(*lost).keep_down();
+        self.node(*lost).power_loss(Duration::ZERO);
 
         if matches!(self.args.by, By::Controller) {
             context.world.sleep(absence / 4).await;
@@ -220,7 +247,7 @@ impl Story<'_> {
         }
 
         let is_by_hand = matches!(self.args.by, By::Hand);
-        self.machines.audit.state().mover = if is_by_hand {
+        self.audit.state().mover = if is_by_hand {
             Mover::Operator
         } else {
             Mover::Controller
@@ -236,7 +263,7 @@ impl Story<'_> {
             })
             .await;
         };
-        context.under_faults(&[&site.nodes], repair).await;
+        context.under_faults(&[&site.cluster], repair).await;
         context.did("healing: replaced a broker");
 
         if matches!(self.args.by, By::Controller) {
@@ -250,13 +277,13 @@ impl Story<'_> {
             wait: true,
             throttle: Some(BYTES_PER_SECOND),
         };
-        if let Err(problem) = drain::run(client, &self.machines, self.lost.get(), pace).await {
+        if let Err(problem) = drain::run(client, &self.person, self.lost.get(), pace).await {
             // A command that cannot reach the cluster leaves its throttle behind.
-            balance::cancel(client, &self.machines).await?;
+            balance::cancel(client, &self.person).await?;
             return Err(problem);
         }
 
-        let left = self.machines.audit.state().replicas_on(self.lost);
+        let left = self.audit.state().replicas_on(self.lost);
         self.context.confirm(
             "cluster drain",
             left == 0,
@@ -287,7 +314,7 @@ impl Story<'_> {
         .await;
 
         let target_now = || {
-            let state = self.machines.audit.state();
+            let state = self.audit.state();
             let known = state
                 .image
                 .topic(PERSONAL)
@@ -328,13 +355,10 @@ impl Story<'_> {
 
     /// The new broker stands in the rack of the lost one.
     async fn add_broker_and_fill_disk(&self) {
-        let Story {
-            context,
-            site,
-            machines,
-            ..
-        } = self;
-        machines.boot(NEW, self.lost.get() % RACKS);
+        let Story { context, site, .. } = self;
+        let new = self.node(NEW);
+        new.add_properties(&format!("broker.rack=rack{}", self.lost.get() % RACKS));
+        new.let_start();
 
         let repair = async {
             if matches!(self.args.by, By::Hand) {
@@ -347,7 +371,7 @@ impl Story<'_> {
                 self.fill_disk().await;
             }
         };
-        context.under_faults(&[&site.nodes], repair).await;
+        context.under_faults(&[&site.cluster], repair).await;
 
         // A balance leaves out the brokers that are down just then.
         if matches!(self.args.by, By::Hand) {
@@ -364,9 +388,9 @@ impl Story<'_> {
     }
 
     async fn balance(&self) {
-        let Story { site, machines, .. } = self;
+        let Story { site, person, .. } = self;
         let command =
-            async || balance::run(&site.client, machines, machines, Some(BYTES_PER_SECOND)).await;
+            async || balance::run(&site.client, person, person, Some(BYTES_PER_SECOND)).await;
         site.eventually("balancing", command).await;
         self.context.did("healing: balanced");
     }
@@ -375,9 +399,9 @@ impl Story<'_> {
     async fn fill_disk(&self) {
         let brokers = (1..=BROKERS).map(NodeId);
         let fullest = brokers
-            .max_by_key(|id| self.machines.audit.state().replicas_on(*id))
+            .max_by_key(|id| self.audit.state().replicas_on(*id))
             .unwrap();
-        let disk = self.machines.node(fullest).disk(DATA);
+        let disk = self.node(fullest).node.disk(DATA);
         let bytes_of_files = || {
             let files = disk.files();
             let contents = files.iter().filter_map(|path| disk.contents(path));
@@ -413,7 +437,7 @@ impl Story<'_> {
         check_doctor(context, site, &[], self.lasting_findings()).await;
 
         self.until("cleaning up", State::check_clean).await;
-        if self.machines.audit.state().has_changed_move {
+        if self.audit.state().has_changed_move {
             context.did("healing: gave up a move");
         }
     }
@@ -430,7 +454,7 @@ impl Story<'_> {
     /// Waits until the committed metadata passes `check`. Meanwhile the operator applies the plans
     /// of the controller, if that is the operator's part.
     async fn until(&self, what: &str, check: impl Fn(&State) -> Result<(), String>) {
-        let audit = &self.machines.audit;
+        let audit = &self.audit;
         self.site
             .eventually(what, async || {
                 let may_move = audit.state().mover == Mover::Controller;

@@ -24,11 +24,10 @@ async fn wait(lab: &Lab, seconds: u64) {
 }
 
 async fn restart(site: &Site) {
-    for node in &site.nodes {
-        node.power_loss();
-        node.restart();
+    for node in site.cluster.nodes() {
+        node.power_loss(Duration::ZERO);
     }
-    site.world.sleep(Duration::from_secs(10)).await;
+    site.cluster.world.sleep(Duration::from_secs(10)).await;
 }
 
 #[test]
@@ -285,7 +284,7 @@ fn lag_and_problems_survive_a_restart_without_the_source() {
         };
         assert!(lag_ms().await < 2_000);
 
-        lab.east.nodes[0].kill();
+        lab.east.shut_down();
         wait(&lab, 60).await;
         restart(&lab.west).await;
         assert!((70_000..75_000).contains(&lag_ms().await));

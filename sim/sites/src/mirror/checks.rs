@@ -88,10 +88,14 @@ async fn table(site: &Site) -> Vec<(Option<Bytes>, Option<Bytes>)> {
 pub async fn write_as_producers_of(lab: &Lab, old: &Site, new: &Site) {
     for at in &logs() {
         // Nodes restart meanwhile, and must not remember the producers again.
-        new.world.sleep(Duration::from_secs(1)).await;
+        new.cluster.world.sleep(Duration::from_secs(1)).await;
 
         for producer in old.producers(at).await {
-            let value = format!("write {} of producer {}", new.world.serial(), producer.id);
+            let value = format!(
+                "write {} of producer {}",
+                new.cluster.world.serial(),
+                producer.id
+            );
             let answer = new.produce(at, Some(&producer), &[&value]).await;
             let is_readable = match answer {
                 Ok(offset) => has_value(new, at, offset, &value).await,

@@ -8,7 +8,7 @@ use milena_mirroring::{Pair, Terms};
 use milena_types::TopicPartition;
 
 use crate::context::Context;
-use crate::site::{Site, partition};
+use crate::site::{Site, of_size, partition};
 
 pub const NAME: &str = "m";
 
@@ -19,14 +19,11 @@ pub const TERMS: Terms<'static> = Terms {
     accepted: &[],
 };
 
-/// Retention acts within a drill, and there are ACLs and queues.
+/// Retention acts within a drill, and there are ACLs.
 const SETTINGS: &str = "log.retention.check.interval.ms=1000
     log.initial.task.delay.ms=0
     authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
-    super.users=User:ANONYMOUS
-    share.coordinator.state.topic.num.partitions=1
-    share.coordinator.state.topic.replication.factor=1
-    share.coordinator.state.topic.min.isr=1";
+    super.users=User:ANONYMOUS";
 
 pub struct Lab {
     pub context: Context,
@@ -58,15 +55,13 @@ pub fn everything() -> Options {
 }
 
 impl Lab {
-    pub fn start(context: Context, west_nodes: usize) -> Lab {
-        let east = Site::start_with(
-            &context.world,
-            &context.users,
-            "east",
-            context.plan.nodes.into(),
-            SETTINGS,
-        );
-        let west = Site::start_with(&context.world, &context.users, "west", west_nodes, SETTINGS);
+    pub fn start(context: Context, west_nodes: u16) -> Lab {
+        let start = |number, name, nodes| {
+            let plan = context.plan_of_site(number, of_size(nodes));
+            Site::start(&context, name, &plan, SETTINGS)
+        };
+        let east = start(0, "east", context.plan.nodes);
+        let west = start(1, "west", west_nodes);
         Lab {
             context,
             east,
@@ -75,7 +70,7 @@ impl Lab {
     }
 
     pub async fn under_faults<T>(&self, work: impl Future<Output = T>) -> T {
-        let sites = [self.east.nodes.as_slice(), self.west.nodes.as_slice()];
+        let sites = [&self.east.cluster, &self.west.cluster];
         self.context.under_faults(&sites, Box::pin(work)).await
     }
 

@@ -5,9 +5,9 @@
 mod admin;
 #[cfg(test)]
 mod audits;
-mod checks;
+pub(crate) mod checks;
 mod claims;
-mod lab;
+pub(crate) mod lab;
 #[cfg(test)]
 mod stops;
 mod users;
@@ -42,7 +42,8 @@ pub(crate) const DRILL: Drill = Drill {
         ..KIND
     },
     checks: &[EQUAL, GROUPS, WRITES, TAIL, CLAIMS],
-    rounds: 3,
+    rounds: &[&[0, 1], &[0, 1], &[0, 1]],
+    spared: &[],
     draw,
     story: |context, args| Box::pin(story(context, Mirror::of(&completed(&args)))),
 };

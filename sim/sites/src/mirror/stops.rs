@@ -20,7 +20,7 @@ use crate::testing;
 
 pub(super) fn on_nodes<Story: Future<Output = ()> + 'static>(
     east: u16,
-    west: usize,
+    west: u16,
     story: fn(Lab) -> Story,
 ) {
     let plan = Plan {
@@ -152,7 +152,7 @@ async fn protect(site: &Site, is_on: bool) {
         .alter(Configured::Topic("t"), &change)
         .await
         .unwrap();
-    site.world.sleep(Duration::from_secs(2)).await;
+    site.cluster.world.sleep(Duration::from_secs(2)).await;
 }
 
 #[test]
@@ -213,9 +213,10 @@ fn a_source_that_is_deleted_created_again_or_replaced_stops_its_copy() {
         stops_with(&lab, CopyError::Recreated).await;
         assert_refused(promote(lab.pair(), TERMS, &say).await, "created again");
 
-        lab.east.nodes[0].power_loss();
-        lab.east.nodes[0].disk("/data").replace();
-        lab.east.boot("other");
+        let east = &lab.east.cluster;
+        east.power_loss(Duration::ZERO);
+        east.replace_disk();
+        Site::start_on(&lab.context, vec![east.host(0)], "other", east.plan(), "");
         stops_with(&lab, CopyError::OtherCluster(format!("{:A<22}", "other"))).await;
         assert_eq!(lab.west.values(&at).await, ["a", "b"]);
     });
@@ -242,12 +243,12 @@ fn a_truncated_source_stops_its_copy_even_when_the_evidence_is_gone() {
         };
         east.client.reassign(&[two]).await.unwrap();
         world.sleep(Duration::from_secs(3)).await;
-        east.nodes[1].kill();
+        east.cluster.at(1).take_down();
         world.sleep(Duration::from_secs(10)).await;
         east.produce(&at, None, &["lost"]).await.unwrap();
         lab.until("t", |reported| reported.committed == 3).await;
-        east.nodes[0].kill();
-        east.nodes[1].restart();
+        east.cluster.at(0).take_down();
+        east.cluster.at(1).let_start();
         stops_with(&lab, CopyError::Truncated(2)).await;
 
         east.produce(&at, None, &["other"]).await.unwrap();
@@ -263,8 +264,7 @@ fn a_truncated_source_stops_its_copy_even_when_the_evidence_is_gone() {
         );
 
         east.delete_records(&at, 3).await.unwrap();
-        lab.west.nodes[0].kill();
-        lab.west.nodes[0].restart();
+        lab.west.cluster.kill(Duration::ZERO);
         world.sleep(Duration::from_secs(10)).await;
         assert_eq!(lab.west.values(&at).await, ["a", "b", "lost"]);
     });

@@ -1,17 +1,14 @@
 //! What clients have seen, and what the recovered cluster owes them.
 
-use std::cell::RefCell;
-use std::collections::{BTreeMap, BTreeSet};
-
 use futures_util::future::join_all;
-use milena_client::{Producer, ProducerConfig, ProducerRecord};
-use milena_types::Isolation::ReadUncommitted;
-use milena_types::{Offset, ProducerId, TopicPartition};
+use milena_client::{Producer, ProducerConfig};
+use milena_sim_cluster::cluster::Cluster;
+use milena_types::{NodeId, ProducerId, TopicPartition};
 
-use super::machine::{DATA, Machine};
 use crate::Check;
 use crate::context::Context;
-use crate::site::{Site, partition};
+use crate::ledger::Ledger;
+use crate::site::{DATA, Site, files_of, partition};
 
 pub const RECORDS: Check = Check {
     id: "recovery-records",
@@ -40,54 +37,16 @@ fn partitions() -> impl Iterator<Item = TopicPartition> {
     (0..PARTITIONS).map(|index| partition(TOPIC, index))
 }
 
-/// The records that were acknowledged.
-#[derive(Default)]
-pub struct Ledger(RefCell<Vec<(TopicPartition, Offset, String)>>);
-
-impl Ledger {
-    /// Writes `count` records to each partition, as a new producer.
-    pub async fn write(&self, context: &Context, site: &Site, count: usize) {
-        let producer = &Producer::new(&site.client, ProducerConfig::default());
-        let writers = partitions().map(|at| async move {
-            for _ in 0..count {
-                let value = context.world.serial().to_string();
-                let send = async || {
-                    let record = ProducerRecord::new(at.topic.clone(), value.clone());
-                    producer.send(record.partition(at.partition)).await?.await
-                };
-                if let Some(offset) = site.eventually("writing", send).await.offset {
-                    self.0.borrow_mut().push((at.clone(), offset, value));
-                }
-                context.pause(600).await;
-            }
-        });
-        join_all(writers).await;
-    }
-
-    pub fn take_over(&self, other: &Ledger) {
-        self.0.borrow_mut().extend(other.0.take());
-    }
-
-    /// Checks all partitions but the `excused` ones.
-    pub async fn check(&self, context: &Context, site: &Site, excused: &BTreeSet<String>) {
-        for at in partitions().filter(|at| !excused.contains(&at.to_string())) {
-            let records = site.read(&at, ReadUncommitted).await;
-            let found = BTreeMap::from_iter(
-                records
-                    .iter()
-                    .map(|record| (record.offset, record.value.as_deref())),
-            );
-
-            for (_, offset, value) in self.0.borrow().iter().filter(|(of, ..)| *of == at) {
-                let is_there = found.get(offset) == Some(&Some(value.as_bytes()));
-                context.require(
-                    RECORDS,
-                    is_there,
-                    format!("{at} lacks {value} at offset {offset}"),
-                );
-            }
+/// Writes `count` records to each partition, as a new producer.
+pub async fn write(ledger: &Ledger, context: &Context, site: &Site, count: usize) {
+    let producer = &Producer::new(&site.client, ProducerConfig::default());
+    let writers = partitions().map(|at| async move {
+        for _ in 0..count {
+            ledger.write(site, producer, &at, 0).await;
+            context.pause(600).await;
         }
-    }
+    });
+    join_all(writers).await;
 }
 
 /// The leader epoch and the highest producer id of each partition.
@@ -119,7 +78,7 @@ impl Counters {
 }
 
 /// The ids of the machines that have the record of the late topic, served or set aside.
-pub fn holders_of_late_record(machines: &[Machine]) -> Vec<u8> {
+pub fn holders_of_late_record(machines: &[Cluster]) -> Vec<NodeId> {
     let has_record = |(path, bytes): &(String, Vec<u8>)| {
         path.starts_with(LATE)
             && !path.contains("-delete")
@@ -129,6 +88,6 @@ pub fn holders_of_late_record(machines: &[Machine]) -> Vec<u8> {
     };
     let holders = machines
         .iter()
-        .filter(|machine| machine.files(DATA).iter().any(has_record));
-    holders.map(|machine| machine.id).collect()
+        .filter(|machine| files_of(&machine.node.disk(DATA)).iter().any(has_record));
+    holders.map(Cluster::node_id).collect()
 }

@@ -2,29 +2,29 @@
 //! recovers it with commands that crash, and replaces the lost machines. Then those return.
 
 mod checks;
-mod machine;
+pub(crate) mod commands;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::select;
-use milena_client::Client;
-use milena_mirror_client::source::client_config;
 use milena_node::Format;
 use milena_recovery::{Choices, Plan, Warning};
-use milena_sim_cluster::plan::Args;
+use milena_sim_cluster::cluster::Cluster;
 use milena_sim_cluster::plan::typed::{Arguments, arguments, words};
+use milena_sim_cluster::plan::{self, Args, CONTROLLER_PORT, MOVED_CONTROLLER_PORT, PORT};
 use milena_types::Offset;
 use milena_world::{Node, Stream};
 
 use self::checks::{
-    COUNTERS, Counters, FENCE, KEPT, LATE, Ledger, PARTITIONS, RECORDS, TOPIC,
-    holders_of_late_record,
+    COUNTERS, Counters, FENCE, KEPT, LATE, PARTITIONS, RECORDS, TOPIC, holders_of_late_record,
+    write,
 };
-use self::machine::{METADATA, Machine};
+use self::commands::crash;
 use crate::context::Context;
-use crate::site::{Site, partition};
+use crate::ledger::Ledger;
+use crate::site::{Site, files_of, of_size, partition, restore_files};
 use crate::{Drill, Kind};
 
 pub(crate) const DRILL: Drill = Drill {
@@ -33,10 +33,14 @@ pub(crate) const DRILL: Drill = Drill {
         "a drill: the quorum is lost after `us` and recovered, and the old one returns",
     ),
     checks: &[RECORDS, KEPT, COUNTERS, FENCE],
-    rounds: 2,
+    rounds: &[&[0], &[1]],
+    spared: &[],
     draw,
     story: |context, args| Box::pin(story(context, Recovery::of(&args))),
 };
+
+const NAME: &str = "east";
+const SETTINGS: &str = "metadata.log.max.record.bytes.between.snapshots=4096";
 
 words! {
     /// What is lost. The brokers are the nodes 1 to 3, and separate controllers 4 to 6.
@@ -67,11 +71,12 @@ arguments! {
 }
 
 impl Lost {
-    fn includes(self, machine: &Machine) -> bool {
+    fn includes(self, machine: &Cluster) -> bool {
+        let id = machine.node_id().get();
         match self {
-            Lost::Nodes => machine.id > 1,
-            Lost::Majority => [3, 5, 6].contains(&machine.id),
-            Lost::Controllers => !machine.is_broker,
+            Lost::Nodes => id > 1,
+            Lost::Majority => [3, 5, 6].contains(&id),
+            Lost::Controllers => id > 3,
             Lost::Addresses => false,
         }
     }
@@ -89,67 +94,69 @@ fn draw(random: &mut Stream) -> Args {
 
 async fn story(context: Context, args: Recovery) {
     let context = &context;
-    let old = found(context, args).await;
-    let (lost, survivors): (Vec<_>, Vec<_>) = old
-        .iter()
-        .cloned()
+    let site = &found(context, args);
+    let (lost, survivors): (Vec<_>, Vec<_>) = site
+        .cluster
+        .nodes()
         .partition(|machine| args.lost.includes(machine));
-    let new = successors(context, &old, args);
 
     // Every broker gets these records, so nothing excuses their loss.
-    let site = &site_of(context, &old);
     let first = &partition(TOPIC, 0);
     let safe = Ledger::default();
     site.create(TOPIC, PARTITIONS, &[]).await;
-    safe.write(context, site, 2).await;
+    write(&safe, context, site, 2).await;
     site.commit(first, Offset(1)).await;
     until_replicated(context, site).await;
-    let backups = Vec::from_iter(survivors.iter().map(|machine| machine.files(METADATA)));
+    let backups = Vec::from_iter(survivors.iter().map(|machine| files_of(&machine.disk())));
 
     site.create(LATE, 1, &[]).await;
     site.produce(&partition(LATE, 0), None, &[LATE])
         .await
         .unwrap();
     let recent = Ledger::default();
-    let counters = use_until_disaster(context, &old, &recent, &safe, args.us).await;
+    let counters = use_until_disaster(context, site, &recent, &safe, args.us).await;
 
-    context.world.partition(&nodes(&lost), &nodes(&new));
-    for machine in if args.alive { &survivors } else { &old } {
-        machine.crash(context);
+    for machine in site.cluster.nodes() {
+        if !args.alive || !args.lost.includes(&machine) {
+            crash(context, &machine);
+        }
     }
     if args.stale {
         for (machine, files) in survivors.iter().zip(&backups) {
-            machine.restore_metadata(files);
+            restore_files(&machine.disk(), files);
         }
     }
     let holders = holders_of_late_record(&survivors);
 
+    let site = &successor(context, &site.cluster, args);
+    let new = Vec::from_iter(site.cluster.nodes());
+    context.world.partition(&nodes(&lost), &nodes(&new));
     let plan = recover(context, &new, args).await;
     for machine in &new {
-        machine.serve();
+        machine.let_start();
         context.pause(1_500).await;
     }
 
-    let site = &site_of(context, &new);
-    safe.write(context, site, 1).await;
+    write(&safe, context, site, 1).await;
     Counters::of(site).await.check_above(context, &counters);
 
     // An empty node would join whichever quorum it meets first.
     for machine in &new {
-        let joined = async || machine.has_snapshot().then_some(()).ok_or(machine.id);
+        let joined = async || has_snapshot(machine).then_some(()).ok_or(machine.node_id());
         site.eventually("joining", joined).await;
     }
     context.world.heal_all();
     for machine in lost.iter().filter(|machine| !machine.node.is_up()) {
-        machine.serve();
+        machine.boot();
     }
     context
-        .under_faults(&[&site.nodes], safe.write(context, site, 20))
+        .under_faults(&[&site.cluster], write(&safe, context, site, 20))
         .await;
 
     check_fence(context, site, &lost, args).await;
-    safe.check(context, site, &BTreeSet::new()).await;
-    recent.check(context, site, &excused(&plan, args)).await;
+    safe.check(context, site, RECORDS).await;
+    recent.excuse(&excused(&plan, args));
+    recent.check(context, site, RECORDS).await;
     context.require_equal(
         RECORDS,
         "the group's offset",
@@ -162,81 +169,101 @@ async fn story(context: Context, args: Recovery) {
     context.require(KEPT, holders.iter().all(|id| still.contains(id)), message);
 }
 
-/// Formats and starts the first cluster.
-async fn found(context: &Context, args: Recovery) -> Vec<Machine> {
+fn plan_of_site(context: &Context, number: u16, args: Recovery) -> plan::Plan {
     let controllers = match args.lost {
-        Lost::Nodes | Lost::Addresses => 1..=3,
-        Lost::Majority | Lost::Controllers => 4..=6,
+        Lost::Nodes | Lost::Addresses => 0,
+        Lost::Majority | Lost::Controllers => 3,
     };
-    let mut machines = Vec::from_iter((1..=*controllers.end()).map(|id| Machine {
-        id,
-        node: context.world.node(&format!("east{id}")),
-        is_broker: id <= 3,
-        port: controllers.contains(&id).then_some(9093),
-        quorum: String::new(),
-    }));
-    name_controllers(&mut machines, &[], args);
-
-    let voters = Vec::from_iter(machines.iter().filter_map(Machine::as_initial_controller));
-    for machine in &machines {
-        let first = match machine.port {
-            Some(_) if !args.fixed => Format::InitialControllers(voters.clone()),
-            _ => Format::Configured,
-        };
-        machine.format(first).await;
-        machine.serve();
-    }
-    machines
+    let shape = plan::Plan {
+        controllers,
+        dynamic_quorum: !args.fixed,
+        disks: 2,
+        ..of_size(3)
+    };
+    context.plan_of_site(number, shape)
 }
 
-/// The survivors with their new configurations, and a spare machine for each lost one.
-fn successors(context: &Context, old: &[Machine], args: Recovery) -> Vec<Machine> {
-    let mut new = old.to_vec();
-    for machine in &mut new {
-        if args.lost.includes(machine) {
-            machine.node = context.world.node(&format!("spare{}", machine.id));
-        } else if matches!(args.lost, Lost::Addresses) {
-            machine.port = Some(9193);
+fn found(context: &Context, args: Recovery) -> Site {
+    Site::start(context, NAME, &plan_of_site(context, 0, args), SETTINGS)
+}
+
+/// The survivors, and a spare machine for each lost one. All are kept down. Their history may lack
+/// the end of the `old` one, so they are another cluster to the oracles.
+fn successor(context: &Context, old: &Cluster, args: Recovery) -> Site {
+    let hosts = old.nodes().map(|machine| {
+        if args.lost.includes(&machine) {
+            format!("spare{}", machine.node_id())
+        } else {
+            machine.node.name()
         }
-    }
-    name_controllers(&mut new, old, args);
-    new
-}
+    });
+    let site = Site::start_on(
+        context,
+        hosts.collect(),
+        NAME,
+        &plan_of_site(context, 1, args),
+        SETTINGS,
+    );
 
-/// The `former` controllers stay among the bootstrap servers, so that the two quorums meet.
-fn name_controllers(machines: &mut [Machine], former: &[Machine], args: Recovery) {
-    let line = if args.fixed {
-        let voter =
-            |machine: &Machine| Some(format!("{}@{}", machine.id, machine.controller_address()?));
-        let voters = Vec::from_iter(machines.iter().filter_map(voter));
-        format!("controller.quorum.voters={}", voters.join(","))
+    let has_moved = args.lost == Lost::Addresses;
+    let port = if has_moved {
+        MOVED_CONTROLLER_PORT
     } else {
-        let all = machines.iter().chain(former);
-        let servers = BTreeSet::from_iter(all.filter_map(Machine::controller_address));
+        CONTROLLER_PORT
+    };
+    let address = |machine: &Cluster, port| format!("{}:{port}", machine.node.name());
+    let controllers = site.cluster.controllers();
+    let quorum = if args.fixed {
+        let voters =
+            controllers.map(|voter| format!("{}@{}", voter.node_id(), address(&voter, port)));
+        format!(
+            "controller.quorum.voters={}",
+            Vec::from_iter(voters).join(",")
+        )
+    } else {
+        // The former controllers stay among the bootstrap servers, so that the two quorums meet.
+        let mut servers = BTreeSet::from_iter(controllers.map(|voter| address(&voter, port)));
+        servers.extend(
+            old.controllers()
+                .map(|voter| address(&voter, CONTROLLER_PORT)),
+        );
         format!(
             "controller.quorum.bootstrap.servers={}",
             Vec::from_iter(servers).join(",")
         )
     };
 
-    for machine in machines {
-        machine.quorum.clone_from(&line);
+    for machine in site.cluster.nodes() {
+        machine.keep_down();
+        machine.add_properties(&quorum);
+        if has_moved {
+            let host = machine.node.name();
+            machine.add_properties(&format!(
+                "listeners=PLAINTEXT://{host}:{PORT},CONTROLLER://{host}:{port}"
+            ));
+        }
     }
+    site
+}
+
+/// Whether `machine` has a snapshot of the metadata, with which a recovered log begins.
+fn has_snapshot(machine: &Cluster) -> bool {
+    let names = machine.disk().durable_names("__cluster_metadata-0");
+    names.iter().any(|name| name.ends_with(".checkpoint"))
 }
 
 /// Writes under faults. At the end one broker falls behind, so that the logs differ.
 async fn use_until_disaster(
     context: &Context,
-    machines: &[Machine],
+    site: &Site,
     recent: &Ledger,
     safe: &Ledger,
     span: Duration,
 ) -> Counters {
-    let site = &site_of(context, machines);
     let mut counters = None;
     let trouble = async {
         context
-            .under_faults(&[&site.nodes], context.world.sleep(span))
+            .under_faults(&[&site.cluster], context.world.sleep(span))
             .await;
 
         // Every broker gets the records so far.
@@ -244,21 +271,21 @@ async fn use_until_disaster(
         until_replicated(context, site).await;
         counters = Some(Counters::of(site).await);
 
-        let mut others = machines.to_vec();
+        let mut others = Vec::from_iter(site.cluster.nodes());
         let behind = [others.remove(context.draw(3) as usize)];
         context.world.partition(&nodes(&behind), &nodes(&others));
         context.pause(8_000).await;
 
         // The first producer still waits for that broker. Another one finds the new leader.
-        let majority = site_of(context, &others);
-        let writing = Box::pin(recent.write(context, &majority, 1));
+        let majority = Site::through(context, &others[..2]);
+        let writing = Box::pin(write(recent, context, &majority, 1));
         let _ = context.users.timeout(Duration::from_secs(1), writing).await;
         context.world.heal_all();
     };
 
     select(
         Box::pin(trouble),
-        Box::pin(recent.write(context, site, usize::MAX)),
+        Box::pin(write(recent, context, site, usize::MAX)),
     )
     .await;
     counters.expect("the writer never ends")
@@ -285,7 +312,7 @@ async fn until_replicated(context: &Context, site: &Site) {
 }
 
 /// Follows the runbook. Spare machines take part only if they must; the others join later.
-async fn recover(context: &Context, machines: &[Machine], args: Recovery) -> Arc<Plan> {
+async fn recover(context: &Context, machines: &[Cluster], args: Recovery) -> Arc<Plan> {
     let needs_spare_voters = args.fixed || matches!(args.lost, Lost::Controllers);
 
     let mut surveyed = Vec::new();
@@ -293,50 +320,34 @@ async fn recover(context: &Context, machines: &[Machine], args: Recovery) -> Arc
     for machine in machines {
         let is_spare = args.lost.includes(machine);
         if is_spare {
-            machine
-                .format(if args.fixed {
-                    Format::Configured
-                } else {
-                    Format::NoInitialControllers
-                })
-                .await;
+            let first = if args.fixed {
+                Format::Configured
+            } else {
+                Format::NoInitialControllers
+            };
+            commands::format(machine, first).await;
         }
-        if !is_spare || (needs_spare_voters && machine.port.is_some()) {
-            surveyed.push(machine);
+
+        let is_voter = machine
+            .controllers()
+            .any(|voter| voter.node_id() == machine.node_id());
+        if !is_spare || (needs_spare_voters && is_voter) {
+            surveyed.push(machine.clone());
         } else {
-            choices.lost.push(machine.id.into());
+            choices.lost.push(machine.node_id().get());
         }
     }
 
-    // The operator may begin again when some nodes already have a plan.
-    loop {
-        let mut surveys = Vec::new();
-        for machine in &surveyed {
-            surveys.push(machine.survey(context).await);
-        }
-        let plan = Arc::new(Plan::new(surveys, &choices).unwrap());
-        context
-            .world
-            .note("op", format!("plan {}: {:?}", plan.id(), plan.warnings));
-
-        if context.draw(5) == 0 {
-            surveyed[0].apply(context, &plan).await;
-            context.did("recovery: began again");
-            continue;
-        }
-
-        for machine in &surveyed {
-            machine.apply(context, &plan).await;
-        }
-        if plan.warnings.contains_key(&Warning::Diverged) {
-            context.did("recovery: set a diverged log aside");
-        }
-        context.did("recovery: recovered");
-        return plan;
-    }
+    commands::recover(context, &surveyed, &choices).await
 }
 
-async fn check_fence(context: &Context, site: &Site, lost: &[Machine], args: Recovery) {
+async fn check_fence(context: &Context, site: &Site, lost: &[Cluster], args: Recovery) {
+    let is_fenced = |machine: &Cluster| {
+        machine
+            .end_reason()
+            .is_some_and(|reason| reason.contains("has replaced"))
+    };
+
     // Old nodes know the address of a new controller only if that one has survived.
     if !matches!(args.lost, Lost::Controllers) {
         for _ in 0..30 {
@@ -344,13 +355,24 @@ async fn check_fence(context: &Context, site: &Site, lost: &[Machine], args: Rec
                 context.world.sleep(Duration::from_secs(1)).await;
             }
         }
-        for Machine { node, .. } in lost {
-            context.require(FENCE, !node.is_up(), format!("{} still runs", node.name()));
+        for machine in lost {
+            let has_stopped = !machine.node.is_up() && is_fenced(machine);
+            let message = format!(
+                "{} was not fenced: {:?}",
+                machine.node.name(),
+                machine.end_reason()
+            );
+            context.require(FENCE, has_stopped, message);
         }
     }
 
-    for node in &site.nodes {
-        context.require(FENCE, node.is_up(), format!("{} has stopped", node.name()));
+    for machine in site.cluster.nodes() {
+        let goes_on = machine.is_up() && !is_fenced(&machine);
+        context.require(
+            FENCE,
+            goes_on,
+            format!("{} has stopped", machine.node.name()),
+        );
     }
     site.create("afterwards", 1, &[]).await;
 }
@@ -369,24 +391,11 @@ fn excused(plan: &Plan, args: Recovery) -> BTreeSet<String> {
         .collect()
 }
 
-fn nodes(machines: &[Machine]) -> Vec<Node> {
+fn nodes(machines: &[Cluster]) -> Vec<Node> {
     machines
         .iter()
         .map(|machine| machine.node.clone())
         .collect()
-}
-
-fn site_of(context: &Context, machines: &[Machine]) -> Site {
-    let brokers = machines.iter().filter(|machine| machine.is_broker);
-    let servers = Vec::from_iter(brokers.map(|machine| format!("{}:9092", machine.node.name())));
-    let bootstrap = servers.iter().map(|server| server.parse().unwrap());
-    Site {
-        settings: "",
-        world: context.world.clone(),
-        nodes: nodes(machines),
-        client: Client::new(&context.users, bootstrap.collect(), client_config("user")),
-        servers,
-    }
 }
 
 #[test]

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use milena_metadata::Image;
+use milena_metadata::{Image, Topic};
 use milena_security::sasl::{Credentials, ScramMechanism};
 use milena_types::{ErrorCode, NodeId, PartitionIndex};
 use milena_wire::messages::add_raft_voter_request::AddRaftVoterRequest;
@@ -110,6 +110,10 @@ impl AdminCause {
                 self.may_lack_support(call, image),
                 "all controllers are registered",
             ),
+            ErrorCode::PolicyViolation => (
+                may_meet_guarded_topic(call, image),
+                "its topics are neither copies nor protected",
+            ),
             ErrorCode::DuplicateVoter | ErrorCode::VoterNotFound => {
                 // clients look at the voters first, so another request must have come in between
                 let requests = self.voter_changes.get(&changed_voter(call)?)?;
@@ -164,6 +168,26 @@ fn names_a_topic(call: &Call, image: &Image) -> bool {
         .topics
         .iter()
         .any(|topic| image.topic(&topic.name).is_some())
+}
+
+/// Whether a batch goes to a copy, or another request may concern a copy or a protected topic.
+fn may_meet_guarded_topic(call: &Call, image: &Image) -> bool {
+    let is_copy = |topic: &Topic| image.origin(topic.id).is_some();
+    let is_protected = |topic: &Topic| {
+        let settings = image.topic_overrides(topic.name.as_str());
+        settings
+            .get(milena_config::DELETION_PROTECTION)
+            .is_some_and(|value| value == "true")
+    };
+
+    match call.request::<ProduceRequest>() {
+        Some(request) => batches(&request)
+            .iter()
+            .any(|batch| batch.log.topic_in(image).is_some_and(is_copy)),
+        None => image
+            .topics()
+            .any(|topic| is_copy(topic) || is_protected(topic)),
+    }
 }
 
 fn deletes_no_password(call: &Call, image: &Image) -> bool {

@@ -2,7 +2,7 @@
 //! that the node may have known. All other clients are super users, and nothing may be denied them.
 
 use super::{Subject, errors_about, without_cause};
-use crate::observation::{Answer, Observation, OfAccess};
+use crate::observation::{Answer, Observation, OfAccess, Reply};
 use crate::oracle::security::{Timeline, is_denial, needs};
 use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
 use crate::plan::Plan;
@@ -18,20 +18,30 @@ pub(crate) const RULE: Rule = Rule {
 
 /// Creates it for a run of a plan.
 pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
-    Box::new(DenialCause(Timeline::new(plan)))
+    Box::new(DenialCause {
+        timeline: Timeline::new(plan),
+        is_anonymous: !plan.is_secured(),
+        has_had_acls: false,
+    })
 }
 
-struct DenialCause(Timeline);
+struct DenialCause {
+    timeline: Timeline,
+    /// Whether clients do not log in. ACLs then apply to all of them, if the nodes have an authorizer.
+    is_anonymous: bool,
+    has_had_acls: bool,
+}
 
 impl Oracle for DenialCause {
     fn observe(&mut self, seen: &Observation, _: u64) -> Result<(), String> {
         if let Observation::Answered(reply) = seen
+            && !self.may_deny_anonymous(reply)
             && let Some(code) = errors_about(reply, Subject::Security).next()
         {
             return Err(without_cause(reply, code, "it may do everything"));
         }
 
-        match self.0.follow(seen) {
+        match self.timeline.follow(seen) {
             Some(OfAccess::Answered(answer)) => self.check(answer),
             _ => Ok(()),
         }
@@ -39,12 +49,22 @@ impl Oracle for DenialCause {
 }
 
 impl DenialCause {
+    /// Whether the broker may have known an ACL that applies to a client without a login.
+    fn may_deny_anonymous(&mut self, reply: &Reply) -> bool {
+        let has_acls = reply
+            .metadata
+            .as_ref()
+            .is_some_and(|image| !image.acls().is_empty());
+        self.has_had_acls |= has_acls;
+        self.is_anonymous && (has_acls || (self.has_had_acls && !reply.is_steady))
+    }
+
     fn check(&self, answer: &Answer) -> Result<(), String> {
         let needs = needs(&answer.asked);
         for denial in answer.reply.errors.iter().filter(|code| is_denial(**code)) {
             let has_cause = needs
                 .iter()
-                .any(|need| need.denial == *denial && self.0.may_forbid(answer, need));
+                .any(|need| need.denial == *denial && self.timeline.may_forbid(answer, need));
             if !has_cause {
                 return Err(format!("{answer}, although its ACLs do not deny that"));
             }

@@ -19,6 +19,7 @@ pub(super) mod transaction;
 mod transaction_steps;
 pub(super) mod unknown;
 
+use milena_mirror::protocol::{COPIER_CLIENT_ID, RESOURCE};
 use milena_types::ErrorCode;
 use milena_wire::ApiKey;
 use milena_wire::messages::incremental_alter_configs_request::IncrementalAlterConfigsRequest;
@@ -124,6 +125,17 @@ fn subject(call: &Call, code: ErrorCode) -> Option<Subject> {
         | (RemoveRaftVoter, VoterNotFound)
         | (Produce, MessageTooLarge | RecordListTooLarge) => Subject::Admin,
 
+        (Produce | DeleteRecords | DeleteTopics | CreatePartitions, PolicyViolation) => {
+            Subject::Admin
+        }
+
+        // A mirror's commands and copied offsets are refused if its phase has moved on. The drills
+        // know which refusals are due.
+        (OffsetCommit, PolicyViolation) if call.client_id.ends_with(COPIER_CLIENT_ID) => {
+            Subject::Expected
+        }
+        (IncrementalAlterConfigs, InvalidConfig) if commands_mirror(call) => Subject::Expected,
+
         _ => return Option::None,
     })
 }
@@ -147,6 +159,16 @@ fn changes_threads(call: &Call) -> bool {
     changes.any(|change| {
         ["log.cleaner.threads", "num.replica.fetchers"].contains(&change.name.as_str())
     })
+}
+
+fn commands_mirror(call: &Call) -> bool {
+    let request = call
+        .request::<IncrementalAlterConfigsRequest>()
+        .unwrap_or_default();
+    request
+        .resources
+        .iter()
+        .any(|one| one.resource_type == RESOURCE)
 }
 
 fn has_few_epochs_left(call: &Call) -> bool {

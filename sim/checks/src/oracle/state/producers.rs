@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use milena_batch::{Batch, BatchHeader, EndMarker};
-use milena_log::producers::{NewMarker, ProducerBatch, Producers, Verdict};
+use milena_log::producers::{NewMarker, ProducerBatch, Producers, Verdict, is_producer_reset};
 use milena_log::txn_index::AbortedTxn;
 use milena_types::{Offset, ProducerEpoch, ProducerId};
 
@@ -35,6 +35,9 @@ pub(super) fn replay(log: &Batches) -> Replayed<'_> {
     for batch in log {
         if batch.header.producer_id.is_idempotent() {
             replayed.apply(batch);
+        } else if is_producer_reset(batch) {
+            // A copy was cut over, and the producers so far were those of another cluster.
+            replayed.producers.clear();
         }
     }
     replayed

@@ -37,6 +37,10 @@ impl Written {
                 let mut previous = last_epoch(log);
                 for batch in batches_in(pieces) {
                     let epoch = batch.header.partition_leader_epoch;
+                    // A copy gets batches that the cleaner of its source has emptied.
+                    if batch.header.records_count == 0 {
+                        history.compacted_to = history.compacted_to.max(batch.header.next_offset());
+                    }
                     history.append(previous.replace(epoch), batch);
                 }
             }

@@ -9,12 +9,12 @@ use std::sync::Arc;
 use bytes::{Bytes, BytesMut};
 use milena_batch::Batch;
 use milena_log::producers::is_producer_reset;
-use milena_log::{AppendError, Log, LogView, OFFSET_MAX};
+use milena_log::{AppendError, Log, LogStep, LogView, OFFSET_MAX};
 use milena_metadata::Image;
 use milena_mirror::compare::has_same_content;
 use milena_mirror::cut_over::PRODUCER_ID_RANGE;
 use milena_mirror::{Gate, OpenTransaction, Phase, Position, Truncation};
-use milena_probe::reachable;
+use milena_probe::{audit, reachable};
 use milena_replica::{Acks, Event};
 use milena_types::{ErrorCode, LeaderEpoch, LogEndOffset, Offset, TopicIdPartition};
 
@@ -160,6 +160,7 @@ impl Partition {
         let records = stamped(batches, expected.epoch);
         let bytes = records.len() as u64;
         let start_before = log.log_start_offset();
+        audit!(&*log, LogStep::Appends(vec![records.clone()]));
         let appended = self.append_chunks(log, records, expected.epoch).await;
         if let Err(error @ AppendError::Storage { .. }) = appended {
             return Err(self.refusal(error));
