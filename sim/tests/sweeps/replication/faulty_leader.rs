@@ -4,6 +4,7 @@
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 use bytes::Bytes;
 use milena_batch::{BatchBuilder, Compression};
@@ -23,7 +24,7 @@ use milena_wire::messages::list_offsets_response::{
 };
 use milena_wire::{ApiKey, Records};
 
-use super::operator::{FAILOVER_MS, PARTITIONS};
+use super::operator::{FAILOVER_MS, Operator, PARTITIONS};
 use super::sweep;
 
 /// Followers reach each broker through a [`FaultyLeader`] at this port.
@@ -230,9 +231,17 @@ fn random_answers_of_a_leader_do_not_harm_other_partitions() {
         "a follower restarted its log at its leader's start",
     ];
 
-    let knobs = format!("advertised.listeners=PLAINTEXT://:9092,BROKERS://:{FAULTY_PORT}");
+    sweep(10, "", &marks, follow_faulty_leader);
+}
 
-    sweep(10, &knobs, &marks, async |operator| {
+async fn follow_faulty_leader(operator: &Operator) {
+    let listeners = format!("advertised.listeners=PLAINTEXT://:9092,BROKERS://:{FAULTY_PORT}");
+    for broker in &operator.brokers {
+        broker.add_properties(&listeners);
+        broker.kill(Duration::ZERO);
+    }
+    operator.sleep_ms(FAILOVER_MS).await;
+
         let mut leaders = Vec::new();
         let mut servers = Vec::new();
         for broker in &operator.brokers {
@@ -271,5 +280,4 @@ fn random_answers_of_a_leader_do_not_harm_other_partitions() {
                 operator.write(index, 5, 5).await;
             }
         }
-    });
 }

@@ -35,8 +35,12 @@ fn plan(seed: u64, rest: &str) -> Plan {
         .unwrap_or_else(|error| panic!("{text}\n{error}"))
 }
 
-/// Requires that `count` seeds pass, and that they reach all `marks` between them.
+/// Requires that `count` seeds pass, and that they reach all `marks` between them. `SWEEP_SEEDS`
+/// gives another count.
 fn seeds(count: u64, marks: &[&str], run: impl Fn(u64) -> RunResult) {
+    let count = std::env::var("SWEEP_SEEDS").map_or(count, |text| text.parse().expect("a number"));
+    assert!(count > 0);
+
     let mut missing: BTreeSet<&str> = marks.iter().copied().collect();
     for seed in 0..count {
         let result = run(seed);

@@ -66,14 +66,15 @@ fn start_duplicate(broker: &Cluster) -> milena_world::Node {
     machine
 }
 
-/// All brokers lose power, and one comes back first, after `damage` to its disk.
+/// All brokers lose power once their logs are `age_ms` old or older. One comes back first, after
+/// `damage` to its disk.
 fn first_back_does_not_lead(
-    count: u64,
+    count: u64, age_ms: u64,
     damage: impl AsyncFnOnce(&Cluster) + Copy + Send + 'static,
 ) {
     let marks = ["a log that the metadata lists was missing"];
     sweep(count, WORKLOAD, &marks, async move |operator| {
-        operator.sleep_ms(operator.random.between(500, 3_000)).await;
+        operator.sleep_ms(age_ms + operator.random.below(2_000)).await;
         operator.brokers.iter().for_each(power_off);
 
         // The recovery points of the damaged disk promise logs that are gone.
@@ -89,7 +90,7 @@ fn first_back_does_not_lead(
 
 #[test]
 fn a_broker_with_an_empty_disk_of_the_same_id_does_not_lead() {
-    first_back_does_not_lead(SEEDS, async |broker| {
+    first_back_does_not_lead(SEEDS, 500, async |broker| {
         let identity = broker.disk().contents(META_PROPERTIES).unwrap();
         broker.replace_disk();
         broker.disk().write_durable(META_PROPERTIES, &identity);
@@ -98,7 +99,7 @@ fn a_broker_with_an_empty_disk_of_the_same_id_does_not_lead() {
 
 #[test]
 fn a_broker_whose_log_is_of_another_topic_does_not_lead() {
-    first_back_does_not_lead(SEEDS, async |broker| {
+    first_back_does_not_lead(SEEDS, 500, async |broker| {
         let other_topic = partition_metadata::encode(Uuid([7; 16]));
         for partition in broker.plan().partitions() {
             let path = format!("{partition}/partition.metadata");
@@ -110,7 +111,8 @@ fn a_broker_whose_log_is_of_another_topic_does_not_lead() {
 /// Kafka would make it leader, and the others would truncate all their records.
 #[test]
 fn a_broker_with_a_missing_log_does_not_lead() {
-    first_back_does_not_lead(4, async |broker| {
+    // Until a checkpoint names it, a removed log passes for one that was never made.
+    first_back_does_not_lead(4, 3_000, async |broker| {
         broker.node.boot_idle();
         let renamed = broker.node.run(|runtime| async move {
             let disk = runtime.storage.mount(DATA).await?;
