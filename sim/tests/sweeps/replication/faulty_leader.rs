@@ -242,42 +242,41 @@ async fn follow_faulty_leader(operator: &Operator) {
     }
     operator.sleep_ms(FAILOVER_MS).await;
 
-        let mut leaders = Vec::new();
-        let mut servers = Vec::new();
-        for broker in &operator.brokers {
-            let runtime = broker.node.runtime().unwrap();
-            let leader = Arc::new(FaultyLeader {
-                honest: BrokerService(broker.broker().unwrap()),
-                runtime: runtime.clone(),
-                is_faulty: AtomicBool::new(false),
-            });
-            leaders.push(leader.clone());
+    let mut leaders = Vec::new();
+    let mut servers = Vec::new();
+    for broker in &operator.brokers {
+        let runtime = broker.node.runtime().unwrap();
+        let leader = Arc::new(FaultyLeader {
+            honest: BrokerService(broker.broker().unwrap()),
+            runtime: runtime.clone(),
+            is_faulty: AtomicBool::new(false),
+        });
+        leaders.push(leader.clone());
 
-            let host = broker.node.name();
-            let listener = runtime.network.listen(&host, FAULTY_PORT).await.unwrap();
-            let server =
-                milena_rpc::serve(&runtime, "BROKERS", listener, leader, Limits::default());
-            servers.push(server);
+        let host = broker.node.name();
+        let listener = runtime.network.listen(&host, FAULTY_PORT).await.unwrap();
+        let server = milena_rpc::serve(&runtime, "BROKERS", listener, leader, Limits::default());
+        servers.push(server);
+    }
+
+    operator.create_topic().await;
+    for partition in 0..PARTITIONS {
+        operator.write(partition, 20, 5).await;
+    }
+
+    // The followers will have batches that no leader has appended, with gaps between them.
+    let judge = operator.run.judge();
+    judge.suspend(&["log-state", "witness-overclaims"]);
+    leaders[0].is_faulty.store(true, Ordering::Relaxed);
+    operator.sleep_ms(20_000).await;
+
+    // without the faulty leader, the other brokers serve their partitions
+    let faulty = &operator.brokers[0];
+    faulty.take_down();
+    operator.sleep_ms(FAILOVER_MS).await;
+    for index in 0..PARTITIONS {
+        if operator.partition(index).replicas[0] != faulty.node_id() {
+            operator.write(index, 5, 5).await;
         }
-
-        operator.create_topic().await;
-        for partition in 0..PARTITIONS {
-            operator.write(partition, 20, 5).await;
-        }
-
-        // The followers will have batches that no leader has appended, with gaps between them.
-        let judge = operator.run.judge();
-        judge.suspend(&["log-state", "witness-overclaims"]);
-        leaders[0].is_faulty.store(true, Ordering::Relaxed);
-        operator.sleep_ms(20_000).await;
-
-        // without the faulty leader, the other brokers serve their partitions
-        let faulty = &operator.brokers[0];
-        faulty.take_down();
-        operator.sleep_ms(FAILOVER_MS).await;
-        for index in 0..PARTITIONS {
-            if operator.partition(index).replicas[0] != faulty.node_id() {
-                operator.write(index, 5, 5).await;
-            }
-        }
+    }
 }

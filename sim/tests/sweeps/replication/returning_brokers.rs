@@ -69,12 +69,15 @@ fn start_duplicate(broker: &Cluster) -> milena_world::Node {
 /// All brokers lose power once their logs are `age_ms` old or older. One comes back first, after
 /// `damage` to its disk.
 fn first_back_does_not_lead(
-    count: u64, age_ms: u64,
+    count: u64,
+    age_ms: u64,
     damage: impl AsyncFnOnce(&Cluster) + Copy + Send + 'static,
 ) {
     let marks = ["a log that the metadata lists was missing"];
     sweep(count, WORKLOAD, &marks, async move |operator| {
-        operator.sleep_ms(age_ms + operator.random.below(2_000)).await;
+        operator
+            .sleep_ms(age_ms + operator.random.below(2_000))
+            .await;
         operator.brokers.iter().for_each(power_off);
 
         // The recovery points of the damaged disk promise logs that are gone.
