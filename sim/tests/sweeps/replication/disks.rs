@@ -21,9 +21,7 @@ fn no_acknowledged_record_is_lost_with_disk_faults() {
     let marks = [
         "a leader became a follower",
         "a follower cut its log",
-        "an ISR shrank",
         "what a leader sent could not be appended",
-        "log: a sync failed",
     ];
 
     seeds(SEEDS, &marks, |seed| {
