@@ -12,7 +12,7 @@ use milena_client::{
 use milena_mirror_client::source::client_config;
 use milena_runtime::Runtime;
 use milena_sim_cluster::cluster::Cluster;
-use milena_sim_cluster::plan::{PORT, Plan};
+use milena_sim_cluster::plan::{CONTROLLER_PORT, PORT, Plan};
 use milena_types::{
     ErrorCode, Isolation, Offset, PartitionIndex, ProducerEpoch, ProducerId, Sequence, TopicName,
     TopicPartition,
@@ -125,6 +125,10 @@ impl Site {
         settings: &str,
     ) -> Site {
         let cluster = Cluster::at_site(&context.world, plan, name, hosts);
+        if plan.nodes == 1 {
+            let host = cluster.host(0);
+            cluster.add_properties(&format!("controller.quorum.voters=1@{host}:{CONTROLLER_PORT}"));
+        }
         for node in cluster.nodes() {
             node.add_properties(&usual_settings(plan));
             node.add_properties(settings);

@@ -716,6 +716,10 @@ impl Cluster {
         let has_new_disk = self.member(|member| member.has_new_disk)
             || (self.is_healed() && self.disks().any(is_unformatted));
 
+        // A site may begin on disks that an operator has prepared.
+        if self.is_site() && !self.disks().any(is_unformatted) {
+            return None;
+        }
         if let Some(id) = self.given_id() {
             // if the node has run, an empty directory may be a disk that is not mounted
             return (has_new_disk || !self.has_run()).then(|| id.to_owned());

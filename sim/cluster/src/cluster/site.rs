@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use milena_types::Offset;
 use milena_world::{DiskControl, World};
 
-use super::{Cluster, durable_claims};
+use super::{Cluster, METADATA, durable_claims};
 use crate::plan::Plan;
 
 impl Cluster {
@@ -64,6 +64,12 @@ impl Cluster {
                 }
             }
         }
-        durable_claims(disk, &gone)
+
+        let mut claims = durable_claims(disk, &gone);
+        if self.plan.recovers_quorum() && self.member(|member| member.is_kept_down) {
+            // The metadata log is lost, and the operator has not replaced it yet.
+            claims.remove(METADATA.trim_end_matches('/'));
+        }
+        claims
     }
 }

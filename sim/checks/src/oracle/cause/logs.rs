@@ -177,6 +177,9 @@ impl Removals {
             self.retained.insert(topic.clone());
         }
 
+        if key == "unclean.leader.election.enable" && value == Some("true") {
+            self.lossy.insert(topic.clone());
+        }
         if key == "cleanup.policy" && value.is_some_and(|value| value.contains("compact")) {
             self.compacted.insert(topic.clone());
         }

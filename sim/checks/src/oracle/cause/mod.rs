@@ -53,6 +53,9 @@ enum Subject {
 /// errors are due.
 const PROVOKING_CLIENTS: &[&str] = &["alter", "malformed", "raw"];
 
+/// The clients with which an operator runs `backup`, `mirror` and `doctor`.
+const OPERATOR_CLIENTS: &[&str] = &["backup", "user"];
+
 /// What `code` is about in the reply to `call`. `None` if no correct client may get it.
 fn subject(call: &Call, code: ErrorCode) -> Option<Subject> {
     use ApiKey::*;
@@ -135,6 +138,11 @@ fn subject(call: &Call, code: ErrorCode) -> Option<Subject> {
             Subject::Expected
         }
         (IncrementalAlterConfigs, InvalidConfig) if commands_mirror(call) => Subject::Expected,
+
+        // These commands ask whether there are ACLs, whether they may save logins, whether a
+        // controller answers, and whether a new leader has what was restored so far.
+        (DescribeAcls, SecurityDisabled) | (DescribeConfigs, PolicyViolation | BrokerNotAvailable) | (Produce, OffsetOutOfRange)
+            if OPERATOR_CLIENTS.contains(&call.client_id.as_str()) => Subject::Expected,
 
         _ => return Option::None,
     })

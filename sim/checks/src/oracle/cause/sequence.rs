@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 
 use milena_log::producers::BATCHES_RETAINED;
+use milena_mirror::cut_over::PRODUCER_ID_RANGE;
 use milena_types::{ErrorCode, ProducerEpoch, ProducerId};
 use milena_wire::messages::produce_request::ProduceRequest;
 
@@ -114,6 +115,11 @@ impl SequenceCause {
         let may_lack_state = self.removals.highest_start(topic, partition) > 0;
         let (id, epoch) = (batch.header.producer_id, batch.header.producer_epoch);
         let (first, last) = sequences(batch);
+
+        // A producer from the source of a mirror may have the same id.
+        if reply.metadata.as_ref()?.supports_mirrors() && id.get() < PRODUCER_ID_RANGE {
+            return None;
+        }
 
         let (has_cause, fact) = match code {
             ErrorCode::InvalidProducerEpoch => {

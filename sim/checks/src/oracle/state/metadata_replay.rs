@@ -17,6 +17,10 @@ use super::replay::Model;
 
 /// Kafka's number for the configuration of a topic.
 const TOPIC_RESOURCE: i8 = 2;
+/// Milena's number for the state of a copy, whose name is the id of its topic.
+const COPY_RESOURCE: i8 = 78;
+/// The keys without which a mirror or a copy does not exist.
+const DEFINING_KEYS: [(i8, &str); 2] = [(milena_mirror::protocol::RESOURCE, "definition"), (COPY_RESOURCE, "origin")];
 /// The leader in a change that keeps the leader.
 const SAME_LEADER: i32 = -2;
 
@@ -114,9 +118,16 @@ impl Metadata {
                     self.records.retain(|key, _| match key {
                         Key::Partition(id, _) => *id != topic.topic_id,
                         Key::Config(TOPIC_RESOURCE, name, _) => *name != topic.name,
+Key::Config(COPY_RESOURCE, id, _) => id.as_str() != topic.topic_id.to_string(),
                         _ => true,
                     });
                 }
+            }
+            Config(config) if config.value.is_none() && DEFINING_KEYS.contains(&(config.resource_type, config.name.as_str())) => {
+                self.records.retain(|key, _| match key {
+                    Key::Config(kind, name, _) => *kind != config.resource_type || *name != config.resource_name,
+                    _ => true,
+                });
             }
             other => self.set(other),
         }
