@@ -127,7 +127,9 @@ impl Site {
         let cluster = Cluster::at_site(&context.world, plan, name, hosts);
         if plan.nodes == 1 {
             let host = cluster.host(0);
-            cluster.add_properties(&format!("controller.quorum.voters=1@{host}:{CONTROLLER_PORT}"));
+            cluster.add_properties(&format!(
+                "controller.quorum.voters=1@{host}:{CONTROLLER_PORT}"
+            ));
         }
         for node in cluster.nodes() {
             node.add_properties(&usual_settings(plan));

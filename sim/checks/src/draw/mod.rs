@@ -14,6 +14,7 @@ mod lossy_queue;
 mod machines;
 mod metadata;
 mod outages;
+mod precautions;
 mod prices;
 mod programs;
 mod queues;
@@ -133,6 +134,9 @@ fn with_variations(mut plan: Plan) -> Plan {
         limits::add_near_limits(&mut plan);
         limits::add_provocations(&mut plan);
         healing::add_healing(&mut plan);
+    }
+    if !is_corrupted {
+        precautions::add_precautions(&mut plan);
     }
 
     settings::add_settings(&mut plan);

@@ -141,8 +141,13 @@ fn subject(call: &Call, code: ErrorCode) -> Option<Subject> {
 
         // These commands ask whether there are ACLs, whether they may save logins, whether a
         // controller answers, and whether a new leader has what was restored so far.
-        (DescribeAcls, SecurityDisabled) | (DescribeConfigs, PolicyViolation | BrokerNotAvailable) | (Produce, OffsetOutOfRange)
-            if OPERATOR_CLIENTS.contains(&call.client_id.as_str()) => Subject::Expected,
+        (DescribeAcls, SecurityDisabled)
+        | (DescribeConfigs, PolicyViolation | BrokerNotAvailable)
+        | (Produce, OffsetOutOfRange)
+            if OPERATOR_CLIENTS.contains(&call.client_id.as_str()) =>
+        {
+            Subject::Expected
+        }
 
         _ => return Option::None,
     })

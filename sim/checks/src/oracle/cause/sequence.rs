@@ -117,7 +117,10 @@ impl SequenceCause {
         let (first, last) = sequences(batch);
 
         // A producer from the source of a mirror may have the same id.
-        if reply.metadata.as_ref()?.supports_mirrors() && id.get() < PRODUCER_ID_RANGE {
+        if code == ErrorCode::OutOfOrderSequenceNumber
+            && reply.metadata.as_ref()?.supports_mirrors()
+            && id.get() < PRODUCER_ID_RANGE
+        {
             return None;
         }
 

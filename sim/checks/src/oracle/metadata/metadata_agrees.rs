@@ -63,7 +63,10 @@ impl Oracle for MetadataAgrees {
         let history = audit.written.named("__cluster_metadata-0")?;
         let log = history.read_to(image.next_offset())?;
         // A recovered log begins with a snapshot that no batches add up to.
-        if log.first().is_some_and(|first| first.header.base_offset > Offset::ZERO) {
+        if log
+            .first()
+            .is_some_and(|first| first.header.base_offset > Offset::ZERO)
+        {
             return None;
         }
 

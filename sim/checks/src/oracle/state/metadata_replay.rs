@@ -20,7 +20,10 @@ const TOPIC_RESOURCE: i8 = 2;
 /// Milena's number for the state of a copy, whose name is the id of its topic.
 const COPY_RESOURCE: i8 = 78;
 /// The keys without which a mirror or a copy does not exist.
-const DEFINING_KEYS: [(i8, &str); 2] = [(milena_mirror::protocol::RESOURCE, "definition"), (COPY_RESOURCE, "origin")];
+const DEFINING_KEYS: [(i8, &str); 2] = [
+    (milena_mirror::protocol::RESOURCE, "definition"),
+    (COPY_RESOURCE, "origin"),
+];
 /// The leader in a change that keeps the leader.
 const SAME_LEADER: i32 = -2;
 
@@ -118,14 +121,21 @@ impl Metadata {
                     self.records.retain(|key, _| match key {
                         Key::Partition(id, _) => *id != topic.topic_id,
                         Key::Config(TOPIC_RESOURCE, name, _) => *name != topic.name,
-Key::Config(COPY_RESOURCE, id, _) => id.as_str() != topic.topic_id.to_string(),
+                        Key::Config(COPY_RESOURCE, id, _) => {
+                            id.as_str() != topic.topic_id.to_string()
+                        }
                         _ => true,
                     });
                 }
             }
-            Config(config) if config.value.is_none() && DEFINING_KEYS.contains(&(config.resource_type, config.name.as_str())) => {
+            Config(config)
+                if config.value.is_none()
+                    && DEFINING_KEYS.contains(&(config.resource_type, config.name.as_str())) =>
+            {
                 self.records.retain(|key, _| match key {
-                    Key::Config(kind, name, _) => *kind != config.resource_type || *name != config.resource_name,
+                    Key::Config(kind, name, _) => {
+                        *kind != config.resource_type || *name != config.resource_name
+                    }
                     _ => true,
                 });
             }
