@@ -168,12 +168,29 @@ impl Precautions {
             .await;
         backup::checks::is_sound(lab).await;
 
-        let site = Site::start(context, "restored", &second_plan(context, 1), "");
-        let request = Request {
+        // The saved settings of groups must be within the bounds that the new brokers have.
+        let plan = &context.plan;
+        let properties = plan.properties(0, 0);
+        let bounds = Vec::from_iter(properties.lines().filter(|line| line.starts_with("group.")));
+        let site = Site::start(
+            context,
+            "restored",
+            &second_plan(context, 1),
+            &bounds.join("\n"),
+        );
+
+        let mut request = Request {
             replication_factor: Some(1),
             lets_expire: true,
+            // A broker refuses a number of threads that is too far from its own.
+            skips_settings: plan.acts.iter().any(|act| act.kind == "alter-brokers"),
             ..Request::default()
         };
+        if plan.has_tiering() {
+            request
+                .settings
+                .insert("remote.storage.enable".to_owned(), "false".to_owned());
+        }
         lab.restore_interrupted(&site, &request).await;
         original.check(context, &site, backup::checks::EQUAL).await;
         context.did(START_BACKUP);

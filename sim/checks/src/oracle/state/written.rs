@@ -35,9 +35,15 @@ impl Written {
             LogStep::Appends(pieces) => {
                 let history = self.history_mut(log);
                 let mut previous = last_epoch(log);
+                let mut end = log.log_end_offset().offset();
                 for batch in batches_in(pieces) {
                     let epoch = batch.header.partition_leader_epoch;
-                    // A copy gets batches that the cleaner of its source has emptied.
+
+                    // A copy gets the gaps and the empty batches that the cleaner of its source has left.
+                    if batch.header.base_offset > end {
+                        history.compacted_to = history.compacted_to.max(batch.header.base_offset);
+                    }
+                    end = batch.header.next_offset();
                     if batch.header.records_count == 0 {
                         history.compacted_to = history.compacted_to.max(batch.header.next_offset());
                     }
