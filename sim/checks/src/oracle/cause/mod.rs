@@ -19,6 +19,7 @@ pub(super) mod transaction;
 mod transaction_steps;
 pub(super) mod unknown;
 
+use milena_mirror::backup::Placement;
 use milena_mirror::protocol::{COPIER_CLIENT_ID, RESOURCE};
 use milena_types::ErrorCode;
 use milena_wire::ApiKey;
@@ -128,6 +129,10 @@ fn subject(call: &Call, code: ErrorCode) -> Option<Subject> {
         | (RemoveRaftVoter, VoterNotFound)
         | (Produce, MessageTooLarge | RecordListTooLarge) => Subject::Admin,
 
+        // The restore of its topic may be over, or a new leader may lack the batches before it.
+        (Produce, PolicyViolation | OffsetOutOfRange) if is_of_restore(call) => Subject::Expected,
+        (Produce, InvalidTimestamp) if is_dated_ahead(call) => Subject::Expected,
+
         (Produce | DeleteRecords | DeleteTopics | CreatePartitions, PolicyViolation) => {
             Subject::Admin
         }
@@ -139,11 +144,10 @@ fn subject(call: &Call, code: ErrorCode) -> Option<Subject> {
         }
         (IncrementalAlterConfigs, InvalidConfig) if commands_mirror(call) => Subject::Expected,
 
-        // These commands ask whether there are ACLs, whether they may save logins, whether a
-        // controller answers, and whether a new leader has what was restored so far.
+        // These commands ask whether there are ACLs, whether they may save logins, and whether a
+        // controller answers.
         (DescribeAcls, SecurityDisabled)
         | (DescribeConfigs, PolicyViolation | BrokerNotAvailable)
-        | (Produce, OffsetOutOfRange)
             if OPERATOR_CLIENTS.contains(&call.client_id.as_str()) =>
         {
             Subject::Expected
@@ -172,6 +176,27 @@ fn changes_threads(call: &Call) -> bool {
     changes.any(|change| {
         ["log.cleaner.threads", "num.replica.fetchers"].contains(&change.name.as_str())
     })
+}
+
+fn is_of_restore(call: &Call) -> bool {
+    let request = call.request::<ProduceRequest>().unwrap_or_default();
+    let mut partitions = request
+        .topic_data
+        .iter()
+        .flat_map(|topic| &topic.partition_data);
+    partitions.any(|data| Placement::from_tags(&data.unknown_tagged_fields).is_some())
+}
+
+/// Whether a batch is further ahead of the true time than every broker must accept.
+fn is_dated_ahead(call: &Call) -> bool {
+    /// A broker allows an hour, and its own clock may be twenty minutes behind.
+    const ACCEPTED_MS: i64 = 40 * 60_000;
+
+    let latest_ms = milena_world::EPOCH_MS + call.at.as_millis() as i64 + ACCEPTED_MS;
+    let request = call.request::<ProduceRequest>().unwrap_or_default();
+    logs::batches(&request)
+        .iter()
+        .any(|batch| batch.header.max_timestamp.get() > latest_ms)
 }
 
 fn commands_mirror(call: &Call) -> bool {
