@@ -27,7 +27,7 @@ pub(crate) const MEMORY: Rule = rule("memory", "Memory grows no faster than the 
 pub(crate) const EXPIRY: Rule = rule(
     "expiry",
     "Records, producers, transactional ids and groups expire at their default age, and \
-     a crash of the process brings none back",
+     a crash or a power loss brings none back",
 );
 pub(crate) const LEFTOVERS: Rule = rule(
     "leftovers",

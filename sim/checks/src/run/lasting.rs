@@ -7,6 +7,10 @@ use std::time::Duration;
 
 use milena_client::{Client, CommittedOffset, HostPort, RpcConfig};
 use milena_types::Offset;
+use milena_types::internal_topics::CLUSTER_METADATA;
+use milena_wire::messages::describe_quorum_request::{
+    DescribeQuorumRequest, PartitionData, TopicData,
+};
 use milena_wire::messages::init_producer_id_request::InitProducerIdRequest;
 
 use super::transactions::finish_transaction;
@@ -14,7 +18,7 @@ use super::wait::{POLL_INTERVAL, in_time, last_client};
 use crate::fault::process::sickness;
 use crate::oracle::direct::SICK_MINORITY;
 use crate::oracle::progress::core::must_take_records;
-use crate::plan::{PORT, Plan, PlanPartition};
+use crate::plan::{CONTROLLER_PORT, PORT, Plan, PlanPartition};
 use crate::workload::RunContext;
 use crate::workload::transaction::named;
 
@@ -50,36 +54,58 @@ pub(super) async fn watch_sickness<T>(context: &RunContext, writes: impl Future<
         return writes.await;
     };
 
-    // A new producer asks any broker for its id, which may have to ask the controller.
     let away = context.cluster.away();
     for broker in (0..context.cluster.plan().nodes).filter(|node| !away.contains(node)) {
         let host = Plan::node_name(broker);
         let asking = async {
-            while !gives_producer_id(&client, &host).await {
+            while ask_controller(&client, &host).await.is_none() {
                 runtime.sleep(POLL_INTERVAL * 10).await;
             }
         };
         let is_answered = runtime.timeout(SICK_TIMEOUT, asking).await.is_ok();
-        verdict(is_answered, &format!("{host} gives no producer an id"));
+        verdict(
+            is_answered,
+            &format!("{host} gives no producer an id, or its controller takes no connection,"),
+        );
     }
     result
 }
 
-async fn gives_producer_id(client: &Client, host: &str) -> bool {
-    let address = HostPort {
-        host: host.to_owned(),
-        port: PORT,
+/// Gets a producer id from the broker on `host`, which may have to ask the active controller. Then
+/// connects to that controller, as a broker does after a restart: old connections can keep one
+/// elected that accepts no new ones. `None` if a step fails.
+async fn ask_controller(client: &Client, host: &str) -> Option<()> {
+    let connect = async |host: String, port| {
+        let address = HostPort { host, port };
+        client
+            .connect(&address, RpcConfig::new("producer"))
+            .await
+            .ok()
     };
-    let Ok(connection) = client.connect(&address, RpcConfig::new("producer")).await else {
-        return false;
-    };
+    let broker = connect(host.to_owned(), PORT).await?;
 
     let request = InitProducerIdRequest {
         transactional_id: None,
         ..Default::default()
     };
-    let response = connection.call(&request).await;
-    response.is_ok_and(|response| response.error_code == 0)
+    if broker.call(&request).await.ok()?.error_code != 0 {
+        return None;
+    }
+
+    let request = DescribeQuorumRequest {
+        topics: vec![TopicData {
+            topic_name: CLUSTER_METADATA.into(),
+            partitions: vec![PartitionData::default()],
+            ..Default::default()
+        }],
+        ..Default::default()
+    };
+    let response = broker.call(&request).await.ok()?;
+    let quorum = response.topics.first()?.partitions.first()?;
+    let leader = u16::try_from(quorum.leader_id - 1).ok()?;
+    connect(Plan::node_name(leader), CONTROLLER_PORT)
+        .await
+        .map(drop)
 }
 
 /// Whether `tp` must accept records while only the nodes of `core` work.
