@@ -1,6 +1,7 @@
 //! State of fetches between and during requests: sessions, and the purgatory in which requests
 //! wait.
 
+pub(crate) mod ahead_tags;
 pub(crate) mod changes;
 pub(crate) mod purgatory;
 pub(crate) mod review;

@@ -15,10 +15,10 @@ use milena_wire::messages::fetch_request::{FetchPartition, FetchTopic, Forgotten
 use milena_wire::messages::fetch_response::{FetchableTopicResponse, PartitionData};
 use milena_wire::{Records, Str};
 
+use crate::fetch::ahead_tags;
 use crate::fetch::changes::Changes;
 use crate::fetch::review::Review;
 use crate::fetch::waiters::{Kind, Waiters, Watch};
-use crate::replication::ahead_tags;
 
 /// The topic of a fetch request: a name up to version 12, an id later.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -34,8 +34,8 @@ pub(crate) struct PartitionFetch {
     /// The leader epoch that the client knows; -1: unknown.
     pub leader_epoch: LeaderEpoch,
     pub from: Offset,
-    /// The end of the log of a follower that is still syncing the records after `from`.
-    pub unsynced_end: Option<Offset>,
+    /// The end of the log of a follower. It is after `from` while the follower is still syncing.
+    pub received_end: Offset,
     /// The epoch of the last record that the client has; -1: none.
     pub last_fetched: LeaderEpoch,
     /// The high watermark that a follower knows (KIP-1166); the largest offset if it sent none, -1
@@ -99,7 +99,8 @@ impl From<&FetchPartition> for PartitionFetch {
             partition: requested.partition,
             leader_epoch: LeaderEpoch(requested.current_leader_epoch),
             from: Offset(requested.fetch_offset),
-            unsynced_end: ahead_tags::log_end(&requested.unknown_tagged_fields),
+            received_end: ahead_tags::log_end(&requested.unknown_tagged_fields)
+                .unwrap_or(Offset(requested.fetch_offset)),
             last_fetched: LeaderEpoch(requested.last_fetched_epoch),
             high_watermark: Offset(requested.high_watermark),
             log_start: Offset(requested.log_start_offset),

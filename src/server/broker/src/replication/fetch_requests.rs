@@ -16,9 +16,9 @@ use milena_wire::messages::fetch_request::{
 use milena_wire::messages::fetch_response::{FetchResponse, PartitionData};
 use milena_wire::{Records, Str, TOPIC_IDS_SINCE};
 
+use crate::fetch::ahead_tags;
 use crate::partition::Partition;
 use crate::registration::Registration;
-use crate::replication::ahead_tags;
 use crate::replication::fetch_order::FetchOrder;
 use crate::replication::follower::{FetchPosition, LeaderAnswer};
 

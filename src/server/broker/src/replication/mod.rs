@@ -1,7 +1,6 @@
 //! Replication between brokers: what leaders answer their followers, the fetchers of followers,
 //! changes of the ISR, and the removal and repair of replicas.
 
-pub(crate) mod ahead_tags;
 pub(crate) mod fetch_backoff;
 pub(crate) mod fetch_order;
 pub(crate) mod fetch_requests;

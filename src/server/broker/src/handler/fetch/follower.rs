@@ -6,10 +6,10 @@ use milena_wire::messages::fetch_request::FetchRequest;
 use milena_wire::messages::fetch_response::PartitionData;
 
 use super::results::{FetchResults, PartitionRead, ReadLimit, blank, diverging_epoch};
+use crate::fetch::ahead_tags;
 use crate::fetch::session_partitions::PartitionFetch;
 use crate::metadata_view::MetadataView;
 use crate::partition::Partition;
-use crate::replication::ahead_tags;
 use crate::replication::leader::FollowerRequest;
 
 /// Lower than the epoch of any registration.
@@ -70,7 +70,7 @@ impl Follower {
             broker_epoch: self.broker_epoch,
             leader_epoch: params.leader_epoch,
             last_fetched: params.last_fetched,
-            from: params.unsynced_end.unwrap_or(params.from).max(params.from),
+            from: params.from.max(params.received_end),
             acknowledged: params.from,
             log_start: LogStartOffset(params.log_start),
             is_sidelined,

@@ -21,6 +21,7 @@ use milena_wire::messages::fetch_request::FetchRequest;
 use milena_wire::messages::fetch_response::FetchResponse;
 
 use crate::broker::Broker;
+use crate::fetch::ahead_tags;
 use crate::fetch::purgatory::{Expired, WaitingRequest};
 use crate::fetch::review::{Review, Role};
 use crate::fetch::session_partitions::{NamedTopic, PartitionFetch, SessionPartitions};
@@ -29,7 +30,6 @@ use crate::fetch::waiters::Kind;
 use crate::handler::{leader_hints, undecodable};
 use crate::partition::traffic::Count;
 use crate::quotas::Account;
-use crate::replication::ahead_tags;
 use crate::snapshot::{Found, Snapshot};
 use crate::work_budget::WorkBudget;
 use consumer::{Consumer, Sources};
