@@ -18,8 +18,9 @@ use milena_wire::messages::delete_records_request::{
 };
 use milena_world::Node;
 
-use super::cluster::{Failed, Output, Pending, ScenarioCluster, TIMEOUT, note, partition, short};
+use super::cluster::{Failed, Output, ScenarioCluster, TIMEOUT, note, partition};
 use super::nodes::REPLICAS_USUAL;
+use super::records::{Pending, short};
 use super::words::Command;
 
 const CLIENT: &str = "c1";

@@ -2,20 +2,18 @@
 //! and records without a result yet.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use milena_broker::Broker;
-use milena_client::{
-    Acks, Client, ClientConfig, Delivered, HostPort, ProduceError, Producer, ProducerConfig,
-};
+use milena_client::{Acks, Client, ClientConfig, HostPort, Producer, ProducerConfig};
 use milena_config::{ServerConfig, parse_properties};
 use milena_types::{LeaderEpoch, NodeId, PartitionIndex, TopicName, TopicPartition};
 use milena_world::{DiskControl, Node, World, digest};
 
 use super::orders::Application;
 use super::premises;
-use super::records::Records;
+use super::records::{Pending, Records};
 use super::words::Command;
 use crate::cluster::Cluster;
 use crate::oracle::Judge;
@@ -62,9 +60,6 @@ pub(super) struct Server {
     /// Whether it was told to stop since its last start.
     pub is_stopping: bool,
 }
-
-/// The result of a record, once it is known.
-pub(super) type Pending = Arc<Mutex<Option<Result<Delivered, ProduceError>>>>;
 
 impl ScenarioCluster {
     /// A judged cluster for `commands`. None of its nodes runs yet.
@@ -320,15 +315,4 @@ pub(super) fn partition(text: &str) -> Option<TopicPartition> {
         topic: TopicName::new(topic).ok()?,
         partition: PartitionIndex(index),
     })
-}
-
-/// How many characters of long values are shown.
-const SHOWN_MAX: usize = 90;
-
-/// A value for the output: long ones are cut, with their length.
-pub(super) fn short(value: &str) -> String {
-    match value.char_indices().nth(SHOWN_MAX) {
-        Some((end, _)) => format!("{}… ({} bytes)", &value[..end], value.len()),
-        None => value.to_owned(),
-    }
 }

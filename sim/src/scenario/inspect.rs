@@ -2,17 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use bytes::Bytes;
-use milena_batch::{Batch, BatchHeader, Limits, read_end_marker};
-use milena_log::names::{SegmentFile, base_of};
+use milena_batch::BatchHeader;
 use milena_types::{LeaderEpoch, Offset, TopicPartition};
-use milena_world::DiskControl;
 
-use super::cluster::{Failed, Output, ScenarioCluster, Server, partition, short};
+use super::cluster::{Failed, Output, ScenarioCluster, Server, partition};
+use super::records::short;
+use super::stored::{StoredBatch, batches, disk_of};
 use super::words::Command;
 use super::{groups, trail, transactions};
-use crate::cluster::Cluster;
-use crate::cluster::journal::{entries_of_segment, with_entries};
 
 pub(super) async fn show(cluster: &mut ScenarioCluster, command: &Command) -> Output {
     match command.word(0) {
@@ -115,107 +112,10 @@ fn joined(parts: &[String], separator: &str, nothing: &str) -> String {
     parts.join(separator)
 }
 
-/// The disk of `node` with the log of `tp`.
-fn disk_of(node: &Cluster, tp: &TopicPartition) -> Option<DiskControl> {
-    let prefix = format!("{tp}/");
-    let has_log = |disk: &DiskControl| disk.files().iter().any(|path| path.starts_with(&prefix));
-    node.disks().find(has_log)
-}
-
-/// A batch of a log, and whether it is durable.
-struct StoredBatch {
-    header: BatchHeader,
-    values: Vec<String>,
-    durable: bool,
-}
-
-fn batches(node: &Cluster, tp: &TopicPartition) -> Vec<StoredBatch> {
-    let Some(disk) = disk_of(node, tp) else {
-        return Vec::new();
-    };
-    let mut batches = Vec::new();
-    let prefix = format!("{tp}/");
-
-    for path in disk.files() {
-        let Some(name) = path.strip_prefix(&prefix) else {
-            continue;
-        };
-        if base_of(name, SegmentFile::Log).is_none() {
-            continue;
-        }
-
-        let synced = disk.durable(&path).unwrap_or_default();
-        let durable = with_entries(&synced, &entries_of_segment(&disk, &path));
-        let bytes = Bytes::from(disk.contents(&path).unwrap_or_default());
-        let mut position = 0;
-        while let Ok(header) = BatchHeader::parse(&bytes[position..]) {
-            let end = position + header.total_len();
-            let Some(complete) = bytes.get(position..end) else {
-                break;
-            };
-
-            batches.push(StoredBatch {
-                header,
-                values: values(bytes.slice(position..end)),
-                durable: durable.get(position..end) == Some(complete),
-            });
-            position = end;
-        }
-    }
-
-    batches
-}
-
 /// The values in the log of `server`, with its markers.
 fn records(server: &Server, tp: &TopicPartition) -> Vec<String> {
     let batches = batches(&server.member, tp).into_iter();
     batches.flat_map(|batch| batch.values).collect()
-}
-
-/// Where the first segment of an uncompacted log on `node` starts, and its values by offset.
-pub(super) fn stored_values(
-    node: &Cluster,
-    tp: &TopicPartition,
-) -> (Offset, Vec<(Offset, String)>) {
-    let prefix = format!("{tp}/");
-    let files = node.disks().flat_map(|disk| disk.files());
-    let bases = files.filter_map(|path| base_of(path.strip_prefix(&prefix)?, SegmentFile::Log));
-
-    let mut values = Vec::new();
-    for batch in batches(node, tp) {
-        let offsets = (batch.header.base_offset.get()..).map(Offset);
-        values.extend(offsets.zip(batch.values));
-    }
-    (bases.min().unwrap_or(Offset::ZERO), values)
-}
-
-fn values(bytes: Bytes) -> Vec<String> {
-    let is_control = BatchHeader::parse(&bytes).is_ok_and(|header| header.attributes.is_control());
-    let Ok(batch) = Batch::parse(bytes) else {
-        return Vec::new();
-    };
-    let Ok(records) = batch.records(&Limits::default()) else {
-        return Vec::new();
-    };
-
-    let mut values = Vec::new();
-    for record in records.flatten() {
-        if is_control && let Ok(Some(marker)) = read_end_marker(&record) {
-            let text = if marker.committed {
-                "(commit marker)"
-            } else {
-                "(abort marker)"
-            };
-            values.push(text.to_owned());
-            continue;
-        }
-
-        values.push(match record.value {
-            Some(value) => String::from_utf8_lossy(&value).into_owned(),
-            None => "(null)".to_owned(),
-        });
-    }
-    values
 }
 
 fn span(header: &BatchHeader) -> String {

@@ -15,6 +15,7 @@ mod orders;
 mod premises;
 mod records;
 mod replicas;
+mod stored;
 mod trail;
 mod transactions;
 mod verbs;

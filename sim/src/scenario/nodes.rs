@@ -5,14 +5,13 @@ use std::time::Duration;
 use milena_world::{DiskStats, Loss};
 
 use super::cluster::{Failed, Output, ScenarioCluster, TIMEOUT};
+use super::premises::NODES_MAX;
 use super::words::{Command, span};
 use crate::cluster::Cluster;
 use crate::plan::{CONTROLLER_PORT, DATA, PORT, small_journal};
 
 /// The cluster id if several nodes start together. A single node draws its own.
 const CLUSTER_ID: &str = "milena-scenario-nodes0";
-/// The most nodes of a scenario.
-pub(super) const NODES_MAX: usize = 9;
 /// The most replicas of a partition, unless a command asks for more.
 pub(super) const REPLICAS_USUAL: usize = 3;
 

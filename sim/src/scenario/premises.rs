@@ -1,10 +1,12 @@
 //! What the oracles may expect of a scenario. Its author may give up a promise on purpose, to show
 //! what happens then. All commands are read before the first one runs.
 
-use super::nodes::NODES_MAX;
 use super::words::Command;
 use crate::fault::disk::replaced_disk;
 use crate::plan::{Args, Fault, NODE, Plan};
+
+/// The most nodes of a scenario.
+pub(super) const NODES_MAX: usize = 9;
 
 /// The rules that expect correct clients and settings. In a scenario, a refused request and the end
 /// of a node are outputs, which its author judges.

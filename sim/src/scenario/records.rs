@@ -1,10 +1,12 @@
 //! Shows the records of a scenario to the oracles. These know partitions and records by numbers, so
 //! the author's names are translated on the way in, and back in a message.
 
+use std::sync::{Arc, Mutex};
+
+use milena_client::{Delivered, ProduceError};
 use milena_types::{Timestamp, TopicPartition};
 
-use super::cluster::{Pending, short};
-use super::inspect::stored_values;
+use super::stored::stored_values;
 use crate::cluster::Cluster;
 use crate::observation::{Observation, Payload, ReadRecord, RecordId};
 use crate::oracle::{ORACLES, Oracle};
@@ -17,6 +19,12 @@ const NUMBERED: PlanPartition = PlanPartition {
     topic: 0,
     partition: 0,
 };
+
+/// How many characters of long values are shown.
+const SHOWN_MAX: usize = 90;
+
+/// The result of a record, once it is known.
+pub(super) type Pending = Arc<Mutex<Option<Result<Delivered, ProduceError>>>>;
 
 /// The records of a partition that must keep them.
 pub(super) struct Records {
@@ -138,5 +146,13 @@ fn record_id(index: usize) -> RecordId {
     RecordId {
         producer: 0,
         number: index as u64,
+    }
+}
+
+/// A value for the output: long ones are cut, with their length.
+pub(super) fn short(value: &str) -> String {
+    match value.char_indices().nth(SHOWN_MAX) {
+        Some((end, _)) => format!("{}… ({} bytes)", &value[..end], value.len()),
+        None => value.to_owned(),
     }
 }

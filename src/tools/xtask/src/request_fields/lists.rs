@@ -35,6 +35,7 @@ pub const READERS: &[Reader] = &[
             ("PartitionFetch.partition", "the caller looks it up"),
             ("PartitionFetch.high_watermark", "only followers send it"),
             ("PartitionFetch.log_start", "only followers send it"),
+            ("PartitionFetch.received_end", "only followers send it"),
         ],
     },
     Reader {
