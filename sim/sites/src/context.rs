@@ -11,7 +11,9 @@ use milena_sim_cluster::plan::Plan;
 use milena_world::{Salt, World};
 
 use crate::rounds;
-use crate::site::PATIENCE;
+
+/// The time in which a repaired cluster must do what it is asked.
+pub(crate) const PATIENCE: Duration = Duration::from_secs(120);
 
 /// After this time without a fault, all nodes know their leaders.
 const SETTLING: Duration = Duration::from_secs(5);
@@ -159,9 +161,10 @@ impl Context {
         let signal = &Signal::new();
 
         let faults = async {
+            let did = &|what: &'static str| self.did(what);
             select! {
                 () = signal.until(|| is_done.get()) => {}
-                () = rounds::strike(self, round, sites) => {}
+                () = rounds::strike(&self.world, &self.plan, round, sites, did) => {}
             }
             self.world.note("heal", format!("round {round} is over"));
             for site in sites {

@@ -14,9 +14,8 @@ use milena_sim_cluster::plan::drills::{ROUND, SITE, SITE_FAULT};
 use milena_sim_cluster::plan::fault::DISK;
 use milena_sim_cluster::plan::typed::{Arguments, arguments, words};
 use milena_sim_cluster::plan::{Act, Args, Fault, Plan};
-use milena_world::{Ratio, Stream};
+use milena_world::{Ratio, Stream, World};
 
-use crate::context::Context;
 use crate::kind::Kind;
 
 /// How often a site has each family of faults in a round.
@@ -126,18 +125,23 @@ pub(crate) fn wrapped(fault: &Fault, plan: &Plan) -> Fault {
 }
 
 /// Performs the faults of `round`, and returns when the time for them is over.
-pub(crate) async fn strike(context: &Context, round: u16, sites: &[&Cluster]) {
-    let world = &context.world;
-    let of_sites = site_faults(&context.plan).filter(|(_, fault)| fault.round == round);
+pub(crate) async fn strike(
+    world: &World,
+    plan: &Plan,
+    round: u16,
+    sites: &[&Cluster],
+    did: &dyn Fn(&'static str),
+) {
+    let of_sites = site_faults(plan).filter(|(_, fault)| fault.round == round);
     let of_sites = join_all(of_sites.map(|(delay, fault)| async move {
         world.sleep(delay).await;
-        context.did(SITE_FAULT);
+        did(SITE_FAULT);
         fault.strike(sites).await;
     }));
 
     let of_nodes = sites
         .iter()
-        .map(|site| strike_nodes(site, round, context.plan.safety()));
+        .map(|site| strike_nodes(site, round, plan.safety()));
     join(of_sites, join_all(of_nodes)).await;
 }
 

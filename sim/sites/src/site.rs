@@ -26,7 +26,7 @@ use milena_wire::messages::produce_request::{
 };
 use milena_world::DiskControl;
 
-use crate::context::Context;
+use crate::context::{Context, PATIENCE};
 
 /// The disk of the metadata log.
 pub const METADATA: &str = milena_sim_cluster::plan::DATA;
@@ -34,7 +34,6 @@ pub const METADATA: &str = milena_sim_cluster::plan::DATA;
 pub const DATA: &str = "data2";
 
 pub const GROUP: &str = "readers";
-pub const PATIENCE: Duration = Duration::from_secs(120);
 
 /// The paths and the contents of the files of a disk.
 pub type Files = Vec<(String, Vec<u8>)>;

@@ -134,6 +134,10 @@ impl Precautions {
     /// Fails over and restores, and compares each result with the cluster of the plan.
     pub fn check_copies(&self) -> LocalBoxFuture<'_, ()> {
         Box::pin(async move {
+            if !self.lab.context.plan.is_copied() {
+                return;
+            }
+
             let original = compare::Original::of(&self.lab.east).await;
             if let Some(west) = &self.west {
                 self.fail_over(west, &original).await;
