@@ -399,7 +399,7 @@ mod tests {
             let provokes = plan.acts.iter().any(|act| act.kind == "provoke");
             assert_eq!(
                 has_settings,
-                plan.uses_coordinators() || provokes,
+                plan.uses_coordinators() || provokes || plan.is_copied(),
                 "seed {seed}"
             );
             assert_eq!(plan.group_partitions().count() > 0, plan.has_groups());

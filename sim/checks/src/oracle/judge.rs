@@ -160,12 +160,16 @@ impl Judge {
         let judge = self.clone();
         let mut coordinators = CoordinatorAudit::new(cluster);
         let mut written = Written::default();
+        let may_hold_copies = cluster.is_site();
 
         self.world.add_auditor(
             &cluster.node_machines(),
             move |node, state: &dyn Any, step: &dyn Any| {
                 if let Some((log, step)) = state.downcast_ref().zip(step.downcast_ref()) {
                     written.follow(log, step);
+                    if may_hold_copies {
+                        written.allow_gaps(log, step);
+                    }
                 }
                 if let Some((leadership, step)) =
                     step.downcast_ref::<(Leadership, CoordinatorStep)>()

@@ -26,7 +26,8 @@ impl Cluster {
         self.control.kill();
     }
 
-    pub(super) fn is_site(&self) -> bool {
+    /// Whether it was made by [`Cluster::at_site`]. Only such a cluster holds copies.
+    pub fn is_site(&self) -> bool {
         self.site_id.is_some()
     }
 
@@ -50,7 +51,9 @@ impl Cluster {
             // A scenario may delete or move any log, even while no node reads the metadata to us.
             gone.extend(durable_claims(disk, &gone).into_keys());
         }
-        if self.is_site() {
+
+        // Mirrors and backups create internal topics that the plan does not list.
+        if self.is_site() || self.plan.is_copied() {
             gone.extend(self.metadata().with_topics(|topics| topics.removed.clone()));
         }
 

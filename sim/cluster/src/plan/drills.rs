@@ -21,6 +21,9 @@ pub const RECOVER_QUORUM: &str = "recover-quorum";
 /// These three. A plan has at most one of each.
 pub const OF_OPERATORS: [&str; 3] = [START_MIRROR, START_BACKUP, RECOVER_QUORUM];
 
+/// The compacted topic in which a backup reports its state.
+pub(super) const BACKUPS_TOPIC: &str = "__milena_backups";
+
 impl Fault {
     /// Its round, if it is a fault of a drill.
     pub fn round(&self) -> Option<u16> {

@@ -443,6 +443,7 @@ impl Plan {
         dir == COMPACTED.to_string()
             || dir.strip_suffix("-0") == Some(ALTERED)
             || dir.starts_with(GROUPS_TOPIC)
+            || dir.starts_with(drills::BACKUPS_TOPIC)
             || companions::is_of_companion(dir)
             || dir.starts_with(transactions::STATE_TOPIC)
             || dir == transactions::KEYED.to_string()

@@ -33,6 +33,7 @@ pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
     // records at the end that a crash or a replaced leader lost were still there when retention
     // deleted the first ones
     let is_whole = matches!(plan.last, Last::Nothing | Last::Stop)
+        && !plan.recovers_quorum()
         && !plan.may_have_two_leaders()
         && plan
             .faults

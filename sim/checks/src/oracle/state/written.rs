@@ -35,18 +35,8 @@ impl Written {
             LogStep::Appends(pieces) => {
                 let history = self.history_mut(log);
                 let mut previous = last_epoch(log);
-                let mut end = log.log_end_offset().offset();
                 for batch in batches_in(pieces) {
                     let epoch = batch.header.partition_leader_epoch;
-
-                    // A copy gets the gaps and the empty batches that the cleaner of its source has left.
-                    if batch.header.base_offset > end {
-                        history.compacted_to = history.compacted_to.max(batch.header.base_offset);
-                    }
-                    end = batch.header.next_offset();
-                    if batch.header.records_count == 0 {
-                        history.compacted_to = history.compacted_to.max(batch.header.next_offset());
-                    }
                     history.append(previous.replace(epoch), batch);
                 }
             }
@@ -55,6 +45,26 @@ impl Written {
                 history.compacted_to = history.compacted_to.max(*end);
             }
             _ => {}
+        }
+    }
+
+    /// Takes a step of a replica that may be a copy. It gets the gaps and the empty batches that the
+    /// cleaner of its source has left.
+    pub fn allow_gaps(&mut self, log: &Log, step: &LogStep) {
+        let LogStep::Appends(pieces) = step else {
+            return;
+        };
+
+        let history = self.history_mut(log);
+        let mut end = log.log_end_offset().offset();
+        for batch in batches_in(pieces) {
+            if batch.header.base_offset > end {
+                history.compacted_to = history.compacted_to.max(batch.header.base_offset);
+            }
+            end = batch.header.next_offset();
+            if batch.header.records_count == 0 {
+                history.compacted_to = history.compacted_to.max(end);
+            }
         }
     }
 
