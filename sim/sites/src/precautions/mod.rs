@@ -167,6 +167,11 @@ impl Precautions {
     async fn restore(&self, original: &compare::Original) {
         let lab = &self.lab;
         let Lab { context, east, .. } = lab;
+
+        // A backup refuses to run with a wrong clock, so the operator sets it.
+        let machine = east.cluster.client(0);
+        machine.jump_wall(-machine.jumped_ms());
+
         let job = job(&context.plan);
         east.eventually("saving", async || lab.try_save(east, &job).await)
             .await;

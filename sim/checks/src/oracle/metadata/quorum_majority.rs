@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use milena_tiering::quorums::{OFFSETS_PER_QUORUM, recoveries};
 use milena_types::{LeaderEpoch, NodeId, Offset};
 
 use crate::observation::{Observation, OfVoter};
@@ -46,6 +47,9 @@ struct QuorumMajority {
 
 impl QuorumMajority {
     fn agree(&mut self, voters: &[NodeId], since: Offset, end: Offset) -> Result<(), String> {
+        // The fixed voters of a recovered quorum say nothing about the log before it.
+        let since = since.max(Offset(recoveries(end) * OFFSETS_PER_QUORUM - 1));
+
         for ((from, others), to) in &self.in_force {
             let overlap_start = since.max(*from);
             let overlap_end = end.min(*to);
