@@ -1,6 +1,7 @@
 //! A cluster for clients outside the simulation. Its topics are not those of a plan, nobody judges
 //! it, and it has faults again after a repair.
 
+use milena_runtime::Lane;
 use milena_types::TopicPartition;
 use milena_world::{DiskControl, World};
 
@@ -72,6 +73,13 @@ impl Cluster {
 
     /// Repairs all faults. Unlike after [`Cluster::heal`], there may be new ones.
     pub fn repair(&self) {
+        // The round of a drill drops its faults, so a sickness cannot end itself.
+        for member in self.nodes() {
+            if member.member(|state| std::mem::take(&mut state.is_sick)) {
+                member.node.unblock_lane(Lane::Data);
+            }
+        }
+
         self.heal();
         self.power_on_all();
         for node in self.world.nodes() {
