@@ -96,7 +96,7 @@ impl Drill {
     /// Runs `plan` in `world`.
     ///
     /// # Panics
-    /// If `plan` is no drill, or has a fault in a round or of a site that this drill lacks.
+    /// If `plan` is no drill.
     pub fn run_judged(
         &self,
         world: World,
@@ -104,22 +104,36 @@ impl Drill {
         watch: Watch,
         starter: Starter,
     ) -> LocalBoxFuture<'static, ()> {
-        let sites_of = |round: u16| self.rounds.get(usize::from(round));
-        assert!(
-            rounds::site_faults(&plan).all(|(_, fault)| sites_of(fault.round).is_some()),
-            "the plan is invalid: `round=` must be below {}",
-            self.rounds.len()
-        );
-        for fault in &plan.faults {
-            let place = fault.round().and_then(sites_of).zip(fault.site());
-            assert!(
-                place.is_some_and(|(sites, site)| sites.contains(&site)),
-                "the plan is invalid: the sites of its rounds are {:?}",
-                self.rounds
-            );
+        if let Err(problem) = self.check_rounds(&plan) {
+            world.fail("plan", problem);
+            return Box::pin(async {});
         }
 
         let args = plan.drill().expect("the plan of a drill").args.clone();
         (self.story)(Context::new(world, plan, watch, starter), args)
+    }
+
+    /// Refuses a fault in a round or of a site that this drill lacks.
+    fn check_rounds(&self, plan: &Plan) -> Result<(), String> {
+        let sites_of = |round: u16| {
+            let sites = self.rounds.get(usize::from(round));
+            sites.ok_or_else(|| format!("`round={round}` must be below {}", self.rounds.len()))
+        };
+        for (_, fault) in rounds::site_faults(plan) {
+            sites_of(fault.round)?;
+        }
+
+        for fault in &plan.faults {
+            let Some((round, site)) = fault.round().zip(fault.site()) else {
+                return Err(format!("`kind={}` needs a round and a site", fault.kind));
+            };
+            let sites = sites_of(round)?;
+            if !sites.contains(&site) {
+                return Err(format!(
+                    "`site={site}` is not among the sites of round {round}, {sites:?}"
+                ));
+            }
+        }
+        Ok(())
     }
 }

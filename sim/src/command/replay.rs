@@ -10,6 +10,7 @@ use tracing::Level;
 use super::drawing::Drawing;
 use super::{Problem, commit};
 use crate::campaign::{self, Report};
+use crate::plan::drills::COMPARED;
 use crate::run::{How, Outcome, execute};
 use crate::view::{
     About, Explanation, Filter, LINE_HEADER, Layer, LogLevels, View, browser, line, page, picture,
@@ -367,6 +368,19 @@ fn totals(outcome: &Outcome, out: &mut impl Write) -> std::io::Result<()> {
         result.simulated, result.events, result.hash, counts.acknowledged, counts.read
     )?;
 
+    if outcome.plan.drill().is_some() {
+        writeln!(
+            out,
+            "# a drill checks its own records, which are not counted here"
+        )?;
+    }
+    if outcome.plan.is_copied() {
+        let compared = counts.did.get(COMPARED).copied().unwrap_or(0);
+        writeln!(
+            out,
+            "# {compared} partitions with records were compared with a copy"
+        )?;
+    }
     if let Some(stall) = counts.longest_stall {
         writeln!(out, "# longest stall: {stall}")?;
     }

@@ -34,6 +34,15 @@ fn an_ordinary_plan_mirrors_backs_up_and_recovers_its_cluster() {
 }
 
 #[test]
+fn a_backup_without_topics_is_not_restored() {
+    let backup = "act at_us=0 client=0 kind=start-backup interval_us=1000000\n";
+    let outcome = execute([WORLD, backup].concat().parse().unwrap(), &How::default());
+
+    assert_eq!(outcome.rule(), None);
+    assert!(!outcome.counts.did.contains_key("start-backup"));
+}
+
+#[test]
 fn a_line_that_would_be_ignored_is_refused() {
     for (lines, reason) in [
         ([FAULT, ""], "needs a drill"),

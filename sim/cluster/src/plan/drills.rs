@@ -21,6 +21,9 @@ pub const RECOVER_QUORUM: &str = "recover-quorum";
 /// These three. A plan has at most one of each.
 pub const OF_OPERATORS: [&str; 3] = [START_MIRROR, START_BACKUP, RECOVER_QUORUM];
 
+/// What a run counts for each partition whose records it has found in a copy.
+pub const COMPARED: &str = "compared a partition with its copy";
+
 /// The compacted topic in which a backup reports its state.
 pub(super) const BACKUPS_TOPIC: &str = "__milena_backups";
 
@@ -58,20 +61,10 @@ impl Plan {
             .find(|act| DRILLS.contains(&act.kind.as_str()))
     }
 
-    /// A drill brings its own clusters and clients. This refuses all that it would ignore.
+    /// A drill brings its own clusters and clients. This refuses those of the plan.
     pub(crate) fn check_drill(&self) -> Result<(), PlanError> {
-        if let Some(kind) = OF_OPERATORS.iter().find(|kind| self.count_acts(kind) > 1) {
-            return Err(PlanError::new(format!("a plan has only one `kind={kind}`")));
-        }
-
-        let faults = self.count_acts(SITE_FAULT);
-        let has_round = |fault: &Fault| fault.round().is_some();
         let Some(drill) = self.drill() else {
-            if faults == 0 && !self.faults.iter().any(has_round) {
-                return Ok(());
-            }
-            let error = PlanError::new(format!("a fault with `{ROUND}=` needs a drill"));
-            return Err(error.expected(format!("an `act` of one of {}", DRILLS.join(", "))));
+            return Ok(());
         };
 
         let used = Plan {
@@ -86,15 +79,42 @@ impl Plan {
             faults: self.faults.clone(),
             ..Plan::default()
         };
-        if *self != used || self.acts.len() != faults + 1 || !self.faults.iter().all(has_round) {
-            let what = format!(
-                "the drill `{}` has its own clusters, clients and faults",
-                drill.kind
-            );
-            let expected =
-                format!("only `nodes=`, the schedule, and faults with `{ROUND}=` and `{SITE}=`");
-            return Err(PlanError::new(what).expected(expected));
+        if *self != used {
+            return Err(ignored_by(drill));
         }
         Ok(())
     }
+
+    /// Refuses the operation `index` if a run would ignore it.
+    pub(crate) fn check_act_is_used(&self, index: usize) -> Result<(), PlanError> {
+        let kind = self.acts[index].kind.as_str();
+        let is_repeated = self.acts[..index].iter().any(|act| act.kind == kind);
+        if is_repeated && OF_OPERATORS.contains(&kind) {
+            return Err(PlanError::new(format!("a plan has only one `kind={kind}`")));
+        }
+
+        let is_drill = !is_repeated && self.drill().is_some_and(|drill| drill.kind == kind);
+        self.check_line_is_used(is_drill || kind == SITE_FAULT)
+    }
+
+    /// Refuses a line of a drill in an ordinary plan, and an ordinary line in a drill.
+    pub(crate) fn check_line_is_used(&self, is_of_drill: bool) -> Result<(), PlanError> {
+        match self.drill() {
+            Some(drill) if !is_of_drill => Err(ignored_by(drill)),
+            None if is_of_drill => {
+                let error = PlanError::new(format!("a fault with `{ROUND}=` needs a drill"));
+                Err(error.expected(format!("an `act` of one of {}", DRILLS.join(", "))))
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+fn ignored_by(drill: &Act) -> PlanError {
+    let what = format!(
+        "the drill `{}` has its own clusters, clients and faults",
+        drill.kind
+    );
+    let expected = format!("only `nodes=`, the schedule, and faults with `{ROUND}=` and `{SITE}=`");
+    PlanError::new(what).expected(expected)
 }

@@ -106,11 +106,13 @@ impl Plan {
                 .map_err(|error| (Part::Knobs(index), error))?;
         }
         for (index, act) in self.acts.iter().enumerate() {
-            self.check_act(act)
+            self.check_act_is_used(index)
+                .and_then(|()| self.check_act(act))
                 .map_err(|error| (Part::Act(index), error))?;
         }
         for (index, fault) in self.faults.iter().enumerate() {
-            self.check_fault(fault)
+            self.check_line_is_used(fault.round().is_some())
+                .and_then(|()| self.check_fault(fault))
                 .map_err(|error| (Part::Fault(index), error))?;
         }
 

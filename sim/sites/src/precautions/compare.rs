@@ -7,6 +7,7 @@ use milena_client::{Bytes, OffsetSpec, Record};
 use milena_metadata::Image;
 use milena_mirror::{CopyError, MirrorReport};
 use milena_sim_cluster::plan::Plan;
+use milena_sim_cluster::plan::drills::COMPARED;
 use milena_sim_cluster::plan::security::SPARE_TOPICS;
 use milena_sim_cluster::plan::topics::ALTERED;
 use milena_types::Isolation::ReadCommitted;
@@ -20,6 +21,11 @@ use crate::site::{Site, partition};
 pub fn left_out(plan: &Plan) -> String {
     let lossy = (0..plan.topics.len() as u16).filter(|topic| plan.may_lose_records(*topic));
     Vec::from_iter(lossy.map(Plan::topic_name)).join("|")
+}
+
+/// Whether the mirror and the backup take `topic`.
+pub fn is_copied(plan: &Plan, topic: &str) -> bool {
+    !topic.starts_with("__") && left_out(plan).split('|').all(|other| other != topic)
 }
 
 /// What the source has when its clients have ended.
@@ -44,14 +50,11 @@ impl Original {
     pub async fn of(site: &Site) -> Original {
         let metadata = site.cluster.metadata();
         let image = metadata.with_image(Image::clone);
-        let left_out = left_out(site.cluster.plan());
 
         let mut logs = Vec::new();
         for topic in image.topics() {
             let name = topic.name.as_str();
-            let is_copied =
-                !name.starts_with("__") && left_out.split('|').all(|other| other != name);
-            if !is_copied || may_shrink(&image, name) {
+            if !is_copied(site.cluster.plan(), name) || may_shrink(&image, name) {
                 continue;
             }
 
@@ -104,7 +107,7 @@ impl Original {
             let found = log.contents(&copy.read(&log.at, ReadCommitted).await);
             context.require_equal(check, &log.at, &found, &log.contents(&log.records));
             if !found.is_empty() {
-                context.did("compared a partition with its copy");
+                context.did(COMPARED);
             }
         }
     }

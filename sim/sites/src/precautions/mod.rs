@@ -177,8 +177,18 @@ impl Precautions {
             .await;
         backup::checks::is_sound(lab).await;
 
-        // The saved settings of groups must be within the bounds that the new brokers have.
+        // A restore refuses a backup without topics.
         let plan = &context.plan;
+        let has_topics = east.cluster.metadata().with_image(|image| {
+            image
+                .topics()
+                .any(|topic| compare::is_copied(plan, topic.name.as_str()))
+        });
+        if !has_topics {
+            return;
+        }
+
+        // The saved settings of groups must be within the bounds that the new brokers have.
         let properties = plan.properties(0, 0);
         let bounds = Vec::from_iter(properties.lines().filter(|line| line.starts_with("group.")));
         let site = Site::start(
