@@ -51,6 +51,7 @@ pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
         broker_batch_limit: limits.fold(BATCH_BYTES_MAX, usize::min),
         default_replicas: usize::from(plan.replicas()),
         controllers: plan.voters().len(),
+        recovers_fixed_voters: plan.recovers_quorum() && !plan.dynamic_quorum,
         voter_changes: BTreeMap::new(),
     })
 }
@@ -60,6 +61,8 @@ struct AdminCause {
     broker_batch_limit: usize,
     default_replicas: usize,
     controllers: usize,
+    /// Whether a recovery takes `kraft.version` back to 0, after a client has raised it.
+    recovers_fixed_voters: bool,
     /// How many requests have tried to add or remove each voter.
     voter_changes: BTreeMap<i32, u32>,
 }
@@ -72,7 +75,7 @@ impl Oracle for AdminCause {
                     *self.voter_changes.entry(voter).or_default() += 1;
                 }
             }
-            Observation::Answered(reply) if reply.is_steady => {
+            Observation::Answered(reply) => {
                 for code in errors_about(reply, Subject::Admin) {
                     if let Some(although) = self.contradiction(reply, code) {
                         return Err(without_cause(reply, code, although));
@@ -88,6 +91,14 @@ impl Oracle for AdminCause {
 impl AdminCause {
     /// What shows that no part of the request must get `code`, if anything does.
     fn contradiction(&self, reply: &Reply, code: ErrorCode) -> Option<&'static str> {
+        if code == ErrorCode::UnsupportedVersion {
+            return (!self.recovers_fixed_voters)
+                .then_some("its client has raised `kraft.version`");
+        }
+        if !reply.is_steady {
+            return None;
+        }
+
         let call = &reply.call;
         let image = reply.metadata.as_ref()?;
         let (has_cause, fact) = match code {

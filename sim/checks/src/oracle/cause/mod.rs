@@ -125,8 +125,8 @@ fn subject(call: &Call, code: ErrorCode) -> Option<Subject> {
         | (AlterPartitionReassignments, InvalidReplicaAssignment | NoReassignmentInProgress)
         | (AlterUserScramCredentials, ResourceNotFound)
         | (UpdateFeatures, InvalidUpdateVersion)
-        | (AddRaftVoter, DuplicateVoter)
-        | (RemoveRaftVoter, VoterNotFound)
+        | (AddRaftVoter, DuplicateVoter | UnsupportedVersion)
+        | (RemoveRaftVoter, VoterNotFound | UnsupportedVersion)
         | (Produce, MessageTooLarge | RecordListTooLarge) => Subject::Admin,
 
         // The restore of its topic may be over, or a new leader may lack the batches before it.
