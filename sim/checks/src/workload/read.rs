@@ -141,6 +141,7 @@ impl Reading {
                     Err(error) => {
                         let mut position = part.from;
                         worked = self.reset_offset(tp, &mut position, &error).await;
+                        self.note_skipped(index, tp, position);
                         reader.seek(&part.partition, position);
                     }
                 }
@@ -161,7 +162,19 @@ impl Reading {
                 self.context.progress.reached(reader, tp, *position);
                 true
             }
-            Err(error) => self.reset_offset(tp, position, &error).await,
+            Err(error) => {
+                let worked = self.reset_offset(tp, position, &error).await;
+                self.note_skipped(reader, tp, *position);
+                worked
+            }
+        }
+    }
+
+    /// Counts a reset to `position` as progress, if the log may lose records. After an unclean
+    /// election it can end below its earlier start, and no fetch from there succeeds.
+    fn note_skipped(&self, reader: u16, tp: PlanPartition, position: Offset) {
+        if self.context.cluster.plan().may_lose_records(tp.topic) {
+            self.context.progress.reached(reader, tp, position);
         }
     }
 
