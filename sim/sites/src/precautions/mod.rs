@@ -11,7 +11,7 @@ use milena_backup::writer::Job;
 use milena_mirror::{Login, Options};
 use milena_mirror_client::control;
 use milena_mirroring::{Pair, create, failover};
-use milena_recovery::Choices;
+use milena_recovery::{Choices, Warning};
 use milena_sim_cluster::cluster::Cluster;
 use milena_sim_cluster::plan::Plan;
 use milena_sim_cluster::plan::drills::{RECOVER_QUORUM, START_BACKUP, START_MIRROR};
@@ -24,7 +24,7 @@ use crate::backup::{self, start_savers};
 use crate::context::{Context, Starter, Watch};
 use crate::mirror::lab::{NAME, everything, say};
 use crate::recovery::commands::{crash, recover};
-use crate::site::{Site, of_size};
+use crate::site::{Site, of_size, partition};
 use crate::{Kind, mirror, rounds};
 
 pub(crate) const KINDS: &[Kind] = &[
@@ -125,8 +125,13 @@ impl Precautions {
                     lose_metadata_log(node);
                 }
             }
-            recover(context, &nodes, &Choices::default()).await;
+            let recovery = recover(context, &nodes, &Choices::default()).await;
             nodes.iter().for_each(Cluster::let_start);
+
+            // A topic that was created just before the crash has no log yet.
+            for name in recovery.warnings.get(&Warning::NoLog).into_iter().flatten() {
+                start_anew(east, name).await;
+            }
             context.did(RECOVER_QUORUM);
         })
     }
@@ -305,6 +310,26 @@ fn start_backup(cluster: &Cluster) -> Option<Cluster> {
         saver.kill(time.saturating_sub(cluster.world.now()));
     }
     Some(savers)
+}
+
+/// Elects a leader of the partition `name` uncleanly, as the plan of a recovery advises.
+async fn start_anew(site: &Site, name: &str) {
+    let (topic, index) = name.rsplit_once('-').expect("the name of a partition");
+    let named = [partition(topic, index.parse().expect("its number"))];
+    let elect = async || {
+        if !site.cluster.serves() {
+            return Err("not all nodes serve".to_owned());
+        }
+
+        // A client may have deleted the topic since.
+        let decided = site.cluster.metadata().partition(topic, named[0].partition);
+        if decided.is_none() {
+            return Ok(());
+        }
+        let elected = site.client.elect_leaders(Some(&named), true).await;
+        elected.map(drop).map_err(|error| error.to_string())
+    };
+    site.eventually("electing a leader", elect).await;
 }
 
 fn lose_metadata_log(node: &Cluster) {
