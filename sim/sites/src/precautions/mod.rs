@@ -108,6 +108,7 @@ impl Precautions {
                 return;
             };
 
+            until_topics_rest(&east.cluster).await;
             let nodes = Vec::from_iter(east.cluster.nodes());
             let active = async || {
                 let leads = |node: &&Cluster| node.voters().is_some_and(|(_, leads)| leads);
@@ -310,6 +311,22 @@ fn start_backup(cluster: &Cluster) -> Option<Cluster> {
         saver.kill(time.saturating_sub(cluster.world.now()));
     }
     Some(savers)
+}
+
+/// Waits until no topic is being created or deleted. A recovery that finds the log of a deleted
+/// topic takes the metadata for stale and switches retention off, which the oracles do not expect.
+async fn until_topics_rest(cluster: &Cluster) {
+    const REST: Duration = Duration::from_secs(2);
+
+    let metadata = cluster.metadata();
+    let ids = || metadata.with_image(|image| Vec::from_iter(image.topics().map(|topic| topic.id)));
+    loop {
+        let before = ids();
+        cluster.world.sleep(REST).await;
+        if ids() == before {
+            return;
+        }
+    }
 }
 
 /// Elects a leader of the partition `name` uncleanly, as the plan of a recovery advises.
