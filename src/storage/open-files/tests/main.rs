@@ -289,6 +289,9 @@ fn tasks_that_compete_for_the_set_see_their_own_bytes_and_all_finish() {
         for task in tasks {
             assert!(block_on(task.join()), "seed {seed}");
         }
+
+        // The set may still be syncing a file that it had chosen to close.
+        block_on(machine.runtime.sleep(Duration::from_secs(1)));
         assert_eq!(machine.node.descriptors(), 0, "seed {seed}");
     }
 }
