@@ -109,11 +109,11 @@ def franz_go_member():
 
 
 @functools.cache
-def rust(kind, name):
-    """The command of an example or bench of the milena package. A variable with its name in capitals names one that is built already."""
+def rust(kind, name, crate="milena"):
+    """The command of an example or bench of a crate. A variable with its name in capitals names one that is built already."""
     if name.upper() in os.environ:
         return [os.environ[name.upper()]]
-    printed = run("cargo", "build", "--release", "-p", "milena", f"--{kind}", name, "--message-format=json-render-diagnostics", cwd=ROOT)
+    printed = run("cargo", "build", "--release", "-p", crate, f"--{kind}", name, "--message-format=json-render-diagnostics", cwd=ROOT)
     messages = map(json.loads, printed.splitlines())
     return [message["executable"] for message in messages if message.get("executable") and message["target"]["name"] == name]
 
@@ -136,7 +136,7 @@ def confluent_rust_member():
 
 
 def milena_member():
-    return rust("example", "group_member"), {}
+    return rust("example", "group_member", "milena-client"), {}
 
 
 FAMILIES = {

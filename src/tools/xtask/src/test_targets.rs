@@ -6,8 +6,15 @@ use std::path::{Path, PathBuf};
 /// The words after a fence with which rustdoc still takes the block for Rust.
 const RUST_TAGS: [&str; 5] = ["", "rust", "no_run", "should_panic", "compile_fail"];
 
+/// `cargo xtask test` asks for this crate's unit tests by name.
+const TESTED_BY_NAME: &str = "src/cli/milena";
+
 /// One sentence for each such test in the crate at `folder`. `files` are all Rust files.
 pub fn problems(root: &Path, folder: &str, files: &[PathBuf]) -> Vec<String> {
+    if folder == TESTED_BY_NAME {
+        return Vec::new();
+    }
+
     let read = |path: &Path| {
         fs::read_to_string(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
     };

@@ -34,11 +34,13 @@ pub fn run(root: &Path) -> Result<(), String> {
     run_jobs(jobs(root, &programs)?)
 }
 
-/// Builds what `cargo test --workspace` would run, and the tests of the binary as a process.
+/// Builds what `cargo test --workspace` would run, and the tests of the binary.
 pub fn build(root: &Path) -> Result<Programs, String> {
     let all = ["test", "--workspace", "--no-run"];
     let mut programs = Programs::build(cargo::plain(root).args(all))?;
-    let of_binary = Programs::build(cargo::plain(root).args(all).arg("--test=binary"))?;
+
+    let named = ["--bin=milena", "--test=binary"];
+    let of_binary = Programs::build(cargo::plain(root).args(all).args(named))?;
 
     programs.tests.extend(of_binary.tests);
     programs.binaries.extend(of_binary.binaries);
