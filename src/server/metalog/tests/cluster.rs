@@ -53,14 +53,8 @@ impl QuorumPort for Port {
             .find(|id| host(*id) == endpoints[0].host)
             .expect("a voter");
 
-        // Time stands still while any task can run. Without a delay, requests that are answered at
-        // once and repeated would keep a disk from ever finishing.
-        let timer = world.clone();
-        let delay = async move { timer.sleep(Duration::from_micros(20)).await };
-
         let is_cut = move || world.is_blocked(&world.node(&host(from)), &world.node(&host(to)));
         Box::pin(async move {
-            delay.await;
             if is_cut() {
                 return Err(SendError::Lost);
             }

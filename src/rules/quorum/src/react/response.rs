@@ -8,7 +8,7 @@ use milena_types::ErrorCode;
 use crate::fetch::Chunk;
 use crate::role::Role;
 use crate::voters::add_listeners;
-use crate::{Action, Body, Peer, Quorum, Response};
+use crate::{Action, Body, FetchOutcome, Peer, Quorum, Response};
 
 impl Quorum {
     pub(super) fn on_response(
@@ -113,7 +113,16 @@ impl Quorum {
                 high_watermark,
                 outcome,
             } => {
-                return self.on_fetch_answer(correlation, high_watermark, outcome, now, actions);
+                let is_taken =
+                    self.on_fetch_answer(correlation, high_watermark, outcome, now, actions);
+
+                // A snapshot is fetched only on the leader's own connection. Until that is ready,
+                // a bootstrap server would be asked again and again, and answer the same at once.
+                let must_wait = matches!(
+                    (peer, outcome),
+                    (Peer::Bootstrap(_), FetchOutcome::Snapshot(_))
+                );
+                return is_taken && !must_wait;
             }
             Body::FetchSnapshot {
                 id,
