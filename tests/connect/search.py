@@ -53,11 +53,13 @@ class OpenSearch(Process):
         home = Path(stack.folder) / "opensearch"
         shutil.copytree(prefix / "libexec" / "opensearch", home, symlinks=False)
         (home / "plugins").mkdir(exist_ok=True)
+        # The user `nobody` cannot read root's home, where it is installed.
+        shutil.copytree(prefix / "lib" / "jvm", home / "jvm", ignore_dangling_symlinks=True)
 
         settings = {"network.host": "127.0.0.1", "http.port": self.port, "transport.port": transport, "discovery.type": "single-node"}
         settings["cluster.routing.allocation.disk.threshold_enabled"] = "false"
         argv = [str(home / "bin" / "opensearch"), *(f"-E{key}={value}" for key, value in settings.items())]
-        java = {"OPENSEARCH_JAVA_HOME": str(prefix / "lib" / "jvm"), "OPENSEARCH_JAVA_OPTS": "-Xms512m -Xmx512m -XX:TieredStopAtLevel=1"}
+        java = {"OPENSEARCH_JAVA_HOME": str(home / "jvm"), "OPENSEARCH_JAVA_OPTS": "-Xms512m -Xmx512m -XX:TieredStopAtLevel=1"}
         options: dict[str, Any] = {"cwd": home, "env": {**os.environ, **java}}
         # It refuses to run as root.
         if os.getuid() == 0:
