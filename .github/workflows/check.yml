@@ -34,6 +34,11 @@ jobs:
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
+      # franz-go needs a newer Go than Debian has.
+      - uses: actions/setup-go@v6
+        with:
+          go-version: stable
+          cache: false
       - run: .ci/run
 
   # The rules do not depend on the platform, so these run only what touches it.

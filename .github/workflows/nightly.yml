@@ -36,12 +36,21 @@ jobs:
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
+      # franz-go needs a newer Go than Debian has.
+      - uses: actions/setup-go@v6
+        with:
+          go-version: stable
+          cache: false
       - name: Install the tools
         run: |
           .ci/install build
           .ci/install tests
-          apt-get install --yes --no-install-recommends iproute2 libfaketime python3-pip
-          rustup target add aarch64-apple-darwin
+          apt-get install --yes --no-install-recommends iproute2 libfaketime musl-tools python3-pip skopeo umoci
+          rustup target add aarch64-apple-darwin x86_64-unknown-linux-musl
+          tests/harness/conda-env deployment docker-compose kubernetes-helm >>"$GITHUB_PATH"
+
+          rustup toolchain install nightly --profile minimal
+          cargo install --locked cargo-fuzz
       - name: Qualify
         shell: bash
         env:

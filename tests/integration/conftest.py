@@ -82,10 +82,3 @@ def pytest_runtest_makereport(
     if report.failed and LAB in item.stash:
         report.sections.append(("logs", item.stash[LAB].logs()))
     return report
-
-
-def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
-    """pytest's own summary either leaves out the name of a skipped test, or cuts off the reason."""
-    for report in terminalreporter.stats.get("skipped", []):
-        _, _, reason = report.longrepr
-        terminalreporter.write_line(f"skipped: {report.nodeid}: {reason}")
