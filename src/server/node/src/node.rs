@@ -34,7 +34,7 @@ use milena_security::sasl::Credentials;
 
 use crate::cluster_check;
 use crate::controllers::{self, AnyController, OwnController};
-use crate::data_directory::{self, NodeDirectories, NodeDirectory};
+use crate::data_directory::{self, DirectoryError, NodeDirectories, NodeDirectory};
 use crate::descriptors::Descriptors;
 use crate::dynamic_settings::{self, Listening, Serving};
 use crate::error::StartError;
@@ -491,18 +491,18 @@ fn serve(
 }
 
 /// Reads the checkpoints of the directories, and replays their journals. A directory with an error
-/// is skipped, unless it has the metadata log.
+/// is skipped, unless it has the metadata log, or is a broker's last one for partitions.
 async fn load(
     runtime: &Runtime,
     config: &ServerConfig,
     all: &mut NodeDirectories,
     metadata_points: &RecoveryPoints,
-) -> Result<Vec<LogDirectory>, LogError> {
+) -> Result<Vec<LogDirectory>, StartError> {
     let mut loaded = Vec::new();
     for usable in &all.usable {
         match load_one(runtime, config, usable, metadata_points).await {
             Ok(directory) => loaded.push(directory),
-            Err(error) if usable.role.metadata => return Err(error),
+            Err(error) if usable.role.metadata => return Err(error.into()),
             Err(error) => {
                 let directory = usable.disk.path();
                 tracing::error!(
@@ -513,6 +513,10 @@ async fn load(
                 all.offline.push(directory.to_owned());
             }
         }
+    }
+
+    if config.roles.broker && !loaded.iter().any(|directory| directory.role().partitions) {
+        return Err(DirectoryError::NoneLeft(all.offline.join(", ")).into());
     }
 
     Ok(loaded)
