@@ -4,6 +4,7 @@
 //! A value that cannot be parsed is never taken for a default: a promoted partition would repeat its
 //! cut-over, and abort live transactions. Its partitions take no append, and reports name it.
 
+use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::Arc;
 
 use milena_mirror::protocol::decode;
@@ -47,6 +48,11 @@ pub(crate) struct Mirrors {
     last_known: SharedMap<String, Arc<LastKnown>>,
     copies: SharedMap<TopicId, StoredCopy>,
 }
+
+// Public types of the simulator hold an image, and must keep these traits. All that changes behind
+// a shared reference here is the cache of a pattern.
+impl UnwindSafe for Mirrors {}
+impl RefUnwindSafe for Mirrors {}
 
 #[derive(Clone, Default, Debug)]
 struct StoredCopy {
