@@ -2,7 +2,7 @@
 //! record raises the leader epoch, even if the leader stays the same.
 
 use milena_probe::always;
-use milena_types::{LeaderEpoch, NodeId, PartitionEpoch, PartitionIndex};
+use milena_types::{LeaderEpoch, NodeId, PartitionEpoch, PartitionIndex, TopicId};
 use milena_wire::messages::partition_change_record::PartitionChangeRecord;
 use milena_wire::messages::partition_record::PartitionRecord;
 
@@ -99,19 +99,33 @@ impl Image {
         }
 
         topic.partitions.insert(index, partition);
+        self.note_reassignment(record.topic_id, index);
     }
 
     pub(super) fn apply_partition_change(&mut self, record: &PartitionChangeRecord) {
+        let index = PartitionIndex(record.partition_id);
         let topic = self
             .topics
             .get_mut(&record.topic_id)
             .expect("the topic of a partition exists");
         let partition = topic
             .partitions
-            .get_mut(&PartitionIndex(record.partition_id))
+            .get_mut(&index)
             .expect("a changed partition exists");
         change(partition, record);
         assert_valid(partition);
+        self.note_reassignment(record.topic_id, index);
+    }
+
+    /// Brings `reassigning` up to date for one partition.
+    fn note_reassignment(&mut self, id: TopicId, index: PartitionIndex) {
+        let topic = &self.topics[&id];
+        let key = (topic.name.clone(), index);
+        if topic.partitions[&index].is_reassigning() {
+            self.reassigning.insert(key, ());
+        } else {
+            self.reassigning.remove(&key);
+        }
     }
 }
 

@@ -53,6 +53,10 @@ impl Image {
             .topic_fingerprint
             .wrapping_sub(u128::from_le_bytes(id.0));
 
+        for index in topic.partitions.keys() {
+            self.reassigning.remove(&(topic.name.clone(), *index));
+        }
+
         let named = self.names.get(&topic.name).copied();
         self.names.remove(&topic.name);
         always!(

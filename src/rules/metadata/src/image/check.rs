@@ -22,6 +22,7 @@ impl Image {
     pub fn check(&self) -> Result<(), String> {
         self.check_names()?;
         self.check_brokers()?;
+        self.check_reassigning()?;
 
         for topic in self.topics.values() {
             hold!(
@@ -101,6 +102,23 @@ impl Image {
             hold!(!is_missing, "{resource:?} is configured but does not exist");
         }
 
+        Ok(())
+    }
+
+    fn check_reassigning(&self) -> Result<(), String> {
+        let mut expected = Vec::new();
+        for topic in self.topics() {
+            for (index, partition) in &topic.partitions {
+                if partition.is_reassigning() {
+                    expected.push((topic.name.clone(), *index));
+                }
+            }
+        }
+
+        hold!(
+            self.reassigning.keys().eq(&expected),
+            "the list of reassignments is not {expected:?}"
+        );
         Ok(())
     }
 

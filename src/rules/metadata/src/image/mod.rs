@@ -49,6 +49,8 @@ pub struct Image {
     pub(crate) names: SharedMap<TopicName, TopicId>,
     /// Names that contain `.` or `_`, by their name in metrics, which replaces `.` by `_`.
     pub(crate) metric_names: SharedMap<String, BTreeSet<TopicName>>,
+    /// The partitions that are being reassigned. Tools ask for them again and again.
+    pub(crate) reassigning: SharedMap<(TopicName, PartitionIndex), ()>,
     pub(crate) configs: SharedMap<ConfigResource, BTreeMap<String, String>>,
     /// Derived from `configs`.
     pub(crate) mirrors: mirrors::Mirrors,

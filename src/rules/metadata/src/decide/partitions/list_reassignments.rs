@@ -1,6 +1,8 @@
 //! ListPartitionReassignments (KIP-455): lists the partitions that are being reassigned. It changes
 //! nothing.
 
+use std::collections::BTreeSet;
+
 use milena_types::PartitionIndex;
 use milena_wire::Str;
 use milena_wire::messages::list_partition_reassignments_request::ListPartitionReassignmentsRequest;
@@ -18,7 +20,11 @@ pub(crate) fn list_reassignments(
     let mut topics = Vec::new();
     match &request.topics {
         None => {
-            for topic in image.topics() {
+            let names = BTreeSet::from_iter(image.reassigning.keys().map(|(name, _)| name));
+            for name in names {
+                let topic = image
+                    .topic(name.as_str())
+                    .expect("a deleted topic is not reassigned");
                 topics.extend(reassignments(topic, topic.partitions.keys().copied()));
             }
         }
