@@ -29,6 +29,10 @@ const HELD: [(&str, u64); 5] = [
     ("files", 10),
     ("bytes of files", 16 << 10),
 ];
+/// The place of the blocks of memory in [`HELD`].
+const BLOCKS: usize = 1;
+/// A controller keeps the last 64 events of three brokers and three internal topics, a block each.
+const LASTING_EVENTS: u64 = 6 * 64;
 
 /// The work of each task, in the units of [`WORK`].
 #[derive(Default)]
@@ -156,7 +160,14 @@ impl Footprint {
 
     /// Checks it against the footprint before the history.
     pub(super) fn returns_to(&self, new: &Footprint) -> Result<(), String> {
-        self.check(new, new.sums())
+        // A single node has no failovers, and so holds this task to the usual limit.
+        let mut limits = new.sums();
+        if self.nodes > 1 {
+            let growth = self.growth(new, BLOCKS, "controller");
+            limits[BLOCKS] += growth.min(LASTING_EVENTS * self.nodes);
+        }
+
+        self.check(new, limits)
             .map_err(|excess| format!("when all is deleted or expired, the nodes have {excess}"))
     }
 

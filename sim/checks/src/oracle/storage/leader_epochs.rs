@@ -9,7 +9,7 @@ use milena_types::{LeaderEpoch, Offset};
 use crate::observation::{EpochsKnown, Observation};
 use crate::oracle::trimmed::Trimmed;
 use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
-use crate::plan::{Plan, PlanPartition};
+use crate::plan::{Fault, Plan, PlanPartition};
 
 /// Its description.
 pub(crate) const RULE: Rule = Rule {
@@ -25,12 +25,28 @@ pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
     Box::new(LeaderEpochs {
         trimmed: Trimmed::new(plan),
         reported: BTreeMap::new(),
+        late_checkpoints: late_checkpoints(plan),
     })
+}
+
+/// The tiered topics, if the plan damages checkpoints of epochs. A broker then learns the epochs of
+/// remote records again from their metadata, and may stop before it has written them.
+fn late_checkpoints(plan: &Plan) -> Vec<u16> {
+    let is_damage = |fault: &Fault| fault.args.iter().any(|arg| arg == ("file", "epochs"));
+    if !plan.faults.iter().any(is_damage) {
+        return Vec::new();
+    }
+
+    let tiered = (0..)
+        .zip(&plan.topics)
+        .filter(|(_, topic)| topic.is_tiered());
+    tiered.map(|(index, _)| index).collect()
 }
 
 pub(super) struct LeaderEpochs {
     trimmed: Trimmed,
     reported: BTreeMap<PlanPartition, Vec<(Offset, LeaderEpoch)>>,
+    late_checkpoints: Vec<u16>,
 }
 
 /// The start of each epoch of the batches.
@@ -114,6 +130,11 @@ impl Oracle for LeaderEpochs {
         match seen {
             // the current log start is unknown
             Observation::Epochs { tp, .. } if self.trimmed.is_retained(*tp) => Ok(()),
+            Observation::Epochs {
+                tp,
+                known: EpochsKnown::Checkpoint(_) | EpochsKnown::CheckpointStopped(_),
+                ..
+            } if self.late_checkpoints.contains(&tp.topic) => Ok(()),
             Observation::EpochTold { tp, offset, epoch } => {
                 self.reported
                     .entry(*tp)
