@@ -63,6 +63,11 @@ impl Costs {
         self.combine(other, u64::min)
     }
 
+    /// Four fifths of these costs.
+    pub(super) fn less_a_fifth(self) -> Costs {
+        self.combine(&Costs::default(), |own, _| own - own / 5)
+    }
+
     /// Checks the cost of a request against that beside the small history. `percent` is the size
     /// of its response, compared with the one there.
     pub(super) fn is_flat(&self, small: &Costs, percent: u64) -> Result<(), String> {

@@ -20,6 +20,7 @@ const RETRIES: usize = 20;
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// Time for the work that follows a response.
 const AFTERMATH: Duration = Duration::from_millis(20);
+const FAILOVER: &str = "a failover";
 
 /// What one step has cost.
 struct Sample {
@@ -65,8 +66,19 @@ pub(super) async fn check(nodes: &Nodes, users: &Users, lifetime: &Lifetime) -> 
     }
     let large = measure(nodes, users, lifetime.restart).await?;
 
-    for (index, (what, cost)) in large.recoveries.iter().enumerate() {
-        let verdict = cost.is_linear(&empty.recoveries[index].1, &small.recoveries[index].1);
+    for (index, (what, without_history)) in empty.recoveries.into_iter().enumerate() {
+        let (_, after_small) = &small.recoveries[index];
+        let (_, after_large) = &large.recoveries[index];
+
+        // Chance decides how many failovers take the active controller away. That noise can hide
+        // all that the small history adds.
+        let fixed = if what == FAILOVER {
+            without_history.least(after_small).less_a_fifth()
+        } else {
+            without_history
+        };
+
+        let verdict = after_large.is_linear(&fixed, after_small);
         nodes.judge.check(
             &RECOVERY_COST,
             verdict.map_err(|excess| format!("{what} {excess}")),
@@ -118,7 +130,7 @@ async fn measure(nodes: &Nodes, users: &Users, restart: Last) -> Fallible<Measur
     if restart != Last::Nothing {
         recoveries.push(("a restart", nodes.restart(restart).await?));
         if nodes.cluster.plan().nodes > 2 {
-            recoveries.push(("a failover", nodes.fail_over(restart).await?));
+            recoveries.push((FAILOVER, nodes.fail_over(restart).await?));
             nodes.did("lifetime: measured a failover");
         }
         users.create_topics().await?;

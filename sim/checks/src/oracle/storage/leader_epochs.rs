@@ -124,6 +124,28 @@ fn check(
     }
 }
 
+/// Entries may be missing or start late, but none may give a batch a wrong epoch.
+fn check_incomplete(
+    entries: &[EpochStart],
+    batches: &[(Offset, LeaderEpoch)],
+) -> Result<(), String> {
+    let of_batches = starts(batches);
+    for entry in entries {
+        let Some(&(start, epoch)) = batches.iter().find(|(base, _)| *base == entry.start) else {
+            continue;
+        };
+
+        let had_no_batch = entry.epoch < epoch && of_batches.contains(&EpochStart { epoch, start });
+        if entry.epoch != epoch && !had_no_batch {
+            return Err(format!(
+                "the checkpoint has {entry:?}, and that batch has epoch {epoch}"
+            ));
+        }
+    }
+
+    Ok(())
+}
+
 impl Oracle for LeaderEpochs {
     fn observe(&mut self, seen: &Observation, _: u64) -> Result<(), String> {
         self.trimmed.observe(seen);
@@ -132,9 +154,12 @@ impl Oracle for LeaderEpochs {
             Observation::Epochs { tp, .. } if self.trimmed.is_retained(*tp) => Ok(()),
             Observation::Epochs {
                 tp,
-                known: EpochsKnown::Checkpoint(_) | EpochsKnown::CheckpointStopped(_),
+                known: EpochsKnown::Checkpoint(entries) | EpochsKnown::CheckpointStopped(entries),
+                batches,
                 ..
-            } if self.late_checkpoints.contains(&tp.topic) => Ok(()),
+            } if self.late_checkpoints.contains(&tp.topic) => {
+                check_incomplete(entries, batches).map_err(|problem| format!("{tp}: {problem}"))
+            }
             Observation::EpochTold { tp, offset, epoch } => {
                 self.reported
                     .entry(*tp)
@@ -254,5 +279,22 @@ mod tests {
         };
         assert!(fires(&[reported(0), log.clone()]).is_empty());
         assert_eq!(fires(&[reported(-1), log]), ["leader-epochs"]);
+    }
+
+    #[test]
+    fn an_incomplete_checkpoint_must_not_be_wrong() {
+        let batches =
+            [(0, 0), (1, 1), (5, 1)].map(|(base, epoch)| (Offset(base), LeaderEpoch(epoch)));
+        let check = |epoch| {
+            let entry = EpochStart {
+                epoch: LeaderEpoch(epoch),
+                start: Offset(5),
+            };
+            check_incomplete(&[entry], &batches)
+        };
+
+        assert_eq!(check(1), Ok(()));
+        assert!(check(0).is_err());
+        assert!(check(2).is_err());
     }
 }

@@ -74,6 +74,7 @@ const DERIVED_FILES: &[&str] = SideFile::WORDS.split_at(SideFile::TopicId as usi
 const LOST_FILES: &[&str] = &[
     "recovery-points",
     "log-starts",
+    "high-watermarks",
     "snapshots",
     "topic-id",
     "meta-properties",
@@ -237,7 +238,7 @@ fn can_be_rebuilt(plan: &Plan, disk: &DiskControl, path: &str) -> bool {
             !plan.has_tiering() && plan.acts.iter().all(|act| act.kind != "delete-records")
         }
         // Only this file tells a log that was never created from a lost one. A replica with the log
-        // of an earlier topic may have the same doubt, and if all have it, none leads.
+        // of an earlier topic may have the same doubt, and then no eligible one may be left.
         HIGH_WATERMARKS => plan.acts.iter().all(|act| act.kind != "recreate-topic"),
         // Without its marker, a log gets no records back from the journal.
         _ if path.ends_with(".journal.deleted") => !may_lose(DataLoss::Unsynced),
