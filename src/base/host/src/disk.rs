@@ -211,7 +211,7 @@ impl Disk for HostDisk {
         self.run("remove", path, move |path| {
             // A file that the caller has dropped must not keep its space.
             closes.catch_up();
-            fs::remove_file(path)
+            system::current().remove_file(path)
         })
     }
 

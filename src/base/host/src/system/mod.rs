@@ -53,6 +53,9 @@ pub(crate) trait System: Sync {
     /// Switches `file` to writes past the page cache. `None` if it stays as it is.
     fn bypass_cache(&self, file: &File) -> Option<Box<dyn UncachedWriter>>;
 
+    /// Removes a file, if possible without holding up the syncs of others. Blocks.
+    fn remove_file(&self, path: &Path) -> io::Result<()>;
+
     /// The file system of `directory`, if it can be synced as a whole.
     fn whole_file_system(&self, directory: &Path) -> Option<Arc<dyn WholeFileSystem>>;
 

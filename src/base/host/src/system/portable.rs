@@ -43,6 +43,10 @@ impl System for Portable {
         None
     }
 
+    fn remove_file(&self, path: &Path) -> io::Result<()> {
+        fs::remove_file(path)
+    }
+
     fn whole_file_system(&self, _: &Path) -> Option<Arc<dyn WholeFileSystem>> {
         None
     }

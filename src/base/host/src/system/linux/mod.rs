@@ -2,6 +2,7 @@
 
 mod direct;
 mod procfs;
+mod removal;
 mod syncfs;
 
 use std::fs::File;
@@ -52,6 +53,10 @@ impl System for Linux {
 
     fn bypass_cache(&self, file: &File) -> Option<Box<dyn UncachedWriter>> {
         Some(Box::new(direct::DirectWriter::switch_on(file)?))
+    }
+
+    fn remove_file(&self, path: &Path) -> io::Result<()> {
+        removal::remove(path)
     }
 
     fn whole_file_system(&self, directory: &Path) -> Option<Arc<dyn WholeFileSystem>> {
