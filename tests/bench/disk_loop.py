@@ -1,65 +1,66 @@
-#!/usr/bin/env python3
-"""Measures what the disk of $TMPDIR allows any program that syncs before it acknowledges.
+"""Plain loops of writes and syncs in $TMPDIR: what the disk gives a program that does nothing else."""
 
-Read its figures beside those of speed.py, from the same minutes: a virtual disk changes its pace.
-"""
-
+import contextlib
 import os
 import statistics
 import tempfile
 import time
 
-ROUNDS = 3
-SECONDS = 4
-APPEND_BYTES = 2**20
-BATCH_BYTES = 16 * 1024
-# As in the row `steady` of speed.py.
-BATCHES_PER_SECOND = 20_000_000 // BATCH_BYTES
+# More files are synced with one call.
+SEPARATE_SYNCS_MAX = 8
+STREAM_WRITE_BYTES = 2**20
+STREAM_BYTES = 2**30
 
 
-def synced_megabytes_per_second(file: int) -> float:
-    """Appends and syncs as fast as it can."""
-    chunk = os.urandom(APPEND_BYTES)
-    written = 0
-    start = time.monotonic()
-    while time.monotonic() < start + SECONDS:
-        written += os.write(file, chunk)
+def stream_bytes_per_second() -> float:
+    """Writes one large file and syncs it once, as `dd conv=fsync` does."""
+    return bytes_per_second(STREAM_WRITE_BYTES, STREAM_BYTES // STREAM_WRITE_BYTES, 1, seconds=0)
+
+
+def bytes_per_second(batch_bytes: int, in_flight: int, partitions: int, seconds: float) -> float:
+    """Appends `in_flight` batches to the partitions' files in turn, syncs these, and repeats that."""
+    batch = os.urandom(batch_bytes)
+    with contextlib.ExitStack() as stack:
+        files = [stack.enter_context(tempfile.TemporaryFile()).fileno() for _ in range(partitions)]
+
+        batches = 0
+        start = time.monotonic()
+        while batches == 0 or time.monotonic() < start + seconds:
+            targets = [files[number % partitions] for number in range(batches, batches + in_flight)]
+            for file in targets:
+                os.write(file, batch)
+            sync(set(targets))
+            batches += in_flight
+        return batches * batch_bytes / (time.monotonic() - start)
+
+
+def sync(files: set[int]) -> None:
+    if len(files) > SEPARATE_SYNCS_MAX:
+        os.sync()
+        return
+    for file in files:
         os.fdatasync(file)
-    return written / 1e6 / (time.monotonic() - start)
 
 
-def steady_p99_ms(file: int) -> float:
+def steady_p99_ms(batch_bytes: int, batches_per_second: float, seconds: float) -> float:
     """Overwrites at a steady rate. Each sync takes all batches that are due, like a group commit."""
-    batch = os.urandom(BATCH_BYTES)
-    total = SECONDS * BATCHES_PER_SECOND
-    os.write(file, batch * total)
-    os.fsync(file)
-
+    batch = os.urandom(batch_bytes)
+    total = round(seconds * batches_per_second)
     latencies: list[float] = []
-    start = time.monotonic()
-    while (done := len(latencies)) < total:
-        time.sleep(max(0, start + done / BATCHES_PER_SECOND - time.monotonic()))
-        due = min(total, int((time.monotonic() - start) * BATCHES_PER_SECOND) + 1)
+    with tempfile.TemporaryFile() as opened:
+        file = opened.fileno()
+        for _ in range(total):
+            os.write(file, batch)
+        os.fsync(file)
 
-        os.pwrite(file, batch * (due - done), done * BATCH_BYTES)
-        os.fdatasync(file)
+        start = time.monotonic()
+        while (done := len(latencies)) < total:
+            time.sleep(max(0, start + done / batches_per_second - time.monotonic()))
+            due = min(total, int((time.monotonic() - start) * batches_per_second) + 1)
 
-        elapsed = time.monotonic() - start
-        latencies.extend(elapsed - number / BATCHES_PER_SECOND for number in range(done, due))
+            os.pwrite(file, batch * (due - done), done * batch_bytes)
+            os.fdatasync(file)
+
+            elapsed = time.monotonic() - start
+            latencies.extend(elapsed - number / batches_per_second for number in range(done, due))
     return statistics.quantiles(latencies, n=100)[-1] * 1000
-
-
-def main() -> None:
-    for title, measure in [
-        ("p99 in ms, overwriting 20 MB/s", steady_p99_ms),
-        ("MB/s, appending 1 MiB for each sync", synced_megabytes_per_second),
-    ]:
-        figures = []
-        for _ in range(ROUNDS):
-            with tempfile.TemporaryFile() as file:
-                figures.append(f"{measure(file.fileno()):.1f}")
-        print(f"{title}: {'; '.join(figures)}")
-
-
-if __name__ == "__main__":
-    main()
