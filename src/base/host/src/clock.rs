@@ -6,8 +6,6 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use milena_runtime::{BoxFuture, Clock};
 use milena_types::{Instant, Timestamp};
 
-use crate::own_thread;
-
 /// The real clocks.
 pub(crate) struct SystemClock {
     origin: tokio::time::Instant,
@@ -41,9 +39,6 @@ impl Clock for SystemClock {
         // create the timer at the first poll, so that it runs on the lane that waits for it
         Box::pin(async move {
             match deadline {
-                Some(deadline) if own_thread::may_block() => {
-                    own_thread::sleep_until(deadline.into_std()).await;
-                }
                 Some(deadline) => tokio::time::sleep_until(deadline).await,
                 None => std::future::pending().await,
             }

@@ -4,7 +4,7 @@
 //!
 //! Each route has a task: one syncs segments, and one the [`Journal`], if there is one. So a ticket
 //! in the journal never waits for the segments of other logs. This file is the shell: `commit_policy`
-//! chooses the route, `commit_queue` forms the rounds, and `commit_gathering` may delay one briefly.
+//! chooses the route, and `commit_queue` forms the rounds.
 //!
 //! After one failed sync the directory stays fenced: nothing is retried, and every later commit
 //! fails.
@@ -18,7 +18,6 @@ use milena_runtime::sync::oneshot;
 use milena_runtime::{Disk, Lane, Runtime, Shared, Signal, io};
 use milena_types::{Instant, LogEndOffset};
 
-use crate::commit_gathering::{Gathering, Wait};
 use crate::commit_policy::{Policy, Route};
 use crate::commit_queue::{Queue, logs_of};
 use crate::commit_round::{Committed, Round, Work};
@@ -73,8 +72,6 @@ struct Parts {
 struct State {
     queue: Queue<Box<Work>>,
     is_closed: bool,
-    /// The number of tickets that the journal's task gathers. Fewer do not wake it.
-    wanted: usize,
     /// For each route. A sync on a disk that hangs never ends, so the histogram would not show it.
     running_since: [Option<Instant>; 2],
     /// How long the last syncs took, the newest first.
@@ -102,7 +99,6 @@ impl Committer {
         let state = State {
             queue: Queue::new(journal.as_ref().map_or(Policy::new(0), Journal::policy)),
             is_closed: false,
-            wanted: 0,
             running_since: [None; 2],
             last_syncs: Default::default(),
             last_sync_ended: Instant::default(),
@@ -120,7 +116,6 @@ impl Committer {
             let task = Task {
                 parts: parts.clone(),
                 route,
-                gathering: Gathering::default(),
                 builder: GroupBuilder::default(),
                 failed: None,
             };
@@ -201,9 +196,8 @@ impl Drop for Handle {
 impl State {
     /// Whether the task of `route` has a round to begin, or may end.
     fn may_go_on(&self, route: Route) -> bool {
-        let has_enough = route == Route::Segments || self.queue.waiting() >= self.wanted;
         let is_done = self.is_closed && self.queue.is_empty();
-        (self.queue.is_ready(route) && has_enough) || is_done
+        self.queue.is_ready(route) || is_done
     }
 }
 
@@ -244,7 +238,6 @@ impl Parts {
 struct Task {
     parts: Arc<Parts>,
     route: Route,
-    gathering: Gathering,
     builder: GroupBuilder,
     failed: Option<SyncFailed>,
 }
@@ -287,10 +280,9 @@ impl Task {
     /// Syncs `round` and ends its tickets.
     async fn commit(&mut self, mut round: Round) {
         let logs = logs_of(&round.tickets);
-        let mut wait = None;
         if self.failed.is_none() {
             match self.sync(&mut round).await {
-                Ok(Some(took)) => wait = self.learn(&round, logs.len(), took),
+                Ok(Some(took)) => self.learn(&round, logs.len(), took),
                 Ok(None) => {
                     // Moved out only if there is a queue, so that no ticket is dropped under the lock.
                     let tickets = &mut round.tickets;
@@ -305,10 +297,6 @@ impl Task {
         // In this order, or the other task could end a later ticket of these logs first.
         self.end(round);
         self.parts.change(|state| state.queue.end_round(&logs));
-
-        if let Some(wait) = wait {
-            self.gather(wait).await;
-        }
     }
 
     /// Makes `round` durable, and returns how long that took. `None` if the journal has no room.
@@ -354,36 +342,18 @@ impl Task {
         has_synced.map(|_| Some(took))
     }
 
-    /// Tells the policy what `round` has cost. Returns the wait before the next one, if there is any.
-    fn learn(&mut self, round: &Round, logs: usize, took: Duration) -> Option<Wait> {
-        let journal = self.parts.journal.as_ref()?;
+    /// Tells the policy what `round` has cost.
+    fn learn(&self, round: &Round, logs: usize, took: Duration) {
+        let Some(journal) = &self.parts.journal else {
+            return;
+        };
+
         let bytes = round.bytes();
         let policy = journal.change_policy(|policy| match self.route {
             Route::Journal => policy.note_journal(bytes, took),
             Route::Segments => policy.note_segments(logs, bytes, took),
         });
-        let waiting = self.parts.enter(|state| {
-            state.queue.set_policy(policy);
-            state.queue.waiting()
-        })?;
-
-        match self.route {
-            Route::Journal => self
-                .gathering
-                .after_sync(round.tickets.len(), bytes, waiting, took),
-            Route::Segments => None,
-        }
-    }
-
-    async fn gather(&self, wait: Wait) {
-        let parts = &self.parts;
-        parts.enter(|state| state.wanted = wait.tickets);
-        let enough = parts.until_ready(self.route);
-        let gathered = parts.runtime.timeout(wait.longest, enough).await;
-        parts.enter(|state| state.wanted = 0);
-
-        sometimes!("committer: it gathered its writers", gathered.is_ok());
-        sometimes!("committer: it waited in vain", gathered.is_err());
+        self.parts.enter(|state| state.queue.set_policy(policy));
     }
 
     fn fail(&mut self, error: &io::Error) {

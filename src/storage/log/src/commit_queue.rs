@@ -32,7 +32,6 @@ pub(crate) struct Queue<T> {
     logs: BTreeMap<u64, QueuedLog<T>>,
     /// For each route, the logs that wait for it, by the number of their oldest ticket.
     ready: [BTreeMap<u64, u64>; 2],
-    waiting: usize,
     tickets_ever: u64,
 }
 
@@ -55,7 +54,6 @@ impl<T> Queue<T> {
             policy,
             logs: BTreeMap::new(),
             ready: Default::default(),
-            waiting: 0,
             tickets_ever: 0,
         }
     }
@@ -63,11 +61,6 @@ impl<T> Queue<T> {
     /// Whether all tickets have ended.
     pub fn is_empty(&self) -> bool {
         self.logs.is_empty()
-    }
-
-    /// The number of tickets that are in no round.
-    pub fn waiting(&self) -> usize {
-        self.waiting
     }
 
     /// Whether [`Queue::begin_round`] would return a ticket.
@@ -83,7 +76,6 @@ impl<T> Queue<T> {
     /// Adds the newest ticket of `log`.
     pub fn add(&mut self, log: u64, entry_bytes: Option<u64>, work: T) {
         self.tickets_ever += 1;
-        self.waiting += 1;
 
         let queued = self.logs.entry(log).or_insert_with(|| QueuedLog {
             tickets: VecDeque::with_capacity(1),
@@ -131,7 +123,6 @@ impl<T> Queue<T> {
             false
         });
 
-        self.waiting -= round.len();
         round.sort_unstable_by_key(|ticket| ticket.number);
         round
     }
@@ -152,7 +143,6 @@ impl<T> Queue<T> {
     /// Ends a round that the journal has not taken. Its tickets get a sync of their segments.
     pub fn divert_round(&mut self, round: Vec<Ticket<T>>) {
         let logs = logs_of(&round);
-        self.waiting += round.len();
         for mut ticket in round.into_iter().rev() {
             ticket.entry_bytes = None;
             let queued = self.logs.get_mut(&ticket.log).expect("it is in a round");
@@ -235,7 +225,7 @@ mod tests {
             }
 
             prop_assert!(pending.iter().all(VecDeque::is_empty));
-            prop_assert!(queue.is_empty() && queue.waiting() == 0);
+            prop_assert!(queue.is_empty());
         }
     }
 }

@@ -1,6 +1,5 @@
 //! Tests of the journal: one story for each of its rules. `model` mixes them at random.
 
-mod gathering;
 mod model;
 mod padding;
 mod process;
