@@ -139,7 +139,7 @@ impl DiskControl {
         self.with("disk-speed", &text, |volume, _| volume.profile = profile);
     }
 
-    /// From now on, syncs and uncached writes wait for a device with these prices, and then for the
+    /// From now on, syncs wait for a device with these prices, and then for the
     /// time that the profile gives them. They also block a task that has a thread of its own.
     ///
     /// # Panics

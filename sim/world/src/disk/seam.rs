@@ -12,7 +12,7 @@ use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll, Waker};
 
 use bytes::Bytes;
-use milena_runtime::{BoxFuture, Disk, Entry, File, Open, Space, Storage, UNCACHED_BLOCK};
+use milena_runtime::{BoxFuture, Disk, Entry, File, Open, Space, Storage};
 
 use crate::cost::count_read;
 use crate::descriptor::Descriptor;
@@ -48,8 +48,6 @@ struct Operation<'a> {
     known_effects: Option<FaultEffects>,
     /// The files of a sync.
     files: &'a [Option<&'a SimFile>],
-    /// The size of a write that goes past the page cache.
-    uncached_bytes: u64,
 }
 
 impl<'a> Operation<'a> {
@@ -61,14 +59,12 @@ impl<'a> Operation<'a> {
             begun: None,
             known_effects: None,
             files: &[],
-            uncached_bytes: 0,
         }
     }
 
     /// What it asks of the device of a priced disk.
     fn requests(&self) -> Vec<Request> {
         match self.op {
-            DiskOp::Write => vec![Request::Write(self.uncached_bytes)],
             DiskOp::Sync => {
                 let files = self.files.iter().flatten();
                 files.map(|file| Request::SyncFile(file.ino)).collect()
@@ -568,7 +564,6 @@ impl SimDisk {
             ino,
             path: path.to_owned(),
             is_writable,
-            uncached: OnceLock::new(),
             _descriptor: descriptor,
         }))
     }
@@ -708,8 +703,6 @@ pub(crate) struct SimFile {
     ino: Ino,
     path: String,
     is_writable: bool,
-    /// Set by [`File::bypass_cache`]. Its writes still need a sync.
-    uncached: OnceLock<()>,
     _descriptor: Descriptor,
 }
 
@@ -872,7 +865,6 @@ impl File for SimFile {
         offset: u64,
         buffer: &'a mut [u8],
     ) -> BoxFuture<'a, io::Result<usize>> {
-        assert!(self.uncached.get().is_none(), "{self:?} may not be read");
         if i64::try_from(offset).is_err() {
             return Box::pin(async { Err(io::ErrorKind::InvalidInput.into()) });
         }
@@ -896,15 +888,6 @@ impl File for SimFile {
             return Box::pin(async { Err(errno(EBADF)) });
         }
 
-        let mut uncached_bytes = 0;
-        if self.uncached.get().is_some() {
-            let lengths = pieces.iter().map(|piece| piece.len() as u64);
-            uncached_bytes = lengths.clone().sum();
-            for bytes in lengths.chain([offset]) {
-                assert_eq!(bytes % UNCACHED_BLOCK, 0, "{self:?} takes whole blocks");
-            }
-        }
-
         let content = pieces
             .iter()
             .fold(0, |sum, piece| crate::trace::mix(sum, digest(piece)));
@@ -915,13 +898,10 @@ impl File for SimFile {
         });
         let operation = Operation {
             begun,
-            uncached_bytes,
             ..Operation::new(DiskOp::Write, &self.path, [offset, content])
         };
         Box::pin(self.access.operate(operation, move |volume, call| {
-            let written = self.write(volume, call, offset, pieces);
-            volume.clean_pages(self.ino, offset..offset.saturating_add(uncached_bytes));
-            plain(written)
+            plain(self.write(volume, call, offset, pieces))
         }))
     }
 
@@ -965,10 +945,6 @@ impl File for SimFile {
             let bytes = volume.clean_pages(self.ino, range);
             volume.submit(now_ns(), Request::Write(bytes));
         }
-    }
-
-    fn bypass_cache(&self) {
-        let _ = self.uncached.set(());
     }
 
     fn fd(&self) -> Option<BorrowedFd<'_>> {

@@ -8,7 +8,7 @@ use super::model::{Ino, PAGE, Volume, pages_of};
 /// What an operation asks of the device.
 #[derive(Clone, Copy)]
 pub(crate) enum Request {
-    /// Writes this many bytes past the page cache.
+    /// Writes this many bytes of dirty pages.
     Write(u64),
     /// Writes the dirty pages of a file, and syncs it.
     SyncFile(Ino),

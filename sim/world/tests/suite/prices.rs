@@ -52,10 +52,6 @@ fn a_dirty_page_is_paid_for_once_by_whatever_writes_it() {
         assert_eq!(rig.control.durable("2"), Some(Vec::new()));
         assert_eq!(rig.ms(rig.sync(2)).await, 12);
 
-        rig.files[3].bypass_cache();
-        assert_eq!(rig.ms(rig.write(3, 5 * PAGE)).await, 5);
-        assert_eq!(rig.ms(rig.sync(3)).await, 10);
-
         rig.write(4, 5 * PAGE).await;
         rig.files[4].set_len(1).await.unwrap();
         assert_eq!(rig.ms(rig.sync(4)).await, 11);

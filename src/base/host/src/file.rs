@@ -8,7 +8,7 @@ use std::io::{self, IoSlice};
 use std::ops::Range;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use bytes::{Buf, Bytes};
 use milena_probe::always;
@@ -19,7 +19,7 @@ use rustix::io::{Errno, pread, pwritev, retry_on_intr};
 use crate::call_queue::CallQueue;
 use crate::jobs::{DISK_JOBS_MAX, DiskJobs, REPEATED_SYNCS_MAX, SYNC_JOBS_MAX};
 use crate::own_thread;
-use crate::system::{self, UncachedWriter};
+use crate::system;
 
 /// The maximum size of a read as a blocking job, which needs an extra buffer.
 const COLD_READ_MAX: usize = 1 << 20;
@@ -79,8 +79,6 @@ struct Opened {
     disk: Arc<DiskTraits>,
     /// Whether [`HostFile::sync_alone`] has run as a job before.
     was_synced_alone: AtomicBool,
-    /// Set once its writes go past the page cache.
-    direct: OnceLock<Box<dyn UncachedWriter>>,
 }
 
 /// The result of a non-blocking read.
@@ -97,7 +95,6 @@ impl HostFile {
             path,
             disk,
             was_synced_alone: AtomicBool::new(false),
-            direct: OnceLock::new(),
         }))
     }
 
@@ -226,10 +223,6 @@ impl Opened {
 
     /// Writes all pieces. Blocks.
     fn write_all(&self, mut offset: u64, pieces: &[Bytes]) -> io::Result<()> {
-        if let Some(direct) = self.direct.get() {
-            return direct.write(self.file(), offset, pieces);
-        }
-
         let mut left: &[Bytes] = pieces;
 
         // the number of bytes of `left[0]` that are already written
@@ -332,12 +325,7 @@ impl File for HostFile {
                 let file = opened.clone();
                 let pieces = pieces.to_vec();
                 let write = move || file.write_all(offset, &pieces);
-
-                // A direct write always waits for the device, and would hold up the quick ones.
-                match opened.direct.get() {
-                    Some(_) => opened.disk.jobs.run(write).await,
-                    None => opened.disk.writes.run(write).await,
-                }
+                opened.disk.writes.run(write).await
             };
             written.map_err(|error| opened.failed("write", error))
         })
@@ -384,12 +372,6 @@ impl File for HostFile {
                 system::current().start_write_back(opened.file(), range);
             }
         });
-    }
-
-    fn bypass_cache(&self) {
-        if let Some(writer) = system::current().bypass_cache(self.file()) {
-            self.0.direct.get_or_init(|| writer);
-        }
     }
 
     fn fd(&self) -> Option<BorrowedFd<'_>> {

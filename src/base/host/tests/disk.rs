@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use milena_host::Host;
 use milena_runtime::io::ErrorKind;
-use milena_runtime::{Disk, Entry, EntryKind, Open, UNCACHED_BLOCK};
+use milena_runtime::{Disk, Entry, EntryKind, Open};
 
 use crate::common::{TempDir, host, pattern};
 
@@ -235,36 +235,6 @@ fn a_task_with_its_own_thread_learns_which_file_of_a_small_group_has_failed() {
     let results = host.block_on(receiver).unwrap();
     let are_synced: Vec<bool> = results.iter().map(Result::is_ok).collect();
     assert_eq!(are_synced, [true, false, true]);
-}
-
-#[test]
-fn writes_past_the_cache_replace_cached_bytes_and_extend_the_file() {
-    on_disk(async |dir, disk| {
-        let block = UNCACHED_BLOCK as usize;
-        let file = disk.open("journal", Open::New).await.unwrap();
-        file.write_at(0, &[vec![1; 3 * block].into()])
-            .await
-            .unwrap();
-
-        file.bypass_cache();
-        #[cfg(target_os = "linux")]
-        {
-            use rustix::fs::{AtFlags, OFlags, StatxFlags, fcntl_getfl, statx};
-
-            let fd = file.fd().unwrap();
-            let status = statx(fd, "", AtFlags::EMPTY_PATH, StatxFlags::DIOALIGN).unwrap();
-            let is_direct = fcntl_getfl(fd).unwrap().contains(OFlags::DIRECT);
-            let is_possible = (1..=4096).contains(&status.stx_dio_offset_align);
-            assert_eq!(is_direct, is_possible && !crate::common::is_portable());
-        }
-
-        let pieces: [Bytes; 2] = [vec![2; block].into(), pattern(5 << 20).into()];
-        file.write_at(UNCACHED_BLOCK, &pieces).await.unwrap();
-        disk.sync(&file).await.unwrap();
-
-        let expected = [vec![1; block], pieces.concat()].concat();
-        assert!(std::fs::read(dir.at("data/journal")).unwrap() == expected);
-    });
 }
 
 #[test]

@@ -14,7 +14,6 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use rustix::fs::OFlags;
 use rustix::io::Errno;
 
@@ -49,9 +48,6 @@ pub(crate) trait System: Sync {
 
     /// Lets the disk write `range` now. The next sync reports a failure.
     fn start_write_back(&self, file: &File, range: Range<u64>);
-
-    /// Switches `file` to writes past the page cache. `None` if it stays as it is.
-    fn bypass_cache(&self, file: &File) -> Option<Box<dyn UncachedWriter>>;
 
     /// Removes a file, if possible without holding up the syncs of others. Blocks.
     fn remove_file(&self, path: &Path) -> io::Result<()>;
@@ -98,12 +94,6 @@ pub(crate) struct ProcessUsage {
     pub open_descriptors: Option<u64>,
     pub disk_read_bytes: Option<u64>,
     pub disk_write_bytes: Option<u64>,
-}
-
-/// Writes to one file past the page cache.
-pub(crate) trait UncachedWriter: Send + Sync {
-    /// Writes all `pieces` to `file`. Each of them must consist of whole blocks. Blocks.
-    fn write(&self, file: &File, offset: u64, pieces: &[Bytes]) -> io::Result<()>;
 }
 
 /// A file system that can be synced as a whole.

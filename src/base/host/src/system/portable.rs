@@ -13,7 +13,7 @@ use rustix::buffer::spare_capacity;
 use rustix::fs::OFlags;
 use rustix::io::{Errno, pread, write};
 
-use super::{ProcessUsage, System, UncachedWriter, WholeFileSystem};
+use super::{ProcessUsage, System, WholeFileSystem};
 
 /// Makes a file or a directory durable. Blocks. Unlike std's, it is not repeated after an interrupt.
 pub(crate) fn sync_all(file: impl AsFd) -> io::Result<()> {
@@ -38,10 +38,6 @@ impl System for Portable {
     }
 
     fn start_write_back(&self, _: &File, _: Range<u64>) {}
-
-    fn bypass_cache(&self, _: &File) -> Option<Box<dyn UncachedWriter>> {
-        None
-    }
 
     fn remove_file(&self, path: &Path) -> io::Result<()> {
         fs::remove_file(path)

@@ -14,7 +14,6 @@ use milena_types::{LeaderEpoch, Offset, TopicId, Uuid};
 
 /// The unit in which the journal is written.
 pub const BLOCK: u64 = 4096;
-const _: () = assert!(BLOCK.is_multiple_of(milena_runtime::UNCACHED_BLOCK));
 /// The position behind the two copies of the header.
 pub const FIRST_GROUP: u64 = 2 * BLOCK;
 /// The length of an encoded [`GroupHead`].

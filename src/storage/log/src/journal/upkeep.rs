@@ -28,8 +28,8 @@ const ROOM_MIN: u64 = 4 * BLOCK;
 /// The bounds for the bytes of zeroes that are written with one sync.
 const GROWTH_STEP_MIN: u64 = 512 << 10;
 const GROWTH_STEP_MAX: u64 = 4 << 20;
-/// The bytes of zeroes in one write. If the file cannot bypass the cache, Linux keeps it in units as
-/// large as its first writes, and each later write and sync of a block goes through its whole unit.
+/// The bytes of zeroes in one write. Linux caches the file in units as large as its first writes,
+/// and each later write and sync of a block goes through its whole unit.
 const ZEROES_A_WRITE: u64 = 64 << 10;
 /// If no commit comes in the time of this many syncs, the upkeep syncs the journal itself.
 const PATIENCE_IN_SYNCS: u32 = 4;
@@ -112,10 +112,6 @@ impl Journal {
     /// Starts this process's run. The file is durable before any log gets a marker: from then on,
     /// a start that does not find it reports a loss.
     async fn begin(&self, storage: &Storage, stored: &mut StoredHeader) -> io::Result<()> {
-        // Headers and zeroes go past the cache too. Linux may cache a header in one piece with groups,
-        // and reports an error if that piece is dirty during a direct write.
-        storage.file.file.bypass_cache();
-
         let length_max = self.0.config.length_max();
         let first_length = (length_max / FIRST_LENGTH_DIVISOR)
             .next_multiple_of(BLOCK)

@@ -1,6 +1,5 @@
 //! The calls that only Linux has.
 
-mod direct;
 mod procfs;
 mod removal;
 mod syncfs;
@@ -18,7 +17,7 @@ use rustix::fs::{
 use rustix::io::{Errno, ReadWriteFlags, preadv2, retry_on_intr};
 use rustix::rand::{GetRandomFlags, getrandom};
 
-use super::{ProcessUsage, System, UncachedWriter, WholeFileSystem};
+use super::{ProcessUsage, System, WholeFileSystem};
 
 pub(super) struct Linux;
 
@@ -49,10 +48,6 @@ impl System for Linux {
         // for the disk would take that error away from it.
         let len = range.end - range.start;
         let _ = sync_range(file, range.start, len, libc::SYNC_FILE_RANGE_WRITE);
-    }
-
-    fn bypass_cache(&self, file: &File) -> Option<Box<dyn UncachedWriter>> {
-        Some(Box::new(direct::DirectWriter::switch_on(file)?))
     }
 
     fn remove_file(&self, path: &Path) -> io::Result<()> {
