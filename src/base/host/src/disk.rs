@@ -7,14 +7,14 @@ use std::os::unix::fs::{FileTypeExt, OpenOptionsExt};
 use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
-use milena_runtime::{BoxFuture, Disk, Entry, EntryKind, File, Open, Space, reworded};
+use milena_runtime::{BoxFuture, Disk, Entry, EntryKind, File, Freeing, Open, Space, reworded};
 
 use crate::file::{DiskTraits, HostFile};
 use crate::jobs::DiskJobs;
 use crate::lock::{DirectoryLock, LOCK_FILE};
 use crate::spellings::{Effect, Spellings};
 use crate::sync_group::SyncGroups;
-use crate::system;
+use crate::{removal, system};
 
 /// A mounted log directory.
 pub(crate) struct HostDisk {
@@ -211,7 +211,22 @@ impl Disk for HostDisk {
         self.run("remove", path, move |path| {
             // A file that the caller has dropped must not keep its space.
             closes.catch_up();
-            system::current().remove_file(path)
+            fs::remove_file(path)
+        })
+    }
+
+    fn remove_slowly<'a>(&'a self, path: &'a str) -> BoxFuture<'a, io::Result<Option<Freeing>>> {
+        let traits = self.traits.clone();
+        self.run("remove", path, move |path| {
+            traits.closes.catch_up();
+            let Some(file) = removal::remove_name(path)? else {
+                return Ok(None);
+            };
+
+            // Closing the file frees whatever is left, also after an error.
+            let shrink = move || drop(removal::shrink(&file));
+            let freeing: Freeing = Box::pin(async move { traits.jobs.run(shrink).await });
+            Ok(Some(freeing))
         })
     }
 

@@ -24,6 +24,7 @@ mod open_files;
 mod own_thread;
 mod panics;
 mod real_path;
+mod removal;
 mod signals;
 mod spellings;
 mod storage;

@@ -15,6 +15,9 @@ use crate::{BoxFuture, PathRules};
 /// The unit of writes after [`File::bypass_cache`].
 pub const UNCACHED_BLOCK: u64 = 4096;
 
+/// Frees the space of a removed file, and leaves the disk time for syncs meanwhile.
+pub type Freeing = BoxFuture<'static, ()>;
+
 /// Mounts log directories.
 pub trait Storage: Send + Sync + 'static {
     /// Locks the log directory at `path` for this process, and creates it if it does not exist.
@@ -122,6 +125,11 @@ pub trait Disk: Send + Sync + 'static {
     fn rename<'a>(&'a self, from: &'a str, to: &'a str) -> BoxFuture<'a, Result<()>>;
     /// Removes a file. Readers that have it open can continue.
     fn remove<'a>(&'a self, path: &'a str) -> BoxFuture<'a, Result<()>>;
+    /// Like [`Disk::remove`], but the file may keep its space until the result is awaited, which can
+    /// take seconds, or dropped.
+    fn remove_slowly<'a>(&'a self, path: &'a str) -> BoxFuture<'a, Result<Option<Freeing>>> {
+        Box::pin(async move { self.remove(path).await.map(|()| None) })
+    }
     /// Removes an empty directory.
     fn remove_dir<'a>(&'a self, path: &'a str) -> BoxFuture<'a, Result<()>>;
     /// Syncs the names in `dir`: creations, renames and removals.
@@ -168,8 +176,7 @@ pub trait File: Send + Sync + Any + fmt::Debug {
     /// makes it durable, or reports that it could not be written.
     fn start_write_back(&self, _range: Range<u64>) {}
     /// A promise that this handle will no longer read, and will write only pieces that are whole
-    /// blocks of [`UNCACHED_BLOCK`] bytes. Its writes may then go past the page cache, and wait for
-    /// the disk. They still need a sync. No other call may be under way.
+    /// blocks of [`UNCACHED_BLOCK`] bytes. Milena's files ignore it; it stays for programs that call it.
     fn bypass_cache(&self) {}
     /// The file descriptor, for sendfile(2) in `host`; `None` in `sim`.
     fn fd(&self) -> Option<BorrowedFd<'_>>;

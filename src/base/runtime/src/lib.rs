@@ -26,7 +26,9 @@ use milena_types::Instant;
 
 pub use clock::Clock;
 pub use descriptors::{is_out_of_descriptors, reworded};
-pub use disk::{Disk, Entry, EntryKind, File, Open, Sendable, Space, Storage, UNCACHED_BLOCK};
+pub use disk::{
+    Disk, Entry, EntryKind, File, Freeing, Open, Sendable, Space, Storage, UNCACHED_BLOCK,
+};
 pub use entropy::Entropy;
 pub use milena_types::{AllowList, ForbiddenPath, PathRules, SecurityProtocol};
 pub use network::{Connection, ConnectionSecurity, Listener, Network, ReadHalf, WriteHalf};

@@ -157,12 +157,17 @@ impl Directory {
         renamed
     }
 
-    pub(crate) async fn remove(&self, path: &str) -> io::Result<()> {
+    /// Lets `remove` take `path` off the real disk.
+    pub(crate) async fn remove<'a, T>(
+        &self,
+        path: &str,
+        remove: impl FnOnce() -> BoxFuture<'a, io::Result<T>>,
+    ) -> io::Result<T> {
         let _lock = self.names.lock(&[path]).await;
         let removed = self.keep_open(path).await;
-        self.disk.remove(path).await?;
+        let result = remove().await?;
         self.remove_names(&removed);
-        Ok(())
+        Ok(result)
     }
 
     /// Opens the file at the locked `path` for those who still use it, while it has that name.

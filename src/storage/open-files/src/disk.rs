@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use milena_probe::sometimes;
-use milena_runtime::{BoxFuture, Disk, Entry, File, Open, Space, io};
+use milena_runtime::{BoxFuture, Disk, Entry, File, Freeing, Open, Space, io};
 
 use crate::directory::Directory;
 use crate::entry::Purpose;
@@ -155,7 +155,12 @@ impl Disk for BoundedDisk {
     }
 
     fn remove<'a>(&'a self, path: &'a str) -> BoxFuture<'a, io::Result<()>> {
-        Box::pin(self.directory.remove(path))
+        Box::pin(self.directory.remove(path, || self.real().remove(path)))
+    }
+
+    fn remove_slowly<'a>(&'a self, path: &'a str) -> BoxFuture<'a, io::Result<Option<Freeing>>> {
+        let remove = || self.real().remove_slowly(path);
+        Box::pin(self.directory.remove(path, remove))
     }
 
     fn remove_dir<'a>(&'a self, path: &'a str) -> BoxFuture<'a, io::Result<()>> {

@@ -49,8 +49,11 @@ pub(crate) trait System: Sync {
     /// Lets the disk write `range` now. The next sync reports a failure.
     fn start_write_back(&self, file: &File, range: Range<u64>);
 
-    /// Removes a file, if possible without holding up the syncs of others. Blocks.
-    fn remove_file(&self, path: &Path) -> io::Result<()>;
+    /// Whether it is certain that no other descriptor, in any process, can read `file`.
+    fn is_open_only_here(&self, file: &File) -> bool;
+
+    /// The largest piece in which the page cache keeps a file, if that is known.
+    fn cached_piece_bytes_max(&self) -> Option<u64>;
 
     /// The file system of `directory`, if it can be synced as a whole.
     fn whole_file_system(&self, directory: &Path) -> Option<Arc<dyn WholeFileSystem>>;

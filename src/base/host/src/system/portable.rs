@@ -39,8 +39,12 @@ impl System for Portable {
 
     fn start_write_back(&self, _: &File, _: Range<u64>) {}
 
-    fn remove_file(&self, path: &Path) -> io::Result<()> {
-        fs::remove_file(path)
+    fn is_open_only_here(&self, _: &File) -> bool {
+        false
+    }
+
+    fn cached_piece_bytes_max(&self) -> Option<u64> {
+        None
     }
 
     fn whole_file_system(&self, _: &Path) -> Option<Arc<dyn WholeFileSystem>> {

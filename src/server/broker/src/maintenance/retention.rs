@@ -114,7 +114,7 @@ pub(crate) fn start_trash(runtime: &Runtime, directories: &LogDirectories) {
             let trash = directory.points().deletion_queue().clone();
             while !directory.has_failed() {
                 trash.until_due().await;
-                trash.remove_due().await;
+                trash.remove_due_slowly().await;
             }
         });
     }

@@ -22,6 +22,12 @@ pub enum Deletion {
     Directory(String),
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Pace {
+    AtOnce,
+    Slow,
+}
+
 /// The deletion queue of one log directory. Clones share it.
 #[derive(Clone)]
 pub struct DeletionQueue {
@@ -133,9 +139,19 @@ impl DeletionQueue {
     /// Removes everything that is due, and returns how many files and directories were removed.
     /// After an error, the file stays until the next start, with a warning.
     pub async fn remove_due(&self) -> usize {
+        self.remove_due_at(Pace::AtOnce).await
+    }
+
+    /// Like `remove_due`, without holding up the commits on this disk. That can take seconds for each
+    /// gigabyte, so it needs a task that nothing waits for.
+    pub async fn remove_due_slowly(&self) -> usize {
+        self.remove_due_at(Pace::Slow).await
+    }
+
+    async fn remove_due_at(&self, pace: Pace) -> usize {
         let mut removed = 0;
         while let Some(what) = self.pop_due() {
-            match remove(&self.disk, &what).await {
+            match remove(&self.disk, &what, pace).await {
                 Ok(()) => removed += 1,
                 Err(error) => {
                     let directory = self.disk.path();
@@ -167,11 +183,11 @@ impl DeletionQueue {
     }
 }
 
-async fn remove(disk: &Arc<dyn Disk>, what: &Deletion) -> io::Result<()> {
+async fn remove(disk: &Arc<dyn Disk>, what: &Deletion, pace: Pace) -> io::Result<()> {
     reachable!("log: a deleted file was removed");
     let removed = match what {
-        Deletion::File(path) => disk.remove(path).await,
-        Deletion::Directory(path) => remove_tree(disk, path).await,
+        Deletion::File(path) => remove_file(disk, path, pace).await,
+        Deletion::Directory(path) => remove_tree(disk, path, pace).await,
     };
 
     match removed {
@@ -181,14 +197,25 @@ async fn remove(disk: &Arc<dyn Disk>, what: &Deletion) -> io::Result<()> {
     }
 }
 
+async fn remove_file(disk: &Arc<dyn Disk>, path: &str, pace: Pace) -> io::Result<()> {
+    if pace == Pace::AtOnce {
+        return disk.remove(path).await;
+    }
+
+    if let Some(freeing) = disk.remove_slowly(path).await? {
+        freeing.await;
+    }
+    Ok(())
+}
+
 /// Removes a directory with files. It fails if the directory contains another one, because logs do
 /// not have subdirectories.
-async fn remove_tree(disk: &Arc<dyn Disk>, path: &str) -> io::Result<()> {
+async fn remove_tree(disk: &Arc<dyn Disk>, path: &str, pace: Pace) -> io::Result<()> {
     // A file that cannot be removed must not keep the space of the others.
     let mut all_removed = Ok(());
     for entry in disk.list(path).await? {
         if entry.kind != EntryKind::Directory {
-            let removed = disk.remove(&join(path, &entry.name)).await;
+            let removed = remove_file(disk, &join(path, &entry.name), pace).await;
             all_removed = all_removed.and(removed);
         }
     }

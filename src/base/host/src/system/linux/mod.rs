@@ -1,7 +1,6 @@
 //! The calls that only Linux has.
 
 mod procfs;
-mod removal;
 mod syncfs;
 
 use std::fs::File;
@@ -18,6 +17,9 @@ use rustix::io::{Errno, ReadWriteFlags, preadv2, retry_on_intr};
 use rustix::rand::{GetRandomFlags, getrandom};
 
 use super::{ProcessUsage, System, WholeFileSystem};
+
+/// From `fcntl.h`. The `libc` crate lacks it.
+const F_SETSIG: libc::c_int = 10;
 
 pub(super) struct Linux;
 
@@ -50,8 +52,28 @@ impl System for Linux {
         let _ = sync_range(file, range.start, len, libc::SYNC_FILE_RANGE_WRITE);
     }
 
-    fn remove_file(&self, path: &Path) -> io::Result<()> {
-        removal::remove(path)
+    #[expect(unsafe_code, reason = "rustix does not support leases")]
+    fn is_open_only_here(&self, file: &File) -> bool {
+        // SAFETY: the descriptor stays open while `file` is borrowed, and no memory is passed.
+        let set = |command, value: libc::c_int| unsafe {
+            libc::fcntl(file.as_raw_fd(), command, value) == 0
+        };
+
+        // Only a file's last descriptor gets this lease. Whoever opens the file during a lease causes
+        // a signal, and the default one would end the process.
+        set(F_SETSIG, libc::SIGURG)
+            && set(libc::F_SETLEASE, libc::F_WRLCK)
+            && set(libc::F_SETLEASE, libc::F_UNLCK)
+    }
+
+    #[expect(unsafe_code, reason = "std does not tell the size of a page")]
+    fn cached_piece_bytes_max(&self) -> Option<u64> {
+        // SAFETY: no memory is passed.
+        let page = u64::try_from(unsafe { libc::sysconf(libc::_SC_PAGESIZE) }).ok()?;
+
+        // That is a huge page, usually 2 MiB.
+        let entries_per_table = page / size_of::<u64>() as u64;
+        Some(entries_per_table * page)
     }
 
     fn whole_file_system(&self, directory: &Path) -> Option<Arc<dyn WholeFileSystem>> {

@@ -1,0 +1,118 @@
+//! Removes a large file in steps. A file system that is mounted with `discard` tells the device of
+//! the blocks that it frees. That can take a second for each gigabyte, and commits wait behind it.
+
+use std::fs::{self, File};
+use std::os::unix::fs::MetadataExt;
+use std::path::Path;
+use std::time::Instant;
+use std::{io, thread};
+
+use rustix::fs::{Mode, OFlags, fstatvfs};
+
+use crate::system;
+
+/// A smaller file is freed at once.
+const LARGE_BYTES: u64 = 8 << 20;
+
+/// Removes the name `path`. Returns the file if it is large and nobody else has it: neither a link,
+/// nor a fetch, nor an operator's `cp`. Blocks.
+pub(crate) fn remove_name(path: &Path) -> io::Result<Option<File>> {
+    let large = open_if_large(path);
+    fs::remove_file(path)?;
+
+    let has_no_name = |file: &File| file.metadata().is_ok_and(|metadata| metadata.nlink() == 0);
+    Ok(large.filter(|file| has_no_name(file) && system::current().is_open_only_here(file)))
+}
+
+fn open_if_large(path: &Path) -> Option<File> {
+    let metadata = fs::symlink_metadata(path).ok()?;
+    if !metadata.is_file() || metadata.len() < LARGE_BYTES {
+        return None;
+    }
+
+    let flags = OFlags::WRONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
+    rustix::fs::open(path, flags, Mode::empty())
+        .ok()
+        .map(File::from)
+}
+
+/// Cuts `file` down, and leaves the disk to others for half of the time. Blocks.
+pub(crate) fn shrink(file: &File) -> io::Result<()> {
+    // A cut within a piece would fill its rest with zeroes, although a socket may still have to send it.
+    let Some(step_bytes) = system::current().cached_piece_bytes_max() else {
+        return Ok(());
+    };
+
+    let free_before = free_bytes(file)?;
+    let steps = file.metadata()?.len() / step_bytes;
+    for steps_left in (0..steps).rev() {
+        let bytes_left = steps_left * step_bytes;
+        let began = Instant::now();
+        file.set_len(bytes_left)?;
+        thread::sleep(began.elapsed());
+
+        // Deletions must keep up with the writers. So it stops while the rest of the file still makes
+        // up for what they have taken.
+        if free_bytes(file)? + bytes_left / 2 < free_before {
+            break;
+        }
+    }
+    Ok(())
+}
+
+fn free_bytes(file: &File) -> io::Result<u64> {
+    let stat = fstatvfs(file)?;
+    Ok(stat.f_bfree * stat.f_frsize)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::PathBuf;
+
+    use super::*;
+
+    fn large_file(name: &str) -> PathBuf {
+        let name = format!("milena-host-removal-{name}-{}", std::process::id());
+        let path = std::env::temp_dir().join(name);
+        File::create(&path).unwrap().set_len(LARGE_BYTES).unwrap();
+        path
+    }
+
+    #[test]
+    fn a_file_that_nobody_has_is_cut_where_the_system_allows_it() {
+        let path = large_file("alone");
+        let removed = remove_name(&path).unwrap();
+        assert!(!path.exists());
+
+        if system::current()
+            .cached_piece_bytes_max()
+            .is_some_and(|bytes| bytes <= LARGE_BYTES)
+        {
+            let file = removed.unwrap();
+            shrink(&file).unwrap();
+            assert!(file.metadata().unwrap().len() < LARGE_BYTES);
+        }
+    }
+
+    #[test]
+    fn a_file_with_a_reader_is_not_cut() {
+        let path = large_file("read");
+        let _reader = File::open(&path).unwrap();
+
+        assert!(remove_name(&path).unwrap().is_none());
+        assert!(!path.exists());
+    }
+
+    #[test]
+    fn a_file_with_another_name_is_not_cut() {
+        let path = large_file("linked");
+        let link = path.with_extension("link");
+
+        fs::hard_link(&path, &link).unwrap();
+        assert!(remove_name(&link).unwrap().is_none());
+        std::os::unix::fs::symlink(&path, &link).unwrap();
+        assert!(remove_name(&link).unwrap().is_none());
+
+        fs::remove_file(&path).unwrap();
+    }
+}
