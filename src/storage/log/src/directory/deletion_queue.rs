@@ -43,6 +43,8 @@ struct State {
     /// Keeps deletions that are due at the same time apart, in the order of queuing.
     next: u64,
     by_due: BTreeMap<(Instant, u64), Deletion>,
+    /// What has left `by_due`, and is being removed slowly.
+    under_way: Option<Deletion>,
 }
 
 impl fmt::Debug for DeletionQueue {
@@ -90,7 +92,7 @@ impl DeletionQueue {
     pub async fn bytes(&self) -> u64 {
         let queued = self
             .state
-            .with(|state| Vec::from_iter(state.by_due.values().cloned()))
+            .with(|state| Vec::from_iter(state.by_due.values().chain(&state.under_way).cloned()))
             .await;
 
         let mut paths = Vec::new();
@@ -150,7 +152,7 @@ impl DeletionQueue {
 
     async fn remove_due_at(&self, pace: Pace) -> usize {
         let mut removed = 0;
-        while let Some(what) = self.pop_due() {
+        while let Some(what) = self.pop_due(pace) {
             match remove(&self.disk, &what, pace).await {
                 Ok(()) => removed += 1,
                 Err(error) => {
@@ -173,12 +175,17 @@ impl DeletionQueue {
             .with_now(|state| state.by_due.first_key_value().map(|((due, _), _)| *due))
     }
 
-    fn pop_due(&self) -> Option<Deletion> {
+    fn pop_due(&self, pace: Pace) -> Option<Deletion> {
         let now = self.clock.now();
         self.state.with_now(|state| {
-            let first = state.by_due.first_entry()?;
-            let (due, _) = *first.key();
-            (due <= now).then(|| first.remove())
+            let first = state.by_due.first_entry();
+            let what = first
+                .filter(|first| first.key().0 <= now)
+                .map(|first| first.remove());
+            if pace == Pace::Slow {
+                state.under_way.clone_from(&what);
+            }
+            what
         })
     }
 }
