@@ -56,7 +56,13 @@ def measure_row(
     if ROWS[row].outlasts_cache:
         for cluster in clusters:
             if not cluster.server.is_extra:
-                results.add(cluster.bench(row, MEMORY_BYTES / results.stream_bytes_per_second))
+                # No server outruns the disk for long, and a slower one needs more time.
+                rate = min(cluster.bench(row, options.seconds).report["bytes_per_second"], results.stream_bytes_per_second)
+                run = cluster.bench(row, MEMORY_BYTES / rate)
+                results.add(run)
+
+                share = run.report["bytes_per_second"] * run.report["seconds"] / MEMORY_BYTES
+                print(f"{row}: {run.server} has written {share:.2f} times the size of the memory", flush=True)
         return
 
     is_java = ROWS[row].flags is None

@@ -3,6 +3,7 @@
 import bisect
 import contextlib
 import json
+import math
 import os
 import re
 import shutil
@@ -44,6 +45,7 @@ WARM_UP_RUN_SECONDS = 5
 # Two seconds after a deletion, a virtual machine may return the freed cache to its host, which stops its disk.
 SETTLE_SECONDS = 2.5
 DELETED_BYTES = 2_000_000_000
+DELETION_SECONDS = 10
 SECTOR_BYTES = 512
 SAMPLE_SECONDS = 0.1
 PATIENCE_SECONDS = 120
@@ -56,7 +58,7 @@ def usage_so_far(pids: list[int], directory: Path) -> Usage:
     # A file system without a device of its own, such as an overlay, has no counters.
     device = directory.stat().st_dev
     counters = Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat")
-    disk = list(map(float, counters.read_text().split())) if counters.exists() else [0.0] * 10
+    disk = list(map(float, counters.read_text().split())) if counters.exists() else [math.nan] * 10
 
     return Usage(
         server_cpu_seconds=sum(map(cpu_seconds, pids)),
@@ -154,8 +156,8 @@ class Cluster:
             yield
             timer.join()
 
-            if self.stored_bytes(topic) > 0:
-                raise RuntimeError(f"the retention of {self.server.name} has not acted during the run; try more --seconds")
+            if any(self.directory.glob(f"**/{topic}-*/{0:020}.log*")):
+                raise RuntimeError(f"{self.server.name} has not removed the segments during the run; try more --seconds")
             self.watch(self.command("topic", "delete", topic))
 
     def stored_bytes(self, topic: str) -> int:
@@ -168,11 +170,12 @@ class Cluster:
         return False
 
     def bench(self, row: str, seconds: float, rate: int | None = None) -> Run:
+        duration = max(seconds, DELETION_SECONDS) if ROWS[row].has_deletion else seconds
         read_back = "live" if ROWS[row].has_reader else f"after --check-last {CHECKED_BYTES}"
         flags = (
             f"{ROWS[row].flags or ''} -r {len(self.pids)} --threads 1 --json "
             f"--read-back {read_back} "
-            f"--warm-up {LEAD_IN_SECONDS * 1000:.0f}ms --duration {seconds * 1000:.0f}ms"
+            f"--warm-up {LEAD_IN_SECONDS * 1000:.0f}ms --duration {duration * 1000:.0f}ms"
         )
         if limit := rate or ROWS[row].rate:
             flags += f" --rate {limit}"
@@ -180,7 +183,7 @@ class Cluster:
             flags += f" --set {RETENTION}"
 
         background = self.deletion() if ROWS[row].has_deletion else contextlib.nullcontext()
-        with background, self.topic() as topic:
+        with self.topic() as topic, background:
             finished = self.watch(self.command("bench", "--topic", topic, *flags.split()))
 
         report = json.loads(finished.output)

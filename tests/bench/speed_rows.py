@@ -18,7 +18,7 @@ class Row(NamedTuple):
     rate: int | None = None
     # Whether retention deletes the segments of another topic meanwhile.
     has_deletion: bool = False
-    # One run without retention, for as long as the disk needs to write the size of the memory.
+    # One run without retention, which writes about the size of the memory.
     outlasts_cache: bool = False
 
 
