@@ -14,6 +14,7 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
+from .programs import require_for
 from .waiting import LONGEST_PAUSE_SECONDS, PATIENCE_SECONDS, until
 
 Command = Sequence[str | Path]
@@ -113,6 +114,7 @@ class Process:
         self.until(f"prints `{text}`", lambda: text in self.output())
 
     def _spawn(self) -> None:
+        require_for(self.command[0])
         with self.log.open("ab") as log:
             self._output_start = log.tell()
             options = {"stdin": subprocess.DEVNULL, "stdout": log, "stderr": log, **self.options}
@@ -121,6 +123,7 @@ class Process:
 
 def run(command: Command, stdin: str = "", check: bool = True, **options: Any) -> str:
     """Runs a program to its end, and returns its output. With `check`, the program must succeed."""
+    require_for(command[0])
     done = subprocess.run(
         command, input=stdin, encoding="utf-8", capture_output=True, timeout=PATIENCE_SECONDS, check=False, **options
     )

@@ -6,10 +6,14 @@
 import os
 import shutil
 import subprocess
+import sys
 import unittest
 from pathlib import Path
+from types import TracebackType
 
 ROOT = Path(__file__).resolve().parents[2]
+# `cargo xtask qualify` knows this exit code.
+SCRIPT_SKIPPED = 77
 
 
 class MissingProgram(Exception):
@@ -17,6 +21,25 @@ class MissingProgram(Exception):
 
     def __init__(self, program: str, remedy: str) -> None:
         super().__init__(f"{program} is missing: {remedy}")
+
+
+def _end_script(kind: type[BaseException], error: BaseException, traceback: TracebackType | None) -> None:
+    if isinstance(error, MissingProgram):
+        print(f"missing program: {error}")
+        sys.exit(SCRIPT_SKIPPED)
+    sys.__excepthook__(kind, error, traceback)
+
+
+sys.excepthook = _end_script
+
+
+def require_for(program: object) -> None:
+    """Raises MissingProgram if `program` is a stock client or Apache Kafka, and cannot run here."""
+    finders = {"go": go, "java": java, "javac": java, "kcat": kcat, "node": node}
+    if finder := finders.get(str(program)):
+        finder()
+    elif "/peer-kafka/" in str(program):
+        java()
 
 
 def milena() -> str:

@@ -1,6 +1,5 @@
 """The harness as fixtures. Each test has servers of its own, which it may kill or reconfigure."""
 
-import os
 import signal
 from collections.abc import Generator, Iterator
 
@@ -12,7 +11,6 @@ from harness.lab import Lab
 from harness.minio import Minio
 from harness.mysql import MySql
 from harness.postgres import Postgres
-from harness.programs import MissingProgram
 from harness.worker import Worker
 
 LAB = pytest.StashKey[Lab]()
@@ -68,17 +66,9 @@ def pytest_configure() -> None:
 
 
 @pytest.hookimpl(wrapper=True)
-def pytest_runtest_makereport(
-    item: pytest.Item, call: pytest.CallInfo[None]
-) -> Generator[None, pytest.TestReport, pytest.TestReport]:
-    """Skips a test that lacks a program, and adds the servers' logs to a failure."""
+def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestReport, pytest.TestReport]:
+    """Adds the servers' logs to a failure."""
     report = yield
-
-    error = call.excinfo.value if call.excinfo else None
-    if isinstance(error, MissingProgram) and os.environ.get("MILENA_REQUIRE_PROGRAMS") != "1":
-        report.outcome = "skipped"
-        report.longrepr = (str(item.path), 0, str(error))
-
     if report.failed and LAB in item.stash:
         report.sections.append(("logs", item.stash[LAB].logs()))
     return report

@@ -67,7 +67,7 @@ fn run_sections(root: &Path, arguments: &[String]) -> Result<ExitCode, String> {
 
     // A given binary may come from any commit.
     let has_given_binary = options.binaries.is_some()
-        || ["MILENA", "MILENA_SIM"]
+        || ["MILENA", "MILENA_SIM", "MILENA_PREVIOUS"]
             .iter()
             .any(|name| std::env::var_os(name).is_some());
     let results = folder_of_results(root).filter(|_| !has_given_binary);
@@ -149,6 +149,9 @@ impl Options {
             return Ok(sections);
         };
         sections.retain(|section| matches!(section.kind, Kind::Proof | Kind::Quick));
+        if part >= sections.len() {
+            return Err(format!("part {part} of these sections has no proof"));
+        }
         Ok(sections.into_iter().skip(part).step_by(parts).collect())
     }
 
@@ -160,6 +163,9 @@ impl Options {
 
         let mut command = crate::cargo::command(root, &words[0]);
         command.args(&words[1..]).stderr(Stdio::inherit());
+
+        // It could leave tests out.
+        command.env_remove("PYTEST_ADDOPTS");
         if let Some(folder) = &self.binaries {
             command.env("MILENA", folder.join("milena"));
             command.env("MILENA_SIM", folder.join("sim"));
@@ -287,6 +293,11 @@ mod tests {
     fn only_a_section_that_ran_all_its_tests_has_passed() {
         assert_eq!(verdict_of("running 2 tests", Some(0)), Verdict::Passed);
         assert_eq!(verdict_of("skipped: no venv", Some(0)), Verdict::Skipped);
+        assert_eq!(
+            verdict_of("missing program: go", Some(77)),
+            verdict_of("missing program: go", Some(0))
+        );
+        assert_eq!(verdict_of("", Some(77)), Verdict::Failed);
         assert_eq!(verdict_of("running 0 tests", Some(0)), Verdict::Failed);
         assert_eq!(verdict_of("skipped: no venv", Some(1)), Verdict::Failed);
     }
@@ -315,6 +326,16 @@ mod tests {
         assert_eq!(chosen("--turn 1"), "da");
         assert_eq!(chosen("g a"), "ab");
         assert_eq!(chosen("--part 0/1"), "abcd");
+    }
+
+    #[test]
+    fn a_part_without_a_proof_is_refused() {
+        let options = Options {
+            part: Some((0, 1)),
+            ..Options::default()
+        };
+        let benchmark = sections::parse("measure a: x\n  text").unwrap();
+        assert!(options.choose(vec![benchmark]).is_err());
     }
 
     #[test]

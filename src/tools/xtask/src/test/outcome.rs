@@ -9,6 +9,8 @@
 
 /// The exit code of a Rust test program that ran to its end with failed tests.
 const TESTS_FAILED: i32 = 101;
+/// The exit code of a script that lacks a program (`tests/harness/programs.py`).
+const SCRIPT_SKIPPED: i32 = 77;
 
 /// The result of one program.
 #[derive(Default)]
@@ -54,6 +56,7 @@ impl Outcome {
         let has_passed = match exit_code {
             _ if requires_programs && !without_program.is_empty() => false,
             Some(0) => true,
+            Some(SCRIPT_SKIPPED) => !without_program.is_empty(),
             Some(TESTS_FAILED) => {
                 let failed = failed_tests(output);
                 !failed.is_empty() && failed.iter().all(|test| without_program.contains(test))
