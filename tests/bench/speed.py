@@ -66,7 +66,7 @@ def measure_row(
         return
 
     is_java = ROWS[row].flags is None
-    for number in range(options.rounds):
+    for number in range(1 if ROWS[row].has_deletion else options.rounds):
         for cluster in clusters if number % 2 == 0 else clusters[::-1]:
             if is_java:
                 # The client's own JVM gets faster during a run, so all need the same length.

@@ -16,7 +16,7 @@ class Row(NamedTuple):
     has_reader: bool = False
     # Records a second, the same for all servers; None: as many as each takes.
     rate: int | None = None
-    # Whether retention deletes the segments of another topic meanwhile.
+    # One run, during which retention deletes the segments of another topic.
     has_deletion: bool = False
     # One run without retention, which writes about the size of the memory.
     outlasts_cache: bool = False
