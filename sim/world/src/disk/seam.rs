@@ -65,6 +65,8 @@ impl<'a> Operation<'a> {
     /// What it asks of the device of a priced disk.
     fn requests(&self) -> Vec<Request> {
         match self.op {
+            // The page cache takes its bytes, but the call can still block its thread.
+            DiskOp::Write => vec![Request::Write(0)],
             DiskOp::Sync => {
                 let files = self.files.iter().flatten();
                 files.map(|file| Request::SyncFile(file.ino)).collect()
