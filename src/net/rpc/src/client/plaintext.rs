@@ -34,6 +34,7 @@ impl ClientSecurity {
         &self,
         _runtime: &Runtime,
         _client: &RpcClient,
+        _host: &str,
     ) -> Result<Option<Renewal>, RpcError> {
         Ok(None)
     }
