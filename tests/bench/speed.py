@@ -76,7 +76,7 @@ def measure_row(
             else:
                 results.add(cluster.bench(row, options.seconds))
 
-        if not is_java:
+        if not is_java and not ROWS[row].has_deletion:
             results.plain_loops.setdefault(row, []).append(plain_loop(results.runs[-1], options.seconds))
             time.sleep(SETTLE_SECONDS)
 
