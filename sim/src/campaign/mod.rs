@@ -6,6 +6,7 @@ pub mod floors;
 pub mod marks;
 mod pool;
 mod report;
+#[cfg(feature = "command-line")]
 mod search;
 mod settings;
 mod sums;
@@ -18,6 +19,7 @@ pub use milena_sim_cluster::fingerprint::{fingerprint, normal};
 pub use milena_sim_cluster::run::DOUBLE_RUN;
 pub use pool::{Pool, run_alone};
 pub use report::{Broken, Report, Request};
+#[cfg(feature = "command-line")]
 pub(crate) use search::Search;
 pub use settings::Settings;
 pub use tally::Tally;
