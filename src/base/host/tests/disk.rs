@@ -3,12 +3,15 @@
 
 use std::sync::Arc;
 
+#[cfg(target_os = "linux")]
 use bytes::Bytes;
 use milena_host::Host;
 use milena_runtime::io::ErrorKind;
 use milena_runtime::{Disk, Entry, EntryKind, Open};
 
-use crate::common::{TempDir, host, pattern};
+#[cfg(target_os = "linux")]
+use crate::common::pattern;
+use crate::common::{TempDir, host};
 
 fn mount(host: &Host, path: &str) -> milena_runtime::io::Result<Arc<dyn Disk>> {
     let storage = host.runtime().storage;
