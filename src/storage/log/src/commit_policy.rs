@@ -110,7 +110,11 @@ impl Policy {
 
     /// Learns from the write and the sync of a journal group.
     pub fn note_journal(&mut self, bytes: u64, took: Duration) {
-        if bytes <= SMALL_GROUP_BYTES || took < self.sync_time {
+        // A busy follower has no small groups. If its bytes cannot cost more, the rest is the sync's.
+        let is_unexplained =
+            self.mib_time == MIB_TIME_MAX && took > self.sync_time + self.time_for(bytes);
+
+        if bytes <= SMALL_GROUP_BYTES || took < self.sync_time || is_unexplained {
             let for_bytes = self.time_for(bytes).min(took / 2);
             self.sync_time = blend(self.sync_time, took - for_bytes).max(SYNC_TIME_MIN);
             return;
@@ -193,7 +197,7 @@ mod tests {
         assert_eq!(policy.route(100 * KIB, 200), Route::Journal);
 
         for _ in 0..100 {
-            policy.note_journal(MIB, Duration::from_secs(10));
+            policy.note_journal(MIB, MIB_TIME_MAX);
         }
         assert_eq!(policy.route(100 * KIB, 200), Route::Segments);
 
@@ -201,6 +205,22 @@ mod tests {
             policy.note_segments(200, 20 * MIB, Duration::from_millis(200));
         }
         assert_eq!(policy.route(100 * KIB, 200), Route::Journal);
+    }
+
+    #[test]
+    fn slow_syncs_are_learned_without_any_small_group() {
+        let took = Duration::from_millis(15);
+        let mut policy = Policy::new(MIB);
+        for _ in 0..50 {
+            policy.note_journal(160 * KIB, took);
+            policy.note_journal(320 * KIB, took);
+        }
+        assert!((took / 2..took).contains(&policy.sync_time()), "{policy:?}");
+
+        for _ in 0..20 {
+            policy.note_journal(160 * KIB, took / 10);
+        }
+        assert!(policy.sync_time() <= took / 10, "{policy:?}");
     }
 
     #[test]
