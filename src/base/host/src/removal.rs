@@ -4,7 +4,7 @@
 use std::fs::{self, File};
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 use std::{io, thread};
 
 use rustix::fs::{Mode, OFlags, fstatvfs};
@@ -13,6 +13,8 @@ use crate::system;
 
 /// A smaller file is freed at once.
 const LARGE_BYTES: u64 = 8 << 20;
+/// A step that takes longer has met a stalled disk, whose deletions are late enough already.
+const PAUSE_MAX: Duration = Duration::from_millis(100);
 
 /// Removes the name `path`. Returns the file if it is large and nobody else has it: neither a link,
 /// nor a fetch, nor an operator's `cp`. Blocks.
@@ -43,17 +45,29 @@ pub(crate) fn shrink(file: &File) -> io::Result<()> {
         return Ok(());
     };
 
-    let free_before = free_bytes(file)?;
-    let steps = file.metadata()?.len() / step_bytes;
-    for steps_left in (0..steps).rev() {
-        let bytes_left = steps_left * step_bytes;
+    let cut = |bytes_left| {
         let began = Instant::now();
         file.set_len(bytes_left)?;
-        thread::sleep(began.elapsed());
+        thread::sleep(began.elapsed().min(PAUSE_MAX));
+        free_bytes(file)
+    };
+    cut_in_steps(file.metadata()?.len(), step_bytes, free_bytes(file)?, cut)
+}
+
+/// Calls `cut` with ever shorter lengths. It returns the free bytes of the disk afterwards.
+fn cut_in_steps(
+    len: u64,
+    step_bytes: u64,
+    free_before: u64,
+    mut cut: impl FnMut(u64) -> io::Result<u64>,
+) -> io::Result<()> {
+    for steps_left in (0..len / step_bytes).rev() {
+        let bytes_left = steps_left * step_bytes;
+        let free = cut(bytes_left)?;
 
         // Deletions must keep up with the writers. So it stops while the rest of the file still makes
         // up for what they have taken.
-        if free_bytes(file)? + bytes_left / 2 < free_before {
+        if free + bytes_left / 2 < free_before {
             break;
         }
     }
@@ -91,6 +105,26 @@ mod tests {
             let file = removed.unwrap();
             shrink(&file).unwrap();
             assert!(file.metadata().unwrap().len() < LARGE_BYTES);
+        }
+    }
+
+    #[test]
+    fn the_steps_end_before_writers_take_more_than_the_file_frees() {
+        let len = 1005;
+        let free_before = 10_000;
+
+        for (written_each_step, last_len) in [(0, 0), (10, 0), (30, 790), (600, 990)] {
+            let mut written = 0;
+            let mut left = len;
+            let cut = |bytes_left| {
+                written += written_each_step;
+                left = bytes_left;
+                Ok(free_before + (len - left) - written)
+            };
+            cut_in_steps(len, 10, free_before, cut).unwrap();
+
+            assert_eq!(left, last_len, "{written_each_step} bytes in each step");
+            assert!(written <= len);
         }
     }
 
