@@ -32,6 +32,8 @@ from speed_tables import Results, median, print_tables
 
 NO_FSYNC = f"log.flush.interval.messages={2**63 - 1}"
 MEMORY_BYTES = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
+# A long run is slower than the short one that its time is planned from.
+LONG_RUN_MARGIN = 1.5
 
 
 def plain_loop(run: Run, seconds: float) -> float:
@@ -58,11 +60,13 @@ def measure_row(
             if not cluster.server.is_extra:
                 # No server outruns the disk for long, and a slower one needs more time.
                 rate = min(cluster.bench(row, options.seconds).report["bytes_per_second"], results.stream_bytes_per_second)
-                run = cluster.bench(row, MEMORY_BYTES / rate)
+                run = cluster.bench(row, LONG_RUN_MARGIN * MEMORY_BYTES / rate)
                 results.add(run)
 
                 share = run.report["bytes_per_second"] * run.report["seconds"] / MEMORY_BYTES
                 print(f"{row}: {run.server} has written {share:.2f} times the size of the memory", flush=True)
+                if share < 1:
+                    raise RuntimeError(f"the run of {run.server} has not outlasted the page cache")
         return
 
     is_java = ROWS[row].flags is None

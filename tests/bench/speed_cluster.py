@@ -39,7 +39,7 @@ MILENA_WARM_UP_SECONDS = 2.0
 JAVA_RECORDS_PER_SECOND = 400_000
 JAVA_RECORD_BYTES = 100
 # Kafka is warm when this many runs in a row have not beaten the best earlier one by this factor.
-LEVEL_RUNS = 2
+LEVEL_RUNS = 3
 LEVEL_FACTOR = 1.05
 WARM_UP_RUN_SECONDS = 5
 # Two seconds after a deletion, a virtual machine may return the freed cache to its host, which stops its disk.

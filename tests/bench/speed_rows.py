@@ -18,7 +18,7 @@ class Row(NamedTuple):
     rate: int | None = None
     # One run, during which retention deletes the segments of another topic.
     has_deletion: bool = False
-    # One run without retention, which writes about the size of the memory.
+    # One run without retention, which writes more than the size of the memory.
     outlasts_cache: bool = False
 
 
@@ -33,7 +33,7 @@ ROWS = {
     "steady": Row("p99 at 20 MB/s, one batch a request", "batches", "", rate=200_000),
     "large": Row("1 KiB records, 64 KiB batches", "batches", LARGE),
     "partitions": Row(
-        "1,000 partitions", "batches", "--partitions 1000 --connections 4 --request-batches 60"
+        "1,000 partitions", "partitions", "--partitions 1000 --connections 4 --request-batches 60"
     ),
     "one-record": Row(
         "one record a request, 16 connections", "records", f"{SINGLE} --connections 16"
