@@ -26,6 +26,10 @@ const STEP_LOGS_MIN: u64 = 8;
 const STEP_LOGS_MAX: u64 = 256;
 /// An urgent step may take this many times as long, so that the fixed cost of its sync is small.
 const URGENT_STEP_FACTOR: u32 = 4;
+/// If no commit comes in the time of this many, the upkeep syncs the journal itself.
+const PATIENCE_IN_COMMITS: u32 = 4;
+/// A large group that takes longer has met a pause of the disk.
+const GROUP_TIME_MAX: Duration = Duration::from_millis(100);
 
 /// How tickets become durable.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -47,6 +51,9 @@ pub(crate) struct Policy {
     mib_time: Duration,
     /// One log's part of a sync of segments, without its bytes.
     log_time: Duration,
+    /// The last journal group with its bytes, if it was large. A busy follower has only such groups,
+    /// which cannot show that `sync_time` is too short.
+    large_group_time: Duration,
 }
 
 /// The limits for one step of background work.
@@ -66,6 +73,7 @@ impl Policy {
             sync_time: Duration::from_millis(2),
             mib_time: Duration::from_millis(2),
             log_time: Duration::from_millis(2),
+            large_group_time: Duration::ZERO,
         }
     }
 
@@ -103,25 +111,23 @@ impl Policy {
         }
     }
 
-    /// The usual time of a sync of the journal.
-    pub fn sync_time(&self) -> Duration {
-        self.sync_time
+    /// How long the upkeep waits for a commit to sync its writes to the journal.
+    pub fn patience(&self) -> Duration {
+        PATIENCE_IN_COMMITS * self.sync_time.max(self.large_group_time)
     }
 
     /// Learns from the write and the sync of a journal group.
     pub fn note_journal(&mut self, bytes: u64, took: Duration) {
-        // A busy follower has no small groups. If its bytes cannot cost more, the rest is the sync's.
-        let is_unexplained =
-            self.mib_time == MIB_TIME_MAX && took > self.sync_time + self.time_for(bytes);
-
-        if bytes <= SMALL_GROUP_BYTES || took < self.sync_time || is_unexplained {
+        if bytes <= SMALL_GROUP_BYTES || took < self.sync_time {
             let for_bytes = self.time_for(bytes).min(took / 2);
             self.sync_time = blend(self.sync_time, took - for_bytes).max(SYNC_TIME_MIN);
+            self.large_group_time = Duration::ZERO;
             return;
         }
 
         let measured = (took - self.sync_time).mul_f64(MIB as f64 / bytes as f64);
         self.mib_time = blend(self.mib_time, measured).clamp(MIB_TIME_MIN, MIB_TIME_MAX);
+        self.large_group_time = took.min(GROUP_TIME_MAX);
     }
 
     /// Learns from a sync of the segments of `logs` logs, which had at least `bytes` new bytes.
@@ -197,7 +203,7 @@ mod tests {
         assert_eq!(policy.route(100 * KIB, 200), Route::Journal);
 
         for _ in 0..100 {
-            policy.note_journal(MIB, MIB_TIME_MAX);
+            policy.note_journal(MIB, Duration::from_secs(10));
         }
         assert_eq!(policy.route(100 * KIB, 200), Route::Segments);
 
@@ -208,19 +214,15 @@ mod tests {
     }
 
     #[test]
-    fn slow_syncs_are_learned_without_any_small_group() {
+    fn the_upkeep_waits_for_slow_commits_even_if_no_group_is_small() {
         let took = Duration::from_millis(15);
         let mut policy = Policy::new(MIB);
-        for _ in 0..50 {
-            policy.note_journal(160 * KIB, took);
-            policy.note_journal(320 * KIB, took);
-        }
-        assert!((took / 2..took).contains(&policy.sync_time()), "{policy:?}");
+        policy.note_journal(160 * KIB, took);
+        // The commit that is under way began too early, so it takes two.
+        assert!(policy.patience() > 2 * took);
 
-        for _ in 0..20 {
-            policy.note_journal(160 * KIB, took / 10);
-        }
-        assert!(policy.sync_time() <= took / 10, "{policy:?}");
+        policy.note_journal(160 * KIB, Duration::from_secs(3600));
+        assert!(policy.patience() < Duration::from_secs(1));
     }
 
     #[test]

@@ -31,8 +31,6 @@ const GROWTH_STEP_MAX: u64 = 4 << 20;
 /// The bytes of zeroes in one write. Linux caches the file in units as large as its first writes,
 /// and each later write and sync of a block goes through its whole unit.
 const ZEROES_A_WRITE: u64 = 64 << 10;
-/// If no commit comes in the time of this many syncs, the upkeep syncs the journal itself.
-const PATIENCE_IN_SYNCS: u32 = 4;
 
 impl Journal {
     /// Does the background work until the journal is closed. After an error the directory is fenced.
@@ -296,7 +294,7 @@ impl Journal {
             // later group begins after this moment.
             let is_covered = || state.with_now(|state| state.ring.synced.sequence > written);
             let covered = self.0.group_synced.until(is_covered);
-            let patience = PATIENCE_IN_SYNCS * self.policy().sync_time();
+            let patience = self.policy().patience();
             if self.0.runtime.timeout(patience, covered).await.is_ok() {
                 reachable!("journal: a commit synced the writes of the upkeep");
                 return Ok(());
