@@ -10,7 +10,7 @@ and syncs ends each round. After the rounds of a row, a run at half of a server'
 Only the delays before retention and deletion differ from the defaults, so that the disk does not fill.
 
 The tables are printed as Markdown, also after an interrupt. Each run is saved as JSON at once. The
-data is in $TMPDIR, and needs 20 GB; the row `long` needs twice the size of the memory.
+data is in $TMPDIR, and needs 20 GB; the row `long` needs three times the size of the memory.
 Kafka needs Java and Maven.
 """
 
@@ -61,12 +61,12 @@ def measure_row(
                 # No server outruns the disk for long, and a slower one needs more time.
                 rate = min(cluster.bench(row, options.seconds).report["bytes_per_second"], results.stream_bytes_per_second)
                 run = cluster.bench(row, LONG_RUN_MARGIN * MEMORY_BYTES / rate)
-                results.add(run)
 
                 share = run.report["bytes_per_second"] * run.report["seconds"] / MEMORY_BYTES
                 print(f"{row}: {run.server} has written {share:.2f} times the size of the memory", flush=True)
                 if share < 1:
                     raise RuntimeError(f"the run of {run.server} has not outlasted the page cache")
+                results.add(run)
         return
 
     is_java = ROWS[row].flags is None

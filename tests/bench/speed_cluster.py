@@ -45,7 +45,7 @@ WARM_UP_RUN_SECONDS = 5
 # Two seconds after a deletion, a virtual machine may return the freed cache to its host, which stops its disk.
 SETTLE_SECONDS = 2.5
 DELETED_BYTES = 2_000_000_000
-DELETION_SECONDS = 10
+DELETION_SECONDS = 15
 SECTOR_BYTES = 512
 SAMPLE_SECONDS = 0.1
 PATIENCE_SECONDS = 120
@@ -156,7 +156,7 @@ class Cluster:
             yield
             timer.join()
 
-            if any(self.directory.glob(f"**/{topic}-*/{0:020}.log*")):
+            if any(self.directory.glob(f"**/{topic}-*/{0:020}.log*")) or self.holds_deleted(topic):
                 raise RuntimeError(f"{self.server.name} has not removed the segments during the run; try more --seconds")
             self.watch(self.command("topic", "delete", topic))
 
@@ -167,6 +167,15 @@ class Cluster:
         for _, folders, _ in os.walk(self.directory):
             if any(folder.startswith(f"{topic}-") for folder in folders):
                 return True
+        return self.holds_deleted(topic)
+
+    def holds_deleted(self, topic: str) -> bool:
+        """Whether a segment has lost its name, but not yet its space."""
+        for pid in self.pids:
+            for descriptor in Path(f"/proc/{pid}/fd").iterdir():
+                with contextlib.suppress(FileNotFoundError):
+                    if re.search(rf"/{topic}-.*\.log.* \(deleted\)$", os.readlink(descriptor)):
+                        return True
         return False
 
     def bench(self, row: str, seconds: float, rate: int | None = None) -> Run:
