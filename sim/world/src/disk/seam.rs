@@ -813,6 +813,13 @@ impl SimFile {
             None
         };
 
+        // A device cannot keep one piece and lose an earlier one in the same sector, so a `CrashDisk`
+        // joins them. Clusters are harsher than that, because saved plans rely on a draw for each piece.
+        let pieces = match volume.script {
+            Some(_) => &[Bytes::from(pieces.concat())],
+            None => pieces,
+        };
+
         let mut at = offset;
         for piece in pieces {
             let allowed = usize::try_from(left).unwrap_or(usize::MAX);

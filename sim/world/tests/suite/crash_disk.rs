@@ -103,3 +103,23 @@ fn the_panic_of_a_task_fails_the_step() {
     );
     block_on(disk.world.sleep(Duration::from_secs(1)));
 }
+
+#[test]
+fn the_pieces_of_a_write_share_the_fate_of_their_sector() {
+    let mut survivors = BTreeSet::new();
+    for seed in 0..30 {
+        let disk = CrashDisk::new(seed);
+        block_on(async {
+            let mounted = disk.mount();
+            let file = mounted.open("a", Open::New).await?;
+            mounted.sync_dir("").await?;
+            file.write_at(0, &["head".into(), "body".into()]).await
+        })
+        .unwrap();
+
+        disk.power_loss();
+        survivors.insert(disk.contents("a").unwrap());
+    }
+
+    assert_eq!(survivors, [Vec::new(), b"headbody".to_vec()].into());
+}
