@@ -4,7 +4,7 @@
 - The seconds from the kill of one of three librdkafka members until the others have all partitions. Their session timeout is 6 s and
   their heartbeat interval 0.1 s, so the rest is the work of the coordinator.
 - Offset commits a second, of 100 clients and of 1. Kafka acknowledges them in memory and Milena on disk.
-- Processor time and memory with 5,000 groups of 3 members, each with its own connection and a heartbeat every 3 s.
+- Processor time and memory with 2,500 groups of 3 members, each with its own connection and a heartbeat every 3 s.
 
 Both servers have their defaults, but no initial rebalance delay. group_load.rs is the load. Needs Java, Maven and pip.
 """
@@ -79,7 +79,7 @@ def measure(cluster, options):
 
 if __name__ == "__main__":
     flags = parser(__doc__)
-    flags.add_argument("--groups", type=int, default=5000)
+    flags.add_argument("--groups", type=int, default=2500, help="more need a limit above 20,000 open files")
     flags.add_argument("--warm", type=int, default=12, help="seconds of each load before its measurement")
     flags.add_argument("--seconds", type=int, default=4)
     _, files = resource.getrlimit(resource.RLIMIT_NOFILE)

@@ -48,7 +48,8 @@ DELETED_BYTES = 2_000_000_000
 DELETION_SECONDS = 15
 SECTOR_BYTES = 512
 SAMPLE_SECONDS = 0.1
-PATIENCE_SECONDS = 120
+# Freeing the long run in steps takes minutes.
+PATIENCE_SECONDS = 600
 
 
 def usage_so_far(pids: list[int], directory: Path) -> Usage:
