@@ -14,7 +14,7 @@ from twin.themes import THEMES
 
 
 def test_milena_gives_the_recorded_answers(lab: Lab) -> None:
-    results = recording.replay(Server(lab), recording.load())
+    results = list(recording.replay(Server(lab), recording.load()))
 
     differences = [str(result) for result in results if result.unlisted]
     assert not differences, "\n".join(differences)

@@ -1,8 +1,7 @@
-"""Compares Milena with a live Apache Kafka. Exits with 1 if they differ in a way that is not listed."""
+"""Compares Milena with Apache Kafka. Exits with 1 if they differ in a way that is not listed."""
 
 import argparse
 import random
-import signal
 import sys
 from collections import Counter
 
@@ -22,13 +21,14 @@ RECORDED_SEEDS = range(6)
 def main() -> int:
     parser = _parser()
     options = parser.parse_args()
+    if options.command == "replay":
+        return _replay(options)
+
     try:
         histories = _histories(options)
     except ValueError as error:
         parser.error(str(error))
 
-    # The servers have process groups of their own, so only their labs can end them.
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
     with Lab() as first, Lab() as second:
         if options.control:
             pair = Pair(Kafka(first), Kafka(second), FREE)
@@ -56,6 +56,27 @@ def main() -> int:
     return 0
 
 
+def _replay(options: argparse.Namespace) -> int:
+    themes = options.theme or THEMES
+    chosen = {line: facts for line, facts in recording.load().items() if parse(line).theme in themes}
+    if not chosen:
+        print("no such history is recorded", file=sys.stderr)
+        return 2
+    if options.list:
+        print(*dict.fromkeys(parse(line).theme for line in chosen), sep="\n")
+        return 0
+
+    results = []
+    with Lab() as lab:
+        for result in recording.replay(Server(lab), chosen):
+            if result.unlisted:
+                print(result, flush=True)
+                return 1
+            results.append(result)
+    _summarize(results)
+    return 0
+
+
 def _parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(prog="tests/twin/run", description=__doc__)
     parser.set_defaults(control=False)
@@ -73,6 +94,10 @@ def _parser() -> argparse.ArgumentParser:
     commands.add_parser("record", help="renew the recording, unless the servers differ")
     for command in commands.choices.values():
         command.add_argument("--whole", action="store_true", help="do not shrink")
+
+    replaying = commands.add_parser("replay", help="hold Milena to the recording, up to the first difference")
+    replaying.add_argument("--theme", action="append", choices=THEMES, help="default: all")
+    replaying.add_argument("--list", action="store_true", help="only print the recorded themes")
     return parser
 
 

@@ -118,5 +118,9 @@ def play(server: Server, history: History, grace: float) -> Generator[Facts, Non
 def for_each(histories: list[History], work: Callable[[History], T]) -> Iterator[T]:
     """Works theme by theme. Histories mostly wait, so several run at a time where their theme allows it."""
     for name, theme in THEMES.items():
-        with ThreadPoolExecutor(1 if theme.needs_whole_server else HISTORIES_AT_ONCE) as pool:
+        pool = ThreadPoolExecutor(1 if theme.needs_whole_server else HISTORIES_AT_ONCE)
+        try:
             yield from pool.map(work, [history for history in histories if history.theme == name])
+        finally:
+            # After a signal, a history that waits for a hung server must not delay the end of that server.
+            pool.shutdown(wait=False, cancel_futures=True)

@@ -7,6 +7,7 @@ hide a new fault, only for a race.
 import functools
 import json
 import lzma
+from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
 
@@ -39,7 +40,7 @@ def load() -> Recording:
     return dict(json.loads(lzma.decompress(FILE.read_bytes())))
 
 
-def replay(milena: Server, recording: Recording) -> list[Comparison]:
+def replay(milena: Server, recording: Recording) -> Iterator[Comparison]:
     allowed = FREE + [known for known in LISTED if known.is_race]
 
     def attempt(history: History, grace: float) -> Comparison:
@@ -47,4 +48,4 @@ def replay(milena: Server, recording: Recording) -> list[Comparison]:
             return compare(history, recording[str(history)], facts, allowed)
 
     histories = [parse(line) for line in recording]
-    return list(for_each(histories, lambda history: confirmed(functools.partial(attempt, history))))
+    return for_each(histories, lambda history: confirmed(functools.partial(attempt, history)))
