@@ -9,14 +9,13 @@
     reason = "a benchmark measures real time and prints the results"
 )]
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant as Clock};
 
 use milena_machine::{Decide, Now};
 use milena_metadata::{
-    ConfigRules, Image, Metadata, Quorum, Reply, Request, RequestInput, Settings, TopicConfigEntry,
-    initial_levels, supported_features,
+    Image, Metadata, NoRules, Quorum, Reply, Request, RequestInput, Settings, initial_levels,
+    supported_features,
 };
 use milena_types::{Instant, NodeId, Offset, Timestamp, Uuid};
 use milena_wire::Str;
@@ -33,31 +32,6 @@ const PARTITIONS: usize = 200_000;
 /// Partitions per topic.
 const EACH: usize = 1_000;
 const SESSION: Duration = Duration::from_secs(9);
-
-#[derive(Debug)]
-struct Anything;
-
-impl ConfigRules for Anything {
-    fn check_topic(&self, _: &BTreeMap<String, String>) -> Result<(), String> {
-        Ok(())
-    }
-
-    fn check_broker(&self, _: &BTreeMap<String, String>) -> Result<(), String> {
-        Ok(())
-    }
-
-    fn list_default(&self, _: &str) -> Option<String> {
-        None
-    }
-
-    fn effective_topic(
-        &self,
-        _: &BTreeMap<String, String>,
-        _: &BTreeMap<String, String>,
-    ) -> Vec<TopicConfigEntry> {
-        Vec::new()
-    }
-}
 
 /// The controller and the size of its last decision.
 struct Controller {
@@ -83,7 +57,7 @@ impl Controller {
             no_op_interval: None,
             initial_levels: initial_levels(),
             delete_topics: true,
-            rules: Arc::new(Anything),
+            rules: Arc::new(NoRules),
             security: Default::default(),
         };
 

@@ -81,7 +81,9 @@ pub use quorum::Quorum;
 pub use requester::Requester;
 pub use requests::{Reply, Request};
 pub use scram_credentials::describe_scram_credentials;
-pub use settings::{ConfigRules, SecuritySettings, Settings, TokenRules, TopicConfigEntry};
+pub use settings::{
+    ConfigRules, NoRules, SecuritySettings, Settings, TokenRules, TopicConfigEntry,
+};
 pub use sickness::{
     DiskSymptoms, LeaderClaim, Sickness, Sidelined, Symptoms, Verdict, is_kept_out,
 };

@@ -124,6 +124,32 @@ pub trait ConfigRules: Send + Sync + fmt::Debug {
     ) -> Vec<TopicConfigEntry>;
 }
 
+/// Accepts every configuration of a topic or a broker. For tests and benchmarks.
+#[derive(Debug)]
+pub struct NoRules;
+
+impl ConfigRules for NoRules {
+    fn check_topic(&self, _: &BTreeMap<String, String>) -> Result<(), String> {
+        Ok(())
+    }
+
+    fn check_broker(&self, _: &BTreeMap<String, String>) -> Result<(), String> {
+        Ok(())
+    }
+
+    fn list_default(&self, _: &str) -> Option<String> {
+        None
+    }
+
+    fn effective_topic(
+        &self,
+        _: &BTreeMap<String, String>,
+        _: &BTreeMap<String, String>,
+    ) -> Vec<TopicConfigEntry> {
+        Vec::new()
+    }
+}
+
 /// An effective configuration value.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct TopicConfigEntry {

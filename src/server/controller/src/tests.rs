@@ -3,7 +3,6 @@
 
 #![allow(clippy::disallowed_types, reason = "a test world may hold a bare lock")]
 
-use std::collections::BTreeMap;
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex};
@@ -11,8 +10,7 @@ use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 use milena_metadata::{
-    CommittedReply, ConfigRules, Image, Reply, Request, Settings, TopicConfigEntry,
-    supported_features,
+    CommittedReply, Image, NoRules, Reply, Request, Settings, supported_features,
 };
 use milena_metalog::{AppendError, Leadership, MetaEvent, NotLeader};
 use milena_runtime::BoxFuture;
@@ -30,29 +28,6 @@ use crate::{Answer, Controller, NotController};
 
 const CLUSTER: &str = "AAAAAAAAAAAAAAAAAAAABQ";
 const SESSION: Duration = Duration::from_secs(9);
-
-#[derive(Debug)]
-struct NoRules;
-
-impl ConfigRules for NoRules {
-    fn check_topic(&self, _: &BTreeMap<String, String>) -> Result<(), String> {
-        Ok(())
-    }
-    fn check_broker(&self, _changed: &BTreeMap<String, String>) -> Result<(), String> {
-        Ok(())
-    }
-
-    fn list_default(&self, _: &str) -> Option<String> {
-        None
-    }
-    fn effective_topic(
-        &self,
-        _: &BTreeMap<String, String>,
-        _: &BTreeMap<String, String>,
-    ) -> Vec<TopicConfigEntry> {
-        Vec::new()
-    }
-}
 
 fn settings() -> Settings {
     Settings {

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use milena_machine::{Decide, Now};
 use milena_metadata::{
-    ConfigResource, ConfigRules, DiskUsage, Image, Metadata, Partition, Reply, Request,
-    RequestInput, Settings, TopicConfigEntry, Usage, initial_levels, supported_features,
+    ConfigResource, DiskUsage, Image, Metadata, NoRules, Partition, Reply, Request, RequestInput,
+    Settings, Usage, initial_levels, supported_features,
 };
 use milena_types::{Instant, NodeId, Timestamp, Uuid};
 use milena_wire::Str;
@@ -409,32 +409,7 @@ fn settings() -> Settings {
         no_op_interval: None,
         initial_levels: initial_levels(),
         delete_topics: true,
-        rules: Arc::new(Anything),
+        rules: Arc::new(NoRules),
         security: Default::default(),
-    }
-}
-
-#[derive(Debug)]
-struct Anything;
-
-impl ConfigRules for Anything {
-    fn check_topic(&self, _: &BTreeMap<String, String>) -> Result<(), String> {
-        Ok(())
-    }
-
-    fn check_broker(&self, _: &BTreeMap<String, String>) -> Result<(), String> {
-        Ok(())
-    }
-
-    fn list_default(&self, _: &str) -> Option<String> {
-        None
-    }
-
-    fn effective_topic(
-        &self,
-        _: &BTreeMap<String, String>,
-        _: &BTreeMap<String, String>,
-    ) -> Vec<TopicConfigEntry> {
-        Vec::new()
     }
 }
