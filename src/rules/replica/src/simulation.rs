@@ -1,6 +1,6 @@
-//! A simulation for tests: three replicas of one partition, a controller, disks that lose unsynced
-//! data, and a network that delays, reorders, duplicates and drops messages. The invariants are
-//! checked after every step (`invariants.rs`).
+//! A simulation for tests: three replicas of one partition, the real controller, disks that lose
+//! unsynced data, and a network that delays, reorders, duplicates and drops messages. The
+//! invariants are checked after every step (`invariants.rs`).
 
 mod controller;
 mod disk;
@@ -60,12 +60,12 @@ struct Simulation {
 
 impl Simulation {
     fn new(seed: u64, durable_acks: bool) -> Simulation {
-        let nodes = NODES.map(|id| Node::new(NodeId(id), durable_acks));
+        let nodes = Vec::from_iter(NODES.map(|id| Node::new(NodeId(id), durable_acks)));
         let mut simulation = Simulation {
             random: Random(SplitMix64::new(seed)),
             now: Instant(1),
-            controller: Controller::new(NODES.map(NodeId).collect()),
-            nodes: nodes.collect(),
+            controller: Controller::new(&nodes, durable_acks),
+            nodes,
             messages: Vec::new(),
             invariants: Invariants::default(),
             values: 0,
@@ -74,12 +74,7 @@ impl Simulation {
         };
 
         for index in 0..simulation.nodes.len() {
-            simulation.restart(index);
-            simulation.catch_up(index);
-        }
-
-        for index in 0..simulation.nodes.len() {
-            simulation.heartbeat(index);
+            simulation.open(index, 0);
         }
 
         simulation

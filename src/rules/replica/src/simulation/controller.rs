@@ -1,258 +1,284 @@
-//! A simple controller with the registrations of the brokers and the partition. It follows the
-//! rules of `metadata` (KIP-966), without unclean elections. Its log is what the replicas see, in
-//! order.
+//! Sends the brokers' requests to the real controller, [`Metadata`], and commits each decision at
+//! once. The cluster has one partition.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
-use milena_types::{BrokerEpoch, ErrorCode, LeaderEpoch, NodeId, PartitionEpoch};
+use milena_machine::{Decide, Now};
+use milena_metadata::{
+    Image, Metadata, NoRules, Partition, Reply, Request, RequestInput, SYNCS_BEFORE_ACK, Settings,
+    Topic, initial_levels, supported_features,
+};
+use milena_types::{
+    BrokerEpoch, DirectoryId, ErrorCode, Instant, LeaderEpoch, NodeId, Offset, PartitionEpoch,
+    PartitionIndex, Timestamp, Uuid,
+};
+use milena_wire::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
+use milena_wire::messages::broker_registration_request::{BrokerRegistrationRequest, Feature};
+use milena_wire::messages::create_topics_request::{CreatableTopic, CreateTopicsRequest};
+use milena_wire::messages::{
+    alter_partition_request as alter, assign_replicas_to_dirs_request as assign,
+};
 
 use super::MIN_ISR;
+use super::node::Node;
 use crate::{ActiveBrokers, Alteration, Altered};
 
-#[derive(Clone, Copy, Debug)]
-struct Broker {
-    epoch: BrokerEpoch,
-    active: bool,
-    /// The disk that the broker has.
-    disk: u64,
-}
+const CLUSTER: &str = "AAAAAAAAAAAAAAAAAAAABQ";
+const TOPIC: &str = "topic";
+const SESSION: Duration = Duration::from_secs(9);
 
-/// The partition's registration and the active brokers, at one offset of the metadata log.
-#[derive(Clone, Debug)]
+/// What a broker knows after it has applied a decision.
 pub(super) struct MetadataEntry {
-    pub leader: Option<NodeId>,
-    pub leader_epoch: LeaderEpoch,
-    pub partition_epoch: PartitionEpoch,
-    pub isr: Vec<NodeId>,
-    pub elr: Vec<NodeId>,
+    /// The offset of the decision's last record.
+    pub offset: Offset,
+    pub partition: Partition,
     pub active: Arc<ActiveBrokers>,
-    /// The broker epochs of all brokers, active or not.
-    pub epochs: BTreeMap<NodeId, BrokerEpoch>,
 }
 
 pub(super) struct Controller {
-    replicas: Vec<NodeId>,
-    brokers: BTreeMap<NodeId, Broker>,
-    /// The disk on which each replica is known to have the partition.
-    disks: BTreeMap<NodeId, u64>,
-    /// The last leader, while there is none.
-    last_known: Option<NodeId>,
-    next_epoch: i64,
-    pub(super) log: Vec<MetadataEntry>,
+    metadata: Metadata,
+    /// The controller's own clock. Its deadlines never fire: the simulation chooses when a broker
+    /// is fenced.
+    clock: Now,
+    durable_acks: bool,
+    /// The decisions since the creation of the topic.
+    pub log: Vec<MetadataEntry>,
 }
 
 impl Controller {
-    pub(super) fn new(replicas: Vec<NodeId>) -> Controller {
-        let first = MetadataEntry {
-            leader: None,
-            leader_epoch: LeaderEpoch(0),
-            partition_epoch: PartitionEpoch(0),
-            isr: replicas.clone(),
-            elr: Vec::new(),
-            active: Arc::default(),
-            epochs: BTreeMap::new(),
+    /// A cluster in which all nodes are active, and in the ISR of the partition.
+    pub(super) fn new(nodes: &[Node], durable_acks: bool) -> Controller {
+        let clock = Now {
+            monotonic: Instant(1),
+            wall: Timestamp(0),
+        };
+        let mut metadata = Metadata::new(settings(), Image::new());
+        let first_records = metadata.activate(clock, None).records;
+        metadata.apply_batch(&first_records, Offset::ZERO);
+        let mut controller = Controller {
+            metadata,
+            clock,
+            durable_acks,
+            log: Vec::new(),
         };
 
-        let disks = replicas.iter().map(|replica| (*replica, 0)).collect();
-        Controller {
-            replicas,
-            brokers: BTreeMap::new(),
-            disks,
-            last_known: None,
-            next_epoch: 1,
-            log: vec![first],
+        for node in nodes {
+            controller.register(node.id, node.directory, false);
+            controller.heartbeat(node.id, controller.metadata.image().next_offset());
         }
+
+        let topic = CreatableTopic {
+            name: TOPIC.into(),
+            num_partitions: 1,
+            replication_factor: nodes.len() as i16,
+            ..Default::default()
+        };
+        controller.decide(Request::CreateTopics(CreateTopicsRequest {
+            topics: vec![topic],
+            ..Default::default()
+        }));
+        controller
     }
 
-    pub(super) fn now(&self) -> &MetadataEntry {
-        self.log.last().expect("the log is never empty")
+    pub(super) fn now(&self) -> &Partition {
+        &self.log.last().expect("the topic exists").partition
     }
 
-    pub(super) fn replicas(&self) -> &[NodeId] {
-        &self.replicas
+    /// The epoch of the broker's latest registration.
+    pub(super) fn epoch(&self, node: NodeId) -> BrokerEpoch {
+        let broker = self.metadata.image().broker(node);
+        broker.expect("the broker has registered").epoch
     }
 
-    /// A broker has started. Unless it shut down in order, it loses its place in the ISR and ELR.
-    pub(super) fn register(&mut self, node: NodeId, disk: u64, orderly: bool) -> BrokerEpoch {
-        let epoch = BrokerEpoch(self.next_epoch);
-        self.next_epoch += 1;
+    /// Registers a new process of the broker.
+    pub(super) fn register(&mut self, node: NodeId, directory: DirectoryId, clean_shutdown: bool) {
+        let mut request = BrokerRegistrationRequest {
+            broker_id: node.get(),
+            cluster_id: CLUSTER.into(),
+            incarnation_id: Uuid::from_entropy(1, self.log.len() as u64),
+            features: features(self.durable_acks),
+            log_dirs: vec![directory],
+            ..Default::default()
+        };
 
-        self.brokers.insert(
-            node,
-            Broker {
-                epoch,
-                active: false,
-                disk,
-            },
+        if self.metadata.image().broker(node).is_some() {
+            if clean_shutdown {
+                request.previous_broker_epoch = self.epoch(node).get();
+            }
+
+            // A broker retries until its previous session is over. One that syncs also has to
+            // wait until that process is fenced.
+            if self.durable_acks {
+                self.fence(node);
+            }
+            self.clock.monotonic = self.clock.monotonic.after(2 * SESSION);
+        }
+
+        let reply = self.decide(Request::RegisterBroker(request));
+        assert!(
+            matches!(&reply, Reply::RegisterBroker(response) if response.error_code == 0),
+            "{reply:?}"
         );
-
-        if self.now().epochs.contains_key(&node) {
-            let unclean = if orderly { None } else { Some(node) };
-            self.change(self.without(node), unclean);
-        } else {
-            self.change(self.now().isr.clone(), None);
-        }
-
-        epoch
     }
 
-    fn without(&self, node: NodeId) -> Vec<NodeId> {
-        self.now()
-            .isr
-            .iter()
-            .copied()
-            .filter(|member| *member != node)
-            .collect()
+    /// Returns whether the broker has read its own registration, and so is active.
+    pub(super) fn heartbeat(&mut self, node: NodeId, applied: Offset) -> bool {
+        self.decide(Request::Heartbeat(BrokerHeartbeatRequest {
+            broker_id: node.get(),
+            broker_epoch: self.epoch(node).get(),
+            current_metadata_offset: applied.get(),
+            ..Default::default()
+        }));
+        self.metadata.image().is_active(node)
     }
 
-    /// A broker that has read its own registration becomes active.
-    pub(super) fn unfence(&mut self, node: NodeId, epoch: BrokerEpoch) {
-        if let Some(broker) = self.brokers.get_mut(&node)
-            && broker.epoch == epoch
-        {
-            broker.active = true;
-            self.change(self.now().isr.clone(), None);
-        }
-    }
-
-    /// A broker sent no heartbeats for too long, or shuts down.
+    /// Changes the partition as an expired session or a shutdown does.
     pub(super) fn fence(&mut self, node: NodeId) {
-        if let Some(broker) = self.brokers.get_mut(&node)
-            && broker.active
-        {
-            broker.active = false;
-            self.change(self.without(node), None);
-        }
+        self.decide(Request::Heartbeat(BrokerHeartbeatRequest {
+            broker_id: node.get(),
+            broker_epoch: self.epoch(node).get(),
+            want_fence: true,
+            ..Default::default()
+        }));
+    }
+
+    pub(super) fn assign_directory(&mut self, node: NodeId, id: DirectoryId) {
+        let topic = assign::TopicData {
+            topic_id: self.topic().id,
+            partitions: vec![assign::PartitionData::default()],
+            ..Default::default()
+        };
+        let request = assign::AssignReplicasToDirsRequest {
+            broker_id: node.get(),
+            broker_epoch: self.epoch(node).get(),
+            directories: vec![assign::DirectoryData {
+                id,
+                topics: vec![topic],
+                ..Default::default()
+            }],
+            ..Default::default()
+        };
+        self.decide(Request::AssignDirectories(request));
     }
 
     pub(super) fn alter_partition(
         &mut self,
         from: NodeId,
         epoch: BrokerEpoch,
-        request: &Alteration,
+        alteration: &Alteration,
     ) -> Result<Altered, ErrorCode> {
-        let &MetadataEntry {
-            leader,
-            leader_epoch,
-            partition_epoch,
-            ..
-        } = self.now();
+        let member = |(node, seen): &(NodeId, BrokerEpoch)| alter::BrokerState {
+            broker_id: node.get(),
+            broker_epoch: seen.get(),
+            ..Default::default()
+        };
+        let partition = alter::PartitionData {
+            leader_epoch: alteration.leader_epoch.get(),
+            partition_epoch: alteration.partition_epoch.get(),
+            new_isr_with_epochs: alteration.isr.iter().map(member).collect(),
+            ..Default::default()
+        };
+        let request = alter::AlterPartitionRequest {
+            broker_id: from.get(),
+            broker_epoch: epoch.get(),
+            topics: vec![alter::TopicData {
+                topic_id: self.topic().id,
+                partitions: vec![partition],
+                ..Default::default()
+            }],
+            ..Default::default()
+        };
 
-        if self
-            .brokers
-            .get(&from)
-            .is_none_or(|broker| broker.epoch != epoch)
-        {
-            return Err(ErrorCode::StaleBrokerEpoch);
-        }
+        let Reply::AlterPartition(response) = self.decide(Request::AlterPartition(request)) else {
+            panic!("the reply belongs to another API");
+        };
+        check(response.error_code)?;
+        let altered = &response.topics[0].partitions[0];
+        check(altered.error_code)?;
 
-        if request.leader_epoch > leader_epoch || request.partition_epoch > partition_epoch {
-            return Err(ErrorCode::NotController);
-        }
-        if request.leader_epoch < leader_epoch {
-            return Err(ErrorCode::FencedLeaderEpoch);
-        }
-        if leader != Some(from) {
-            return Err(ErrorCode::InvalidRequest);
-        }
-        if request.partition_epoch < partition_epoch {
-            return Err(ErrorCode::InvalidUpdateVersion);
-        }
-
-        for (node, seen) in &request.isr {
-            let broker = self.brokers.get(node).filter(|broker| broker.active);
-            if !broker.is_some_and(|broker| seen.get() < 0 || broker.epoch == *seen) {
-                return Err(ErrorCode::IneligibleReplica);
-            }
-        }
-
-        for (node, _) in &request.isr {
-            self.disks.insert(*node, self.brokers[node].disk);
-        }
-        self.change(request.isr.iter().map(|(node, _)| *node).collect(), None);
-
-        let now = self.now();
         assert_eq!(
-            now.leader,
+            self.now().leader,
             Some(from),
             "an ISR change does not change the leader"
         );
         Ok(Altered {
-            leader_epoch: now.leader_epoch,
-            partition_epoch: now.partition_epoch,
-            isr: now.isr.clone(),
+            leader_epoch: LeaderEpoch(altered.leader_epoch),
+            partition_epoch: PartitionEpoch(altered.partition_epoch),
+            isr: altered.isr.iter().copied().map(NodeId).collect(),
         })
     }
 
-    /// Logs the registration with the new `isr`, and elects a leader if needed. The replica
-    /// `unclean` may have lost records, so it leaves both ISR and ELR.
-    fn change(&mut self, mut isr: Vec<NodeId>, unclean: Option<NodeId>) {
-        let mut next = self.now().clone();
-        let before = next.clone();
-        let acceptable = |node: &NodeId| {
-            let broker = self.brokers.get(node).filter(|broker| broker.active);
-            broker.is_some_and(|broker| broker.disk == self.disks[node])
+    fn topic(&self) -> &Topic {
+        let image = self.metadata.image();
+        image.topic(TOPIC).expect("the topic exists")
+    }
+
+    fn decide(&mut self, request: Request) -> Reply {
+        let input = RequestInput {
+            entropy: vec![1; request.entropy_needed()],
+            request,
+            requester: None,
+            quorum: None,
         };
-        isr.retain(|node| Some(*node) != unclean);
+        let mut outcome = self.metadata.decide(0, input, self.clock);
 
-        let mut elr = Vec::new();
-        if isr.len() < MIN_ISR {
-            for node in &self.replicas {
-                let was_eligible = before.elr.contains(node) || before.isr.contains(node);
-                if was_eligible && !isr.contains(node) && Some(*node) != unclean {
-                    elr.push(*node);
-                }
-            }
+        if !outcome.records.is_empty() {
+            let base_offset = self.metadata.image().next_offset();
+            self.metadata.apply_batch(&outcome.records, base_offset);
+            self.log.extend(entry(self.metadata.image()));
         }
 
-        let may_lead = |node: &&NodeId| {
-            let is_candidate = isr.contains(node) || (isr.is_empty() && elr.contains(node));
-            is_candidate && acceptable(node)
-        };
-        let clean = before
-            .leader
-            .iter()
-            .chain(&self.replicas)
-            .find(may_lead)
-            .copied();
-        let last = self
-            .last_known
-            .filter(|node| isr.is_empty() && elr.is_empty() && acceptable(node));
-        next.leader = clean.or(last);
+        let (_, reply) = outcome.replies.pop().expect("each request has a reply");
+        reply
+    }
+}
 
-        match next.leader {
-            Some(leader) if !isr.contains(&leader) => {
-                elr.retain(|node| *node != leader);
-                isr = vec![leader];
-            }
-            Some(_) => {}
-            None => self.last_known = self.last_known.or(before.leader),
-        }
+/// `None` until the topic exists.
+fn entry(image: &Image) -> Option<MetadataEntry> {
+    let active = image.brokers().filter(|broker| broker.is_active());
+    Some(MetadataEntry {
+        offset: image.next_offset().plus(-1),
+        partition: image.topic(TOPIC)?.partition(PartitionIndex(0))?.clone(),
+        active: Arc::new(active.map(|broker| (broker.id, broker.epoch)).collect()),
+    })
+}
 
-        if next.leader.is_some() {
-            self.last_known = None;
-        }
+fn check(code: i16) -> Result<(), ErrorCode> {
+    match ErrorCode::from_wire(code).expect("the code is known") {
+        ErrorCode::None => Ok(()),
+        error => Err(error),
+    }
+}
 
-        if next.leader != before.leader {
-            next.leader_epoch = next.leader_epoch.next();
-        }
+fn features(durable_acks: bool) -> Vec<Feature> {
+    let syncs = durable_acks.then_some((SYNCS_BEFORE_ACK, 0..=1));
+    supported_features()
+        .iter()
+        .chain(&syncs)
+        .map(|(name, levels)| Feature {
+            name: (*name).into(),
+            min_supported_version: *levels.start(),
+            max_supported_version: *levels.end(),
+            ..Default::default()
+        })
+        .collect()
+}
 
-        next.isr = isr;
-        next.elr = elr;
-        if next.leader != before.leader || next.isr != before.isr || next.elr != before.elr {
-            next.partition_epoch = next.partition_epoch.next();
-        }
-
-        let mut active = ActiveBrokers::new();
-        for (&node, broker) in &self.brokers {
-            next.epochs.insert(node, broker.epoch);
-            if broker.active {
-                active.insert(node, broker.epoch);
-            }
-        }
-        next.active = Arc::new(active);
-
-        self.log.push(next);
+fn settings() -> Settings {
+    Settings {
+        cluster_id: CLUSTER.to_owned(),
+        session_timeout: SESSION,
+        default_partitions: 1,
+        default_replication_factor: 1,
+        min_insync_replicas: MIN_ISR as i32,
+        unclean_leader_election: false,
+        unclean_election_interval: Duration::from_secs(300),
+        balance_interval: None,
+        no_op_interval: None,
+        initial_levels: initial_levels(),
+        delete_topics: true,
+        rules: Arc::new(NoRules),
+        security: Default::default(),
     }
 }

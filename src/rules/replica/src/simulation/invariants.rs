@@ -85,7 +85,13 @@ impl Simulation {
         };
 
         let has_all = |id: NodeId| counted(id).starts_with(committed);
-        for member in now.isr.iter().chain(&now.elr) {
+
+        // A replica stays in the ELR while its disk is missing, since the disk may return. To lead
+        // it has to enter the ISR, where there is no such exception.
+        let has_its_disk = |id: &&NodeId| {
+            now.directory_of(**id) == Some(self.nodes[self.index_of(**id)].directory)
+        };
+        for member in now.isr.iter().chain(now.elr.iter().filter(has_its_disk)) {
             assert!(
                 has_all(*member) || self.invariants.unknown_wipe == Some(*member),
                 "L4: {member} may lead but lacks committed records: {now:?}"

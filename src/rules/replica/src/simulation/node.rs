@@ -1,8 +1,9 @@
 //! A node with one replica, its disk, and its position in the metadata log.
 
 use milena_machine::React;
-use milena_types::{BrokerEpoch, HighWatermark, LogEndOffset, NodeId, Offset};
+use milena_types::{BrokerEpoch, DirectoryId, HighWatermark, LogEndOffset, NodeId, Offset};
 
+use super::controller::MetadataEntry;
 use super::disk::{Disk, Record};
 use super::network::Message;
 use super::{LAG_MAX, MIN_ISR, Simulation};
@@ -15,7 +16,7 @@ pub(super) struct Node {
     pub replica: Replica,
     pub disk: Disk,
     /// The identity of the disk.
-    disk_id: u64,
+    pub directory: DirectoryId,
     /// The broker epoch of the running process; `None` if it is not running.
     incarnation: Option<BrokerEpoch>,
     /// Whether the last process shut down in order.
@@ -35,9 +36,9 @@ impl Node {
             id,
             replica: opened(id, 0, durable_acks),
             disk: Disk::default(),
-            disk_id: 0,
+            directory: DirectoryId::from_entropy(1, id.get() as u64),
             incarnation: None,
-            clean_shutdown: true,
+            clean_shutdown: false,
             applied: 0,
             serves: false,
             parked: Vec::new(),
@@ -224,28 +225,27 @@ impl Simulation {
     }
 
     fn apply(&mut self, index: usize, offset: usize) {
-        let entry = self.controller.log[offset].clone();
-        let id = self.nodes[index].id;
-        self.send(index, Event::BrokersChanged(entry.active.clone()));
+        let MetadataEntry {
+            partition, active, ..
+        } = &self.controller.log[offset];
+        let node = &mut self.nodes[index];
+        node.serves |= active.get(&node.id).is_some_and(|epoch| node.is_up(*epoch));
 
-        let leader_epoch = entry.leader_epoch;
-        let event = match entry.leader {
-            Some(leader) if leader == id => Event::BecomeLeader(Leadership {
+        let leader_epoch = partition.leader_epoch;
+        let event = match partition.leader {
+            Some(leader) if leader == node.id => Event::BecomeLeader(Leadership {
                 leader_epoch,
-                partition_epoch: entry.partition_epoch,
-                replicas: self.controller.replicas().to_vec(),
-                isr: entry.isr,
+                partition_epoch: partition.partition_epoch,
+                replicas: partition.replicas.clone(),
+                isr: partition.isr.clone(),
             }),
             leader => Event::Follow {
                 leader_epoch,
                 leader,
             },
         };
+        self.send(index, Event::BrokersChanged(active.clone()));
         self.send(index, event);
-
-        let node = &mut self.nodes[index];
-        node.serves |=
-            node.incarnation.is_some() && entry.active.get(&id).copied() == node.incarnation;
     }
 
     pub(super) fn catch_up(&mut self, index: usize) {
@@ -261,18 +261,24 @@ impl Simulation {
         }
     }
 
-    /// A running node that has read its own registration becomes active.
+    /// A running node that has read its own registration becomes active, and reports a new disk.
     pub(super) fn heartbeat(&mut self, index: usize) {
         let node = &self.nodes[index];
-        let Some(incarnation) = node.incarnation else {
+        if !node.runs() {
+            return;
+        }
+        let Some(known) = self.controller.log[..node.applied].last() else {
             return;
         };
 
-        let Some(last_applied) = self.controller.log[..node.applied].last() else {
-            return;
-        };
-        if last_applied.epochs.get(&node.id) == Some(&incarnation) {
-            self.controller.unfence(node.id, incarnation);
+        // As in the broker, an empty replica waits with its report until another one leads.
+        // Otherwise the controller could elect it as the last known leader.
+        let has_new_disk = known.partition.directory_of(node.id) != Some(node.directory);
+        let may_report = known.partition.leader.is_some() || node.disk.end() > 0;
+
+        let is_active = self.controller.heartbeat(node.id, known.offset);
+        if is_active && has_new_disk && may_report {
+            self.controller.assign_directory(node.id, node.directory);
         }
     }
 
@@ -318,17 +324,21 @@ impl Simulation {
         let node = &self.nodes[index];
         let id = node.id;
         let known = self.controller.log.len() - 1;
-        let incarnation = self
-            .controller
-            .register(id, node.disk_id, node.clean_shutdown);
+        self.controller
+            .register(id, node.directory, node.clean_shutdown);
         if self.invariants.unknown_wipe == Some(id) {
             self.invariants.unknown_wipe = None;
         }
 
+        self.open(index, known);
+    }
+
+    /// Opens the replica of a process that has just registered.
+    pub(super) fn open(&mut self, index: usize, applied: usize) {
         let node = &mut self.nodes[index];
-        node.replica = opened(id, node.disk.end(), self.durable_acks);
-        node.incarnation = Some(incarnation);
-        node.applied = known;
+        node.replica = opened(node.id, node.disk.end(), self.durable_acks);
+        node.incarnation = Some(self.controller.epoch(node.id));
+        node.applied = applied;
         node.clean_shutdown = false;
     }
 
@@ -344,7 +354,7 @@ impl Simulation {
         self.crash(index);
         let node = &mut self.nodes[index];
         node.disk = Disk::default();
-        node.disk_id += 1;
+        node.directory = DirectoryId::from_entropy(2, node.id.get() as u64);
         node.clean_shutdown = false;
         self.invariants.wiped = Some(node.id);
         self.invariants.unknown_wipe = Some(node.id);
@@ -354,7 +364,17 @@ impl Simulation {
     /// registers again and fetches, all before the leader repeats the request (KIP-903).
     pub(super) fn wipe_joining_follower(&mut self, index: usize, leader: usize) {
         self.invariants.wiped_while_joining += 1;
+        let Node { id, directory, .. } = self.nodes[index];
         self.replace_disk(index);
+
+        // The report of a new directory raises the partition epoch, which alone would stop the
+        // request. So a replica that cannot be elected loses only its records: then nothing but its
+        // broker epoch keeps it out of the ISR.
+        let partition = self.controller.now();
+        if partition.leader.is_some() && !partition.elr.contains(&id) {
+            self.nodes[index].directory = directory;
+        }
+
         self.restart(index);
         self.catch_up(index);
         self.heartbeat(index);

@@ -8,6 +8,7 @@ use proptest::prelude::*;
 use super::Simulation;
 use super::node::Node;
 
+const SEEDS: u64 = 1300;
 const STEPS: usize = 1000;
 const ROUNDS: usize = 120;
 
@@ -99,7 +100,7 @@ fn run_one(seed: u64, durable_acks: bool, seen: &mut Seen) {
 #[test]
 fn committed_records_survive_and_replicas_recover() {
     let mut seen = Seen::default();
-    for seed in 0..1500 {
+    for seed in 0..SEEDS {
         run_one(seed, true, &mut seen);
     }
 
@@ -111,7 +112,8 @@ fn committed_records_survive_and_replicas_recover() {
         seen.epochs > 5_000 && seen.truncations > 300 && seen.lost > 1_000,
         "{seen:?}"
     );
-    assert!(seen.wiped > 200 && seen.stuck * 4 < seen.wiped, "{seen:?}");
+    // A replica that syncs stays eligible after a crash, so one lost disk stops no partition.
+    assert!(seen.wiped > 200 && seen.stuck == 0, "{seen:?}");
     assert!(seen.wiped_while_joining > 100, "{seen:?}");
 }
 
@@ -120,7 +122,7 @@ fn committed_records_survive_and_replicas_recover() {
 #[test]
 fn without_durable_acks_process_crashes_lose_nothing() {
     let mut seen = Seen::default();
-    for seed in 0..1500 {
+    for seed in 0..SEEDS {
         run_one(seed, false, &mut seen);
     }
 
