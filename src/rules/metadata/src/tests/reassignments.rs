@@ -231,6 +231,34 @@ fn a_changed_reassignment_can_be_cancelled_completely() {
 }
 
 #[test]
+fn a_changed_reassignment_keeps_the_only_replica_with_all_records() {
+    for has_crashed in [false, true] {
+        let mut world = four();
+        world.create(vec![assigned("u", &[(0, &[1])])]);
+        world.reassign("u", 0, Some(&[2, 3]), true);
+        assert_eq!(world.in_sync("u", &[1, 2]), 0);
+
+        // 2 takes records alone, and then goes down as well.
+        for broker in [1, 2] {
+            world.beat(BrokerHeartbeatRequest {
+                want_fence: true,
+                ..world.heartbeat(broker)
+            });
+        }
+        if has_crashed {
+            world.pass(2 * SESSION);
+            let restarted = world.registration(2, -1);
+            assert_eq!(world.register(restarted).error_code, 0);
+        }
+
+        assert_eq!(world.reassign("u", 0, Some(&[1, 4]), true), (0, None));
+        assert_eq!(world.partition("u", 0).replicas, nodes(&[1, 4, 2]));
+        world.beat(world.heartbeat(2));
+        assert_eq!(world.partition("u", 0).leader, Some(NodeId(2)));
+    }
+}
+
+#[test]
 fn a_replica_that_is_being_added_is_elected_only_by_an_operator() {
     let mut world = World::new();
     for broker in 1..=3 {

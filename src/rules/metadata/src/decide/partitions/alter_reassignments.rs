@@ -132,12 +132,17 @@ fn alter(
     );
 
     // Replicas that were being added and are not in the new target are removed at once, if enough
-    // others have their records.
+    // others have their records. While the ISR is empty, an eligible replica or the last leader may
+    // have the only copy.
+    let may_have_only_copy = |replica: &NodeId| {
+        partition.isr.is_empty()
+            && (partition.elr.contains(replica) || partition.last_known_elr.contains(replica))
+    };
     let dropped: Vec<NodeId> = partition
         .adding
         .iter()
         .copied()
-        .filter(|replica| !target.contains(replica))
+        .filter(|replica| !target.contains(replica) && !may_have_only_copy(replica))
         .collect();
     let (dropped, isr) = match isr_without(image, topic, partition, &dropped) {
         Ok(isr) => (dropped, isr),
