@@ -115,8 +115,10 @@ impl Member {
     pub(super) fn revocation_deadline(&self, now: Instant, running: Instant) -> Instant {
         if self.current.revoking.is_empty() {
             NEVER
+        } else if running == NEVER {
+            self.rebalance_deadline(now)
         } else {
-            running.min(self.rebalance_deadline(now))
+            running
         }
     }
 
