@@ -42,6 +42,7 @@ mod replace_configs;
 mod security;
 mod sickness;
 mod simultaneous_crash;
+mod timed_histories;
 mod topics;
 
 const SESSION: Duration = Duration::from_secs(9);

@@ -4,3 +4,4 @@
 pub mod batches;
 pub mod messages;
 pub mod payloads;
+pub mod timed;

@@ -15,7 +15,7 @@ use milena_wire::messages::offset_fetch_request::OffsetFetchRequestGroup;
 use super::{SETTINGS, World, caller, offsets};
 use crate::{Reply, Request};
 
-const ORDERS: TopicId = Uuid([1; 16]);
+pub(super) const ORDERS: TopicId = Uuid([1; 16]);
 const SECOND: Duration = Duration::from_secs(1);
 
 /// A world with the topic `orders` of four partitions, in which groups are assigned without delay.
@@ -29,7 +29,7 @@ pub(super) fn world() -> World {
 }
 
 /// A heartbeat that reports nothing.
-fn brief(member: &str, member_epoch: i32) -> Beat {
+pub(super) fn brief(member: &str, member_epoch: i32) -> Beat {
     Beat {
         group_id: Str::from("g"),
         member_id: Str::copy_from(member),

@@ -8,6 +8,7 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 use bytes::Bytes;
+use milena_samples::timed::Words;
 use milena_types::{ErrorCode, TopicId};
 use milena_wire::Str;
 use milena_wire::group_record::GroupRecord;
@@ -26,6 +27,8 @@ use milena_wire::messages::sync_group_request::{SyncGroupRequest, SyncGroupReque
 
 use super::{SETTINGS, World, caller};
 use crate::{Record, Reply, Request, Settings, Token};
+
+mod timed_histories;
 
 /// Runs the steps of `expected`, and compares what happens.
 #[track_caller]
@@ -68,26 +71,6 @@ struct Teller {
     names: BTreeMap<Str, String>,
     told_records: usize,
     text: String,
-}
-
-/// The words after the verb: values like `key=value`, and others.
-struct Words<'a>(Vec<&'a str>);
-
-impl<'a> Words<'a> {
-    fn value(&self, key: &str) -> Option<&'a str> {
-        self.0
-            .iter()
-            .find_map(|word| word.strip_prefix(key)?.strip_prefix('='))
-    }
-
-    fn number<T: std::str::FromStr>(&self, key: &str, default: T) -> T {
-        self.value(key)
-            .map_or(default, |text| text.parse().ok().expect("a number"))
-    }
-
-    fn pairs(&self) -> impl Iterator<Item = (&'a str, &'a str)> {
-        self.0.iter().filter_map(|word| word.split_once('='))
-    }
 }
 
 impl Teller {

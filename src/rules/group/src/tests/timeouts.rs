@@ -6,54 +6,12 @@ use super::story::{story, story_with};
 use crate::Settings;
 
 #[test]
-fn a_member_without_heartbeats_is_removed() {
-    story(&format!(
-        "{TWO_MEMBERS}
-        > 6 s pass
-        > a beats
-        a: ok
-        > 5 s pass
-        > a beats
-        a: REBALANCE_IN_PROGRESS
-        > b beats
-        b: UNKNOWN_MEMBER_ID
-        > a joins
-        a: generation 2, range, leader a of a"
-    ));
-}
-
-#[test]
 fn a_group_whose_members_all_fail_is_empty() {
     story(&format!(
         "{TWO_MEMBERS}
         > 10 s pass
         log: g generation 2 is empty"
     ));
-}
-
-#[test]
-fn members_that_do_not_join_a_rebalance_in_time_are_removed() {
-    story(
-        "
-        > a joins version=3 rebalance=15
-        > b joins version=3 rebalance=15
-        > 6 s pass
-        a: generation 1, range, leader a of a b
-        b: generation 1, range, leader a
-        > b syncs
-        > a syncs a=P0 b=P1
-        a: assigned \"P0\"
-        b: assigned \"P1\"
-        log: g generation 1 a=P0 b=P1
-        > a joins rebalance=15
-        > 9 s pass
-        > b beats
-        b: REBALANCE_IN_PROGRESS
-        > 6 s pass
-        a: generation 2, range, leader a of a
-        > b beats
-        b: UNKNOWN_MEMBER_ID",
-    );
 }
 
 /// KAFKA-12890: the group must not wait for ever for a leader that fails between join and sync but
@@ -77,31 +35,6 @@ fn members_that_do_not_sync_in_time_are_removed() {
         a: UNKNOWN_MEMBER_ID
         > b joins
         b: generation 2, range, leader b of b",
-    );
-}
-
-#[test]
-fn members_that_do_not_ask_for_their_assignment_are_removed() {
-    story(
-        "
-        > a joins version=3 rebalance=8
-        > b joins version=3 rebalance=8
-        > 6 s pass
-        a: generation 1, range, leader a of a b
-        b: generation 1, range, leader a
-        > a syncs a=P0 b=P1
-        a: assigned \"P0\"
-        log: g generation 1 a=P0 b=P1
-        > 5 s pass
-        > a beats
-        a: ok
-        > b beats
-        b: ok
-        > 3 s pass
-        > b beats
-        b: UNKNOWN_MEMBER_ID
-        > a beats
-        a: REBALANCE_IN_PROGRESS",
     );
 }
 
@@ -140,21 +73,6 @@ fn a_new_member_that_waits_too_long_is_removed() {
         > a joins rebalance=1000 session=1000
         a: generation 2, range, leader a of a",
     );
-}
-
-#[test]
-fn a_member_that_waits_for_others_needs_no_heartbeats() {
-    story(&format!(
-        "{TWO_MEMBERS}
-        > a joins
-        > 9 s pass
-        > b beats
-        b: REBALANCE_IN_PROGRESS
-        > 9 s pass
-        > b joins
-        a: generation 2, range, leader a of a b
-        b: generation 2, range, leader a"
-    ));
 }
 
 /// Clients choose their timeouts, and may choose none.

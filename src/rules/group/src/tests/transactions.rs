@@ -10,7 +10,7 @@ use milena_wire::messages::offset_fetch_request::OffsetFetchRequestGroup;
 use super::{SETTINGS, World};
 use crate::{Record, Reply, Request, Transaction};
 
-fn transaction(producer: i64) -> Transaction {
+pub(super) fn transaction(producer: i64) -> Transaction {
     Transaction {
         producer_id: ProducerId(producer),
         producer_epoch: ProducerEpoch(0),

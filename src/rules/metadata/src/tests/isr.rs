@@ -122,7 +122,7 @@ impl World {
         }
     }
 
-    fn elect_code(&mut self, election_type: i8, name: &str, index: i32) -> i16 {
+    pub(super) fn elect_code(&mut self, election_type: i8, name: &str, index: i32) -> i16 {
         self.elect(election_type, Some((name, index)))
             .replica_election_results[0]
             .partition_result[0]
@@ -398,58 +398,6 @@ fn fenced_stopping_and_restarted_replicas_cannot_join_the_isr() {
 }
 
 #[test]
-fn replicas_that_leave_a_small_isr_become_eligible() {
-    let mut world = World::new();
-    for broker in 1..=3 {
-        world.start(broker);
-    }
-
-    let requested = with_config(
-        assigned("t", &[(0, &[1, 2, 3])]),
-        &[("min.insync.replicas", Some("2"))],
-    );
-    world.create(vec![requested]);
-    assert_eq!(world.set_isr("t", &[1, 2]), 0);
-    assert_eq!(ids(&world.partition("t", 0).elr), [0; 0]);
-    assert_eq!(world.set_isr("t", &[1]), 0);
-    assert_eq!(
-        ids(&world.partition("t", 0).elr),
-        [2],
-        "3 left while the others could commit without it"
-    );
-    assert_eq!(world.set_isr("t", &[1, 3]), 0);
-    assert_eq!(
-        ids(&world.partition("t", 0).elr),
-        [0; 0],
-        "the ISR is large enough again"
-    );
-}
-
-#[test]
-fn a_recovered_leader_reports_it_with_its_isr() {
-    let mut world = World::new();
-    world.start(1);
-    world.create(vec![topic("t", 1, 1)]);
-    world.pass(SESSION + Duration::from_millis(1));
-
-    let request = world.registration(1, -1);
-    world.register(request);
-    let beat = world.heartbeat(1);
-    world.beat(beat);
-    assert!(is_recovering(world.partition("t", 0)));
-
-    let recovering = PartitionData {
-        leader_recovery_state: 1,
-        ..world.isr_request("t", 0, &[1])
-    };
-    world.take_fresh();
-    assert_eq!(world.alter_one(1, "t", recovering).error_code, 0);
-    assert_eq!(world.take_fresh(), []);
-    assert_eq!(world.set_isr("t", &[1]), 0);
-    assert!(!is_recovering(world.partition("t", 0)));
-}
-
-#[test]
 fn the_preferred_leader_is_elected_if_it_is_in_sync() {
     let mut world = three();
     assert_eq!(
@@ -518,40 +466,6 @@ fn the_preferred_leader_is_elected_if_it_is_in_sync() {
         world.elect(0, None).replica_election_results[0].partition_result,
         []
     );
-}
-
-#[test]
-fn an_operator_can_elect_a_leader_uncleanly_if_there_is_none() {
-    let mut world = three();
-    assert_eq!(world.set_isr("t", &[1]), 0);
-    assert_eq!(
-        world.elect_code(1, "t", 0),
-        code(ErrorCode::ElectionNotNeeded),
-        "there is a leader"
-    );
-    world.pass(SESSION + Duration::from_millis(1));
-    assert_eq!(world.partition("t", 0).leader, None);
-    assert_eq!(
-        world.elect_code(1, "t", 0),
-        code(ErrorCode::EligibleLeadersNotAvailable),
-        "all are fenced"
-    );
-
-    let beat = world.heartbeat(3);
-    world.beat(beat);
-    assert_eq!(
-        world.partition("t", 0).leader,
-        None,
-        "3 lacks records that 1 committed alone"
-    );
-    assert_eq!(world.elect_code(1, "t", 0), 0);
-
-    let partition = world.partition("t", 0);
-    assert_eq!(
-        (partition.leader, ids(&partition.isr)),
-        (Some(NodeId(3)), vec![3])
-    );
-    assert!(is_recovering(partition));
 }
 
 /// The only in-sync replica is offline, and the two others are active.
