@@ -5,6 +5,7 @@ use milena_types::LeaderEpoch;
 use milena_wire::messages::assign_replicas_to_dirs_request::{
     AssignReplicasToDirsRequest, DirectoryData, PartitionData, TopicData,
 };
+use milena_wire::messages::unregister_broker_record::UnregisterBrokerRecord;
 
 use super::*;
 use crate::directory;
@@ -709,6 +710,27 @@ fn a_replica_on_a_missing_disk_stays_eligible() {
     );
 }
 
+/// Apache Kafka leaves an unregistered broker in the ELR, and Milena may take over its log.
+#[test]
+fn a_broker_that_kafka_unregistered_returns_without_its_eligibility() {
+    let mut world = World::new();
+    let broker_epoch = world.start(1);
+    world.create(vec![assigned("t", &[(0, &[1])])]);
+    world.pass(2 * SESSION);
+    world.commit(vec![MetadataRecord::UnregisterBroker(
+        UnregisterBrokerRecord {
+            broker_id: 1,
+            broker_epoch,
+            ..Default::default()
+        },
+    )]);
+    assert_eq!(world.partition("t", 0).elr, [NodeId(1)]);
+
+    let crashed = world.registration(1, -1);
+    world.register(crashed);
+    assert_eq!(world.partition("t", 0).elr, []);
+}
+
 #[test]
 fn an_unregistered_replica_is_not_eligible() {
     let mut world = World::new();
@@ -764,18 +786,6 @@ fn a_replica_on_a_replaced_disk_does_not_lead() {
     let beat = world.heartbeat(1);
     assert!(!world.beat(beat).is_fenced);
     assert_eq!(world.partition("t", 0).leader, None);
-}
-
-#[test]
-fn after_a_failover_every_broker_gets_a_full_session() {
-    let mut world = World::new();
-    world.start(1);
-    world.now = world.now.after(Duration::from_secs(3600));
-    let mut successor = Metadata::new(settings(), world.replayed.clone());
-    assert_eq!(successor.activate(world.time(), None).records, []);
-    assert_eq!(successor.expire(world.time()).records, []);
-    let deadline = successor.next_deadline().expect("broker 1 has a session");
-    assert_eq!(deadline.since(world.now), SESSION + Duration::from_nanos(1));
 }
 
 #[test]

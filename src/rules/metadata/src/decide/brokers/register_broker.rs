@@ -130,9 +130,12 @@ fn end_previous_incarnation(
     request: &BrokerRegistrationRequest,
 ) -> Vec<MetadataRecord> {
     let broker = NodeId(request.broker_id);
-    let existing = match existing {
-        Some(existing) if image.feature(ELIGIBLE_LEADER_REPLICAS) > 0 => existing,
-        _ => return partition_changes(image, settings, Event::Inactive(&[broker])),
+    if image.feature(ELIGIBLE_LEADER_REPLICAS) == 0 {
+        return partition_changes(image, settings, Event::Inactive(&[broker]));
+    }
+    let Some(existing) = existing else {
+        // A controller of Apache Kafka may have unregistered the broker, and left it in the ELR.
+        return partition_changes(image, settings, Event::Unregistered(broker));
     };
 
     let records = if existing.epoch.get() == request.previous_broker_epoch {

@@ -24,7 +24,7 @@ pub(crate) enum Event<'a> {
     /// Another incarnation of a broker registered. The broker leaves its ISRs. It stays in the ELR
     /// only if it still has all records that it acknowledged (KIP-966).
     Restarted(NodeId, Retained<'a>),
-    /// A broker is unregistered. It will not return, so it leaves ISR and ELR, as in Kafka.
+    /// A broker is unregistered. It will not return, so it leaves ISR and ELR.
     Unregistered(NodeId),
     /// A log directory of a broker failed: its replicas there leave their ISRs (KIP-858).
     DirectoryFailed(NodeId, DirectoryId),
