@@ -8,7 +8,7 @@ use milena_wire::messages::consumer_group_describe_response::DescribedGroup;
 use milena_wire::messages::consumer_group_heartbeat_request::ConsumerGroupHeartbeatRequest;
 use milena_wire::messages::consumer_group_heartbeat_response::ConsumerGroupHeartbeatResponse;
 
-use crate::consumer::{ID_BYTES_MAX, check_form};
+use crate::consumer::{ID_BYTES_MAX, check_assignor, check_form};
 use crate::group::typed::Typed;
 use crate::{Caller, Groups, GroupsOutcome};
 
@@ -50,6 +50,7 @@ impl Groups {
         check_form(request).map_err(|message| (ErrorCode::InvalidRequest, message))?;
 
         let group_id = &request.group_id;
+        check_assignor(request, &self.cluster.group_config(group_id).consumer)?;
         if request.member_epoch == 0 {
             self.create_for_member(group_id)?;
         }

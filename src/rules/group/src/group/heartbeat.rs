@@ -8,7 +8,7 @@ use milena_wire::messages::heartbeat_request::HeartbeatRequest;
 use super::Group;
 use super::typed::Typed;
 use crate::Caller;
-use crate::consumer::{Consumer, Refusal, check_assignor, check_pattern};
+use crate::consumer::{Consumer, Refusal, check_pattern};
 use crate::decision::Decision;
 use crate::membership::{GroupType, Membership};
 
@@ -28,7 +28,6 @@ impl Group {
         request: &ConsumerGroupHeartbeatRequest,
     ) -> Result<ConsumerGroupHeartbeatResponse, Refusal> {
         let config = &decision.config().consumer;
-        check_assignor(request, config)?;
         check_pattern(request, self.consumer().as_deref())?;
 
         // A member that joins converts a classic group: at once if it is empty, otherwise by an

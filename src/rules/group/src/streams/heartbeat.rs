@@ -61,16 +61,18 @@ impl Streams {
         let has_changed = self.update_member(decision, caller, request);
         self.update_epoch(decision, has_changed);
         self.update_target(decision);
-        let has_moved = self.reconcile(decision, request, owned.as_ref());
+        let known_epoch = self.hard.members[member_id].current.epoch;
+        let has_new_tasks = self.reconcile(decision, request, owned.as_ref());
         self.next_check = self.next_check.min(self.sessions[member_id].deadline());
         self.take_shutdown(decision, request);
 
         // Members report their tasks after every error, which may be a lost reply with an
         // assignment. So a member that reports another epoch or other tasks is told its own again.
         let current = &self.hard.members[member_id].current;
-        let is_behind = request.member_epoch != current.epoch
+        let is_behind = request.member_epoch == JOIN
+            || request.member_epoch != known_epoch
             || owned.is_some_and(|owned| owned != current.tasks());
-        let response = self.response(decision, caller, request, has_moved || is_behind);
+        let response = self.response(decision, caller, request, has_new_tasks || is_behind);
         let missing_topics = self
             .layout
             .as_ref()
@@ -396,7 +398,7 @@ impl Streams {
         );
     }
 
-    /// Lets the member take its next step. Returns whether there was one.
+    /// Lets the member take its next step. Returns whether its assigned tasks have changed.
     fn reconcile(
         &mut self,
         decision: &mut Decision<'_>,
@@ -417,9 +419,10 @@ impl Streams {
             return false;
         }
 
+        let has_new_tasks = next.tasks() != member.current.tasks();
         next.previous_epoch = request.member_epoch;
         self.write_current(decision, member_id, &next);
-        true
+        has_new_tasks
     }
 
     /// Whether a member may take `task` in `role`. A task is active on only one member, and the

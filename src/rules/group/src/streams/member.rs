@@ -63,8 +63,9 @@ impl Current {
         self.assigned.iter().chain(&self.revoking)
     }
 
+    /// A task that is becoming a standby counts as active until the member reports the change.
     pub(super) fn get(&self, task: &Task) -> Option<&Held> {
-        self.assigned.get(task).or_else(|| self.revoking.get(task))
+        self.revoking.get(task).or_else(|| self.assigned.get(task))
     }
 
     /// The assigned tasks.
@@ -84,24 +85,36 @@ impl Current {
         owned: Option<&Tasks>,
         is_free: impl Fn(&Task, Role) -> bool,
     ) -> Current {
-        let may_own = |tasks: &BTreeMap<Task, Held>| match owned {
-            Some(owned) => tasks.keys().any(|task| owned.contains_key(task)),
-            None => !tasks.is_empty(),
-        };
-        if may_own(&self.revoking) {
+        if self.may_own_revoked(owned) {
             return self.clone();
         }
 
-        let stays = |(task, held): &(Task, Held)| target.get(task) == Some(&held.role);
-        let (assigned, revoking) = self.assigned.clone().into_iter().partition(stays);
         let mut next = Current {
-            assigned,
-            revoking,
-            is_waiting: false,
-            ..*self
+            epoch: self.epoch,
+            previous_epoch: self.previous_epoch,
+            ..Current::default()
         };
 
-        if may_own(&next.revoking) {
+        // A task that only changes its role stays assigned. A client would otherwise close the
+        // task, and lose the state that it has in memory.
+        for (task, &held) in &self.assigned {
+            match target.get(task) {
+                None => {
+                    next.revoking.insert(task.clone(), held);
+                }
+                Some(Role::Active) => {
+                    next.assigned.insert(task.clone(), held);
+                }
+                Some(&role) => {
+                    next.assigned.insert(task.clone(), Held { role, ..held });
+                    if held.role == Role::Active {
+                        next.revoking.insert(task.clone(), held);
+                    }
+                }
+            }
+        }
+
+        if next.may_own_revoked(owned) {
             // The epoch rises with each release, so that late commits for the released tasks are
             // refused.
             let has_released = !self.revoking.is_empty();
@@ -114,7 +127,7 @@ impl Current {
         next.epoch = target_epoch;
 
         for (task, &role) in target {
-            if next.assigned.contains_key(task) {
+            if next.is_assigned(task, role) {
                 continue;
             }
 
@@ -130,6 +143,22 @@ impl Current {
         }
 
         next
+    }
+
+    fn is_assigned(&self, task: &Task, role: Role) -> bool {
+        self.assigned
+            .get(task)
+            .is_some_and(|held| held.role == role)
+    }
+
+    /// Whether a member that reports `owned` may still have something that it must give up.
+    fn may_own_revoked(&self, owned: Option<&Tasks>) -> bool {
+        let Some(owned) = owned else {
+            return !self.revoking.is_empty();
+        };
+        owned
+            .iter()
+            .any(|(task, role)| self.revoking.contains_key(task) && !self.is_assigned(task, *role))
     }
 }
 

@@ -280,6 +280,27 @@ fn a_task_moves_only_after_its_release_also_across_a_failover() {
 }
 
 #[test]
+fn a_task_changes_its_role_without_leaving_the_member_that_has_its_state() {
+    let mut world = world_with("words keyed counts");
+    world.change_cluster(|cluster| cluster.config.streams.num_standby_replicas = 1);
+    let mut a = Thread::new("a");
+    let mut b = Thread::new("b");
+    a.beat(&mut world);
+    assert_eq!(b.beat(&mut world), "(1_0)");
+    assert_eq!(a.beat(&mut world), "0_0 1_0 (1_1)");
+
+    // The task counts as active until `a` reports it as a standby.
+    world.fail_over();
+    assert_eq!(b.beat(&mut world), "(1_0)");
+    a.beat(&mut world);
+    assert_eq!(b.beat(&mut world), "0_1 1_1 (1_0)");
+
+    b.epoch = -1;
+    b.beat(&mut world);
+    assert_eq!(a.beat(&mut world), "0_0 0_1 1_0 1_1");
+}
+
+#[test]
 fn an_assignment_whose_reply_is_lost_is_sent_again() {
     let (mut world, a, mut b) = two_members();
     send(

@@ -76,8 +76,13 @@ impl History {
             Step::SlowBeat(at) => {
                 let before = self.threads[at].clone();
                 self.beat(at);
-                self.threads[at].active.extend(before.active);
-                self.threads[at].standby.extend(before.standby);
+
+                let Thread {
+                    active, standby, ..
+                } = &mut self.threads[at];
+                active.extend(before.active);
+                standby.extend(before.standby);
+                standby.retain(|task| !active.contains(task));
             }
             Step::LostBeat(at) => drop(send(&mut self.world, self.threads[at].request())),
             Step::Leave(at) => {
