@@ -49,6 +49,14 @@ def milena() -> str:
     return os.environ["MILENA"]
 
 
+def simulator() -> str:
+    """$MILENA_SIM, or else an optimised build."""
+    if not os.environ.get("MILENA_SIM"):
+        subprocess.run(["cargo", "build", "--quiet", "--profile=sim", "-p", "milena-sim", "--bin", "sim"], cwd=ROOT, check=True)
+        os.environ["MILENA_SIM"] = str(ROOT / os.environ.get("CARGO_TARGET_DIR", "target") / "sim/sim")
+    return os.environ["MILENA_SIM"]
+
+
 def chromium() -> str:
     return os.environ.get("CHROMIUM") or _in_path("chromium", "apt-get install chromium, or set CHROMIUM")
 

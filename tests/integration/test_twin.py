@@ -1,20 +1,22 @@
 """Milena answers as Apache Kafka did in the recording of tests/twin."""
 
 import copy
+from contextlib import closing
 
 from harness.lab import Lab
 from harness.programs import ROOT
-from twin import recording
+from twin import moving, recording
 from twin.compare import Comparison, Difference
 from twin.history import History, draw, parse
 from twin.known import LISTED
+from twin.link import request
 from twin.pair import GRACES, are_steady, confirmed, shrink
-from twin.servers import Server
+from twin.servers import Node
 from twin.themes import THEMES
 
 
 def test_milena_gives_the_recorded_answers(lab: Lab) -> None:
-    results = list(recording.replay(Server(lab), recording.load()))
+    results = list(recording.replay(Node(lab), recording.load()))
 
     differences = [str(result) for result in results if result.unlisted]
     assert not differences, "\n".join(differences)
@@ -22,12 +24,27 @@ def test_milena_gives_the_recorded_answers(lab: Lab) -> None:
     assert {result.history.theme for result in results} == set(THEMES)
 
 
+def test_three_nodes_give_the_recorded_answers_while_their_leaders_move(lab: Lab) -> None:
+    suitable = moving.suitable(recording.load())
+    # One written history of each theme.
+    lines = {history.theme: str(history) for history in recording.written() if str(history) in suitable}
+    chosen = {lines[theme]: suitable[lines[theme]] for theme in ("log", "producers", "offsets", "consumer", "streams")}
+
+    cluster = moving.MovingCluster(lab)
+    results = list(recording.replay(cluster, chosen))
+    assert [str(result) for result in results if result.unlisted] == []
+
+    with closing(cluster.connect()) as link:
+        [offsets] = link.exchange(request("Metadata", Topics=[{"Name": "__consumer_offsets"}]))["Topics"]
+    assert offsets["Partitions"][0]["LeaderEpoch"] >= cluster.moves >= sum(map(len, chosen.values()))
+
+
 def test_another_answer_fails_the_replay(lab: Lab) -> None:
     line = "offsets: begin; commit; delete; delete_group; delete_group"
     facts = copy.deepcopy(recording.load()[line])
     facts[3]["DeleteGroups.Results[g].ErrorCode"] = 69
 
-    [result] = recording.replay(Server(lab), {line: facts})
+    [result] = recording.replay(Node(lab), {line: facts})
     assert str(result.unlisted) == "delete_group DeleteGroups.Results[g].ErrorCode: kafka 69, milena 0"
 
 

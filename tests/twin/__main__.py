@@ -7,12 +7,12 @@ from collections import Counter
 
 from harness.lab import Lab
 
-from . import recording
+from . import moving, recording
 from .compare import Comparison
 from .history import History, draw, for_each, parse
 from .known import FREE, LISTED
 from .pair import Pair, are_steady
-from .servers import Kafka, Server
+from .servers import Kafka, Node
 from .themes import THEMES
 
 RECORDED_SEEDS = range(6)
@@ -33,7 +33,7 @@ def main() -> int:
         if options.control:
             pair = Pair(Kafka(first), Kafka(second), FREE)
         else:
-            pair = Pair(Kafka(first), Server(second), FREE + LISTED)
+            pair = Pair(Kafka(first), Node(second), FREE + LISTED)
 
         results = []
         for result in for_each(histories, pair.judge):
@@ -59,6 +59,8 @@ def main() -> int:
 def _replay(options: argparse.Namespace) -> int:
     themes = options.theme or THEMES
     chosen = {line: facts for line, facts in recording.load().items() if parse(line).theme in themes}
+    if options.moving:
+        chosen = moving.suitable(chosen)
     if not chosen:
         print("no such history is recorded", file=sys.stderr)
         return 2
@@ -68,12 +70,19 @@ def _replay(options: argparse.Namespace) -> int:
 
     results = []
     with Lab() as lab:
-        for result in recording.replay(Server(lab), chosen):
+        server = moving.MovingCluster(lab) if options.moving else Node(lab)
+        for result in recording.replay(server, chosen):
             if result.unlisted:
                 print(result, flush=True)
                 return 1
+            if result.fleeting:
+                print(f"not again: {result.fleeting}", flush=True)
             results.append(result)
+
     _summarize(results)
+    if isinstance(server, moving.MovingCluster):
+        print(f"all leaders and coordinators moved {server.moves} times")
+        return 0 if are_steady(results) else 1
     return 0
 
 
@@ -97,6 +106,7 @@ def _parser() -> argparse.ArgumentParser:
 
     replaying = commands.add_parser("replay", help="hold Milena to the recording, up to the first difference")
     replaying.add_argument("--theme", action="append", choices=THEMES, help="default: all")
+    replaying.add_argument("--moving", action="store_true", help="on three nodes of $MILENA_SIM, whose leaders move")
     replaying.add_argument("--list", action="store_true", help="only print the recorded themes")
     return parser
 

@@ -38,6 +38,8 @@ class Actor:
     owned: list[Message] = field(default_factory=list)
     led: list[str] = field(default_factory=list)
     held: list[int] = field(default_factory=list)
+    # Of a member of a streams group: the last value of each field in its replies.
+    told: Message = field(default_factory=dict)
 
     def learn(self, id: object, epoch: int) -> None:
         if (id, epoch) != (self.id, self.epoch):
@@ -72,6 +74,7 @@ class Client:
         self.parked: dict[str, tuple[Link, Callable[[Message], None]]] = {}
         self.actors: dict[str, Actor] = defaultdict(Actor)
         self.topic_ids: dict[str, list[UUID]] = defaultdict(list)
+        self.topology = "a"
         self.clean_ups: list[Request] = []
         self.barriers = 0
 

@@ -90,9 +90,10 @@ def differences(step: str, kafka: Facts, milena: Facts) -> Iterator[Difference]:
 
 
 def _assigned(facts: Facts) -> tuple[object, list[tuple[str, int]]]:
-    """The members of the consumer group and the partitions in their targets, but not who has which."""
+    """The members of the group and the partitions or tasks in their targets, but not who has which."""
     partitions = []
     for path, indexes in facts.items():
-        if topic := re.search(r"TargetAssignment.*\[(.*)\]\.Partitions$", path):
-            partitions += [(topic[1], index) for index in indexes]
-    return facts.get("state.Consumer.Groups[g].Members"), sorted(partitions)
+        if kind := re.search(r"TargetAssignment(.*)\.Partitions$", path):
+            partitions += [(kind[1], index) for index in indexes]
+    members = [facts.get(f"state.{view}.Groups[g].Members") for view in ("Consumer", "Streams")]
+    return members, sorted(partitions)

@@ -20,9 +20,13 @@ NOT_COMPARED = {
     "ClusterId",
     "CoordinatorEpoch",
     "Documentation",
+    "EndpointInformationEpoch",
     "ErrorMessage",
     "HeartbeatIntervalMs",
+    # It comes when the server's own epoch says so. What a member knows of endpoints afterwards is compared.
+    "PartitionsByUserEndpoint",
     "Port",
+    "StatusDetail",
     "ThrottleTimeMs",
 }
 
@@ -41,6 +45,8 @@ KEYS = [
     "TransactionalId",
     "ProducerId",
     "ResourceName",
+    "SubtopologyId",
+    "StatusCode",
 ]
 # No single field names the items of these lists, so each item is one value.
 SETS = {"Resources", "MatchingAcls", "Entries"}

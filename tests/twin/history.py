@@ -104,6 +104,8 @@ def play(server: Server, history: History, grace: float) -> Generator[Facts, Non
             try:
                 ACTIONS[step.name].perform(client, step.chosen)
                 client.collect()
+                if server.move_on(client.group):
+                    client.hang_up()
                 client.look(views)
             except ConnectionError:
                 client.notebook.note("Failure", "the connection was closed")
@@ -115,10 +117,10 @@ def play(server: Server, history: History, grace: float) -> Generator[Facts, Non
             yield client.notebook.facts
 
 
-def for_each(histories: list[History], work: Callable[[History], T]) -> Iterator[T]:
+def for_each(histories: list[History], work: Callable[[History], T], is_shared: bool = True) -> Iterator[T]:
     """Works theme by theme. Histories mostly wait, so several run at a time where their theme allows it."""
     for name, theme in THEMES.items():
-        pool = ThreadPoolExecutor(1 if theme.needs_whole_server else HISTORIES_AT_ONCE)
+        pool = ThreadPoolExecutor(HISTORIES_AT_ONCE if is_shared and not theme.needs_whole_server else 1)
         try:
             yield from pool.map(work, [history for history in histories if history.theme == name])
         finally:

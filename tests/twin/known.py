@@ -56,10 +56,55 @@ def _is_rebalancing(scene: Scene) -> bool:
     return scene.kafka.get("state.Classic.Groups[g].GroupState") == "PreparingRebalance"
 
 
+def _sender(scene: Scene) -> str:
+    """The path at which the state has the member that sent the heartbeat."""
+    member = re.search(r"member=(\w+)[^;]*$", scene.history)
+    view = "Streams" if scene.difference.startswith("streams") else "Consumer"
+    return f"state.{view}.Groups[g].Members[{member[1] if member else 'm'}]"
+
+
 def _is_holder_of_instance(scene: Scene) -> bool:
-    """Whether Kafka knows the member that Milena has answered."""
-    members = scene.kafka.get("state.Consumer.Groups[g].Members", [])
-    return scene.milena["ConsumerGroupHeartbeat.MemberId"] in members
+    return scene.kafka.get(_sender(scene) + ".InstanceId") is not None
+
+
+def _is_short_of_target(scene: Scene) -> bool:
+    def below(field: str) -> list[object]:
+        return [value for path, value in scene.kafka.items() if path.startswith(f"{_sender(scene)}.{field}")]
+
+    return below("Assignment") != below("TargetAssignment")
+
+
+def _is_static_member_stripped(scene: Scene) -> bool:
+    """Whether Kafka leaves the sender no task, although its target has some."""
+    tasks = [scene.kafka.get(f"{_sender(scene)}.Assignment.{role}Tasks") for role in ("Active", "Standby")]
+    return tasks == [[], []] and _is_holder_of_instance(scene) and _is_short_of_target(scene)
+
+
+def _has_one_streams_epoch_less(scene: Scene) -> bool:
+    epoch = "state.Streams.Groups[g].GroupEpoch"
+    return bool(scene.milena[epoch] == scene.kafka[epoch] - 1)
+
+
+def _has_current_endpoints(scene: Scene) -> bool:
+    """Whether Milena's member knows the hosts that Kafka describes, each with its active partitions of "a"."""
+    group = "state.Streams.Groups[g]"
+    readers = [id for id in "01" if "a" in scene.kafka.get(f"{group}.Topology.Subtopologies[{id}].SourceTopics", [])]
+    described = {}
+    for member in scene.kafka[f"{group}.Members"]:
+        if host := scene.kafka.get(f"{group}.Members[{member}].UserEndpoint.Host"):
+            tasks = f"{group}.Members[{member}].Assignment.ActiveTasks[{readers[0]}].Partitions"
+            described[host] = scene.kafka.get(tasks, [])
+
+    told = {}
+    for entry in scene.milena[scene.path]:
+        active = {topic["Topic"]: topic["Partitions"] for topic in entry["ActivePartitions"]}
+        told[entry["UserEndpoint"]["Host"]] = active.get("a", [])
+    return told == described
+
+
+def _is_assignment_repeated(scene: Scene) -> bool:
+    tasks = "StreamsGroupHeartbeat.ActiveTasks"
+    return scene.kafka[tasks] is None and scene.milena[tasks] is not None
 
 
 def _offsets_in_batches(scene: Scene) -> set[int]:
@@ -81,6 +126,9 @@ def _has_all_needed_aborts(scene: Scene) -> bool:
     needed = [first for first in scene.kafka[scene.path] if int(first) <= last]
     return needed == (scene.milena[scene.path] or [])
 
+
+STREAMS_STATE = "state.Streams.Groups[g].GroupState"
+UNRUNNABLE_TOPOLOGY = r"topology=(\+c|'a \| <c'|'<b >c \| <c >b')[^;]*$"
 
 # Kafka differs from itself in these, since it follows random ids.
 FREE = [
@@ -220,6 +268,13 @@ LISTED = [
         parts=True,
     ),
     Known(
+        "a classic group that becomes a KIP-848 group always gets a new epoch, and",
+        r"^beat ConsumerGroupHeartbeat.MemberEpoch",
+        after=r"join[^;]*member=s.* beat[^;]*member=s[^;]*$",
+        only_if=lambda scene: scene.milena[scene.path] == scene.kafka[scene.path] + 1,
+        parts=True,
+    ),
+    Known(
         "a KIP-848 group takes the SyncGroup of a classic member for any of that",
         r"SyncGroup.*ErrorCode: kafka 23, milena (0|27)",
         after=r"sticky range",
@@ -245,6 +300,12 @@ LISTED = [
         "a batch of a transaction is accepted if it has the next sequence",
         r"Produce.*ErrorCode: kafka 45, milena 0 at offset [1-9]",
         after=r"(sequence=|epoch=|resend|order=|unannounced).*;(?![^;]*sequence=)[^;]*$",
+        parts=True,
+    ),
+    Known(
+        "a refused batch of a transaction does not affect",
+        r"Produce.*ErrorCode: kafka 45, milena 0 at offset",
+        after=r"(sequence=|epoch=|resend|unannounced).*;[^;]*outside=true$",
         parts=True,
     ),
     Known(
@@ -278,6 +339,13 @@ LISTED = [
         parts=True,
     ),
     Known(
+        "a KIP-848 heartbeat in the member's previous epoch is answered with the",
+        r"ConsumerGroupHeartbeat.ErrorCode: kafka 110, milena 0",
+        after=r"unheard=true|epoch=(earlier|less)[^;]*$",
+        only_if=_is_short_of_target,
+        parts=True,
+    ),
+    Known(
         "when a KIP-848 group becomes a classic one, each member keeps the",
         r"state.Classic.*MemberAssignment:",
         after=r"join.* beat| beat.*join",
@@ -296,7 +364,7 @@ LISTED = [
     Known(
         "a subscription's pattern may have repeated quantifiers, nested classes",
         r"Pattern.ErrorCode: kafka 0, milena 128",
-        after=r"oddity='(\{|a\{,)[^;]*$",
+        after=r"oddity='(\{|a\{,|\[' second='\[)[^;]*$",
     ),
     Known(
         "a subscription's pattern may have repeated quantifiers, nested classes",
@@ -347,5 +415,127 @@ LISTED = [
         r"ConsumerGroupHeartbeat.ErrorCode: kafka -1, milena 0",
         after=r"join[^;]*sticky.*join",
         parts=True,
+    ),
+    Known(
+        "a streams heartbeat that reports other tasks than those assigned",
+        r"StreamsGroupHeartbeat\.\w+Tasks: kafka None, milena \[",
+        after=r"unheard=true|(owns=\[|epoch=(earlier|less))[^;]*$",
+    ),
+    Known(
+        "a streams heartbeat that reports other tasks than those assigned",
+        r"state.Told.\w+Tasks",
+        after=r"unheard=true",
+        only_if=_is_assignment_repeated,
+        parts=True,
+    ),
+    Known(
+        "a static member of a streams group may repeat its join",
+        r"StreamsGroupHeartbeat.ErrorCode: kafka 111, milena 0",
+        only_if=_is_holder_of_instance,
+        parts=True,
+    ),
+    Known(
+        "a static member of a streams group may repeat its join",
+        r"StreamsGroupHeartbeat.ErrorCode: kafka 111, milena 42",
+        after=r"streams_beat[^;]*topology",
+        only_if=_is_holder_of_instance,
+    ),
+    Known(
+        "a streams group heeds ShutdownApplication",
+        r"StreamsGroupHeartbeat.Status: kafka .*'4'.*, milena [^4]*$",
+        after=r"streams_depart[^;]*shutdown=true",
+    ),
+    Known(
+        "a streams group keeps what its first heartbeat reports",
+        r"StreamsGroupHeartbeat.Status: kafka [^4]*, milena .*'4'",
+        after=r"(news=shutdown|streams_depart member=s2? shutdown=true).*;",
+    ),
+    Known(
+        "a streams group keeps what its first heartbeat reports",
+        r"state.Streams.*\.Task(End)?Offsets: kafka \[\]",
+        after=r"news=offsets",
+    ),
+    Known(
+        "a streams member is told the endpoints whenever",
+        r"state.Told.Endpoints",
+        only_if=_has_current_endpoints,
+    ),
+    Known(
+        "a streams member is told the endpoints whenever",
+        r"StreamsGroupHeartbeat.ErrorCode: kafka -1, milena 0",
+        after=r"news=endpoint",
+        only_if=lambda scene: scene.milena[STREAMS_STATE] == "NotReady",
+        parts=True,
+    ),
+    Known(
+        "a streams member's new rack, endpoint or topology epoch",
+        r"^streams_beat (StreamsGroupHeartbeat\.[^E]|state.Streams|Owners)",
+        after=r"news=(rack|endpoint)|topology_epoch",
+        only_if=_has_one_streams_epoch_less,
+        parts=True,
+    ),
+    Known(
+        "StreamsGroupDescribe shows the partitions that internal topics have",
+        r"Topology.*Topics\[\w\].Partitions: kafka 0,",
+        only_if=lambda scene: scene.kafka[STREAMS_STATE] != "NotReady",
+    ),
+    Known(
+        "StreamsGroupDescribe shows the partitions that internal topics have",
+        r"Topology.*Topics\[\w\].Partitions:",
+        after=r"owns=\[\d|(delete|grow) [^;]*topic=b",
+    ),
+    Known(
+        "a streams topology that no cluster could run",
+        r"StreamsGroupHeartbeat.ErrorCode: kafka (42|69|111), milena 130",
+        after=UNRUNNABLE_TOPOLOGY,
+    ),
+    Known(
+        "a streams topology that no cluster could run",
+        r"StreamsGroupHeartbeat.ErrorCode: kafka 0, milena 130",
+        after=UNRUNNABLE_TOPOLOGY,
+        parts=True,
+    ),
+    Known(
+        "a static member of a streams group keeps its tasks",
+        r"StreamsGroupHeartbeat\.(MemberEpoch|\w+Tasks)|^streams_beat state.Streams.*GroupState",
+        after=r"^(?=.*streams_beat[^;]*member=s\b)(?=.*streams_beat[^;]*member=s2)",
+        only_if=_is_static_member_stripped,
+        parts=True,
+    ),
+    Known(
+        "the previous epoch of a streams member",
+        r"StreamsGroupHeartbeat.ErrorCode: kafka 0, milena 110",
+        after=r"epoch=(earlier|less)[^;]*$|epoch=0[^;]*unheard=true",
+        parts=True,
+    ),
+    Known(
+        "the previous epoch of a streams member",
+        r"StreamsGroupHeartbeat.ErrorCode: kafka 110, milena 0",
+        after=r"unheard=true|epoch=(earlier|less)[^;]*$",
+        only_if=_is_short_of_target,
+        parts=True,
+    ),
+    Known(
+        "the previous epoch of a streams member",
+        r"StreamsGroupHeartbeat.ErrorCode: kafka 110, milena 0",
+        after=r"epoch=earlier(?![^;]*owns=)[^;]*$",
+        parts=True,
+    ),
+    Known(
+        "the tasks of a static streams member keep their epochs",
+        r"OffsetCommit.*ErrorCode: kafka 0, milena (113|22)",
+        after=r"streams_depart member=s.*commit[^;]*member=s[^;]*(epoch|generation)=[^;]*$",
+        parts=True,
+    ),
+    Known(
+        "a streams member gets back at once",
+        r"StreamsGroupHeartbeat.\w+Tasks",
+        only_if=lambda scene: _is_short_of_target(scene) and scene.milena[STREAMS_STATE] == "Stable",
+        parts=True,
+    ),
+    Known(
+        "a client that was given a member id and then joins with the instance id",
+        r"JoinGroup\[s2?\].ErrorCode: kafka -1, milena 82",
+        after=r"join version=4 member=s[^;]*hesitates=true",
     ),
 ]

@@ -48,4 +48,4 @@ def replay(milena: Server, recording: Recording) -> Iterator[Comparison]:
             return compare(history, recording[str(history)], facts, allowed)
 
     histories = [parse(line) for line in recording]
-    return for_each(histories, lambda history: confirmed(functools.partial(attempt, history)))
+    return for_each(histories, lambda history: confirmed(functools.partial(attempt, history)), milena.is_shared)

@@ -1,13 +1,14 @@
 """One node of either server, with equal settings under which no timer fires during a history."""
 
 import contextlib
+from abc import ABC, abstractmethod
 from pathlib import Path
 
 from harness import programs
 from harness.cluster import Cluster
 from harness.lab import Command, Lab, Settings, free_port
 
-from .link import Link, errors, request
+from .link import Link, Request, errors, request
 
 KAFKA_VERSION = "4.4.0"
 # Clients without a login may do anything. The guest has only what ACLs allow.
@@ -15,7 +16,7 @@ GUEST = "guest"
 # A timeout that no history reaches.
 LONG_MS = 600_000
 
-SETTINGS = {
+SECURITY_SETTINGS = {
     "controller.listener.names": "CONTROLLER",
     "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
     "super.users": "User:ANONYMOUS",
@@ -24,6 +25,8 @@ SETTINGS = {
         f'org.apache.kafka.common.security.plain.PlainLoginModule required user_{GUEST}="{GUEST}";'
     ),
     "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT",
+}
+SETTINGS = {
     "auto.create.topics.enable": "false",
     "log.index.size.max.bytes": 4096,
     "log.segment.delete.delay.ms": 1000,
@@ -36,6 +39,8 @@ SETTINGS = {
     "group.consumer.assignors": "range,uniform",
     "group.consumer.assignment.interval.ms": 0,
     "group.share.assignment.interval.ms": 0,
+    "group.streams.assignment.interval.ms": 0,
+    "group.streams.initial.rebalance.delay.ms": 0,
     "group.share.min.record.lock.duration.ms": 1000,
     "max.incremental.fetch.session.cache.slots": 100_000,
 }
@@ -50,20 +55,59 @@ KAFKA_SETTINGS = {
     "controller.quorum.append.linger.ms": 0,
     "group.consumer.assignor.offload.enable": "false",
     "group.share.assignor.offload.enable": "false",
+    "group.streams.assignor.offload.enable": "false",
     "log.cleaner.dedupe.buffer.size": 4_000_000,
     "log.cleaner.backoff.ms": 86_400_000,
     "broker.session.timeout.ms": LONG_MS,
 }
 
 
-class Server(Cluster):
-    """Milena."""
+class Server(ABC):
+    """What a history is played on."""
 
     is_milena = True
+    # Whether several histories can run at a time.
+    is_shared = True
+
+    @abstractmethod
+    def connect(self, as_guest: bool = False) -> Link: ...
+
+    @abstractmethod
+    def crash(self) -> None: ...
+
+    def gather(self) -> None:
+        """Lets the node to which clients connect lead all partitions. A single node always does."""
+
+    def move_on(self, group: str) -> bool:
+        """Lets another node take over, if there is one and `group` allows it. Then clients must connect again."""
+        return False
+
+    def _finds_coordinators(self) -> bool:
+        """Whether groups, transactions and share state have coordinators."""
+        keys = enumerate(["g", "x", "g:AAAAAAAAAAAAAAAAAAAATQ:0"])
+        return self._answers(*(request("FindCoordinator", KeyType=kind, CoordinatorKeys=[key]) for kind, key in keys))
+
+    def _coordinates(self) -> bool:
+        return self._finds_coordinators() and self._answers(
+            request("InitProducerId", TransactionalId="x", TransactionTimeoutMs=LONG_MS),
+            request("DescribeGroups", 5, Groups=["g"]),
+        )
+
+    def _answers(self, *probes: Request) -> bool:
+        try:
+            with contextlib.closing(self.connect()) as link:
+                return not any(errors(link.exchange(probe)) for probe in probes)
+        except OSError:
+            return False
+
+
+class Node(Cluster, Server):
+    """Milena."""
 
     def __init__(self, lab: Lab, settings: Settings | None = None) -> None:
         self.guest_port = free_port()
-        super().__init__(lab, settings={**SETTINGS, **(settings or {})}, settings_of=lambda *_: self._listeners())
+        settings = {**SECURITY_SETTINGS, **SETTINGS, **(settings or {})}
+        super().__init__(lab, settings=settings, settings_of=lambda *_: self._listeners())
         self.port = int(self.bootstrap.rpartition(":")[2])
         self.nodes[1].until("coordinates", self._coordinates)
 
@@ -88,20 +132,8 @@ class Server(Cluster):
             f"SASL_PLAINTEXT://127.0.0.1:{self.guest_port}"
         }
 
-    def _coordinates(self) -> bool:
-        """Whether the coordinators of groups, transactions and share state answer."""
-        keys = ["g", "x", "g:AAAAAAAAAAAAAAAAAAAATQ:0"]
-        probes = [request("FindCoordinator", KeyType=kind, CoordinatorKeys=[key]) for kind, key in enumerate(keys)]
-        probes.append(request("InitProducerId", TransactionalId="x", TransactionTimeoutMs=LONG_MS))
-        probes.append(request("DescribeGroups", 5, Groups=["g"]))
-        try:
-            with contextlib.closing(self.connect()) as link:
-                return not any(errors(link.exchange(probe)) for probe in probes)
-        except OSError:
-            return False
 
-
-class Kafka(Server):
+class Kafka(Node):
     is_milena = False
     # It logs only errors.
     READY = ""

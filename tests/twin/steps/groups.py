@@ -34,7 +34,7 @@ def join(
     subscription = _embedded("Subscription", Topics=client.names(wants))
     fields = {
         "GroupId": client.group,
-        "GroupInstanceId": _instance_id(member),
+        "GroupInstanceId": instance_id(member),
         "SessionTimeoutMs": timeout,
         "RebalanceTimeoutMs": LONG_MS,
         "ProtocolType": kind,
@@ -53,7 +53,7 @@ def join(
     if fresh or actor.id == member:
         actor.id = None
 
-    is_static = _instance_id(member) and version >= INSTANCE_ID_SINCE
+    is_static = instance_id(member) and version >= INSTANCE_ID_SINCE
     if actor.id is None and version >= MEMBER_ID_REQUIRED_SINCE and not is_static:
         joined(client.call("JoinGroup", version, **fields))
         if hesitates or actor.id is None:
@@ -131,7 +131,7 @@ def beat(
         GroupId=client.group,
         MemberId=member,
         MemberEpoch=claimed,
-        InstanceId=_instance_id(member),
+        InstanceId=instance_id(member),
         ServerAssignor=assignor,
         RebalanceTimeoutMs=-1 if claimed else LONG_MS,
         SubscribedTopicNames=None if wants is None else client.names(wants),
@@ -148,7 +148,7 @@ def beat(
 
 @step
 def depart(client: Client, member: Member, for_good: Seldom) -> None:
-    instance = _instance_id(member)
+    instance = instance_id(member)
     epoch = -2 if instance and not for_good else -1
     client.call("ConsumerGroupHeartbeat", GroupId=client.group, MemberId=member, MemberEpoch=epoch, InstanceId=instance)
 
@@ -166,7 +166,7 @@ def membership(client: Client, member: str, epoch: str | int = "current", alone:
     return {
         "GroupId": client.group,
         "MemberId": actor.id if is_member else None,
-        "GroupInstanceId": _instance_id(member) if is_member else None,
+        "GroupInstanceId": instance_id(member) if is_member else None,
         "GenerationId": claimed,
         "GenerationIdOrMemberEpoch": claimed,
         "MemberEpoch": claimed,
@@ -182,7 +182,7 @@ def view(client: Client) -> dict[str, Request]:
     }
 
 
-def _instance_id(member: str) -> str | None:
+def instance_id(member: str) -> str | None:
     return "static" if member.startswith("s") else None
 
 

@@ -62,7 +62,7 @@ def begin(client: Client, setting: Annotated[str, OneOf(*OF_LOGS)]) -> None:
     """Creates the topic "a" with two partitions."""
     topic = client.topic("a") | {"NumPartitions": 2, "ReplicationFactor": 1, "Configs": _configs([setting])}
     client.ask("CreateTopics", Topics=[topic])
-    _learn_topic(client, "a")
+    learn_topic(client, "a")
 
 
 @step
@@ -82,7 +82,7 @@ def create(
         replicas = [{"PartitionIndex": index, "BrokerIds": brokers} for index, brokers in enumerate(placed)]
         wish |= {"NumPartitions": -1, "ReplicationFactor": -copies, "Assignments": replicas}
     client.call("CreateTopics", version, Topics=[wish, wish] if twice else [wish], validateOnly=dry)
-    _learn_topic(client, topic)
+    learn_topic(client, topic)
 
 
 @step
@@ -96,7 +96,7 @@ def delete(
     forms = {"name": {"Name": both["Name"]}, "id": {"TopicId": both["TopicId"]}, "both": both}
     named = [forms[form] for form in by.split()]
     client.call("DeleteTopics", version, Topics=named, TopicNames=[both["Name"]] * len(named), TimeoutMs=LONG_MS)
-    _learn_topic(client, topic.removeprefix("old-"))
+    learn_topic(client, topic.removeprefix("old-"))
 
 
 @step
@@ -118,7 +118,7 @@ def grow(
     assignments = None if placed is None else [{"BrokerIds": brokers} for brokers in placed]
     wish = client.topic(topic) | {"Count": size, "Assignments": assignments}
     client.call("CreatePartitions", version, Topics=[wish], TimeoutMs=LONG_MS, ValidateOnly=dry)
-    _learn_topic(client, topic)
+    learn_topic(client, topic)
 
 
 @step
@@ -193,8 +193,9 @@ def _configs(settings: list[str], change: str = "set") -> list[Message]:
     return configs
 
 
-def _learn_topic(client: Client, name: str) -> None:
+def learn_topic(client: Client, name: str) -> None:
     client.await_metadata()
+    client.server.gather()
     if client.server.is_milena and any(member in client.actors for member in MEMBERS):
         time.sleep(GROUP_REFRESH_SECONDS)
 
