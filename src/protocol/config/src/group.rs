@@ -13,6 +13,7 @@ use crate::{Settings, Value, broker_key};
 
 const DEAD_LETTER_TOPIC: &str = "errors.deadletterqueue.topic.name";
 const RACK_AWARE_TAGS: &str = "streams.rack.aware.assignment.tags";
+const TASK_ASSIGNOR: &str = "streams.assignor.name";
 
 /// The settings in effect for a group, for each type that it can have.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -243,19 +244,14 @@ impl GroupConfig {
                     return Err(format!("{name} must not contain duplicate tag keys."));
                 }
             }
-
-            let Some(number) = value.number() else {
-                continue;
-            };
-            if let Some(min) = limit_key(name, "min")
-                && number < long(settings, min)
-            {
-                return Err(format!("{name} must be greater than or equal to {min}"));
+            if name == TASK_ASSIGNOR && value.text() != Some("sticky") {
+                return Err(format!(
+                    "{name} '{text}' is not a registered task assignor. Registered assignors are: \
+                     [sticky]."
+                ));
             }
-            if let Some(max) = limit_key(name, "max")
-                && number > long(settings, max)
-            {
-                return Err(format!("{name} must be less than or equal to {max}"));
+            if let Some(number) = value.number() {
+                check_limits(settings, name, number)?;
             }
         }
 
@@ -321,6 +317,19 @@ impl ShareGroupConfig {
             retry_backoff_max: own_ms("share.retry.backoff.max.ms").max(retry_backoff),
         }
     }
+}
+
+fn check_limits(settings: &Settings, name: &str, number: i64) -> Result<(), String> {
+    let limit = |side| limit_key(name, side).map(|key| long(settings, key));
+    let allowed = match (limit("min"), limit("max")) {
+        (Some(min), Some(max)) if !(min..=max).contains(&number) => {
+            format!("in the range {min} to {max} inclusive.")
+        }
+        (Some(min), None) if number < min => format!("greater than or equal to {min}"),
+        (None, Some(max)) if number > max => format!("less than or equal to {max}"),
+        _ => return Ok(()),
+    };
+    Err(format!("{name} must be {allowed}"))
 }
 
 /// The empty name turns dead letters off.
@@ -467,9 +476,12 @@ mod tests {
         let change =
             |name, text| GroupConfig::check_change(&node, &BTreeMap::new(), &own(name, text));
         assert_eq!(change(SESSION, "6000"), Ok(()));
+        assert_eq!(change(TASK_ASSIGNOR, "sticky"), Ok(()));
 
         for (name, text, end) in [
             ("colour", "red", "Unknown group config name: colour"),
+            (TASK_ASSIGNOR, "stiky", "are: [sticky]."),
+            ("streams.task.offset.interval.ms", "1", "or equal to 15000"),
             (RACK_AWARE_TAGS, "zone, zone", "duplicate tag keys."),
             (DEAD_LETTER_TOPIC, "__dead", "must not start with '__'"),
             (
@@ -477,11 +489,7 @@ mod tests {
                 "none",
                 "'by_duration:<PnDTnHnMnS>'.",
             ),
-            (
-                SESSION,
-                "1999",
-                "greater than or equal to group.consumer.min.session.timeout.ms",
-            ),
+            (SESSION, "1999", "in the range 2000 to 60000 inclusive."),
             (
                 SESSION,
                 "5000",
@@ -490,7 +498,7 @@ mod tests {
             (
                 "streams.num.standby.replicas",
                 "3",
-                "less than or equal to group.streams.max.standby.replicas",
+                "less than or equal to 2",
             ),
         ] {
             assert!(

@@ -2,7 +2,7 @@
 //! The keys of share groups for order by key and for back-off are Milena's own.
 
 use crate::key::Check::{Any, AtLeast, Items, OffsetReset, OneOf};
-use crate::key::Default::{Null, Text};
+use crate::key::Default::Text;
 use crate::key::{Key, Kind, key};
 
 /// The keys with type, default and check, in order of names.
@@ -191,7 +191,7 @@ pub(super) static KEYS: &[Key] = &[
         "The shortest time between two target assignments of a streams group, in milliseconds.",
     )
     .broker(&[("group.streams.assignment.interval.ms", 1)]),
-    key("streams.assignor.name", Kind::Text, Null, Any),
+    key("streams.assignor.name", Kind::Text, Text("sticky"), Any),
     key(
         "streams.assignor.offload.enable",
         Kind::Boolean,

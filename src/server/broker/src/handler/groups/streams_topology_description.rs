@@ -20,7 +20,9 @@ pub fn handle(access: &Access, request: &Request) -> ReplyFuture {
     let response = match access.check(Operation::Read, ResourceType::Group, &body.group_id) {
         Ok(()) => Response {
             error_code: ErrorCode::UnsupportedVersion.code(),
-            error_message: Some("The broker has no plugin for descriptions of topologies.".into()),
+            error_message: Some(
+                "The broker has no streams group topology description plugin configured.".into(),
+            ),
             ..Default::default()
         },
         Err(code) => Response {
