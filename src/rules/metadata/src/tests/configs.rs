@@ -442,6 +442,21 @@ fn set_cordon(world: &mut World, value: &str) -> i16 {
 }
 
 #[test]
+fn a_cordoned_broker_keeps_its_replicas_and_is_assigned_no_others() {
+    let mut world = World::new();
+    world.start(1);
+    world.start(2);
+    world.create(vec![assigned("t", &[(0, &[1]), (1, &[2])])]);
+    assert_eq!(set_cordon(&mut world, "*"), 0);
+
+    let refused = code(ErrorCode::InvalidReplicaAssignment);
+    let created = world.create(vec![assigned("new", &[(0, &[1])])]);
+    assert_eq!(created[0].error_code, refused);
+    assert_eq!(world.reassign("t", 1, Some(&[2, 1]), true).0, refused);
+    assert_eq!(world.reassign("t", 0, Some(&[2, 1]), true).0, 0);
+}
+
+#[test]
 fn an_old_cluster_cordons_all_directories_or_none() {
     let mut world = World::at_metadata_version(29);
     let refused = code(ErrorCode::InvalidConfig);

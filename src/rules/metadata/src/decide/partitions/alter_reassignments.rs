@@ -124,7 +124,7 @@ fn alter(
     };
 
     let target: Vec<NodeId> = target.iter().copied().map(NodeId).collect();
-    check_assignment(image, &target, None)?;
+    check_assignment(image, &target, &partition.replicas, None)?;
     check_size(partition, target.len(), may_resize)?;
     sometimes!(
         "a reassignment replaced one under way",

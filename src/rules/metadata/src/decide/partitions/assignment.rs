@@ -129,7 +129,7 @@ pub(crate) fn assigned_partition(
     brokers: Vec<NodeId>,
     replication_factor: Option<usize>,
 ) -> Result<Partition, ApiError> {
-    check_assignment(image, &brokers, replication_factor)?;
+    check_assignment(image, &brokers, &[], replication_factor)?;
     new_partition(image, brokers).ok_or_else(|| {
         invalid(format!(
             "All brokers specified in the manual partition assignment for partition {index} are \
@@ -142,9 +142,11 @@ fn invalid(message: impl Into<String>) -> ApiError {
     ApiError::new(ErrorCode::InvalidReplicaAssignment, message)
 }
 
+/// Checks the brokers that a client names. A cordon keeps out all but the `current` replicas.
 pub(super) fn check_assignment(
     image: &Image,
     brokers: &[NodeId],
+    current: &[NodeId],
     replication_factor: Option<usize>,
 ) -> Result<(), ApiError> {
     if brokers.is_empty() {
@@ -155,10 +157,18 @@ pub(super) fn check_assignment(
 
     let distinct: BTreeSet<NodeId> = brokers.iter().copied().collect();
     for id in &distinct {
-        if image.broker(*id).is_none() {
+        let Some(broker) = image.broker(*id) else {
             return Err(invalid(format!(
                 "The manual partition assignment includes broker {id}, but no such broker is \
                  registered."
+            )));
+        };
+
+        let is_cordoned = !broker.takes_partitions() || image.is_cordoned(*id);
+        if is_cordoned && !current.contains(id) {
+            return Err(invalid(format!(
+                "The manual partition assignment includes broker {id}, but all its log directories \
+                 are cordoned."
             )));
         }
         if brokers.iter().filter(|other| *other == id).count() > 1 {
