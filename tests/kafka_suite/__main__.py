@@ -20,8 +20,9 @@ ATTEMPTS_ALONE = 2
 
 def main() -> int:
     options = parse_options()
-    catalog = build.catalog()
-    tests = {test for test in lists.runnable(catalog) if re.search(options.pattern, test)}
+    catalogs = {release: build.catalog(release) for release in (build.NEWEST, build.PREVIOUS)}
+    known = [test for catalog in catalogs.values() for batch in catalog for test in batch]
+    tests = {test for test in lists.runnable(known) if re.search(options.pattern, test)}
     if options.part is not None:
         tests &= lists.part(options.part)
 
@@ -33,13 +34,22 @@ def main() -> int:
 
     folder = Path(tempfile.mkdtemp(prefix="kafka-suite-", dir=build.TARGET))
     results = Results(folder, {} if options.kafka else lists.expected())
-    pool = Pool(java_command(None if options.kafka else build.milena()), options.first_port, folder, results.add)
+    milena = None if options.kafka else build.milena()
     print(f"running {len(tests)} of Apache Kafka's tests; results and logs are in {folder}")
-    pool.run(lists.batches(catalog, tests), options.jobs)
 
-    suspects = results.unexpected()
-    for test in suspects:
-        repeat_alone(test, pool, results)
+    suspects = []
+    for release, catalog in catalogs.items():
+        batches = lists.batches(catalog, tests)
+        if not batches:
+            continue
+
+        pool = Pool(java_command(release, milena), options.first_port, folder, results.add)
+        pool.run(batches, options.jobs)
+
+        for test in results.unexpected():
+            if test not in suspects:
+                suspects.append(test)
+                repeat_alone(test, pool, results)
 
     for test in suspects:
         if problem := results.surprise(test):

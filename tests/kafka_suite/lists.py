@@ -14,10 +14,10 @@ def expected() -> dict[str, Difference]:
     return parse_expected(_lines("expected.txt"))
 
 
-def runnable(catalog: list[list[str]]) -> set[str]:
+def runnable(known: list[str]) -> set[str]:
     """The tests that are not left out. The other lists may name only these."""
     left_out = re.compile("|".join(_lines("left-out.txt")))
-    tests = {test for batch in catalog for test in batch if not left_out.search(test)}
+    tests = {test for test in known if not left_out.search(test)}
 
     if unknown := {*expected(), *_lines("rotation.txt")} - tests:
         raise ValueError(f"listed, but unknown or left out: {sorted(unknown)}")

@@ -25,7 +25,7 @@ LONGEST_SILENCE_SECONDS = 700
 SCRATCH_BYTES = 4 << 30
 
 
-def java_command(milena: Path | None) -> list[str]:
+def java_command(release: str, milena: Path | None) -> list[str]:
     """Without a binary, the tests run on Apache Kafka."""
     return [
         programs.java(),
@@ -35,14 +35,14 @@ def java_command(milena: Path | None) -> list[str]:
         "-XX:+UnlockDiagnosticVMOptions",
         "-XX:-BytecodeVerificationRemote",
         # Mockito would otherwise start another JVM to attach it.
-        f"-javaagent:{next(build.jars().glob('byte-buddy-agent-*.jar'))}",
+        f"-javaagent:{next(build.jars(release).glob('byte-buddy-agent-*.jar'))}",
         "--add-opens=java.base/java.lang=ALL-UNNAMED",
         "-Djava.security.manager=allow",
         "-Djava.net.preferIPv4Stack=true",
         f"-Dlog4j2.configurationFile={build.HERE}/log4j2.properties",
         f"-Dsuite.milena={milena or ''}",
         "-cp",
-        build.class_path(replace_servers=milena is not None),
+        build.class_path(release, replace_servers=milena is not None),
     ]
 
 

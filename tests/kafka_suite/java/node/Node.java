@@ -19,7 +19,6 @@ import org.apache.kafka.common.network.ListenerName;
 import org.apache.kafka.common.utils.Time;
 import org.apache.kafka.metadata.BrokerState;
 import org.apache.kafka.metadata.KRaftMetadataCache;
-import org.apache.kafka.metadata.bootstrap.BootstrapDirectory;
 import org.apache.kafka.metadata.bootstrap.BootstrapMetadata;
 import scala.jdk.javaapi.CollectionConverters;
 
@@ -155,7 +154,7 @@ public final class Node {
             Evidence.addMissing("a mock clock");
         }
         if (bootstrap != null) {
-            new BootstrapDirectory(config.metadataLogDir()).writeBinaryFile(bootstrap);
+            Bootstrap.store(this, bootstrap);
         }
 
         var settings = Files.createTempFile("node", ".properties");

@@ -1,14 +1,15 @@
 package node;
 
 import java.io.File;
+import java.util.List;
 import kafka.cluster.Partition;
-import kafka.log.LogManager;
 import kafka.server.ReplicaManager;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.server.HostedPartition;
 import org.apache.kafka.storage.internals.log.LogConfig;
 import org.apache.kafka.storage.internals.log.ProducerStateManager;
 import org.apache.kafka.storage.internals.log.UnifiedLog;
+import org.mockito.invocation.InvocationOnMock;
 import scala.Option;
 import scala.jdk.javaapi.CollectionConverters;
 
@@ -23,22 +24,21 @@ public final class ReplicaViews {
             .on("localLog", call -> log(node, call.getArgument(0)))
             .on("localLogOrException", call -> log(node, call.getArgument(0)).get())
             .on("metadataCache", call -> ServerViews.metadataCache(node))
-            .on("logManager", call -> logManager(node))
+            .on("logManager", call -> new BrokerLogs(node).logManager())
             .build();
     }
 
-    public static LogManager logManager(Node node) {
-        var directories = node.config.logDirs().stream().map(File::new).map(File::getAbsoluteFile).toList();
-        return View.of(LogManager.class)
-            .on("liveLogDirs", call -> CollectionConverters.asScala(directories).toList())
-            .on("getLog", call -> {
-                boolean isFuture = call.getArgument(1);
-                if (isFuture) {
-                    throw View.missing("the future log of a replica");
-                }
-                return log(node, call.getArgument(0));
-            })
-            .build();
+    static List<File> directories(Node node) {
+        return node.config.logDirs().stream().map(File::new).map(File::getAbsoluteFile).toList();
+    }
+
+    /** Answers the log manager's method of this name. */
+    static Option<UnifiedLog> getLog(Node node, InvocationOnMock call) {
+        boolean isFuture = call.getArguments().length > 1 && call.<Boolean>getArgument(1);
+        if (isFuture) {
+            throw View.missing("the future log of a replica");
+        }
+        return log(node, call.getArgument(0));
     }
 
     private static HostedPartition<Partition> hosted(Option<Partition> partition) {

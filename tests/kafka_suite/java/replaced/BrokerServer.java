@@ -2,9 +2,9 @@ package kafka.server;
 
 import java.io.IOException;
 import java.time.Duration;
-import kafka.log.LogManager;
 import kafka.network.SocketServer;
 import kafka.raft.KafkaRaftManager;
+import node.BrokerLogs;
 import node.Node;
 import node.ReplicaViews;
 import node.SecurityViews;
@@ -20,13 +20,12 @@ import org.apache.kafka.server.BrokerLifecycleManager;
 import scala.Option;
 
 /** Runs a Milena process in place of Kafka's broker. A test that calls any other method fails. */
-public class BrokerServer implements KafkaBroker {
+public class BrokerServer extends BrokerLogs implements KafkaBroker {
     private final SharedServer shared;
-    private final Node node;
 
     public BrokerServer(SharedServer shared) {
+        super(Node.of(shared));
         this.shared = shared;
-        node = Node.of(shared);
     }
 
     public void startup() throws Exception { node.start(); }
@@ -49,7 +48,6 @@ public class BrokerServer implements KafkaBroker {
     public GroupCoordinator groupCoordinator() { return ServerViews.groupCoordinator(node); }
     public BrokerLifecycleManager lifecycleManager() { return ServerViews.lifecycleManager(node); }
     public ReplicaManager replicaManager() { return ReplicaViews.replicaManager(node); }
-    public LogManager logManager() { return ReplicaViews.logManager(node); }
     public Option<?> authorizerPlugin() { return SecurityViews.authorizer(node); }
     public CredentialProvider credentialProvider() throws InterruptedException { return SecurityViews.credentials(node); }
     public DelegationTokenCache tokenCache() { return SecurityViews.tokens(node); }
