@@ -1,4 +1,4 @@
-//! Exchanges partition directories between Apache Kafka 4.3.1 and our log, in both directions, and
+//! Exchanges partition directories between Apache Kafka 4.4.0 and our log, in both directions, and
 //! checks the results with Kafka's consumer and `kafka-dump-log`. Needs Java and Maven, so it is
 //! not part of the default tests: `cargo xtask qualify kafka-directories`, or
 //! `cargo test -p milena --test beside_kafka directories::`.

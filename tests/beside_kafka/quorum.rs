@@ -1,4 +1,4 @@
-//! A quorum with two voters of Apache Kafka 4.3.1 and one of ours, all of them brokers and
+//! A quorum with two voters of Apache Kafka 4.4.0 and one of ours, all of them brokers and
 //! controllers. The active controller is killed: first Kafka's, so that ours takes over, then ours.
 //! Topics are created under both controllers, through both kinds of brokers. Needs Java and Maven,
 //! so it is not part of the default tests: `cargo xtask qualify kafka-quorum`, or
@@ -39,8 +39,8 @@ impl Quorum {
         (0..OURS).for_each(|index| mixed.run(index));
         let mut quorum = Quorum { mixed };
 
-        // a cluster starts with the feature levels of its first leader, and Kafka 4.3 supports
-        // fewer than ours
+        // a cluster starts with the feature levels of its first leader, and an older Kafka
+        // supports fewer than ours
         quorum.leader(&[0, 1]);
         quorum.mixed.cluster.start(&[OURS]);
         quorum

@@ -1,4 +1,4 @@
-//! A partition with one replica on a broker of Apache Kafka 4.3.1 and one on ours, under Kafka's
+//! A partition with one replica on a broker of Apache Kafka 4.4.0 and one on ours, under Kafka's
 //! controller and under ours. Each broker follows the other, takes over when the other is killed,
 //! and returns the leadership. No acknowledged record is lost, and both have the same bytes. Needs
 //! Java, Maven and kcat, so it is not part of the default tests:
@@ -39,8 +39,8 @@ impl Pair {
         let id = random_id();
 
         if our_controller {
-            // this version of Kafka does not support newer levels
-            let version = std::env::var("KAFKA_VERSION").unwrap_or_else(|_| "4.3.1".to_owned());
+            // an older Kafka does not support newer levels
+            let version = std::env::var("KAFKA_VERSION").unwrap_or_else(|_| "4.4.0".to_owned());
             let release = &version[..version.rfind('.').expect("three numbers")];
             let begin = ["-t", &id, "--standalone", "--release-version", release];
             let formatted = mixed.cluster.format(CONTROLLER, &begin);

@@ -1,4 +1,4 @@
-//! Moves a whole node between Apache Kafka 4.3.1 and ours. `kafka-storage` formats the directory,
+//! Moves a whole node between Apache Kafka 4.4.0 and ours. `kafka-storage` formats the directory,
 //! then ours, Kafka and ours again run on it, with its metadata log. Each must serve everything
 //! that the other has acknowledged. Needs Java and Maven, so it is not part of the default tests:
 //! `cargo xtask qualify kafka-takeover`, or `cargo test -p milena --test beside_kafka takeover::`.

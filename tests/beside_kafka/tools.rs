@@ -1,4 +1,4 @@
-//! Tests of the tools of Apache Kafka 4.3.1 with three of our nodes: moving partitions, electing
+//! Tests of the tools of Apache Kafka 4.4.0 with three of our nodes: moving partitions, electing
 //! leaders, and describing directories and the quorum. Needs Java and Maven, so it is not part of
 //! the default tests: `cargo xtask qualify kafka-tools`, or
 //! `cargo test -p milena --test beside_kafka tools::`.

@@ -15,7 +15,7 @@ sys.path.append(os.path.dirname(HERE))
 
 from harness import postgres, programs, worker  # noqa: E402
 from harness.debezium import group  # noqa: E402
-from harness.java import LOGGING  # noqa: E402
+from harness.java import LOGGING, RELEASE_WITH_FILE_CONNECTORS  # noqa: E402
 from harness.lab import run  # noqa: E402
 from harness.standalone import DefaultNode  # noqa: E402
 from harness.usage import peak_mib  # noqa: E402
@@ -169,7 +169,7 @@ class Stock(Worker):
         super().__init__(broker, plugin_discovery="service_load", **settings)
 
     def command_for(self, file):
-        return ["java", *self.java, "-Duser.timezone=UTC", LOGGING, "-cp", f"{programs.kafka_jars()}/*", "org.apache.kafka.connect.cli.ConnectDistributed", file]
+        return ["java", *self.java, "-Duser.timezone=UTC", LOGGING, "-cp", f"{programs.kafka_jars(RELEASE_WITH_FILE_CONNECTORS)}/*", "org.apache.kafka.connect.cli.ConnectDistributed", file]
 
 
 class Debezium(Stock):

@@ -50,7 +50,10 @@ def normal(value, names):
         return value
     result = {}
     for name, one in value.items():
-        if name == "ErrorMessage":
+        if name == "ErrorMessage" and one == "Cluster authorization failed." and "ResourceName" in value:
+            # for a broker's settings Kafka leaves this default text to the client
+            result[name] = ""
+        elif name == "ErrorMessage":
             # Kafka prints the whole request
             result[name] = re.sub(r"^Request .* needs", "Request needs", one or "", flags=re.S) if value.get("ErrorCode") in DENIALS else ""
         elif name == "Configs" and "NumPartitions" in value:
@@ -154,13 +157,10 @@ def check(what, is_true):
 
 
 def own_rules(cluster, clients, ids):
-    """What Apache Kafka 4.3.1 does not have, or does differently. Returns the number of failures."""
+    """What Apache Kafka does not have, or does differently. Returns the number of failures."""
     admin, ann = clients["admin"], clients["ann"]
     keys = {definition(api, "Request")["apiKey"] for api in [api for api, _, _ in cases.cases(ids)] + cases.NOT_COMPARED}
-    keys.update(cases.ONLY_SIMULATED.values())
     failures = check("every API that Milena serves has a case", set(versions_of(admin)) == keys)
-    codes = [clients[user].ask("UnregisterController", 0, BrokerId=77)["ErrorCode"] for user in ("withoutClusterAlter", "onlyClusterAlter")]
-    failures += check("UnregisterController needs Alter on the cluster", [code == CLUSTER_DENIED for code in codes] == [True, False])
 
     session = clients["client"].ask("Fetch", 12, **fetch(["t-data"], ids, SessionEpoch=0))["SessionId"]
     stolen = clients["all"].ask("Fetch", 12, SessionId=session, SessionEpoch=1)

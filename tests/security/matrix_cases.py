@@ -189,6 +189,8 @@ def members(ids):
         # a blank member id fails after authorization
         yield "StreamsGroupHeartbeat", topic, dict(streams_join("g-scratch", "t-data", [topic]), MemberId=" ")
     yield "StreamsGroupHeartbeat", "internal", streams_join("g-scratch", "__consumer_offsets")
+    for group in GROUPS:
+        yield "StreamsGroupTopologyDescriptionUpdate", group, dict(GroupId=group, MemberId="stranger")
     yield "DeleteGroups", "", dict(GroupsNames=["g-consumer-t-data", "g-missing", "hidden-offsets", "hidden-missing"])
 
 
@@ -257,6 +259,7 @@ def administration(ids):
     yield "ElectLeaders", "", dict(wait, TopicPartitions=[dict(Topic=name, Partitions=[0]) for name in TOPICS])
     yield "AlterPartitionReassignments", "", dict(wait, Topics=[dict(Name=name, Partitions=[dict(Replicas=None)]) for name in TOPICS])
     yield "UnregisterBroker", "", dict(BrokerId=77)
+    yield "UnregisterController", "", dict(ControllerId=77)
     yield "UpdateFeatures", "", dict(timeoutMs=30000, FeatureUpdates=[dict(Feature="group.version", MaxVersionLevel=1)])
     voter = dict(ClusterId="another", VoterId=77, VoterDirectoryId=b"7" * 16)
     yield "AddRaftVoter", "", dict(wait, **voter, Listeners=[dict(Name="CONTROLLER", Host="127.0.0.1", Port=0)])
@@ -273,11 +276,9 @@ def administration(ids):
     yield "ExpireDelegationToken", "", dict(Hmac=b"none")
 
 
-# SaslHandshake is sent by every user when it logs in. UnregisterController is not in Apache Kafka 4.3.1, see matrix.py.
+# SaslHandshake is sent by every user when it logs in.
 # GetTelemetrySubscriptions and PushTelemetry need no permission, and these clusters do not offer them.
-NOT_COMPARED = ["SaslHandshake", "UnregisterController"]
-# Not in Apache Kafka 4.3.1 either. `cargo sim security` checks their permissions.
-ONLY_SIMULATED = {"StreamsGroupTopologyDescriptionUpdate": 93}
+NOT_COMPARED = ["SaslHandshake"]
 
 
 def cases(ids):

@@ -22,8 +22,6 @@ from first_ack import crc32c  # isort: skip
 
 NUMBERS = {"bool": "?", "int8": "b", "int16": "h", "uint16": "H", "int32": "i", "int64": "q", "float64": "d"}
 NO_ID = bytes(16)
-# not in Apache Kafka 4.3.1; its messages have the form of UnregisterBroker's
-LATER_APIS = {"UnregisterController": (94, "UnregisterBroker")}
 
 
 @functools.cache
@@ -34,8 +32,6 @@ def jar():
 
 @functools.cache
 def definition(api, kind):
-    if api in LATER_APIS:
-        return {**definition(LATER_APIS[api][1], kind), "apiKey": LATER_APIS[api][0]}
     text = jar().read(f"common/message/{api}{kind}.json").decode()
     return json.loads(re.sub(r"^\s*//.*$", "", text, flags=re.M))
 

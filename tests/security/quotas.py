@@ -77,7 +77,7 @@ class Tools:
         raise SystemExit(f"{tool} {arguments} has failed: {printed}")
 
     def configs(self, arguments):
-        return self.run("kafka.admin.ConfigCommand", "admin", arguments)
+        return self.run("org.apache.kafka.tools.ConfigCommand", "admin", arguments)
 
 
 def greedy(port, act, user, client_id):

@@ -56,10 +56,6 @@ class Node(Cluster):
         own = {key: value for key, value in SETTINGS.items() if is_broker or not key.startswith("listener.name.client.")}
         super().__init__(server, directory, {**listeners, "CONTROLLER": "SASL_PLAINTEXT"}, {**own, **settings}, scram=[ADMIN])
 
-    def format(self, node, *options):
-        # Apache Kafka 4.3 cannot read the newest metadata.version
-        super().format(node, "--release-version=4.3", *options)
-
     def basics(self, node):
         basics = super().basics(node)
         if not self.is_broker:

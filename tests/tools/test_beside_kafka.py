@@ -201,8 +201,7 @@ def test_three_nodes(pair: Pair) -> None:
         server = f"--bootstrap-server {cluster.addresses['client1']}"
         pair.compare(f"topics {server} --create --topic %wide --replica-assignment 1:2:3,3:2:1 --config min.insync.replicas=2")
         pair.compare(f"topics {server} --create --topic %narrow --replica-assignment 1,3")
-        # The peer is one release behind, and knows fewer versions and APIs.
-        pair.compare(f"broker-api-versions {server}", varying=r"(?<=usable: )\d+|^\t\w+\(9[3-9]\).*\n")
+        pair.compare(f"broker-api-versions {server}")
 
         for nodes in [server, *(f"--bootstrap-controller {cluster.addresses[f'controller{node}']}" for node in (1, 2))]:
             pair.compare(f"cluster cluster-id {nodes}")

@@ -19,6 +19,7 @@ import time
 import urllib.request
 
 from support import HERE, PATIENCE_SECONDS, Fault, clients, expect_equal, running, servers, until
+from harness.java import RELEASE_WITH_FILE_CONNECTORS
 from harness.lab import Process, free_port
 
 RECORDS_A_SECOND = 10
@@ -134,7 +135,7 @@ class Connect(Application):
         super().__init__(cluster, 1)
 
     def launch(self):
-        command = [servers.PEER_KAFKA, "tool", "connect-distributed", self.cluster.path("worker.properties")]
+        command = ["env", f"KAFKA_VERSION={RELEASE_WITH_FILE_CONNECTORS}", servers.PEER_KAFKA, "tool", "connect-distributed", self.cluster.path("worker.properties")]
         return Process(self.cluster.nodes.lab, self.name, command, env=self.cluster.nodes.env).process
 
     def watch(self):

@@ -266,7 +266,7 @@ async fn remove(session: &Session, id: i32, directory: Uuid, is_dry_run: bool) -
         "Removed"
     };
     output::line(format_args!(
-        "{done}  KRaft controller {id} with directory id {directory}"
+        "{done} KRaft controller {id} with directory id {directory}"
     ));
     Ok(())
 }
