@@ -17,6 +17,8 @@ mod worker;
 pub use failure::{failure_file, save_failure};
 pub use milena_sim_cluster::fingerprint::{fingerprint, normal};
 pub use milena_sim_cluster::run::DOUBLE_RUN;
+#[cfg(feature = "command-line")]
+pub(crate) use pool::cpu_time;
 pub use pool::{Pool, run_alone};
 pub use report::{Broken, Report, Request};
 #[cfg(feature = "command-line")]

@@ -207,7 +207,7 @@ pub fn run_alone(
     let mut idle = Duration::ZERO;
     let report = loop {
         let answer = lane.answers.recv_timeout(CPU_POLL);
-        let cpu_before = std::mem::replace(&mut cpu, lane.cpu_time()?);
+        let cpu_before = std::mem::replace(&mut cpu, cpu_time(&lane.child)?);
         idle = if cpu == cpu_before {
             idle + CPU_POLL
         } else {
@@ -229,6 +229,20 @@ pub fn run_alone(
     lane.child.kill()?;
     lane.child.wait()?;
     Ok((report, cpu))
+}
+
+/// The CPU time of `child` and of the processes that it has waited for, rounded up. Linux keeps it
+/// until a dead child has been waited for.
+pub(crate) fn cpu_time(child: &Child) -> io::Result<Duration> {
+    let stat = std::fs::read_to_string(format!("/proc/{}/stat", child.id()))?;
+
+    // The times are the 12th to 15th field after the name, in hundredths of a second.
+    let after_name = stat.rsplit(')').next().unwrap_or_default();
+    let mut ticks = 1;
+    for field in after_name.split_whitespace().skip(11).take(4) {
+        ticks += field.parse::<u64>().map_err(io::Error::other)?;
+    }
+    Ok(Duration::from_millis(ticks * 10))
 }
 
 impl Lane {
@@ -270,19 +284,6 @@ impl Lane {
             answers,
             stderr,
         })
-    }
-
-    /// The worker's CPU time, rounded up. Linux keeps it until a dead worker has been waited for.
-    fn cpu_time(&self) -> io::Result<Duration> {
-        let stat = std::fs::read_to_string(format!("/proc/{}/stat", self.child.id()))?;
-
-        // User and system time are the 12th and 13th field after the name, in hundredths of a second.
-        let after_name = stat.rsplit(')').next().unwrap_or_default();
-        let mut ticks = 1;
-        for field in after_name.split_whitespace().skip(11).take(2) {
-            ticks += field.parse::<u64>().map_err(io::Error::other)?;
-        }
-        Ok(Duration::from_millis(ticks * 10))
     }
 
     /// The report of a run whose worker died.

@@ -140,7 +140,7 @@ impl PatchedCopy {
 }
 
 /// The package that has `folder`, which is under `src/LAYER/CRATE`.
-fn package_of(folder: &str) -> Option<String> {
+pub(crate) fn package_of(folder: &str) -> Option<String> {
     let name = folder.strip_prefix("src/")?.split('/').nth(1)?;
     Some(if name == "milena" {
         name.to_owned()

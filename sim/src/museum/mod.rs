@@ -206,7 +206,10 @@ pub fn sources(root: &Path) -> Result<String, String> {
     Ok(format!("{}{suffix}", commit.trim()))
 }
 
-fn git<'a>(root: &Path, arguments: impl IntoIterator<Item = &'a OsStr>) -> Result<String, String> {
+pub(crate) fn git<'a>(
+    root: &Path,
+    arguments: impl IntoIterator<Item = &'a OsStr>,
+) -> Result<String, String> {
     let output = Command::new("git")
         .args(arguments)
         .current_dir(root)

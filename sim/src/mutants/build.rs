@@ -1,4 +1,4 @@
-//! Builds a simulator with all mutants of a sample, in a copy of the sources.
+//! Builds the simulator, the binary and the tests with all mutants of a sample, in a copy of the sources.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
@@ -7,15 +7,26 @@ use std::process::{Command, Stdio};
 
 use serde_json::Value;
 
+use super::catalogue::{self, TestProgram};
+use super::changes::Changes;
 use super::sample::{Mutant, Sample};
 use super::site::{Choice, Site, read_sites, rewrite};
-use super::{failed, lock, read};
+use super::{failed, lock, read, write};
 use crate::campaign::marks;
-use crate::museum::copy::{cargo_in, copy_with_changes, run};
+use crate::museum::copy::{cargo_in, copy_with_changes, package_of, run};
 use crate::museum::sources;
 
 /// The file that gets the switch as a module.
 const SWITCH_HOME: &str = "src/base/types/src/lib.rs";
+/// The file beside the copy that names the simulator of the sample for which it was last built.
+const BUILT_FOR: &str = "built-for";
+
+/// The result of a build.
+enum Built {
+    Whole(Vec<TestProgram>),
+    /// The ids of sites that do not compile. Errors in a crate hide those in the crates above it.
+    Rejected(BTreeSet<String>),
+}
 
 /// The copy of the sources, and its target directory. Both stay for the next sample.
 pub(crate) struct Builder {
@@ -28,11 +39,12 @@ pub(crate) struct Builder {
 impl Builder {
     /// Takes `folder` for a copy of the sources at `root`.
     pub(crate) fn open(root: &Path, folder: &Path, jobs: usize) -> Result<Builder, String> {
+        let lock = lock(folder, "build.lock")?;
         Ok(Builder {
             root: root.to_owned(),
-            folder: std::path::absolute(folder).map_err(|error| failed(folder, error))?,
+            folder: fs::canonicalize(folder).map_err(|error| failed(folder, error))?,
             jobs,
-            _lock: lock(folder, "build.lock")?,
+            _lock: lock,
         })
     }
 
@@ -46,23 +58,33 @@ impl Builder {
         note("listing the sites");
         let commit = sources(&self.root)?;
         let marks = marks::in_sources(&self.root).map_err(|error| failed(&self.root, error))?;
-        self.plant(&[])?;
-        let listing = run(
-            self.cargo("run").arg("--package=milena-mutations"),
-            "`cargo run` in the copy",
-        )?;
-        let mut sites = choice.shuffle(read_sites(&listing)?)?;
+        let changes = choice
+            .since
+            .as_ref()
+            .map(|since| Changes::since(&self.root, since))
+            .transpose()?;
+        let mut all = self.list_sites()?;
+        let homes: BTreeSet<String> = all.iter().map(|site| site.home().to_owned()).collect();
+
+        if let Some(changes) = changes {
+            all.retain(|site| changes.touch(site));
+            if all.is_empty() {
+                return Err("nothing can be mutated in the changed lines".to_owned());
+            }
+        }
+        let mut sites = choice.shuffle(all)?;
         let population = sites.len();
 
         // Spare mutants replace those that do not compile, without further builds. The others stay off.
         sites.truncate(choice.count + choice.count.div_ceil(10));
-        loop {
+        write(&self.folder.join(BUILT_FOR), "")?;
+        let programs = loop {
             note(&format!("building {} of {population} mutants", sites.len()));
             self.plant(&sites)?;
-            let rejected = self.build(&sites)?;
-            if rejected.is_empty() {
-                break;
-            }
+            let rejected = match self.build(&sites, &homes)? {
+                Built::Whole(programs) => break programs,
+                Built::Rejected(ids) => ids,
+            };
 
             for site in sites.extract_if(.., |site| rejected.contains(&site.id)) {
                 note(&format!(
@@ -70,22 +92,46 @@ impl Builder {
                     site.file, site.line, site.change
                 ));
             }
-        }
+        };
         sites.truncate(choice.count);
         if sites.is_empty() {
             return Err("none of the mutants compiles".to_owned());
         }
 
-        fs::copy(self.folder.join("build/sim/sim"), program)
-            .map_err(|error| failed(program, error))?;
+        let binaries = self.folder.join("build/debug");
+        let tests = catalogue::list(&self.tree(), &binaries, &programs)?;
+        fs::copy(binaries.join("sim"), program).map_err(|error| failed(program, error))?;
+        write(&self.folder.join(BUILT_FOR), &program.to_string_lossy())?;
         Ok(Sample {
             commit,
             choice: choice.clone(),
             population,
             mutants: sites.into_iter().map(Mutant::new).collect(),
+            tests,
             marks,
             ..Sample::default()
         })
+    }
+
+    /// The copy, if it still has the tests of the sample whose simulator is `program`.
+    pub(crate) fn tree_for(&self, program: &Path) -> Result<PathBuf, String> {
+        if read(&self.folder.join(BUILT_FOR)).is_ok_and(|name| Path::new(&name) == program) {
+            return Ok(self.tree());
+        }
+        Err("the test programs of this sample are gone; go on with --tests 0s, or delete its folder".to_owned())
+    }
+
+    fn tree(&self) -> PathBuf {
+        self.folder.join("tree")
+    }
+
+    /// Reads the sources and not the copy: a file there that keeps its mutants is not built again.
+    fn list_sites(&self) -> Result<Vec<Site>, String> {
+        let mut command = self.cargo("run");
+        command
+            .arg("--package=milena-mutations")
+            .current_dir(&self.root);
+        read_sites(&run(&mut command, "listing the sites")?)
     }
 
     /// Makes the copy equal to the sources with the switch and `sites`.
@@ -100,20 +146,56 @@ impl Builder {
         for (file, sites) in by_file {
             changes.insert(file, rewrite(&read(&self.root.join(file))?, &sites)?);
         }
-        copy_with_changes(&self.root, &self.folder.join("tree"), &changes)
+
+        let manifests: BTreeSet<String> = sites
+            .iter()
+            .map(|site| format!("{}/Cargo.toml", site.home()))
+            .collect();
+        for file in &manifests {
+            let manifest = read(&self.root.join(file))?;
+            if !manifest.contains("milena-types") {
+                changes.insert(
+                    file,
+                    manifest + "\n[dependencies.milena-types]\nworkspace = true\n",
+                );
+            }
+        }
+        copy_with_changes(&self.root, &self.tree(), &changes)
     }
 
-    /// Builds the copy, and returns the ids of sites that do not compile. Errors in a crate hide
-    /// those in the crates above it.
-    fn build(&self, sites: &[Site]) -> Result<BTreeSet<String>, String> {
-        let mut command = self.cargo("build");
-        command
-            .args(["--profile=sim", "--package=milena-sim", "--bin=sim"])
-            .args(["--keep-going", "--message-format=json"]);
+    /// Builds both programs as their aliases for cargo do, and the tests of the crates in `homes`.
+    fn build(&self, sites: &[Site], homes: &BTreeSet<String>) -> Result<Built, String> {
+        let mut binary = self.cargo("build");
+        binary.args([
+            "--package=milena",
+            "--no-default-features",
+            "--features=console,shared-build",
+        ]);
+        let mut simulator = self.cargo("build");
+        simulator.args(["--package=milena-sim", "--bin=sim", "--test=suite"]);
+        let mut tests = self.cargo("build");
+        tests.arg("--tests");
+        for package in homes.iter().filter_map(|home| package_of(home)) {
+            tests.args(["--package", &package]);
+        }
+
+        let mut programs = Vec::new();
+        for command in [binary, simulator, tests] {
+            match self.compile(command, sites)? {
+                Built::Whole(more) => programs.extend(more),
+                rejected @ Built::Rejected(_) => return Ok(rejected),
+            }
+        }
+        Ok(Built::Whole(programs))
+    }
+
+    fn compile(&self, mut command: Command, sites: &[Site]) -> Result<Built, String> {
         let output = command
+            .args(["--keep-going", "--message-format=json"])
             .output()
             .map_err(|error| format!("cargo: {error}"))?;
 
+        let mut programs = Vec::new();
         let mut rejected = BTreeSet::new();
         let mut errors = String::from_utf8_lossy(&output.stderr).into_owned();
         for line in String::from_utf8_lossy(&output.stdout).lines() {
@@ -122,13 +204,31 @@ impl Builder {
             if message["level"] == "error" {
                 rejected.extend(blame(message, sites));
                 errors.push_str(message["rendered"].as_str().unwrap_or_default());
+            } else if event["profile"]["test"] == true {
+                let program = self.test_program(&event);
+                programs.push(
+                    program
+                        .ok_or_else(|| format!("cargo built a test outside the copy: {line}"))?,
+                );
             }
         }
 
-        if rejected.is_empty() && !output.status.success() {
-            return Err(format!("the copy does not compile:\n{errors}"));
+        if output.status.success() {
+            Ok(Built::Whole(programs))
+        } else if rejected.is_empty() {
+            Err(format!("the copy does not compile:\n{errors}"))
+        } else {
+            Ok(Built::Rejected(rejected))
         }
-        Ok(rejected)
+    }
+
+    fn test_program(&self, artifact: &Value) -> Option<TestProgram> {
+        let manifest = Path::new(artifact["manifest_path"].as_str()?);
+        let home = manifest.parent()?.strip_prefix(self.tree()).ok()?;
+        Some(TestProgram {
+            home: home.to_str()?.to_owned(),
+            file: artifact["executable"].as_str()?.to_owned(),
+        })
     }
 
     fn cargo(&self, verb: &str) -> Command {
@@ -161,7 +261,7 @@ pub(super) fn blame(error: &Value, sites: &[Site]) -> Vec<String> {
     for span in spans.flatten() {
         let line = span["line_start"].as_u64().unwrap_or(0) as usize;
         for site in sites.iter().filter(|site| span["file_name"] == site.file) {
-            if (site.line..site.line + site.code.lines().count()).contains(&line) {
+            if site.lines().contains(&line) {
                 on_line.push(site.id.clone());
             } else if site.function_lines.contains(&line) {
                 in_function.push(site.id.clone());

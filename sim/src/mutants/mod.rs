@@ -1,10 +1,16 @@
-//! Measures the simulator with bugs that nobody chose: small automatic changes of the product.
+//! Measures the tests and the simulator with bugs that nobody chose: small automatic changes of the
+//! product.
 //!
 //! [`site`] draws a sample of the possible changes. [`build`] compiles all of them into one copy of
-//! the simulator, each behind a switch. [`search`] surveys which seeds reach each mutant, and runs
-//! those seeds with the mutant on. The results are saved in a [`sample`], which [`report`] sums up.
+//! the sources, each behind a switch. [`exam`] surveys which tests reach each mutant, and runs those
+//! with the mutant on; [`search`] does the same with seeds. The results are saved in a [`sample`],
+//! which [`report`] sums up.
 
 pub(crate) mod build;
+mod catalogue;
+mod changes;
+pub(crate) mod exam;
+mod jobs;
 pub(crate) mod report;
 pub(crate) mod sample;
 pub(crate) mod search;

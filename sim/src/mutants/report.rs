@@ -6,6 +6,7 @@ use std::path::Path;
 
 use serde::Serialize;
 
+use super::catalogue::{Stage, Test};
 use super::sample::{Mutant, Run, Sample, Seed};
 use super::site::Site;
 use super::{failed, read, write};
@@ -63,7 +64,13 @@ pub(crate) struct Summary<'a> {
     cpu_seconds: u64,
     survey_seeds: usize,
     survey_failures: Vec<&'a Run>,
+    test_cpu_seconds: u64,
+    survey_tests: usize,
+    survey_test_failures: Vec<String>,
     totals: BTreeMap<Verdict, usize>,
+    /// Each found mutant counts for the first stage that finds it.
+    found_first: BTreeMap<Stage, usize>,
+    found_by_seeds: usize,
     /// By file and line.
     mutants: Vec<Row<'a>>,
     marks: usize,
@@ -87,6 +94,11 @@ struct Row<'a> {
     /// The trials whose events differ from those without the mutant.
     trials_changed: usize,
     found_by: Option<&'a Run>,
+    tests_reaching: usize,
+    tests_differing: usize,
+    tests_tried: usize,
+    found_by_test: Option<String>,
+    found_first: Option<Stage>,
     equivalent_because: Option<&'a str>,
 }
 
@@ -95,21 +107,24 @@ impl<'a> Row<'a> {
         let site = &mutant.site;
         let found_by = sample.finding(mutant);
         let equivalent_because = equivalents.reason(site);
-        let seeds_differing = mutant
-            .differences
-            .values()
-            .filter(|count| **count > 0)
-            .count();
+        let seeds_differing = differing(&mutant.differences);
+        let tests_differing = differing(&mutant.test_differences);
 
-        let verdict = if found_by.is_some() {
+        let failed_test = mutant.failed_test().map(|index| &sample.tests[index]);
+        let found_first = match failed_test {
+            Some(test) => Some(test.stage(site)),
+            None => found_by.map(|_| Stage::Seeds),
+        };
+
+        let verdict = if found_first.is_some() {
             Verdict::Found
         } else if equivalent_because.is_some() {
             Verdict::Equivalent
-        } else if mutant.differences.is_empty() {
+        } else if mutant.differences.is_empty() && mutant.test_differences.is_empty() {
             Verdict::NeverReached
-        } else if seeds_differing == 0 {
+        } else if seeds_differing + tests_differing == 0 {
             Verdict::NoDifference
-        } else if mutant.trials.is_empty() {
+        } else if mutant.trials.is_empty() && mutant.test_trials.is_empty() {
             Verdict::NotTried
         } else {
             Verdict::Unnoticed
@@ -129,18 +144,32 @@ impl<'a> Row<'a> {
             trials: mutant.trials.len(),
             trials_changed: mutant.trials.iter().filter(is_changed).count(),
             found_by,
+            tests_reaching: mutant.test_differences.len(),
+            tests_differing,
+            tests_tried: mutant.test_trials.len(),
+            found_by_test: failed_test.map(Test::title),
+            found_first,
             equivalent_because,
         }
     }
+}
+
+/// The number of runs in which a mutant would have made a difference.
+fn differing<K>(differences: &BTreeMap<K, u64>) -> usize {
+    differences.values().filter(|count| **count > 0).count()
 }
 
 impl<'a> Summary<'a> {
     pub(crate) fn of(sample: &'a Sample, equivalents: &'a Equivalents) -> Summary<'a> {
         let mut mutants = Vec::new();
         let mut totals = BTreeMap::new();
+        let mut found_first = BTreeMap::new();
         for mutant in &sample.mutants {
             let row = Row::of(sample, mutant, equivalents);
             *totals.entry(row.verdict).or_default() += 1;
+            if let Some(stage) = row.found_first {
+                *found_first.entry(stage).or_default() += 1;
+            }
             mutants.push(row);
         }
         mutants.sort_by_key(|row| (row.file, row.line));
@@ -166,7 +195,17 @@ impl<'a> Summary<'a> {
                 .values()
                 .filter(|run| run.failure.is_some())
                 .collect(),
+            test_cpu_seconds: sample.test_cpu_ms() / 1_000,
+            survey_tests: sample.tests.iter().flat_map(|test| test.survey).count(),
+            survey_test_failures: sample
+                .tests
+                .iter()
+                .filter(|test| test.survey.is_some_and(|survey| !survey.passed))
+                .map(Test::title)
+                .collect(),
             totals,
+            found_first,
+            found_by_seeds: mutants.iter().flat_map(|row| row.found_by).count(),
             mutants,
             marks: sample.marks.len(),
             marks_reached,
@@ -174,9 +213,9 @@ impl<'a> Summary<'a> {
         }
     }
 
-    /// Whether every seed passed without a mutant.
+    /// Whether every test and seed passed without a mutant.
     pub(crate) fn is_survey_clean(&self) -> bool {
-        self.survey_failures.is_empty()
+        self.survey_failures.is_empty() && self.survey_test_failures.is_empty()
     }
 
     pub(crate) fn json(&self) -> String {
@@ -191,16 +230,34 @@ impl<'a> Summary<'a> {
     fn write_totals(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(
             f,
-            "{} of {} mutants at {}, sample seed {}; {} seeds surveyed, {} CPU seconds in all",
+            "{} of {} mutants at {}, sample seed {}",
             self.mutants.len(),
             self.sites,
             self.commit,
             self.sample_seed,
-            self.survey_seeds,
-            self.cpu_seconds
+        )?;
+        writeln!(
+            f,
+            "tests: {} surveyed, {} CPU seconds in all",
+            self.survey_tests, self.test_cpu_seconds
+        )?;
+        writeln!(
+            f,
+            "seeds: {} surveyed, {} CPU seconds in all",
+            self.survey_seeds, self.cpu_seconds
         )?;
         for (verdict, count) in &self.totals {
             writeln!(f, "{count:>5}  {}", verdict.title())?;
+        }
+
+        let is_cut_short =
+            |row: &&Row<'_>| row.found_first.is_none() && row.tests_tried < row.tests_differing;
+        let cut_short = self.mutants.iter().filter(is_cut_short).count();
+        if cut_short > 0 {
+            writeln!(
+                f,
+                "{cut_short} of those not found have tests left; a larger --tests runs more"
+            )?;
         }
 
         let count = |verdict| self.totals.get(&verdict).copied().unwrap_or(0);
@@ -209,6 +266,19 @@ impl<'a> Summary<'a> {
             f,
             "mutants found: {}",
             share(count(Verdict::Found), findable)
+        )?;
+        for (stage, found) in &self.found_first {
+            writeln!(
+                f,
+                "  first by {}: {}",
+                stage.title(),
+                share(*found, findable)
+            )?;
+        }
+        writeln!(
+            f,
+            "found by seeds alone: {}",
+            share(self.found_by_seeds, findable)
         )?;
         write!(
             f,
@@ -240,6 +310,9 @@ impl fmt::Display for Summary<'_> {
             writeln!(f)?;
         }
 
+        for test in &self.survey_test_failures {
+            writeln!(f, "failed without a mutant: {test}")?;
+        }
         for run in &self.survey_failures {
             writeln!(f, "failed without a mutant: {run}")?;
         }
@@ -254,6 +327,15 @@ impl fmt::Display for Row<'_> {
 
         if let Some(reason) = self.equivalent_because {
             writeln!(f, "    listed as equivalent: {reason}")?;
+        }
+        if let Some(test) = &self.found_by_test {
+            writeln!(f, "    fails {test}")?;
+        } else if self.tests_reaching > 0 {
+            writeln!(
+                f,
+                "    tests: {} reach it, {} with a difference, {} tried",
+                self.tests_reaching, self.tests_differing, self.tests_tried
+            )?;
         }
         if let Some(run) = self.found_by {
             writeln!(f, "    trial {}: {run}", self.trials)?;

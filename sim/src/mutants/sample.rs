@@ -1,10 +1,11 @@
-//! A sample of mutants, and all its runs so far. It is saved after each run.
+//! A sample of mutants, and all its runs so far.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
+use super::catalogue::{Outcome, Test};
 use super::site::{Choice, Site};
 use super::{failed, read, write};
 use crate::draw::Focus;
@@ -20,6 +21,8 @@ pub(crate) struct Sample {
     /// The number of sites from which it was drawn.
     pub(super) population: usize,
     pub(super) mutants: Vec<Mutant>,
+    #[serde(default)]
+    pub(super) tests: Vec<Test>,
     /// The runs without a mutant, by seed.
     pub(super) survey: BTreeMap<u64, Run>,
     /// The file of each mark in the sources.
@@ -35,6 +38,12 @@ pub(super) struct Mutant {
     pub differences: BTreeMap<u64, u64>,
     /// The runs with this mutant on.
     pub trials: Vec<Run>,
+    /// The differences in tests, by the position of the test in the sample.
+    #[serde(default)]
+    pub test_differences: BTreeMap<usize, u64>,
+    /// The tests that ran with this mutant on.
+    #[serde(default)]
+    pub test_trials: BTreeMap<usize, Outcome>,
 }
 
 /// What draws a plan.
@@ -67,7 +76,15 @@ impl Mutant {
             site,
             differences: BTreeMap::new(),
             trials: Vec::new(),
+            test_differences: BTreeMap::new(),
+            test_trials: BTreeMap::new(),
         }
+    }
+
+    /// The position of the test that found it.
+    pub(super) fn failed_test(&self) -> Option<usize> {
+        let (index, _) = self.test_trials.iter().find(|(_, trial)| !trial.passed)?;
+        Some(*index)
     }
 }
 
@@ -86,7 +103,22 @@ impl Sample {
         write(&folder.join(FILE), &json)
     }
 
-    /// The CPU time of all runs.
+    pub(super) fn mutant(&mut self, id: &str) -> &mut Mutant {
+        let mutant = self.mutants.iter_mut().find(|mutant| mutant.site.id == id);
+        mutant.expect("a trial is made for a mutant of the sample")
+    }
+
+    /// The CPU time of all tests.
+    pub(super) fn test_cpu_ms(&self) -> u64 {
+        let surveys = self.tests.iter().flat_map(|test| &test.survey);
+        let trials = self
+            .mutants
+            .iter()
+            .flat_map(|mutant| mutant.test_trials.values());
+        surveys.chain(trials).map(|outcome| outcome.cpu_ms).sum()
+    }
+
+    /// The CPU time of all seeds.
     pub(crate) fn cpu_ms(&self) -> u64 {
         let trials = self.mutants.iter().flat_map(|mutant| &mutant.trials);
         self.survey

@@ -1,18 +1,16 @@
-//! Spends a budget of CPU time on a sample: first on the survey, then on trials of the mutants.
+//! Spends a budget of CPU time on seeds: first on the survey, then on trials of the mutants.
 //!
 //! A run is deterministic, so a trial repeats its run of the survey until the mutant first makes a
 //! difference. A seed in which it makes none cannot find it, and is never tried.
 
-use std::fs;
 use std::path::Path;
 use std::process::Command;
-use std::sync::mpsc;
-use std::thread;
 use std::time::Duration;
 
+use super::failed;
+use super::jobs::{Work, differences, switched};
 use super::report::Equivalents;
 use super::sample::{Failure, Mutant, PROGRAM, Run, Sample, Seed};
-use super::{failed, read, write};
 use crate::campaign::{Report, Request, run_alone};
 use crate::draw::Focus;
 
@@ -59,43 +57,13 @@ impl Search<'_> {
         sample: &mut Sample,
         save: impl FnMut(&Sample) -> Result<(), String>,
     ) -> Result<(), String> {
-        self.run_with(sample, &|job| execute(self.folder, job), save)
+        self.run_with(sample, self.jobs, &|job| execute(self.folder, job), save)
     }
+}
 
-    pub(super) fn run_with(
-        &self,
-        sample: &mut Sample,
-        execute: &(impl Fn(&Job) -> Result<Done, String> + Sync),
-        mut save: impl FnMut(&Sample) -> Result<(), String>,
-    ) -> Result<(), String> {
-        let (sender, results) = mpsc::channel();
-        let mut running = Vec::new();
-
-        thread::scope(|scope| {
-            loop {
-                while running.len() < self.jobs
-                    && let Some(job) = self.next_job(sample, &running)
-                {
-                    running.push(job.clone());
-                    let sender = &sender;
-                    scope.spawn(move || {
-                        let done = execute(&job);
-                        sender
-                            .send((job, done))
-                            .expect("the channel outlives the jobs");
-                    });
-                }
-                if running.is_empty() {
-                    return Ok(());
-                }
-
-                let (job, done) = results.recv().expect("the channel outlives the jobs");
-                running.retain(|other| *other != job);
-                record(sample, &job, done?);
-                save(sample)?;
-            }
-        })
-    }
+impl Work for Search<'_> {
+    type Job = Job;
+    type Done = Done;
 
     fn next_job(&self, sample: &Sample, running: &[Job]) -> Option<Job> {
         let budget_ms = u64::try_from(self.budget.as_millis()).unwrap_or(u64::MAX);
@@ -114,7 +82,8 @@ impl Search<'_> {
             return next_of_survey(sample, running);
         }
 
-        // Rounds: no mutant gets a further trial while another one has had fewer.
+        // Rounds: no mutant gets a further trial while another one has had fewer. Those that a test
+        // has found take part too, for the share of seeds alone.
         open.retain(|mutant| {
             running
                 .iter()
@@ -123,6 +92,41 @@ impl Search<'_> {
         open.sort_by_key(|mutant| mutant.trials.len());
         let trial = open.iter().find_map(|mutant| next_trial(sample, mutant));
         trial.or_else(|| next_of_survey(sample, running))
+    }
+
+    fn record(sample: &mut Sample, job: &Job, done: Done) {
+        let run = Run {
+            seed: job.seed,
+            cpu_ms: done.cpu.as_millis() as u64,
+            hash: done.report.hash,
+            failure: done.report.broken.map(|broken| Failure {
+                check: broken.rule,
+                fingerprint: broken.fingerprint,
+                message: broken.message,
+            }),
+        };
+
+        if let Some(id) = &job.mutant {
+            sample.mutant(id).trials.push(run);
+            return;
+        }
+
+        let marks = done
+            .report
+            .sums
+            .keys()
+            .filter_map(|name| name.strip_prefix("mark: "));
+        sample.reached_marks.extend(marks.map(str::to_owned));
+
+        // A seed that fails anyway says nothing about a mutant.
+        if run.failure.is_none() {
+            for mutant in &mut sample.mutants {
+                if let Some(count) = differences(&done.log, &mutant.site.id) {
+                    mutant.differences.insert(job.seed.number, count);
+                }
+            }
+        }
+        sample.survey.insert(job.seed.number, run);
     }
 }
 
@@ -175,8 +179,13 @@ fn next_trial(sample: &Sample, mutant: &Mutant) -> Option<Job> {
     Some(Job {
         seed: best.seed,
         mutant: Some(mutant.site.id.clone()),
-        cpu_limit: Duration::from_millis(best.cpu_ms * SLOWDOWN_MAX + SLOWDOWN_MARGIN_MS),
+        cpu_limit: trial_limit(best.cpu_ms),
     })
+}
+
+/// The CPU time after which a trial counts as endless.
+pub(super) fn trial_limit(survey_ms: u64) -> Duration {
+    Duration::from_millis(survey_ms * SLOWDOWN_MAX + SLOWDOWN_MARGIN_MS)
 }
 
 /// Runs `job` with the simulator in `folder`.
@@ -189,68 +198,14 @@ fn execute(folder: &Path, job: &Job) -> Result<Done, String> {
         ..Request::of_seed(job.seed.number)
     };
 
-    let mut command = Command::new(&program);
-    if let Some(id) = &job.mutant {
-        command.env("MILENA_MUTANT", id);
-    } else {
-        // A run that reaches no site does not create the file.
-        write(&log_file, "")?;
-        command
-            .env_remove("MILENA_MUTANT")
-            .env("MILENA_MUTANT_LOG", &log_file);
-    }
-    let (report, cpu) =
-        run_alone(command, &request, job.cpu_limit).map_err(|error| failed(&program, error))?;
-
-    let mut log = String::new();
-    if job.mutant.is_none() {
-        log = read(&log_file)?;
-        fs::remove_file(&log_file).map_err(|error| failed(&log_file, error))?;
-    }
-    Ok(Done { report, cpu, log })
-}
-
-fn record(sample: &mut Sample, job: &Job, done: Done) {
-    let run = Run {
-        seed: job.seed,
-        cpu_ms: done.cpu.as_millis() as u64,
-        hash: done.report.hash,
-        failure: done.report.broken.map(|broken| Failure {
-            check: broken.rule,
-            fingerprint: broken.fingerprint,
-            message: broken.message,
-        }),
+    let run = |command| {
+        run_alone(command, &request, job.cpu_limit).map_err(|error| failed(&program, error))
     };
-
-    if let Some(id) = &job.mutant {
-        let mutant = find(sample, id).expect("a trial is made for a mutant of the sample");
-        mutant.trials.push(run);
-        return;
-    }
-
-    let marks = done
-        .report
-        .sums
-        .keys()
-        .filter_map(|name| name.strip_prefix("mark: "));
-    sample.reached_marks.extend(marks.map(str::to_owned));
-
-    // A seed that fails anyway says nothing about a mutant.
-    if run.failure.is_none() {
-        for (id, count) in done.log.lines().filter_map(|line| line.split_once(' ')) {
-            if let Some(mutant) = find(sample, id)
-                && let Ok(count) = count.parse()
-            {
-                mutant.differences.insert(job.seed.number, count);
-            }
-        }
-    }
-    sample.survey.insert(job.seed.number, run);
-}
-
-fn find<'a>(sample: &'a mut Sample, id: &str) -> Option<&'a mut Mutant> {
-    sample
-        .mutants
-        .iter_mut()
-        .find(|mutant| mutant.site.id == id)
+    let ((report, cpu), log) = switched(
+        Command::new(&program),
+        job.mutant.as_deref(),
+        &log_file,
+        run,
+    )?;
+    Ok(Done { report, cpu, log })
 }

@@ -32,6 +32,21 @@ pub(super) struct Site {
     after: String,
 }
 
+impl Site {
+    /// The folder of its crate.
+    pub(super) fn home(&self) -> &str {
+        let (home, _) = self
+            .file
+            .split_once("/src/")
+            .expect("a site is in a library");
+        home
+    }
+
+    pub(super) fn lines(&self) -> Range<usize> {
+        self.line..self.line + self.code.lines().count()
+    }
+}
+
 /// Which sites get a mutant.
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Choice {
@@ -41,6 +56,8 @@ pub(crate) struct Choice {
     pub paths: Vec<String>,
     /// If there are any: only the sites with these ids.
     pub ids: Vec<String>,
+    /// If there is one: only the lines that have changed since this commit.
+    pub since: Option<String>,
 }
 
 /// Reads what `milena-mutations` prints, and gives each site its id.

@@ -1,13 +1,12 @@
 //! The switch that the site of each mutant calls. This file is no module of the simulator: it
-//! becomes `milena_types::mutant` in the copy, since every mutated crate depends on that one.
+//! becomes `milena_types::mutant` in the copy, on which every mutated crate can depend.
 //!
 //! `MILENA_MUTANT` names the mutant that is on. `MILENA_MUTANT_LOG` names a file to which the sites
 //! report. They are not marks, because a mark is an event and would change the hash of the run.
 
-use std::collections::BTreeMap;
 use std::env;
 use std::fs::File;
-use std::io::Write;
+use std::io::{Cursor, Write};
 use std::sync::{LazyLock, Mutex};
 
 static ACTIVE: LazyLock<Option<u64>> = LazyLock::new(|| {
@@ -17,11 +16,17 @@ static ACTIVE: LazyLock<Option<u64>> = LazyLock::new(|| {
 
 static LOG: LazyLock<Option<File>> = LazyLock::new(|| {
     let path = env::var_os("MILENA_MUTANT_LOG")?;
-    Some(File::create(path).expect("MILENA_MUTANT_LOG can be created"))
+    // A test may have several processes.
+    let file = File::options().create(true).append(true).open(path);
+    Some(file.expect("MILENA_MUTANT_LOG can be created"))
 });
 
-/// For each site that was reached, how often its mutant would have made a difference.
-static DIFFERENCES: Mutex<BTreeMap<u64, u64>> = Mutex::new(BTreeMap::new());
+/// More than a sample has sites.
+const SITES_MAX: usize = 16_384;
+
+/// A hash table of the sites that were reached, and how often each mutant would have made a
+/// difference. It is not on the heap, since some tests count allocations.
+static DIFFERENCES: Mutex<[Option<(u64, u64)>; SITES_MAX]> = Mutex::new([None; SITES_MAX]);
 
 /// The switch of the mutant with this id.
 pub struct Switch(pub u64);
@@ -78,16 +83,19 @@ impl Switch {
     /// Nothing tells the switch that a run ends, so it writes a count whenever that has doubled.
     fn report(&self, mut log: &File, differs: bool) {
         let mut differences = DIFFERENCES.lock().expect("no report has failed");
-        let mut is_first = false;
-        let count = differences.entry(self.0).or_insert_with(|| {
-            is_first = true;
-            0
-        });
+        let mut slot = self.0 as usize % SITES_MAX;
+        while differences[slot].is_some_and(|(id, _)| id != self.0) {
+            slot = (slot + 1) % SITES_MAX;
+        }
+
+        let is_first = differences[slot].is_none();
+        let (_, count) = differences[slot].get_or_insert((self.0, 0));
         *count += u64::from(differs);
 
         if is_first || (differs && count.is_power_of_two()) {
-            let line = format!("{:010x} {count}\n", self.0);
-            log.write_all(line.as_bytes())
+            let mut line = Cursor::new([0; 40]);
+            writeln!(line, "{:010x} {count}", self.0).expect("a line has two numbers");
+            log.write_all(&line.get_ref()[..line.position() as usize])
                 .expect("MILENA_MUTANT_LOG can be written");
         }
     }

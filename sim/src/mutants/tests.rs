@@ -9,6 +9,10 @@ use std::time::Duration;
 use serde_json::json;
 
 use super::build::{blame, with_switch};
+use super::catalogue::{Test, measure};
+use super::changes::Changes;
+use super::exam::Exam;
+use super::jobs::Work;
 use super::report::{Equivalents, Summary};
 use super::sample::{Mutant, Sample};
 use super::search::{Done, Job, Search};
@@ -124,6 +128,113 @@ fn sites_are_chosen_by_path_and_by_id() {
 }
 
 #[test]
+fn sites_are_chosen_by_the_lines_that_changed() {
+    let sites = listing();
+    let folder = empty_folder("since");
+    let git = |words: &str| {
+        let mut command = Command::new("git");
+        command.args(["-c", "user.name=test", "-c", "user.email=test@example.com"]);
+        run(command.args(words.split(' ')).current_dir(&folder), words).unwrap();
+    };
+    let touched = || -> Vec<&Site> {
+        let changes = Changes::since(&folder, "HEAD").unwrap();
+        sites.iter().filter(|site| changes.touch(site)).collect()
+    };
+
+    let source = fs::read_to_string(fixture("mutants").join(EXAMPLE)).unwrap();
+    let file = folder.join(EXAMPLE);
+    fs::create_dir_all(file.parent().unwrap()).unwrap();
+    fs::write(&file, source.replace(&sites[1].code, "two\nlines")).unwrap();
+    git("init");
+    git("commit --allow-empty --message=empty");
+    assert_eq!(touched().len(), sites.len());
+
+    git("add .");
+    git("commit --message=earlier");
+    assert!(touched().is_empty());
+
+    fs::write(&file, source).unwrap();
+    assert_eq!(touched(), [&sites[1]]);
+    assert!(Changes::since(&folder, "no-such-commit").is_err());
+    fs::remove_dir_all(folder).unwrap();
+}
+
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "mutants need Linux")]
+fn a_mutant_counts_for_the_first_stage_whose_test_fails_twice() {
+    let folder = empty_folder("exam");
+    let mut sample = scripted_sample();
+    let ids: Vec<String> = listing().into_iter().map(|site| site.id).collect();
+
+    // All five mutants make a difference in each test. Those in `finds` let it run `failure`.
+    let test = |home: &str, name: &str, finds: &[String], failure: &str| {
+        fs::create_dir_all(folder.join(home)).unwrap();
+        let script = format!(
+            "printf '%s 1\\n' {} >>${{MILENA_MUTANT_LOG:-/dev/null}}
+             case $MILENA_MUTANT in {}) {failure};; esac",
+            ids.join(" "),
+            finds.join("|")
+        );
+        Test::new(home, &["sh", "-c", &script], name)
+    };
+    sample.tests = vec![
+        test("sim", "wide", &ids[..3], "false"),
+        test("sim", "unsteady", &ids[3..4], "! mkdir failed-once"),
+        test("sim", "broken", &["*".to_owned()], "false"),
+        test("tests/twin", "recorded", &ids[..2], "false"),
+        test("src/rules/example", "own", &ids[..1], "false"),
+    ];
+
+    let exam = Exam {
+        budget: Duration::from_secs(60),
+    };
+    exam.run(&mut sample, &folder, &folder, 3, |_| Ok(()))
+        .unwrap();
+    assert!(folder.join("sim/failed-once").exists());
+    fs::remove_dir_all(folder).unwrap();
+
+    let equivalents = Equivalents::default();
+    let summary = Summary::of(&sample, &equivalents);
+    let report: serde_json::Value = serde_json::from_str(&summary.json()).unwrap();
+    assert_eq!(report["totals"], json!({ "found": 3, "unnoticed": 2 }));
+    assert_eq!(
+        report["found_first"],
+        json!({ "own_tests": 1, "recordings": 1, "other_tests": 1 })
+    );
+    assert_eq!(report["survey_test_failures"], json!(["sim: broken"]));
+    assert!(!summary.is_survey_clean());
+}
+
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "mutants need Linux")]
+fn a_test_that_breaks_after_its_survey_finds_no_mutant() {
+    let folder = empty_folder("broken");
+    let mut sample = scripted_sample();
+    let script = format!(
+        "mkdir once && echo {} 1 >$MILENA_MUTANT_LOG",
+        listing()[0].id
+    );
+    sample.tests = vec![Test::new("", &["sh", "-c", &script], "once")];
+
+    let exam = Exam {
+        budget: Duration::from_secs(60),
+    };
+    let error = exam
+        .run(&mut sample, &folder, &folder, 1, |_| Ok(()))
+        .unwrap_err();
+    assert!(error.contains("now fails without a mutant"), "{error}");
+    fs::remove_dir_all(folder).unwrap();
+}
+
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "mutants need Linux")]
+fn a_test_that_spins_fails() {
+    let test = Test::new("", &["sh", "-c", "while :; do :; done"], "spins");
+    let command = test.command(&fixture(""), Duration::from_secs(1));
+    assert!(!measure(command, Path::new("/dev/null")).unwrap().passed);
+}
+
+#[test]
 fn an_error_is_blamed_on_its_line_or_else_on_its_function() {
     let sites = listing();
     let blamed = |file: &str, line: usize| {
@@ -141,7 +252,7 @@ fn an_error_is_blamed_on_its_line_or_else_on_its_function() {
 }
 
 #[test]
-#[cfg(target_os = "linux")]
+#[cfg_attr(not(target_os = "linux"), ignore = "mutants need Linux")]
 fn a_run_that_spins_or_starves_is_a_failure() {
     for (worker, limit_ms, rule) in [("spins", 50, "hang"), ("starves", 60_000, "out-of-memory")] {
         let command = Command::new(fixture("workers").join(worker));
@@ -230,7 +341,7 @@ fn search(
         jobs,
         equivalents: &equivalents,
     };
-    search.run_with(sample, &|job| Ok(scripted(&sites, job)), save)?;
+    search.run_with(sample, jobs, &|job| Ok(scripted(&sites, job)), save)?;
     Ok(Summary::of(sample, &equivalents).to_string())
 }
 

@@ -11,7 +11,14 @@ use serde_json::{Value, json};
 use syn::Item;
 
 /// The layers that get mutants.
-const MUTATED: [&str; 4] = ["src/rules", "src/storage", "src/server", "src/streams"];
+const MUTATED: [&str; 6] = [
+    "src/rules",
+    "src/storage",
+    "src/client",
+    "src/server",
+    "src/operations",
+    "src/streams",
+];
 
 /// The sites of the repository at `root`. A site comes before the sites within it.
 pub fn list(root: &Path) -> Result<Value, String> {
