@@ -74,6 +74,11 @@ def _is_short_of_target(scene: Scene) -> bool:
     return below("Assignment") != below("TargetAssignment")
 
 
+def _is_ahead_while_revoking(scene: Scene) -> bool:
+    target_epoch = scene.milena["state.Consumer.Groups[g].AssignmentEpoch"]
+    return bool(scene.kafka[scene.path] + 1 == scene.milena[scene.path] < target_epoch)
+
+
 def _is_static_member_stripped(scene: Scene) -> bool:
     """Whether Kafka leaves the sender no task, although its target has some."""
     tasks = [scene.kafka.get(f"{_sender(scene)}.Assignment.{role}Tasks") for role in ("Active", "Standby")]
@@ -233,6 +238,13 @@ LISTED = [
         "before KIP-890, a transaction that wrote nothing to a partition gets no",
         r"^(end|burst) state.End.*Offset",
         after=r"(end|burst) producer=old.*(end|burst) producer=old[^;]*$",
+        parts=True,
+    ),
+    Known(
+        "before KIP-890, a transaction that wrote nothing to a partition gets no",
+        r"^end state.End.*Offset",
+        after=r"; end.*epoch=more[^;]*outside=true",
+        only_if=lambda scene: scene.milena[scene.path.replace("End", "Stable")] == scene.kafka[scene.path] - 1,
         parts=True,
     ),
     Known(
@@ -537,5 +549,11 @@ LISTED = [
         "a client that was given a member id and then joins with the instance id",
         r"JoinGroup\[s2?\].ErrorCode: kafka -1, milena 82",
         after=r"join version=4 member=s[^;]*hesitates=true",
+    ),
+    Known(
+        "the epoch of a member of a KIP-848 group rises with each release",
+        r"^beat ConsumerGroupHeartbeat.MemberEpoch",
+        only_if=_is_ahead_while_revoking,
+        parts=True,
     ),
 ]
