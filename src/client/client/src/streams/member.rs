@@ -159,7 +159,8 @@ impl StreamsMember {
     }
 
     /// Reports the `running` tasks, and returns those to run. A task goes to another member only
-    /// after a heartbeat without it. Temporary errors are retried for `default.api.timeout.ms`.
+    /// after a heartbeat in which it is not active. Temporary errors are retried for
+    /// `default.api.timeout.ms`.
     ///
     /// If [`group_metadata`](StreamsMember::group_metadata) is `None` after an error, the group has
     /// removed this member. Stop all tasks without committing them; the next heartbeat joins again.

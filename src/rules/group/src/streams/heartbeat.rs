@@ -68,10 +68,10 @@ impl Streams {
 
         // Members report their tasks after every error, which may be a lost reply with an
         // assignment. So a member that reports another epoch or other tasks is told its own again.
-        let current = &self.hard.members[member_id].current;
+        let member = &self.hard.members[member_id];
         let is_behind = request.member_epoch == JOIN
             || request.member_epoch != known_epoch
-            || owned.is_some_and(|owned| owned != current.tasks());
+            || owned.is_some_and(|owned| owned != member.current.tasks(&member.target));
         let response = self.response(decision, caller, request, has_new_tasks || is_behind);
         let missing_topics = self
             .layout
@@ -89,7 +89,8 @@ impl Streams {
         decision: &mut Decision<'_>,
         request: &StreamsGroupHeartbeatRequest,
     ) -> Result<StreamsHeartbeatReply, Refusal> {
-        let assigned = self.sender(request)?.current.assigned.clone();
+        let member = self.sender(request)?;
+        let assigned = member.current.kept(&member.target);
         let member_id = request.member_id.clone();
         let member_epoch = request.member_epoch;
         self.take_shutdown(decision, request);
@@ -419,7 +420,7 @@ impl Streams {
             return false;
         }
 
-        let has_new_tasks = next.tasks() != member.current.tasks();
+        let has_new_tasks = next.tasks(&member.target) != member.current.tasks(&member.target);
         next.previous_epoch = request.member_epoch;
         self.write_current(decision, member_id, &next);
         has_new_tasks
@@ -476,7 +477,7 @@ impl Streams {
             ..Default::default()
         };
         let [active_tasks, standby_tasks, warmup_tasks] = if with_tasks {
-            to_lists(&member.current.tasks(), ids).map(Some)
+            to_lists(&member.current.tasks(&member.target), ids).map(Some)
         } else {
             [None, None, None]
         };

@@ -63,16 +63,32 @@ impl Current {
         self.assigned.iter().chain(&self.revoking)
     }
 
-    /// A task that is becoming a standby counts as active until the member reports the change.
     pub(super) fn get(&self, task: &Task) -> Option<&Held> {
-        self.revoking.get(task).or_else(|| self.assigned.get(task))
+        self.assigned.get(task).or_else(|| self.revoking.get(task))
     }
 
-    /// The assigned tasks.
-    pub(super) fn tasks(&self) -> Tasks {
-        self.assigned
-            .iter()
-            .map(|(task, held)| (task.clone(), held.role))
+    /// The assigned tasks, and as standbys those that the member only has to stop running.
+    ///
+    /// The log has the latter only as revoked. A coordinator of an earlier release would take an
+    /// assigned standby for released, and give the task to a second member.
+    pub(super) fn kept(&self, target: &Tasks) -> BTreeMap<Task, Held> {
+        let mut kept = self.assigned.clone();
+        for (task, &held) in &self.revoking {
+            if held.role == Role::Active
+                && let Some(&role) = target.get(task)
+                && role != Role::Active
+            {
+                kept.insert(task.clone(), Held { role, ..held });
+            }
+        }
+        kept
+    }
+
+    /// The tasks that the member is told to have.
+    pub(super) fn tasks(&self, target: &Tasks) -> Tasks {
+        self.kept(target)
+            .into_iter()
+            .map(|(task, held)| (task, held.role))
             .collect()
     }
 
@@ -85,7 +101,7 @@ impl Current {
         owned: Option<&Tasks>,
         is_free: impl Fn(&Task, Role) -> bool,
     ) -> Current {
-        if self.may_own_revoked(owned) {
+        if self.may_own_revoked(target, owned) {
             return self.clone();
         }
 
@@ -95,26 +111,19 @@ impl Current {
             ..Current::default()
         };
 
-        // A task that only changes its role stays assigned. A client would otherwise close the
-        // task, and lose the state that it has in memory.
-        for (task, &held) in &self.assigned {
-            match target.get(task) {
-                None => {
-                    next.revoking.insert(task.clone(), held);
+        // A task that only changes its role stays with the member. A client would otherwise close
+        // the task, and lose the state that it has in memory.
+        for (task, held) in self.kept(target) {
+            match target.get(&task) {
+                Some(Role::Active) => next.assigned.insert(task, held),
+                Some(&role) if held.role != Role::Active => {
+                    next.assigned.insert(task, Held { role, ..held })
                 }
-                Some(Role::Active) => {
-                    next.assigned.insert(task.clone(), held);
-                }
-                Some(&role) => {
-                    next.assigned.insert(task.clone(), Held { role, ..held });
-                    if held.role == Role::Active {
-                        next.revoking.insert(task.clone(), held);
-                    }
-                }
-            }
+                _ => next.revoking.insert(task, held),
+            };
         }
 
-        if next.may_own_revoked(owned) {
+        if next.may_own_revoked(target, owned) {
             // The epoch rises with each release, so that late commits for the released tasks are
             // refused.
             let has_released = !self.revoking.is_empty();
@@ -152,13 +161,14 @@ impl Current {
     }
 
     /// Whether a member that reports `owned` may still have something that it must give up.
-    fn may_own_revoked(&self, owned: Option<&Tasks>) -> bool {
+    fn may_own_revoked(&self, target: &Tasks, owned: Option<&Tasks>) -> bool {
         let Some(owned) = owned else {
             return !self.revoking.is_empty();
         };
+        let told = self.tasks(target);
         owned
             .iter()
-            .any(|(task, role)| self.revoking.contains_key(task) && !self.is_assigned(task, *role))
+            .any(|(task, role)| self.revoking.contains_key(task) && told.get(task) != Some(role))
     }
 }
 
