@@ -11,6 +11,7 @@ use crate::settings::{self, Effect};
 /// The beginnings of settings that belong to the old machines, and could lock clients out of the new.
 const OF_MACHINES: [&str; 4] = ["listener", "max.connection", "sasl.", "ssl."];
 const MIN_IN_SYNC: &str = "min.insync.replicas";
+const TASK_ASSIGNOR: &str = "streams.assignor.name";
 
 /// Leaves only what comes back in the state of `plan`.
 pub(super) async fn choose(target: &Client, request: &Request, plan: &mut Plan) -> Result<()> {
@@ -47,13 +48,22 @@ async fn choose_group_settings(target: &Client, request: &Request, plan: &mut Pl
     let selection = request.selection().map_err(Error::Refused)?;
     let (existing, _) = settings::of_groups(target).await?;
 
-    for (group, saved) in std::mem::take(&mut plan.state.group_settings) {
+    for (group, mut saved) in std::mem::take(&mut plan.state.group_settings) {
         let is_concerned = request.topics.is_none()
             || request.groups.is_some()
             || plan.groups.contains_key(&group);
         if !is_concerned || !selection.has_group(&group).map_err(Error::Refused)? {
             continue;
         }
+
+        // Brokers refuse an assignor that they do not have. Earlier releases stored any name.
+        if let Some(name) = saved.get(TASK_ASSIGNOR).filter(|name| *name != "sticky") {
+            plan.warnings.push(format!(
+                "group {group:?} gets the default task assignor; it had {name:?}"
+            ));
+            saved.remove(TASK_ASSIGNOR);
+        }
+
         match existing.get(&group) {
             Some(own) if *own == saved => {}
             Some(_) => plan.warnings.push(format!(
