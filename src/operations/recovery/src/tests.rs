@@ -121,6 +121,20 @@ fn assert_elects(isr: &[i32], logs: &[&str], winners: &[i32], warnings: &[Warnin
 }
 
 #[test]
+fn a_log_continues_exactly_its_own_prefixes() {
+    let histories = ["4444", "4455", "4457", "4666"];
+    let prefixes = |history: &'static str| (0..=history.len()).map(move |end| &history[..end]);
+    let logs = Vec::from_iter(histories.into_iter().flat_map(prefixes));
+
+    for one in &logs {
+        for other in &logs {
+            let continues = log(one).continues(&log(other));
+            assert_eq!(continues, one.starts_with(other), "{one:?}, {other:?}");
+        }
+    }
+}
+
+#[test]
 fn logs_count_for_more_than_the_isr() {
     assert_elects(&[1], &["66", "666", "666"], &[2, 3], &[]);
     assert_elects(&[1], &["44", "444", ""], &[2], &[]);

@@ -311,6 +311,8 @@ enum Step {
     Batch(usize),
     Pause(i32, bool),
     Revoke(i32),
+    /// All partitions are lost, and come back at offset 0.
+    Lose,
     Look,
 }
 
@@ -321,6 +323,7 @@ fn step() -> impl Strategy<Value = Step> {
         3 => (1..4usize).prop_map(Step::Batch),
         1 => (0..3i32, any::<bool>()).prop_map(|(index, pause)| Step::Pause(index, pause)),
         1 => (0..3i32).prop_map(Step::Revoke),
+        1 => Just(Step::Lose),
         2 => Just(Step::Look),
     ]
 }
@@ -351,6 +354,14 @@ proptest! {
                         revoked[index as usize] = true;
                         test.inbox.revoke(set(&[index]), test.now);
                     }
+                    continue;
+                }
+                Step::Lose => {
+                    test.inbox.lose(set(&[0, 1, 2]), test.now);
+                    test.assign(&[0, 1, 2]);
+                    next = [0; 3];
+                    ends = [0; 3];
+                    revoked = [false; 3];
                     continue;
                 }
                 Step::Look => {

@@ -491,3 +491,7 @@ fn is_abort(batch: &Batch) -> Result<bool, ClientError> {
     }
     Ok(false)
 }
+
+#[cfg(test)]
+#[path = "partition_reader_test.rs"]
+mod tests;

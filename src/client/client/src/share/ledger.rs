@@ -440,6 +440,17 @@ mod tests {
     }
 
     #[test]
+    fn the_application_gets_only_the_newest_delivery_of_a_record() {
+        let mut ledger = Ledger::default();
+        fetch(&mut ledger, 1, 0);
+        fetch(&mut ledger, 1, 10);
+
+        let taken = ledger.take(5, at(10));
+        assert_eq!(taken.len(), 1);
+        assert_eq!(ledger.locked_until(&taken[0].id), Some(at(40)));
+    }
+
+    #[test]
     fn the_end_of_a_session_loses_all_its_records() {
         let mut ledger = Ledger::default();
         let queued = deliver(&mut ledger, 1, 0);

@@ -6,7 +6,7 @@ use std::time::Duration;
 use milena_batch::Compression;
 use milena_client::{
     Acks, Client, ClientConfig, FetchOptions, Isolation, NewTopic, OffsetSpec, Producer,
-    ProducerConfig, ProducerRecord,
+    ProducerConfig, ProducerRecord, TransactionConfig, TransactionError, TransactionalProducer,
 };
 use milena_types::{ErrorCode, Offset, PartitionIndex, TopicName, TopicPartition};
 use milena_wire::ApiKey;
@@ -382,4 +382,27 @@ fn reading_starts_exactly_at_the_offset() {
         (fetched.records.len(), fetched.next_offset),
         (17, Offset(50))
     );
+}
+
+#[test]
+fn a_transactional_producer_does_not_start_if_it_is_fenced_or_not_idempotent() {
+    let brokers = Brokers::start();
+    let refusal = |config| {
+        let client = brokers.client();
+        let init = async move { TransactionalProducer::init(&client, config).await.err() };
+        brokers.world.run(init)
+    };
+    let mut config = TransactionConfig::new("one");
+
+    for code in [ErrorCode::ProducerFenced, ErrorCode::InvalidProducerEpoch] {
+        let fault = (ApiKey::InitProducerId, Fault::Answer(code));
+        brokers.state().faults.push_back(fault);
+        let error = refusal(config.clone());
+        assert!(matches!(error, Some(TransactionError::Fenced { .. })));
+    }
+    assert!(refusal(config.clone()).is_none());
+
+    config.producer.idempotent = false;
+    let error = refusal(config);
+    assert!(matches!(error, Some(TransactionError::InvalidConfig(_))));
 }

@@ -6,12 +6,13 @@ use std::time::Duration;
 
 use milena_client::{
     Assignor, Client, CommittedOffset, Consumer, ConsumerConfig, ConsumerError, ConsumerEvent,
-    ConsumerRecord, Offset, OffsetReset, OffsetSpec, PartitionIndex, Timestamp, TopicName,
-    TopicPartition,
+    ConsumerRecord, Offset, OffsetReset, OffsetSpec, PartitionIndex, ShareConsumer,
+    ShareConsumerConfig, Timestamp, TopicName, TopicPartition,
 };
-use milena_types::LeaderEpoch;
+use milena_types::{ErrorCode, LeaderEpoch};
+use milena_wire::ApiKey;
 
-use crate::support::{Brokers, Group};
+use crate::support::{Brokers, Fault, Group};
 
 const TOPIC: &str = "orders";
 const GROUP: &str = "g";
@@ -75,7 +76,14 @@ async fn read(consumer: &mut Consumer, count: usize) -> Vec<u32> {
 
 #[test]
 fn a_group_continues_at_its_last_commit() {
-    let brokers = brokers(1);
+    for version in ApiKey::OffsetFetch.versions() {
+        let brokers = brokers(1);
+        brokers.state().newest.insert(ApiKey::OffsetFetch, version);
+        continue_at_commits(&brokers);
+    }
+}
+
+fn continue_at_commits(brokers: &Brokers) {
     let client = brokers.client();
     brokers.world.run(async move {
         let mut one = consumer(&client, manual());
@@ -236,6 +244,29 @@ fn an_expired_member_joins_again_and_continues_at_the_last_commit() {
         assert_eq!(read(&mut consumer, 2).await, [3, 4]);
         consumer.commit().await.unwrap();
     });
+}
+
+#[test]
+fn a_refused_commit_is_repeated_only_if_the_error_is_temporary() {
+    for (code, is_temporary) in [
+        (ErrorCode::CoordinatorLoadInProgress, true),
+        (ErrorCode::NotCoordinator, true),
+        (ErrorCode::GroupAuthorizationFailed, false),
+        (ErrorCode::OffsetMetadataTooLarge, false),
+    ] {
+        let brokers = brokers(1);
+        let fault = (ApiKey::OffsetCommit, Fault::Answer(code));
+        brokers.state().faults.push_back(fault);
+
+        let mut consumer = consumer(&brokers.client(), manual());
+        let result = brokers.world.run(async move {
+            read(&mut consumer, 1).await;
+            consumer.commit().await
+        });
+        assert_eq!(result.is_ok(), is_temporary, "{code:?}: {result:?}");
+        let is_stored = !brokers.state().group(GROUP).offsets.is_empty();
+        assert_eq!(is_stored, is_temporary, "{code:?}");
+    }
 }
 
 #[test]
@@ -528,6 +559,34 @@ fn a_new_leader_without_the_records_that_were_read_rewinds_the_consumer() {
 }
 
 #[test]
+fn a_truncation_is_reported_wherever_the_older_epoch_of_the_new_leader_ends() {
+    for end in [12, 15, 18] {
+        let brokers = brokers(1);
+        brokers
+            .state()
+            .group(GROUP)
+            .offsets
+            .insert((TOPIC.to_owned(), 0), (15, 1));
+
+        // The group has read up to offset 15 in epoch 1, of which this leader has no record.
+        brokers.append(TOPIC, 0, 11..=end);
+        brokers.state().log(TOPIC, 0).epoch = 2;
+        brokers.append(TOPIC, 0, 21..=30);
+
+        let config = ConsumerConfig {
+            offset_reset: OffsetReset::None,
+            ..manual()
+        };
+        let mut strict = consumer(&brokers.client(), config);
+        let result = brokers.world.run(async move { strict.next().await });
+        assert!(
+            matches!(result, Err(ConsumerError::Truncated { .. })),
+            "{end}: {result:?}"
+        );
+    }
+}
+
+#[test]
 fn new_partitions_and_recreated_topics_are_read_from_the_beginning() {
     let brokers = brokers(1);
     let latest = ConsumerConfig {
@@ -714,4 +773,24 @@ fn a_replaced_leader_with_a_short_log_does_not_reset_the_position() {
         state.append(TOPIC, 0, 11..=15);
         assert_eq!(read(&mut next, 2).await, [14, 15]);
     });
+}
+
+#[test]
+fn a_removed_share_consumer_joins_again() {
+    let brokers = brokers(1);
+    let config = ShareConsumerConfig::new(GROUP);
+    let _consumer = ShareConsumer::new(&brokers.client(), config, [TOPIC]).unwrap();
+    brokers.world.advance(Duration::from_secs(5));
+
+    for code in [
+        ErrorCode::UnknownMemberId,
+        ErrorCode::FencedMemberEpoch,
+        ErrorCode::GroupIdNotFound,
+    ] {
+        let fault = (ApiKey::ShareGroupHeartbeat, Fault::Answer(code));
+        brokers.state().faults.push_back(fault);
+        brokers.state().share_epochs.clear();
+        brokers.world.advance(Duration::from_secs(5));
+        assert_eq!(brokers.state().share_epochs[..3], [1, 0, 1], "{code:?}");
+    }
 }

@@ -93,6 +93,19 @@ fn by_default_a_task_fails_and_names_the_record() {
 }
 
 #[test]
+fn an_error_names_the_same_operator_after_other_records() {
+    for (value, _) in FAILURES {
+        let (mut new, _) = task(&fragile(), TaskOptions::default());
+        let (mut used, _) = task(&fragile(), TaskOptions::default());
+        process(&mut used, 0, record("k", "2", 5)).unwrap();
+
+        let first = process(&mut new, 0, record("k", value, 5)).unwrap_err();
+        let later = process(&mut used, 0, record("k", value, 5)).unwrap_err();
+        assert_eq!(later.operator, first.operator);
+    }
+}
+
+#[test]
 fn each_policy_covers_only_its_own_step() {
     let policies = [
         ErrorPolicy {

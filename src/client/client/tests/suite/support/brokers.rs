@@ -17,6 +17,8 @@ use milena_wire::messages::init_producer_id_response::InitProducerIdResponse;
 use milena_wire::messages::join_group_request::JoinGroupRequest;
 use milena_wire::messages::offset_commit_request::OffsetCommitRequest;
 use milena_wire::messages::produce_request::ProduceRequest;
+use milena_wire::messages::share_group_heartbeat_request::ShareGroupHeartbeatRequest;
+use milena_wire::messages::share_group_heartbeat_response::ShareGroupHeartbeatResponse;
 use milena_wire::messages::sync_group_request::SyncGroupRequest;
 use milena_wire::{ApiKey, Message};
 use milena_world::SteppedWorld;
@@ -26,7 +28,7 @@ use super::logs::Log;
 use super::membership::Later;
 
 /// The APIs of the brokers, with the newest version of those that are old.
-const APIS: [(ApiKey, i16); 20] = [
+const APIS: [(ApiKey, i16); 21] = [
     (ApiKey::ApiVersions, 3),
     (ApiKey::Metadata, 9),
     (ApiKey::FindCoordinator, 3),
@@ -47,6 +49,7 @@ const APIS: [(ApiKey, i16); 20] = [
     (ApiKey::JoinGroup, 7),
     (ApiKey::SyncGroup, 5),
     (ApiKey::Heartbeat, 4),
+    (ApiKey::ShareGroupHeartbeat, -1),
 ];
 
 /// What happens to a request.
@@ -69,6 +72,10 @@ pub struct State {
     pub asked: BTreeMap<ApiKey, Vec<i32>>,
     /// Whether they have the versions of an old Apache Kafka.
     pub are_old: bool,
+    /// Lowers the newest version of some APIs, if the brokers are not old.
+    pub newest: BTreeMap<ApiKey, i16>,
+    /// The member epoch in each heartbeat of a share consumer.
+    pub share_epochs: Vec<i32>,
     /// The node that answers Metadata with `REBOOTSTRAP_REQUIRED`.
     pub retired: Option<i32>,
     /// Whether the next commit stays on its way, unanswered, until `Brokers::deliver_late_commit`.
@@ -137,7 +144,7 @@ impl Brokers {
         let mut state = self.state();
         let request = state.late_commit.take().expect("a commit was delayed");
         let node = state.group(&request.group_id).coordinator;
-        state.commit(node, &request, self.world.runtime().clock.now());
+        state.commit(node, &request, None, self.world.runtime().clock.now());
     }
 
     /// Appends the numbers `values` to a partition, in one batch.
@@ -158,10 +165,11 @@ impl Service for Node {
     fn supports(&self, key: ApiKey) -> Option<RangeInclusive<i16>> {
         let (_, old) = APIS.into_iter().find(|(api, _)| *api == key)?;
         let (oldest, newest) = key.versions().into_inner();
-        let newest = if self.brokers.state().are_old {
+        let state = self.brokers.state();
+        let newest = if state.are_old {
             old
         } else {
-            newest
+            state.newest.get(&key).copied().unwrap_or(newest)
         };
         (oldest <= newest).then_some(oldest..=newest)
     }
@@ -207,6 +215,7 @@ impl Node {
             ApiKey::InitProducerId => {
                 let response = InitProducerIdResponse {
                     producer_id: state().asked[&request.key].len() as i64,
+                    error_code: fault.map_or(0, ErrorCode::code),
                     ..Default::default()
                 };
                 Call::ready(Reply::of(request, &response))
@@ -237,7 +246,7 @@ impl Node {
                 state().late_commit = Some(request.decode().unwrap());
                 Call::ready(close("the commit is delayed"))
             }
-            ApiKey::OffsetCommit => reply(request, |asked| state().commit(id, asked, now)),
+            ApiKey::OffsetCommit => reply(request, |asked| state().commit(id, asked, fault, now)),
             ApiKey::JoinGroup => self.join_or_lose(request.ticket(), request.decode().unwrap()),
             ApiKey::SyncGroup => {
                 let asked: SyncGroupRequest = request.decode().unwrap();
@@ -253,6 +262,15 @@ impl Node {
                 };
                 HeartbeatResponse {
                     error_code,
+                    ..Default::default()
+                }
+            }),
+            ApiKey::ShareGroupHeartbeat => reply(request, |asked: &ShareGroupHeartbeatRequest| {
+                state().share_epochs.push(asked.member_epoch);
+                ShareGroupHeartbeatResponse {
+                    error_code: fault.map_or(0, ErrorCode::code),
+                    member_epoch: 1,
+                    heartbeat_interval_ms: 1000,
                     ..Default::default()
                 }
             }),

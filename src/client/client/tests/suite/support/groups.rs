@@ -123,7 +123,7 @@ impl State {
             ..Default::default()
         };
 
-        if self.are_old {
+        if request.coordinator_keys.is_empty() {
             let Coordinator {
                 node_id,
                 host,
@@ -300,7 +300,7 @@ impl State {
         node: i32,
         request: &OffsetFetchRequest,
     ) -> OffsetFetchResponse {
-        if self.are_old {
+        if request.groups.is_empty() {
             let (topics, error_code) = match self.coordinated(node, &request.group_id, None) {
                 Ok(group) => (group.offsets.iter().map(old_offset).collect(), 0),
                 Err(code) if code == ErrorCode::GroupIdNotFound.code() => (Vec::new(), 0),
@@ -340,9 +340,10 @@ impl State {
         &mut self,
         node: i32,
         request: &OffsetCommitRequest,
+        fault: Option<ErrorCode>,
         now: Instant,
     ) -> OffsetCommitResponse {
-        let found = self.coordinated(node, &request.group_id, None);
+        let found = self.coordinated(node, &request.group_id, fault);
         let checked = found.and_then(|group| {
             let verdict = match request.generation_id_or_member_epoch {
                 -1 if group.members.is_empty() => Ok(()),
