@@ -8,8 +8,10 @@ use milena_mirror::follow::{Follower, Local};
 use milena_mirror::offsets::{Facts, Verdict, decide};
 use milena_mirror::patterns::Matches;
 use milena_mirror::protocol::encode;
-use milena_mirror::settings::{Settings, translated};
-use milena_mirror::{CopyError, FetchSize, LastKnown, Login, OpenTransaction, Position};
+use milena_mirror::settings::{Settings, tombstone_ms, translated};
+use milena_mirror::{
+    CopyError, FetchSize, LastKnown, Login, OpenTransaction, Origin, Phase, Position,
+};
 use milena_types::{Offset, Timestamp};
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -71,9 +73,30 @@ proptest! {
     }
 
     #[test]
-    fn a_partition_opens_behind_a_reset_however_its_leaders_change(
-        copied in 1..9usize, transactions in 0..3i64, elections in vec(any::<bool>(), 0..6),
+    fn after_retention_at_the_source_a_copy_fetches_what_is_left_or_reports_the_gap(
+        copied in 0..5usize, source_start in 0..5i64, accepts_loss: bool,
     ) {
+        let source = Offset(source_start)..Offset(5);
+        let position = ending_at(copied);
+        let accepted_below = if accepts_loss { source.start } else { Offset::ZERO };
+        let local = Local { position, last: None, accepted_below, may_miss_tombstones: false };
+
+        let mut follower = Follower::new(position);
+        let result = follower.out_of_range(local, source.clone());
+        if copied > 0 && position.end < source.start && !accepts_loss {
+            prop_assert_eq!(result, Err(CopyError::Gap(source_start)));
+        } else {
+            prop_assert_eq!(result, Ok(()));
+            let last_copied = position.end.plus(-1);
+            prop_assert_eq!(follower.fetch_offset(position.end), last_copied.max(source.start));
+        }
+    }
+
+    #[test]
+    fn a_partition_opens_behind_a_reset_however_its_leaders_change(
+        copied in 0..9usize, transactions in 0..3i64, elections in vec(any::<bool>(), 0..6),
+    ) {
+        let transactions = transactions.min(copied as i64);
         let mut open = Vec::from_iter((0..transactions).map(|producer_id| OpenTransaction {
             first_offset: 0, producer_id, producer_epoch: 0, coordinator_epoch: 0,
         }));
@@ -103,7 +126,9 @@ proptest! {
 
         let cut = cut.unwrap();
         prop_assert_eq!((cut.end, cut.aborted_count as i64), (copied as i64, transactions));
-        prop_assert_eq!((cut.opened_at, reset_end), (Some(end as i64), Some(end as i64)));
+        prop_assert_eq!(cut.opened_at, Some(end as i64));
+        // An empty copy knows no producer, and its first record gets offset 0.
+        prop_assert_eq!(reset_end, (copied > 0).then_some(end as i64));
     }
 
     #[test]
@@ -179,6 +204,35 @@ fn settings_of_other_sources_keep_their_meaning() {
         let of_source = Settings::from([(key.to_owned(), value.to_owned())]);
         assert_eq!(translated(&of_source)[own_key], own_value, "{key}={value}");
     }
+}
+
+#[test]
+fn a_compacted_source_removes_tombstones_unless_its_limit_is_negative() {
+    for (policy, limit, expected) in [
+        ("compact", "-1", None),
+        ("compact", "0", Some(0)),
+        ("compact,delete", "5", Some(5)),
+        ("delete", "5", None),
+    ] {
+        let of_source = Settings::from([
+            ("cleanup.policy".to_owned(), policy.to_owned()),
+            ("delete.retention.ms".to_owned(), limit.to_owned()),
+        ]);
+        assert_eq!(tombstone_ms(&of_source), expected, "{of_source:?}");
+    }
+}
+
+#[test]
+fn the_cut_over_of_a_mirror_includes_an_unfinished_wave() {
+    let origin = Origin {
+        mirror: "m".to_owned(),
+        source_id: "id".to_owned(),
+        since_ms: 1,
+        is_adopted: false,
+        wave: Some(Phase::Promoting),
+    };
+    assert_eq!(origin.phase(Phase::Following), Phase::Promoting);
+    assert_eq!(origin.phase(Phase::CutOver), Phase::CutOver);
 }
 
 #[test]

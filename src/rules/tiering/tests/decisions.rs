@@ -227,6 +227,22 @@ fn a_leader_that_has_lost_its_disk_leaves_the_old_segments_to_retention() {
 }
 
 proptest! {
+    /// An earlier leader had raised its log start, and deleted only some segments below it.
+    #[test]
+    fn a_new_leader_starts_after_the_last_deleted_segment_in_any_order_of_deletions(
+        deleted in prop::collection::vec(0u8..8, 1..8),
+    ) {
+        let offsets_of = |id: u8| i64::from(id) * 10..i64::from(id + 1) * 10;
+        let mut catalogue = catalogue((0..8).map(|id| segment(id, offsets_of(id))));
+
+        let mut deleted_to = 0;
+        for id in deleted {
+            catalogue.apply(Record::Change(change(id, SegmentState::DeleteFinished)));
+            deleted_to = deleted_to.max(offsets_of(id).end);
+            prop_assert_eq!(start(&replica(&catalogue, &[80, 90]), -1, -1), deleted_to);
+        }
+    }
+
     /// Leaders that roll at different offsets have copied a log of 100 records.
     #[test]
     fn retention_keeps_its_limits_and_leaves_every_offset_readable(
@@ -234,12 +250,18 @@ proptest! {
         local_from: prop::sample::Index,
         ms in -1i64..110,
         bytes in -1i64..110,
+        has_timestamps: bool,
     ) {
         let bounds_of = |rolls: &BTreeSet<i64>| [&[0][..], &Vec::from_iter(rolls.clone())].concat();
         let mut segments = Vec::new();
         for rolls in &leaders {
             for pair in bounds_of(rolls).windows(2) {
-                segments.push(segment(segments.len() as u8, pair[0]..pair[1]));
+                let mut copied = segment(segments.len() as u8, pair[0]..pair[1]);
+                if !has_timestamps {
+                    copied.event_time = copied.max_timestamp;
+                    copied.max_timestamp = Timestamp::NONE;
+                }
+                segments.push(copied);
             }
         }
 

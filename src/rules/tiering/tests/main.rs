@@ -2,6 +2,7 @@
 
 mod catalogue;
 mod decisions;
+mod quorums;
 mod records;
 mod removal_retries;
 mod support;

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use crate::support::state::{Reader, Truth, follow, frequent_snapshots, put};
 use crate::support::{config, record, replay};
+use milena_batch::Batch;
 use milena_log::{Committer, RecoveryPoints};
 use milena_metalog::wire::fetch::FetchLimits;
 use milena_metalog::{
@@ -612,6 +613,34 @@ fn a_starting_sole_voter_does_not_depose_the_leader_of_another_log() {
 
     cluster.sleep(5000);
     cluster.append(leader, leadership, &["unharmed"]);
+}
+
+#[test]
+fn a_replica_gets_one_batch_at_a_time_if_none_fits_into_its_fetch() {
+    let cluster = Cluster::new(503, 3);
+    assert!(cluster.uses_kafka);
+    let (leader, leadership) = cluster.leader(&[1, 2, 3]);
+    let offsets = ["a", "b", "c"].map(|name| cluster.append(leader, leadership, &[name]));
+
+    let mut config = rpc();
+    config.fetch_limits.max_bytes = 1;
+    let port = RpcPort::new(&cluster.outsider("observer"), config);
+    let epoch = leadership.epoch;
+    for end in offsets {
+        let fetch = Request::Fetch(FetchRequest {
+            replica: voter(9).key,
+            epoch,
+            log: LogEnd { epoch, end },
+            high_watermark: None,
+            may_wait: false,
+        });
+        let reply = port.ask(Peer::Node(leader), voter(leader.get()).endpoints, fetch);
+
+        let mut records = block_on(reply).unwrap().records;
+        let first = Batch::split_first(&mut records).unwrap();
+        assert_eq!(first.map(|batch| batch.header.base_offset), Some(end));
+        assert!(records.is_empty());
+    }
 }
 
 #[test]

@@ -240,6 +240,22 @@ fn a_corrupted_old_message_above_the_recovery_point_is_truncated() {
 }
 
 #[test]
+fn a_batch_without_a_leader_epoch_does_not_hide_that_the_epoch_falls() {
+    for (epochs, end) in [([2, -1, 2], 3), ([2, -1, 1], 2), ([-1, 2, 1], 2)] {
+        let disk = CrashDisk::new(5);
+        drop(crate::support::create(&disk.mount(), DIR).expect("an empty log"));
+        let mut segment = Vec::new();
+        for (offset, epoch) in (0..).zip(epochs) {
+            segment.extend(raw(1, 1, offset, epoch));
+        }
+        disk.plant(&join(DIR, "00000000000000000000.log"), &segment);
+
+        let (log, _) = open(&disk);
+        assert_eq!(log.log_end_offset().offset(), Offset(end), "{epochs:?}");
+    }
+}
+
+#[test]
 fn compaction_converts_old_messages_also_behind_batches_with_a_leader_epoch() {
     for name in ["v0-none", "v0-lz4", "v1-none", "v1-gzip"] {
         let disk = upgraded(name);

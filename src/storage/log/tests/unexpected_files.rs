@@ -366,15 +366,16 @@ fn a_copy_of_a_segment_at_the_log_end_is_set_aside() {
 
 #[test]
 fn a_copy_of_a_segment_with_an_overlapping_name_is_set_aside() {
-    for is_clean in [false, true] {
+    // 18 is in a rolled segment, and 26 in the active one
+    for (base, is_clean) in [(18, false), (18, true), (26, false), (26, true)] {
         let disk = closed();
         let copy = disk.contents(&path(12, SegmentFile::Log)).unwrap();
-        disk.plant(&path(18, SegmentFile::Log), &copy);
+        disk.plant(&path(base, SegmentFile::Log), &copy);
         let (log, _) = open(&disk, is_clean).unwrap();
         assert_eq!((bounds(&log), served(&log, 0)), ((0, 32), 8 * 553));
         disk.power_loss_losing_all();
         assert_eq!(
-            disk.contents(&format!("{}.aside", path(18, SegmentFile::Log))),
+            disk.contents(&format!("{}.aside", path(base, SegmentFile::Log))),
             Some(copy)
         );
     }

@@ -4,6 +4,7 @@ use milena_mirror::protocol::{Command, FEATURE, decode, encode};
 use milena_mirror::{Gate, Login, Mirror, Options, Origin, PartitionState, Phase, Source};
 
 use milena_wire::messages::config_record::ConfigRecord;
+use milena_wire::messages::topic_record::TopicRecord;
 
 use super::*;
 
@@ -22,13 +23,17 @@ fn refusal(world: &mut World, command: Command) -> Option<String> {
 }
 
 fn creation() -> Command {
+    creation_with(Options::default())
+}
+
+fn creation_with(options: Options) -> Command {
     let source = Source {
         servers: vec!["old:9092".to_owned()],
         cluster_id: "old".to_owned(),
     };
     let mirror = Mirror {
         source,
-        options: Options::default(),
+        options,
         phase: Phase::Following,
     };
     let login = Login([("sasl.password".to_owned(), "secret".to_owned())].into());
@@ -44,6 +49,18 @@ fn an_older_broker_prevents_the_first_mirror() {
         message.starts_with("node 1 does not support mirrors"),
         "{message}"
     );
+}
+
+#[test]
+fn a_mirror_with_settings_that_its_copies_cannot_have_is_refused() {
+    for key in ["cleanup.policy", "unknown.key"] {
+        let options = Options {
+            settings: [(key.to_owned(), "compact".to_owned())].into(),
+            ..Options::default()
+        };
+        let message = refusal(&mut World::new(), creation_with(options)).unwrap();
+        assert!(message.contains(key), "{message}");
+    }
 }
 
 #[test]
@@ -125,17 +142,24 @@ fn unreadable_state_is_an_error_and_repeats_no_cut_over() {
     };
 
     let id = Uuid::from_entropy(1, 2);
+    let topic = MetadataRecord::Topic(TopicRecord {
+        name: Str::from("orders"),
+        topic_id: id,
+        ..Default::default()
+    });
     let origin = r#"{"mirror":"m","source_id":"id","since_ms":1,"is_adopted":false}"#;
     let mut image = world.controller.image().clone();
-    for (key, value, gate) in [
-        ("origin", origin, Gate::Opening),
-        ("0", r#"{"cut":1}"#, Gate::Copying),
+    image.apply(&topic, image.next_offset());
+    for (key, value, gate, unreadable) in [
+        ("origin", origin, Gate::Opening, 0),
+        ("0", r#"{"cut":1}"#, Gate::Copying, 1),
     ] {
         image.apply(
             &stored(78, &id.to_string(), key, value),
             image.next_offset(),
         );
         assert_eq!(image.gate(id, PartitionIndex(0)), gate);
+        assert_eq!(image.unreadable_copies("m").len(), unreadable);
     }
     assert_eq!(
         image.copy_state(id, PartitionIndex(0)),

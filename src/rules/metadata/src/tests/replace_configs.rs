@@ -205,3 +205,14 @@ fn a_topic_is_protected_until_a_request_names_the_protection() {
     assert_eq!(delete_after("segment.ms", "7", delete(&[], &[id])), refused);
     assert_eq!(delete_after(key, "false", delete(&[], &[id])), 0);
 }
+
+#[test]
+fn the_checks_of_cordons_see_the_keys_of_brokers_only() {
+    for kind in [ConfigResource::BROKER, ConfigResource::TOPIC] {
+        let request = Request::ReplaceConfigs(AlterConfigsRequest {
+            resources: vec![resource(kind, "1", &[("cordoned.log.dirs", Some("/a"))])],
+            ..Default::default()
+        });
+        assert_eq!(request.sets_cordons(), kind == ConfigResource::BROKER);
+    }
+}

@@ -199,6 +199,9 @@ proptest! {
             };
             let reply = Reply { response: Response { body, ..response.clone() }, records };
             let received = sent(&fetch::response_to_wire(HERE, version, reply.clone(), Offset(3)), version);
+            // Kafka's replicas ignore an answer about another topic.
+            prop_assert_eq!(&received.responses[0].topic, &request.topics[0].topic);
+            prop_assert_eq!(received.responses[0].topic_id, request.topics[0].topic_id);
             let mut expected = reply;
             if is_error {
                 expected.response.body = Body::Fetch { high_watermark: None, outcome: FetchOutcome::Nothing };
