@@ -159,6 +159,8 @@ struct Cluster {
     servers: Mutex<BTreeMap<NodeId, Server>>,
     /// Whether the nodes use Kafka's protocol.
     uses_kafka: bool,
+    /// Whether their fetches ask for fewer bytes than any batch has.
+    has_small_fetches: bool,
     config: MetaLogConfig,
     disks: BTreeMap<NodeId, CrashDisk>,
 }
@@ -189,6 +191,7 @@ impl Cluster {
             nodes: Nodes::default(),
             servers: Mutex::default(),
             uses_kafka: seed % 2 == 1,
+            has_small_fetches: seed % 4 == 3,
             config,
             disks: BTreeMap::new(),
         };
@@ -219,7 +222,11 @@ impl Cluster {
             ..self.config.clone()
         };
 
-        let own_port = RpcPort::new(&rt, rpc());
+        let mut port_config = rpc();
+        if self.has_small_fetches {
+            port_config.fetch_limits.max_bytes = 60;
+        }
+        let own_port = RpcPort::new(&rt, port_config);
         let peers = Peers {
             port: if self.uses_kafka {
                 Arc::new(own_port.clone())

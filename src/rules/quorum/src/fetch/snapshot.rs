@@ -103,14 +103,21 @@ impl Quorum {
     }
 
     /// The leader has deleted this snapshot. The next fetch tells which one it has now.
-    pub(crate) fn on_snapshot_deleted(&mut self, now: Now) {
+    ///
+    /// Returns whether to fetch at once. A follower that backs off asks a bootstrap server, and a
+    /// silent one can hold it up until the leader resigns. But a leader that cannot read its
+    /// snapshot names the same one again, and must not be asked in a loop.
+    pub(crate) fn on_snapshot_deleted(&mut self, now: Now) -> bool {
         let timeout = self.timeouts.fetch;
         let election_delay = self.election_delay();
-        if let Role::Follower(follower) = &mut self.role {
-            reachable!("quorum: a snapshot was deleted while it was fetched");
-            follower.snapshot = None;
-            follower.fetched(now.monotonic, timeout, election_delay);
-        }
+        let Role::Follower(follower) = &mut self.role else {
+            return false;
+        };
+
+        reachable!("quorum: a snapshot was deleted while it was fetched");
+        follower.fetched(now.monotonic, timeout, election_delay);
+        let missing = follower.snapshot.take().map(|partial| partial.id);
+        std::mem::replace(&mut follower.missing_snapshot, missing) != missing
     }
 
     /// A complete snapshot replaced the log.

@@ -87,8 +87,7 @@ impl Quorum {
         }
 
         if error == ErrorCode::SnapshotNotFound || error == ErrorCode::PositionOutOfRange {
-            self.on_snapshot_deleted(now);
-            return false;
+            return self.on_snapshot_deleted(now);
         }
 
         if error == ErrorCode::UnsupportedVersion && body == Body::ChangeVoters {

@@ -34,6 +34,8 @@ pub(crate) struct Follower {
     pub(crate) has_updated: bool,
     /// The snapshot being fetched.
     pub(crate) snapshot: Option<Partial>,
+    /// The last snapshot that the leader named and then could not serve.
+    pub(crate) missing_snapshot: Option<SnapshotId>,
 }
 
 /// A partly fetched snapshot.
@@ -65,6 +67,7 @@ impl Follower {
             update_deadline: fetch_deadline,
             has_updated: false,
             snapshot: None,
+            missing_snapshot: None,
         }
     }
 
