@@ -19,13 +19,20 @@ const LEN: usize = 553;
 
 /// A cleanly closed log with these batches.
 fn closed(batches: impl IntoIterator<Item = Batch>) -> CrashDisk {
+    closed_after(|log| {
+        for batch in batches {
+            block_on(log.append(vec![batch], LeaderEpoch(3), Timestamp(0))).unwrap();
+        }
+    })
+}
+
+/// A log that was closed cleanly after `write`.
+fn closed_after(write: impl FnOnce(&mut Log)) -> CrashDisk {
     let disk = CrashDisk::new(1);
     let mounted = disk.mount();
     let points = points(&mounted).unwrap();
     let mut log = block_on(Log::create_with(&mounted, &points, DIR, Uuid::ONE, SMALL)).unwrap();
-    for batch in batches {
-        block_on(log.append(vec![batch], LeaderEpoch(3), Timestamp(0))).unwrap();
-    }
+    write(&mut log);
 
     block_on(log.close()).unwrap();
     block_on(points.flush()).unwrap();
@@ -187,6 +194,45 @@ fn a_wrong_producer_in_a_transaction_index_is_corrected_at_the_start() {
 
     drop(open(&disk, true).unwrap());
     assert_eq!(disk.contents(index), right);
+}
+
+#[test]
+fn a_wrong_marker_offset_in_a_transaction_index_is_corrected_at_the_start() {
+    const INDEX: &str = "orders-0/00000000000000000000.txnindex";
+    const COMPACTED: LogConfig = LogConfig {
+        compacted: true,
+        ..SMALL
+    };
+
+    // Compaction has left a hole before each marker. Producer 5 keeps the last stable offset at 0,
+    // so a wrong entry looks plausible until it is compared with the batches.
+    let batches = [
+        (0, transactional(5, 0, 1)),
+        (1, transactional(4, 0, 1)),
+        (4, marker(4, false)),
+        (7, marker(5, true)),
+        (8, transactional(6, 0, 14)),
+    ];
+
+    for wrong in (0..=8).filter(|offset| *offset != 4) {
+        let disk = closed_after(|log| {
+            log.set_config(COMPACTED);
+            for (base, batch) in &batches {
+                let bytes = batch.placed_at(Offset(*base), LeaderEpoch(3)).concat();
+                block_on(log.append_as_follower(bytes.into(), Timestamp(0))).unwrap();
+            }
+        });
+        let right = disk.contents(INDEX);
+        // the last offset of the only entry
+        disk.tamper(INDEX, |bytes| bytes[25] = wrong);
+
+        let mounted = disk.mount();
+        let points = points(&mounted).unwrap();
+        points.trust_clean_shutdown();
+        let opening = Log::open_with(&mounted, &points, DIR, COMPACTED, Timestamp(0));
+        drop(block_on(opening).unwrap());
+        assert_eq!(disk.contents(INDEX), right, "offset {wrong}");
+    }
 }
 
 #[test]

@@ -462,3 +462,85 @@ fn coordinator_configs(
         })
         .collect()
 }
+
+#[cfg(test)]
+mod tests {
+    use std::net::Ipv4Addr;
+
+    use milena_config::parse_properties;
+    use milena_metadata::CommittedReply;
+    use milena_runtime::BoxFuture;
+    use milena_security::Identity;
+    use milena_world::{CrashDisk, block_on};
+
+    use super::*;
+    use crate::controller::port::{ControllerPort, NoController};
+    use crate::metadata_view::MetadataView;
+
+    type Answer<T> = BoxFuture<'static, Result<T, NoController>>;
+
+    /// Records the topics that are requested in the name of a client.
+    struct RecordingPort(Shared<Vec<CreatableTopic>>);
+
+    impl ControllerPort for RecordingPort {
+        fn send(&self, _: Request) -> Answer<CommittedReply> {
+            panic!("the controller must authorize the client, not the broker");
+        }
+
+        fn send_for(&self, request: Request, _: Requester) -> Answer<CommittedReply> {
+            if let Request::CreateTopics(request) = request {
+                self.0.with_now(|topics| topics.extend(request.topics));
+            }
+            Box::pin(async { Err(NoController) })
+        }
+
+        fn pass_on(&self, _: milena_rpc::Request) -> Answer<milena_rpc::Reply> {
+            panic!("there is no request to forward");
+        }
+    }
+
+    /// What a broker with `properties` asks the controller for when it is given `topic`.
+    fn requested(properties: &str, topic: CreatableTopic) -> Vec<CreatableTopic> {
+        let settings = parse_properties(properties, "the test").unwrap();
+        let (server, _) = ServerConfig::new(settings).unwrap();
+        let disk = CrashDisk::new(1);
+        let runtime = disk.runtime();
+
+        let topics = runtime.shared(Vec::new());
+        let port = Arc::new(RecordingPort(topics.clone()));
+        let metadata = MetadataView::new(&runtime, &server.settings);
+        let controller = ControllerClient::new(&runtime, port, &metadata);
+        let creation = AutoTopicCreation::new(&runtime, &controller, &server);
+
+        let requester = Requester {
+            identity: Identity::anonymous(),
+            address: Ipv4Addr::LOCALHOST.into(),
+            client_id: String::new(),
+            version: 0,
+        };
+        let names = BTreeSet::from([TopicName::new(&topic.name).unwrap()]);
+        block_on(creation.begin_as_given(requester, &[topic]));
+        block_on(creation.until_ended(&names));
+        topics.with_now(std::mem::take)
+    }
+
+    #[test]
+    fn a_given_topic_keeps_its_settings_and_gets_a_default_only_for_a_missing_factor() {
+        let topic = |replication_factor| CreatableTopic {
+            name: Str::from("counts-changelog"),
+            num_partitions: 7,
+            replication_factor,
+            configs: coordinator_configs("compact", "producer", 1 << 20, &[]),
+            ..Default::default()
+        };
+
+        for (properties, default) in [
+            ("", CONTROLLERS_DEFAULT),
+            ("default.replication.factor=2\nnum.partitions=4", 2),
+        ] {
+            for (given, expected) in [(1, 1), (3, 3), (CONTROLLERS_DEFAULT, default)] {
+                assert_eq!(requested(properties, topic(given)), [topic(expected)]);
+            }
+        }
+    }
+}

@@ -179,3 +179,97 @@ pub(crate) fn replica_named<'a>(
     };
     (is_exact && is_here).then_some((topic, id))
 }
+
+#[cfg(test)]
+mod tests {
+    use milena_config::ServerConfig;
+    use milena_log::RecoveryPoints;
+    use milena_types::{Offset, TopicId, Uuid};
+    use milena_wire::Str;
+    use milena_wire::messages::partition_record::PartitionRecord;
+    use milena_wire::messages::topic_record::TopicRecord;
+    use milena_wire::metadata_record::MetadataRecord;
+    use milena_world::{CrashDisk, block_on};
+
+    use super::*;
+    use crate::log_directories::log_directory::Role;
+
+    const TOPIC: TopicId = Uuid([7; 16]);
+    const EARLIER_TOPIC: TopicId = Uuid([8; 16]);
+    const DIRECTORY: DirectoryId = Uuid([9; 16]);
+
+    /// Metadata with the one partition `orders-0`.
+    fn image(replicas: &[i32], isr: &[i32], elr: &[i32]) -> Image {
+        let records = [
+            MetadataRecord::Topic(TopicRecord {
+                name: Str::from("orders"),
+                topic_id: TOPIC,
+                ..Default::default()
+            }),
+            MetadataRecord::Partition(PartitionRecord {
+                topic_id: TOPIC,
+                partition_id: 0,
+                replicas: replicas.to_vec(),
+                isr: isr.to_vec(),
+                eligible_leader_replicas: Some(elr.to_vec()),
+                leader: isr.first().copied().unwrap_or(NodeId::NONE.get()),
+                ..Default::default()
+            }),
+        ];
+        Image::restore(&records, Offset(2))
+    }
+
+    /// Whether node 1 defers `orders-0` if its `partition.metadata` has the content `id_file`.
+    fn is_deferred(image: &Image, id_file: Option<&str>) -> bool {
+        let disk = CrashDisk::new(1);
+        let runtime = disk.runtime();
+        let mounted = disk.mount();
+        block_on(mounted.create_dir("orders-0")).unwrap();
+        disk.plant(names::HIGH_WATERMARKS, b"0\n1\norders 0 0\n");
+        if let Some(content) = id_file {
+            disk.plant("orders-0/partition.metadata", content.as_bytes());
+        }
+
+        block_on(async {
+            let role = Role {
+                metadata: true,
+                partitions: true,
+            };
+            let points = RecoveryPoints::load(&runtime, &mounted).await.unwrap();
+            let journal = ServerConfig::default().journal;
+            let directory = LogDirectory::open(&runtime, DIRECTORY, role, mounted, points, journal)
+                .await
+                .unwrap();
+            let directories = LogDirectories::new(&runtime, vec![directory], Vec::new());
+
+            let mut listings = list(&directories).await;
+            let deferred = defer(&runtime, &mut listings, image, NodeId(1)).await;
+            assert_eq!(listings[0].has("orders-0"), deferred.is_empty());
+            !deferred.is_empty()
+        })
+    }
+
+    #[test]
+    fn a_replica_that_could_lead_others_defers_only_a_log_with_its_topic_id() {
+        let own = partition_metadata::encode(TOPIC);
+        let earlier = partition_metadata::encode(EARLIER_TOPIC);
+
+        for (case, image, could_lead_others) in [
+            ("leader", image(&[1, 2], &[1], &[]), true),
+            ("in the ISR", image(&[1, 2], &[2, 1], &[]), true),
+            ("in the ELR", image(&[1, 2], &[], &[1]), true),
+            ("out of sync", image(&[1, 2], &[2], &[]), false),
+            ("only replica", image(&[1], &[1], &[]), false),
+        ] {
+            assert!(is_deferred(&image, Some(&own)), "{case}");
+
+            for doubtful in [Some(earlier.as_str()), Some("damaged"), Some(""), None] {
+                assert_eq!(
+                    is_deferred(&image, doubtful),
+                    !could_lead_others,
+                    "{case}, {doubtful:?}"
+                );
+            }
+        }
+    }
+}

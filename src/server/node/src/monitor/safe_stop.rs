@@ -123,3 +123,70 @@ fn list(risks: &[Risk], shows_topics: bool, lines: &mut Vec<String>) {
         lines.push(format!("  partitions at risk in all: {partitions}"));
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use milena_config::{ServerConfig, parse_properties};
+    use milena_rpc::RpcClient;
+    use milena_wire::Str;
+    use milena_wire::messages::create_topics_request::{CreatableTopic, CreateTopicsRequest};
+    use milena_world::{Options, run_with};
+
+    use super::*;
+    use crate::Node;
+
+    const PROPERTIES: &str = "process.roles=broker,controller\nnode.id=1\nlog.dirs=data\n\
+        listeners=PLAINTEXT://n1:9092,CONTROLLER://n1:9093\n\
+        advertised.listeners=PLAINTEXT://n1:9092\nhttp.listeners=\n\
+        milena.log.journal.bytes=65536";
+
+    /// The verdict of a single node that has two topics with two partitions each.
+    async fn verdict_of_single_node(runtime: Runtime) -> StopVerdict {
+        let settings = parse_properties(PROPERTIES, "the test").unwrap();
+        let (config, _) = ServerConfig::new(settings).unwrap();
+        let node = Node::start(&runtime, config).await.unwrap();
+
+        let topic = |name| CreatableTopic {
+            name: Str::from_static(name),
+            num_partitions: 2,
+            replication_factor: 1,
+            ..Default::default()
+        };
+        let request = CreateTopicsRequest {
+            topics: vec![topic("orders"), topic("wages")],
+            timeout_ms: 30_000,
+            ..Default::default()
+        };
+        let client = RpcClient::connect(&runtime, "n1", 9092, "test")
+            .await
+            .unwrap();
+        client.call(&request).await.unwrap();
+
+        let parts = node.monitor().parts.with_now(|parts| parts.clone());
+        verdict(&runtime, NodeId(1), &parts).await.unwrap()
+    }
+
+    #[test]
+    fn the_verdict_covers_every_partition_of_every_topic() {
+        let options = Options {
+            buggify: false,
+            ..Options::new(1, Duration::from_secs(60))
+        };
+        let result = run_with(options, |world| async move {
+            let host = world.node("n1");
+            host.disk("data");
+            host.boot_idle();
+            let verdict = host
+                .run(verdict_of_single_node)
+                .await
+                .expect("the node runs");
+
+            let text = explain(&verdict, true);
+            for partition in ["orders-0", "orders-1", "wages-0", "wages-1"] {
+                let risk = format!("{partition} would go offline");
+                assert!(text.contains(&risk), "{text}");
+            }
+        });
+        result.expect();
+    }
+}
