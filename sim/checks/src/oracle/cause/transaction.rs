@@ -210,8 +210,15 @@ impl History<'_> {
     /// Whether the epoch of `refused` may have been raised by something else than its own request.
     fn may_be_fenced(&self, refused: &Step) -> bool {
         let producer = refused.producer;
-        let has_gone_on =
-            |step: &Step| step.producer.id == producer.id && step.producer.epoch > producer.epoch;
+
+        // After its last epoch, a producer goes on with a new id.
+        let new_id = self
+            .of_producer(producer)
+            .find_map(|step| step.granted.filter(|granted| granted.id != producer.id));
+        let has_gone_on = |step: &Step| {
+            Some(step.producer) == new_id
+                || (step.producer.id == producer.id && step.producer.epoch > producer.epoch)
+        };
 
         self.steps.iter().any(has_gone_on)
             || self.may_have_raised_epoch(refused)
