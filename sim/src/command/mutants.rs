@@ -56,6 +56,9 @@ pub(super) struct Mutants {
     /// The CPU time of all seeds of the sample.
     #[arg(long, value_name = "TIME", default_value = "25m", value_parser = span)]
     cpu: Duration,
+    /// The profile of the build. `sim` takes longer to compile, and runs more seeds in their time.
+    #[arg(long, default_value = "dev", value_parser = ["dev", "sim"])]
+    profile: String,
     /// Where the sample, its simulator and its reports are kept [default: under --build-dir]
     #[arg(long, value_name = "FOLDER")]
     out: Option<PathBuf>,
@@ -84,6 +87,7 @@ pub(super) fn mutants(options: &Mutants) -> Result<bool, Problem> {
         paths: options.path.clone(),
         ids: options.only.clone(),
         since: options.since.clone(),
+        is_optimised: options.profile == "sim",
     };
 
     let build_dir = match &options.build_dir {

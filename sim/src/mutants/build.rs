@@ -75,13 +75,19 @@ impl Builder {
         let mut sites = choice.shuffle(all)?;
         let population = sites.len();
 
+        let (profile, output) = if choice.is_optimised {
+            ("sim", "build/sim")
+        } else {
+            ("dev", "build/debug")
+        };
+
         // Spare mutants replace those that do not compile, without further builds. The others stay off.
         sites.truncate(choice.count + choice.count.div_ceil(10));
         write(&self.folder.join(BUILT_FOR), "")?;
         let programs = loop {
             note(&format!("building {} of {population} mutants", sites.len()));
             self.plant(&sites)?;
-            let rejected = match self.build(&sites, &homes)? {
+            let rejected = match self.build(profile, &sites, &homes)? {
                 Built::Whole(programs) => break programs,
                 Built::Rejected(ids) => ids,
             };
@@ -98,7 +104,7 @@ impl Builder {
             return Err("none of the mutants compiles".to_owned());
         }
 
-        let binaries = self.folder.join("build/debug");
+        let binaries = self.folder.join(output);
         let tests = catalogue::list(&self.tree(), &binaries, &programs)?;
         fs::copy(binaries.join("sim"), program).map_err(|error| failed(program, error))?;
         write(&self.folder.join(BUILT_FOR), &program.to_string_lossy())?;
@@ -164,7 +170,12 @@ impl Builder {
     }
 
     /// Builds both programs as their aliases for cargo do, and the tests of the crates in `homes`.
-    fn build(&self, sites: &[Site], homes: &BTreeSet<String>) -> Result<Built, String> {
+    fn build(
+        &self,
+        profile: &str,
+        sites: &[Site],
+        homes: &BTreeSet<String>,
+    ) -> Result<Built, String> {
         let mut binary = self.cargo("build");
         binary.args([
             "--package=milena",
@@ -180,7 +191,8 @@ impl Builder {
         }
 
         let mut programs = Vec::new();
-        for command in [binary, simulator, tests] {
+        for mut command in [binary, simulator, tests] {
+            command.args(["--profile", profile]);
             match self.compile(command, sites)? {
                 Built::Whole(more) => programs.extend(more),
                 rejected @ Built::Rejected(_) => return Ok(rejected),

@@ -47,7 +47,7 @@ impl Site {
     }
 }
 
-/// Which sites get a mutant.
+/// Which sites get a mutant, and how they are built.
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Choice {
     pub count: usize,
@@ -58,6 +58,9 @@ pub(crate) struct Choice {
     pub ids: Vec<String>,
     /// If there is one: only the lines that have changed since this commit.
     pub since: Option<String>,
+    /// Whether the build has the profile `sim`.
+    #[serde(default)]
+    pub is_optimised: bool,
 }
 
 /// Reads what `milena-mutations` prints, and gives each site its id.
