@@ -51,7 +51,8 @@ fn forgets_unregistered(found: &Difference<'_>) -> bool {
     };
     let mut eligible = found.kafka.numbers("elr");
     eligible.retain(|replica| replica.to_string() != broker);
-    found.keys().contains("elr") && found.milena.numbers("elr") == eligible
+    let is_gone = found.milena.get("leader") != broker && !found.milena.get("isr").contains(broker);
+    is_gone && found.keys().contains("elr") && found.milena.numbers("elr") == eligible
 }
 
 fn forgets_removed(found: &Difference<'_>) -> bool {
@@ -80,7 +81,17 @@ fn waits_for_min_isr(found: &Difference<'_>) -> bool {
 fn skips_adding(found: &Difference<'_>) -> bool {
     let adding = found.before.numbers("adding");
     let has_elected = |replica| found.kafka.get("leader") == format!("{replica} recovering");
-    found.keys().contains("leader") && adding.into_iter().any(has_elected)
+    let is_skipped = |replica| {
+        !found
+            .milena
+            .get("leader")
+            .starts_with(&format!("{replica}"))
+    };
+    let refuses_operator = found.step.has("UNCLEAN") && found.milena.get("isr").is_empty();
+    !refuses_operator
+        && found.keys().contains("leader")
+        && adding.iter().all(is_skipped)
+        && adding.into_iter().any(has_elected)
 }
 
 fn cancels_without_isr(found: &Difference<'_>) -> bool {
@@ -118,7 +129,13 @@ fn replaces_target(found: &Difference<'_>) -> bool {
             .iter()
             .all(|replica| replicas.contains(replica))
     };
-    let has_records = !found.milena.get("isr").is_empty() || (stay("elr") && stay("last-elr"));
+    let in_sync = found.before.numbers("isr").len();
+    let min_isr = found.before.get("min-isr").parse().unwrap();
+    let has_records = if in_sync == 0 {
+        (stay("elr") && stay("last-elr")) || found.kafka.get("leader").ends_with("recovering")
+    } else {
+        found.milena.numbers("isr").len() >= in_sync.min(min_isr).min(replicas.len())
+    };
     is_moving(&found.before) && replicas.starts_with(&target) && has_records
 }
 
