@@ -457,7 +457,7 @@ impl Driver {
         if self.is_member() {
             deadlines.extend(self.inner.inbox.with(|inbox| inbox.overdue_at(max)).await);
             deadlines.push(self.count_at);
-            if matches!(self.subscription, Subscription::Matching(_)) && !self.is_listing {
+            if matches!(self.subscription, Subscription::Matching(_)) {
                 deadlines.push(self.list_at);
             }
         }
