@@ -6,8 +6,9 @@ from contextlib import closing
 from harness.lab import Lab
 from harness.programs import ROOT
 from twin import moving, recording
-from twin.compare import Comparison, Difference
-from twin.history import History, draw, parse
+from twin.compare import Comparison, Difference, compare
+from twin.facts import Facts
+from twin.history import History, draw, parse, play
 from twin.known import LISTED
 from twin.link import request
 from twin.pair import GRACES, are_steady, confirmed, shrink
@@ -46,6 +47,29 @@ def test_another_answer_fails_the_replay(lab: Lab) -> None:
 
     [result] = recording.replay(Node(lab), {line: facts})
     assert str(result.unlisted) == "delete_group DeleteGroups.Results[g].ErrorCode: kafka 69, milena 0"
+
+
+def test_deviations_of_streams_groups_excuse_no_other_cause(lab: Lab) -> None:
+    node = Node(lab)
+
+    def is_excused(steps: str, kafka: Facts, milena: Facts) -> bool:
+        history = parse(f"streams: begin_streams; streams_beat; {steps}")
+        *earlier, last = play(node, history, GRACES[0])
+        return compare(history, [*earlier, last | kafka], [*earlier, last | milena], LISTED).unlisted is None
+
+    epoch = "state.Streams.Groups[g].GroupEpoch"
+    assert is_excused("streams_beat news=rack", {epoch: 3}, {epoch: 2})
+    assert not is_excused("streams_beat news=rack; streams_beat news=tag", {epoch: 3}, {epoch: 2})
+
+    error = "StreamsGroupHeartbeat.ErrorCode"
+    previous_epoch = "streams_beat news=tag; streams_beat epoch=earlier"
+    assert is_excused(previous_epoch, {error: 110}, {error: 0})
+    assert not is_excused(previous_epoch, {error: 0}, {error: 110})
+
+    # The new member must wait for a task that the first one still has.
+    tasks = "StreamsGroupHeartbeat.ActiveTasks"
+    stable = {"state.Streams.Groups[g].GroupState": "Stable"}
+    assert not is_excused("streams_beat member=n", {tasks: []}, {tasks: ["0"], **stable})
 
 
 def test_only_a_repeat_that_reaches_the_step_clears_a_difference() -> None:

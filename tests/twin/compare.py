@@ -48,7 +48,7 @@ def compare(history: History, kafka: Iterable[Facts], milena: Iterable[Facts], a
     result = Comparison(history)
     for step, expected, actual in zip(history.steps, kafka, milena, strict=True):
         for difference in differences(step.name, expected, actual):
-            scene = Scene(str(difference), str(result.reached()), difference.path, expected, actual)
+            scene = Scene(str(difference), str(result.reached()), difference.path, expected, actual, result.agreed)
             known = next((known for known in allowed if known.explains(scene)), None)
             if known is None:
                 result.unlisted = difference

@@ -3,6 +3,7 @@
 import re
 from collections.abc import Callable
 from dataclasses import dataclass
+from itertools import pairwise
 
 from .facts import Facts
 
@@ -16,6 +17,8 @@ class Scene:
     path: str
     kafka: Facts
     milena: Facts
+    # The facts on which both servers agreed, for each earlier step.
+    earlier: list[Facts]
 
 
 @dataclass(frozen=True)
@@ -67,11 +70,13 @@ def _is_holder_of_instance(scene: Scene) -> bool:
     return scene.kafka.get(_sender(scene) + ".InstanceId") is not None
 
 
-def _is_short_of_target(scene: Scene) -> bool:
-    def below(field: str) -> list[object]:
-        return [value for path, value in scene.kafka.items() if path.startswith(f"{_sender(scene)}.{field}")]
+def _below(facts: Facts, parent: str) -> Facts:
+    return {path.removeprefix(parent): value for path, value in facts.items() if path.startswith(parent)}
 
-    return below("Assignment") != below("TargetAssignment")
+
+def _is_short_of_target(scene: Scene) -> bool:
+    sender = _sender(scene)
+    return _below(scene.kafka, f"{sender}.Assignment") != _below(scene.kafka, f"{sender}.TargetAssignment")
 
 
 def _is_ahead_while_revoking(scene: Scene) -> bool:
@@ -85,9 +90,72 @@ def _is_static_member_stripped(scene: Scene) -> bool:
     return tasks == [[], []] and _is_holder_of_instance(scene) and _is_short_of_target(scene)
 
 
-def _has_one_streams_epoch_less(scene: Scene) -> bool:
+def _is_epoch_raised_for_unused_field(scene: Scene) -> bool:
+    """Whether only Kafka raises the group epoch, for a heartbeat that changes nothing that the assignor uses."""
+    before = scene.earlier[-1]
+    sender = predecessor = _sender(scene)
+    if instance := scene.kafka.get(f"{sender}.InstanceId"):
+        holders = (path for path in before if path.endswith(".InstanceId") and before[path] == instance)
+        predecessor = next(holders, sender).removesuffix(".InstanceId")
+
+    def has_changed(*fields: str) -> bool:
+        return any(
+            _below(before, f"{predecessor}.{name}") != _below(scene.kafka, f"{sender}.{name}") for name in fields
+        )
+
     epoch = "state.Streams.Groups[g].GroupEpoch"
-    return bool(scene.milena[epoch] == scene.kafka[epoch] - 1)
+    return (
+        before.get(epoch) == scene.milena[epoch] == scene.kafka[epoch] - 1
+        and has_changed("RackId", "UserEndpoint", "TopologyEpoch")
+        and not has_changed("ProcessId", "ClientTags")
+    )
+
+
+def _tasks(facts: Facts, parent: str) -> set[tuple[str, int]]:
+    """The tasks of any role below `parent`, each as its subtopology and its partition."""
+    tasks = set()
+    for path, partitions in facts.items():
+        if found := re.fullmatch(re.escape(parent) + r"\.\w+Tasks\[(\w+)\]\.Partitions", path):
+            tasks |= {(found[1], partition) for partition in partitions}
+    return tasks
+
+
+def _around_last_change(scene: Scene) -> tuple[Facts, Facts]:
+    """The facts before and after the last step that changed the epoch or the tasks of the sender."""
+    paths = [f"{_sender(scene)}.{field}" for field in ("MemberEpoch", "Assignment")]
+    for before, after in reversed(list(pairwise(scene.earlier))):
+        if any(_below(before, path) != _below(after, path) for path in paths):
+            return before, after
+    return {}, {}
+
+
+def _is_as_after_lost_reply(scene: Scene) -> bool:
+    """Whether the sender reports the same epoch as at its last change, and only tasks that it had or got then."""
+    before, after = _around_last_change(scene)
+    assignment = f"{_sender(scene)}.Assignment"
+    return (
+        scene.kafka["Reported.MemberEpoch"] == after.get("Reported.MemberEpoch")
+        and scene.kafka["Reported.ActiveTasks"] is not None
+        and _tasks(scene.kafka, "Reported") <= _tasks(before, assignment) | _tasks(after, assignment)
+    )
+
+
+def _is_neither_current_nor_previous_epoch(scene: Scene) -> bool:
+    _, after = _around_last_change(scene)
+    valid = (0, after.get(f"{_sender(scene)}.MemberEpoch"), after.get("Reported.MemberEpoch"))
+    return scene.kafka["Reported.MemberEpoch"] not in valid
+
+
+def _gets_back_released_tasks(scene: Scene) -> bool:
+    """Whether Milena adds to Kafka's assignment only tasks of the target that the sender has just given up."""
+    assignment = f"{_sender(scene)}.Assignment"
+    before, after = _around_last_change(scene)
+    released = _tasks(before, assignment) - _tasks(after, assignment) - _tasks(scene.kafka, "Reported")
+    wanted = released & _tasks(scene.kafka, f"{_sender(scene)}.TargetAssignment")
+    by_kafka = _tasks(scene.kafka, assignment)
+    return scene.kafka["Reported.ActiveTasks"] is not None and (
+        by_kafka < _tasks(scene.milena, assignment) <= by_kafka | wanted
+    )
 
 
 def _has_current_endpoints(scene: Scene) -> bool:
@@ -481,9 +549,8 @@ LISTED = [
     ),
     Known(
         "a streams member's new rack, endpoint or topology epoch",
-        r"^streams_beat (StreamsGroupHeartbeat\.[^E]|state.Streams|Owners)",
-        after=r"news=(rack|endpoint)|topology_epoch",
-        only_if=_has_one_streams_epoch_less,
+        r"^streams_beat (StreamsGroupHeartbeat.MemberEpoch|state.Streams.Groups\[g\].Group(Epoch|State)):",
+        only_if=_is_epoch_raised_for_unused_field,
         parts=True,
     ),
     Known(
@@ -516,21 +583,14 @@ LISTED = [
     ),
     Known(
         "the previous epoch of a streams member",
-        r"StreamsGroupHeartbeat.ErrorCode: kafka 0, milena 110",
-        after=r"epoch=(earlier|less)[^;]*$|epoch=0[^;]*unheard=true",
+        r"^streams_beat StreamsGroupHeartbeat.ErrorCode: kafka 0, milena 110",
+        only_if=_is_neither_current_nor_previous_epoch,
         parts=True,
     ),
     Known(
         "the previous epoch of a streams member",
-        r"StreamsGroupHeartbeat.ErrorCode: kafka 110, milena 0",
-        after=r"unheard=true|epoch=(earlier|less)[^;]*$",
-        only_if=_is_short_of_target,
-        parts=True,
-    ),
-    Known(
-        "the previous epoch of a streams member",
-        r"StreamsGroupHeartbeat.ErrorCode: kafka 110, milena 0",
-        after=r"epoch=earlier(?![^;]*owns=)[^;]*$",
+        r"^streams_beat StreamsGroupHeartbeat.ErrorCode: kafka 110, milena 0",
+        only_if=_is_as_after_lost_reply,
         parts=True,
     ),
     Known(
@@ -541,8 +601,8 @@ LISTED = [
     ),
     Known(
         "a streams member gets back at once",
-        r"StreamsGroupHeartbeat.\w+Tasks",
-        only_if=lambda scene: _is_short_of_target(scene) and scene.milena[STREAMS_STATE] == "Stable",
+        r"^streams_beat StreamsGroupHeartbeat.\w+Tasks",
+        only_if=_gets_back_released_tasks,
         parts=True,
     ),
     Known(

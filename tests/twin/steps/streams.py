@@ -70,6 +70,8 @@ def streams_beat(
 
     fields |= _owned_tasks(actor, owns) | _news(member, news)
     fields["EndpointInformationEpoch"] = actor.told.get("EndpointInformationEpoch", -1) if claimed else -1
+    # Some listed deviations depend on what the member reports.
+    client.notebook.note("Reported", {name: fields.get(name) for name in ("MemberEpoch", *ROLES)})
     reply = client.call("StreamsGroupHeartbeat", version, **fields)
     if errors(reply):
         if epoch == "current":
