@@ -68,6 +68,21 @@ def test_a_cluster_comes_back_whole_and_a_topic_beside_itself(lab: Lab) -> None:
         run([programs.milena(), "backup", "verify", "--from", store])
 
 
+def test_a_checkpoint_is_saved_under_steady_writes(lab: Lab, cluster: Cluster) -> None:
+    store = str(lab.folder / "backup")
+    cluster.milena("topic", "create", "orders", "--partitions=1")
+
+    # Each fetch of the backup also gets batches that were written after its cut.
+    writer = cluster.start("writer", "bench", "--topic=orders", "--existing", "--batch-records=1", "--rate=1000", "--duration=1h")
+    first = cluster.milena("consume", "orders", "--from=beginning", "--count=1", "--format=%v{hex}")
+    cluster.milena("backup", "run", "--once", "--to", store)
+    assert writer.process.poll() is None
+    writer.kill()
+
+    cluster.milena("backup", "restore", "--from", store, "--topics=orders", "--as=saved")
+    assert cluster.milena("consume", "saved", "--from=beginning", "--count=1", "--format=%v{hex}") == first
+
+
 def test_a_backup_of_format_1_is_restored(lab: Lab) -> None:
     run(["tar", "-xzf", programs.ROOT / "tests/data/stored/backup-1/backup.tar.gz", "-C", lab.folder])
     cluster = Cluster(lab, settings=ACLS | FEW_PARTITIONS)

@@ -4,6 +4,7 @@ import json
 import shutil
 import signal
 import subprocess
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -11,7 +12,7 @@ from harness import programs
 from harness.browser import Browser, expect
 from harness.cluster import Cluster
 from harness.lab import Lab, run
-from harness.waiting import until
+from harness.waiting import until, until_equal
 
 
 def healing(cluster: Cluster) -> Any:
@@ -110,6 +111,26 @@ def test_a_disk_is_emptied_into_another(lab: Lab) -> None:
     disks = json.loads(cluster.milena("cluster", "disks", "--json"))
     assert {disk["directory"]: len(disk["replicas"]) for disk in disks} == {first: 0, second: 4}
     assert sorted(record["value"] for record in cluster.records("orders")) == list("0123")
+
+
+def test_a_running_move_to_a_disk_is_redirected_and_cancelled(lab: Lab) -> None:
+    disks = [lab.folder / name for name in ("first", "second", "third")]
+    cluster = Cluster(lab, settings={"log.dirs": ",".join(map(str, disks))})
+    cluster.milena("topic", "create", "orders", "--partitions", "1")
+    value = "x" * 100_000
+    cluster.milena("produce", "orders", stdin=f"{value}\n")
+
+    def disks_in_use() -> set[Path]:
+        return {log.parent for log in lab.folder.glob("*/orders-0*") if not log.name.endswith("-delete")}
+
+    # At this rate, no move ends by itself.
+    cluster.milena("cluster", "alter", "--broker", "1", "--set", "replica.alter.log.dirs.io.max.bytes.per.second=1")
+    [origin] = disks_in_use()
+    disks.remove(origin)
+    for target in [*disks, origin]:
+        cluster.milena("cluster", "move-to-disk", str(target), "--broker", "1", "--topic", "orders")
+        until_equal("the disks with the log or a copy", disks_in_use, {origin, target})
+    assert [record["value"] for record in cluster.records("orders")] == [value]
 
 
 def test_records_that_are_set_aside_are_read_around_damage(cluster: Cluster) -> None:
