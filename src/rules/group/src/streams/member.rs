@@ -113,7 +113,14 @@ impl Current {
 
         // A task that only changes its role stays with the member. A client would otherwise close
         // the task, and lose the state that it has in memory.
-        for (task, held) in self.kept(target) {
+        let mut kept = self.kept(target);
+        for (task, &role) in owned.into_iter().flatten() {
+            if self.is_wanted_back(task, role, target) {
+                let held = self.revoking[task];
+                kept.insert(task.clone(), Held { role, ..held });
+            }
+        }
+        for (task, held) in kept {
             match target.get(&task) {
                 Some(Role::Active) => next.assigned.insert(task, held),
                 Some(&role) if held.role != Role::Active => {
@@ -160,15 +167,27 @@ impl Current {
             .is_some_and(|held| held.role == role)
     }
 
+    /// Whether a member that reports `task` in `role` has turned it into a standby, while the
+    /// target has made it active again.
+    fn is_wanted_back(&self, task: &Task, role: Role, target: &Tasks) -> bool {
+        let was_active = self
+            .revoking
+            .get(task)
+            .is_some_and(|held| held.role == Role::Active);
+        was_active && role == Role::Standby && target.get(task) == Some(&Role::Active)
+    }
+
     /// Whether a member that reports `owned` may still have something that it must give up.
     fn may_own_revoked(&self, target: &Tasks, owned: Option<&Tasks>) -> bool {
         let Some(owned) = owned else {
             return !self.revoking.is_empty();
         };
         let told = self.tasks(target);
-        owned
-            .iter()
-            .any(|(task, role)| self.revoking.contains_key(task) && told.get(task) != Some(role))
+        owned.iter().any(|(task, role)| {
+            self.revoking.contains_key(task)
+                && told.get(task) != Some(role)
+                && !self.is_wanted_back(task, *role, target)
+        })
     }
 }
 

@@ -301,6 +301,22 @@ fn a_task_changes_its_role_without_leaving_the_member_that_has_its_state() {
 }
 
 #[test]
+fn a_task_that_has_just_become_a_standby_is_active_again_without_being_closed() {
+    let mut world = world_with("words keyed counts");
+    world.change_cluster(|cluster| cluster.config.streams.num_standby_replicas = 1);
+    let mut a = Thread::new("a");
+    let mut b = Thread::new("b");
+    a.beat(&mut world);
+    b.beat(&mut world);
+    assert_eq!(a.beat(&mut world), "0_0 1_0 (1_1)");
+
+    // `b` leaves before `a` has reported the standby.
+    b.epoch = -1;
+    b.beat(&mut world);
+    assert_eq!(a.beat(&mut world), "0_0 0_1 1_0 1_1");
+}
+
+#[test]
 fn an_assignment_whose_reply_is_lost_is_sent_again() {
     let (mut world, a, mut b) = two_members();
     send(
