@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from itertools import pairwise
 
 from .facts import Facts
+from .link import Error
 
 
 @dataclass
@@ -59,11 +60,21 @@ def _is_rebalancing(scene: Scene) -> bool:
     return scene.kafka.get("state.Classic.Groups[g].GroupState") == "PreparingRebalance"
 
 
+def _member(scene: Scene) -> str:
+    """The member that acts in the last step."""
+    named = re.search(r"member=(\w+)[^;]*$", scene.history)
+    return named[1] if named else "m"
+
+
+def _is_sync_of_leaving_member(scene: Scene) -> bool:
+    sync = f"SyncGroup[{_member(scene)}]"
+    return scene.path.startswith(sync) and scene.milena[f"{sync}.ErrorCode"] == Error.UNKNOWN_MEMBER_ID
+
+
 def _sender(scene: Scene) -> str:
     """The path at which the state has the member that sent the heartbeat."""
-    member = re.search(r"member=(\w+)[^;]*$", scene.history)
     view = "Streams" if scene.difference.startswith("streams") else "Consumer"
-    return f"state.{view}.Groups[g].Members[{member[1] if member else 'm'}]"
+    return f"state.{view}.Groups[g].Members[{_member(scene)}]"
 
 
 def _is_holder_of_instance(scene: Scene) -> bool:
@@ -82,6 +93,48 @@ def _is_short_of_target(scene: Scene) -> bool:
 def _is_ahead_while_revoking(scene: Scene) -> bool:
     target_epoch = scene.milena["state.Consumer.Groups[g].AssignmentEpoch"]
     return bool(scene.kafka[scene.path] + 1 == scene.milena[scene.path] < target_epoch)
+
+
+def _lacks_only_members_in_first_join(scene: Scene) -> bool:
+    if scene.earlier[-1].get("state.Classic.Groups[g].GroupState") != "PreparingRebalance":
+        return False
+
+    joined = set()
+    for facts in scene.earlier:
+        for path, error in facts.items():
+            if re.fullmatch(r"JoinGroup\[\w+\]\.ErrorCode", path) and error == 0:
+                joined.add(facts.get(path.replace("ErrorCode", "MemberId")))
+
+    kafka, milena = (set(facts[CONSUMER_MEMBERS]) for facts in (scene.kafka, scene.milena))
+    return milena < kafka and not (kafka - milena) & joined
+
+
+def _members_with_disputed_assignment(scene: Scene) -> list[str]:
+    """The paths after an upgrade of the members whose classic assignments have differed in a listed way."""
+    before = scene.earlier[-1]
+    classic = "state.Classic.Groups[g].Members"
+    return [
+        f"{CONSUMER_MEMBERS}[{id}]"
+        for id in before.get(classic, [])
+        if f"{classic}[{id}].MemberAssignment" not in before
+    ]
+
+
+def _waits_for_disputed_partitions(scene: Scene) -> bool:
+    def assigned(facts: Facts, member: str) -> set[int]:
+        return set(facts.get(f"{member}.Assignment.TopicPartitions[a].Partitions", []))
+
+    kept = {index for member in _members_with_disputed_assignment(scene) for index in assigned(scene.milena, member)}
+    by_kafka = assigned(scene.kafka, _sender(scene))
+    return bool(by_kafka & kept) and assigned(scene.milena, _sender(scene)) == by_kafka - kept
+
+
+def _follows_downgrade(scene: Scene) -> bool:
+    """Whether the classic group has been stable since it was a KIP-848 group."""
+    for facts in reversed(scene.earlier):
+        if facts.get("state.Classic.Groups[g].GroupState") != "Stable":
+            return facts is not scene.earlier[-1] and bool(facts.get(CONSUMER_MEMBERS))
+    return False
 
 
 def _is_static_member_stripped(scene: Scene) -> bool:
@@ -111,11 +164,11 @@ def _is_epoch_raised_for_unused_field(scene: Scene) -> bool:
     )
 
 
-def _tasks(facts: Facts, parent: str) -> set[tuple[str, int]]:
-    """The tasks of any role below `parent`, each as its subtopology and its partition."""
+def _tasks(facts: Facts, parent: str, role: str = r"\w+") -> set[tuple[str, int]]:
+    """The tasks below `parent`, each as its subtopology and its partition."""
     tasks = set()
     for path, partitions in facts.items():
-        if found := re.fullmatch(re.escape(parent) + r"\.\w+Tasks\[(\w+)\]\.Partitions", path):
+        if found := re.fullmatch(re.escape(parent) + rf"\.{role}Tasks\[(\w+)\]\.Partitions", path):
             tasks |= {(found[1], partition) for partition in partitions}
     return tasks
 
@@ -150,12 +203,26 @@ def _gets_back_released_tasks(scene: Scene) -> bool:
     """Whether Milena adds to Kafka's assignment only tasks of the target that the sender has just given up."""
     assignment = f"{_sender(scene)}.Assignment"
     before, after = _around_last_change(scene)
-    released = _tasks(before, assignment) - _tasks(after, assignment) - _tasks(scene.kafka, "Reported")
-    wanted = released & _tasks(scene.kafka, f"{_sender(scene)}.TargetAssignment")
-    by_kafka = _tasks(scene.kafka, assignment)
-    return scene.kafka["Reported.ActiveTasks"] is not None and (
-        by_kafka < _tasks(scene.milena, assignment) <= by_kafka | wanted
-    )
+    added = set()
+    for role in ("Active", "Standby"):
+        revoked = _tasks(before, assignment, role) - _tasks(after, assignment, role)
+        released = revoked - _tasks(scene.kafka, "Reported", role)
+        extra = _tasks(scene.milena, assignment, role) - _tasks(scene.kafka, assignment, role)
+        if not extra <= released & _tasks(scene.kafka, f"{_sender(scene)}.TargetAssignment", role):
+            return False
+        added |= extra
+
+    has_reported = scene.kafka["Reported.ActiveTasks"] is not None
+    return has_reported and bool(added) and _tasks(scene.kafka, assignment) <= _tasks(scene.milena, assignment)
+
+
+def _reports_own_vanished_task(scene: Scene) -> bool:
+    """Whether the sender reports tasks that no target has any more, and all of them were assigned to it."""
+    members = "state.Streams.Groups[g].Members"
+    vanished = _tasks(scene.kafka, "Reported")
+    for member in scene.milena[members]:
+        vanished -= _tasks(scene.milena, f"{members}[{member}].TargetAssignment")
+    return bool(vanished) and vanished <= _tasks(scene.earlier[-1], f"{_sender(scene)}.Assignment")
 
 
 def _has_current_endpoints(scene: Scene) -> bool:
@@ -177,7 +244,30 @@ def _has_current_endpoints(scene: Scene) -> bool:
 
 def _is_assignment_repeated(scene: Scene) -> bool:
     tasks = "StreamsGroupHeartbeat.ActiveTasks"
-    return scene.kafka[tasks] is None and scene.milena[tasks] is not None
+    assignment = f"{_sender(scene)}.Assignment"
+    is_same = _below(scene.kafka, assignment) == _below(scene.milena, assignment)
+    return is_same and scene.kafka[tasks] is None and scene.milena[tasks] is not None
+
+
+def _produce_errors(facts: Facts) -> set[int]:
+    return {error for path, error in facts.items() if re.fullmatch(r"Produce\..*ErrorCode", path) and error}
+
+
+def _follows_refused_epoch(scene: Scene) -> bool:
+    return any(Error.INVALID_PRODUCER_EPOCH in _produce_errors(facts) for facts in scene.earlier)
+
+
+def _follows_refused_transactional_batch(scene: Scene) -> bool:
+    steps = zip(scene.history.split("; "), scene.earlier, strict=False)
+    return any(_produce_errors(facts) for step, facts in steps if not re.search("outside|plain|append", step))
+
+
+def _ends_at_refused_batch(scene: Scene) -> bool:
+    """Whether Kafka's batches are the first of Milena's, up to an offset at which a batch was refused."""
+    kafka, milena = (sorted(map(int, facts[scene.path] or [])) for facts in (scene.kafka, scene.milena))
+    end = "state.End.Topics[a].Partitions[0].Offset"
+    refused_at = {facts.get(end) for facts in scene.earlier if _produce_errors(facts)}
+    return any(kafka == milena[:count] and milena[count] in refused_at for count in range(1, len(milena)))
 
 
 def _offsets_in_batches(scene: Scene) -> set[int]:
@@ -200,6 +290,7 @@ def _has_all_needed_aborts(scene: Scene) -> bool:
     return needed == (scene.milena[scene.path] or [])
 
 
+CONSUMER_MEMBERS = "state.Consumer.Groups[g].Members"
 STREAMS_STATE = "state.Streams.Groups[g].GroupState"
 UNRUNNABLE_TOPOLOGY = r"topology=(\+c|'a \| <c'|'<b >c \| <c >b')[^;]*$"
 
@@ -219,6 +310,19 @@ LISTED = [
     Known("max.decompressed.message.bytes limits", r"Configs\[max.decompressed.message.bytes\]"),
     Known("the stored start offset of a share partition moves", r"state.Queue.*StartOffset", after=r"take"),
     Known("in DescribeShareGroupOffsets a partition has", r"state.Queue.*Lag: kafka -\d+, milena 0"),
+    Known(
+        "a KIP-848 group with only classic members",
+        r"^beat state.Classic.Groups\[g\].ErrorCode: kafka 0, milena 69",
+        after=r"join",
+        only_if=lambda scene: scene.kafka["ConsumerGroupHeartbeat.MemberEpoch"] == -1,
+        parts=True,
+    ),
+    Known(
+        "a KIP-848 group with only classic members",
+        r"^heartbeat Heartbeat.ErrorCode: kafka 0, milena 27",
+        only_if=_follows_downgrade,
+        parts=True,
+    ),
     Known(
         "a KIP-848 group with only classic members",
         r"^(leave|depart|join) state.Classic.*(ErrorCode: kafka 0, milena 69|kafka 'Stable', milena 'Preparing)",
@@ -319,6 +423,12 @@ LISTED = [
         "a classic member keeps its assignment until a leader sends the next one", r"MemberAssignment: kafka '', milena"
     ),
     Known(
+        "a classic member keeps its assignment until a leader sends the next one",
+        r"^beat ConsumerGroupHeartbeat.Assignment.TopicPartitions",
+        only_if=_waits_for_disputed_partitions,
+        parts=True,
+    ),
+    Known(
         "OffsetDelete follows the subscriptions of classic members at once, also",
         r"OffsetDelete.*ErrorCode: kafka (0, milena 86|86, milena 0)",
         only_if=_is_rebalancing,
@@ -327,6 +437,12 @@ LISTED = [
     Known(
         "a commit with a stale member epoch gets that error for all partitions",
         r"OffsetCommit.*ErrorCode: kafka 12, milena (113|22)",
+        parts=True,
+    ),
+    Known(
+        "a classic group that becomes a KIP-848 group always gets a new epoch, and",
+        r"^beat ConsumerGroupHeartbeat.Assignment.TopicPartitions",
+        only_if=_lacks_only_members_in_first_join,
         parts=True,
     ),
     Known(
@@ -384,9 +500,36 @@ LISTED = [
     ),
     Known(
         "a refused batch of a transaction does not affect",
+        r"^produce Produce.*ErrorCode: kafka 45, milena (48|0 at offset)",
+        after=r"outside=true$",
+        only_if=_follows_refused_transactional_batch,
+        parts=True,
+    ),
+    Known(
+        "a refused batch of a transaction does not affect",
         r"Produce.*ErrorCode: kafka 45, milena 0 at offset",
         after=r"(sequence=|epoch=|resend|unannounced).*;[^;]*outside=true$",
         parts=True,
+    ),
+    Known(
+        "a batch that is refused for its epoch",
+        r"^produce Produce.*ErrorCode: kafka 45, milena 0 at offset 0",
+        after=r"(recreate.*producer=old|producer=old[^;]*sequence=)[^;]*$",
+        only_if=_follows_refused_epoch,
+        parts=True,
+    ),
+    Known(
+        "a batch that is refused for its epoch",
+        r"^produce Produce.*ErrorCode: kafka 0, milena 45 at offset 0",
+        after=r"produce producer=old.*; produce (?!producer=(old|plain))[^;]*sequence=(gap|back|last)[^;]*$",
+        only_if=_follows_refused_epoch,
+        parts=True,
+    ),
+    Known(
+        "a refused batch begins no new segment",
+        r"^fetch(_more)? Fetch.*\.Records:",
+        after=r"segment.ms",
+        only_if=_ends_at_refused_batch,
     ),
     Known(
         "a classic group is written to __consumer_offsets when",
@@ -398,6 +541,13 @@ LISTED = [
         "a commit whose offsets are all refused creates no group",
         r"(state.Classic.Groups\[g\]|DeleteGroups.*|OffsetDelete).ErrorCode: kafka 0, milena 69|Share.*kafka 69, milena 0",
         after=r"note=n{9}",
+        parts=True,
+    ),
+    Known(
+        "a KIP-848 heartbeat in the member's previous epoch is answered with the",
+        r"^beat ConsumerGroupHeartbeat.ErrorCode: kafka 0, milena 110",
+        after=r"unheard=true",
+        only_if=_is_neither_current_nor_previous_epoch,
         parts=True,
     ),
     Known(
@@ -429,6 +579,18 @@ LISTED = [
         "when a KIP-848 group becomes a classic one, each member keeps the",
         r"state.Classic.*MemberAssignment:",
         after=r"join.* beat| beat.*join",
+    ),
+    Known(
+        "when a KIP-848 group becomes a classic one, each member keeps the",
+        r"^beat state.Consumer.*\]\.Assignment.TopicPartitions",
+        after=r" beat.* beat",
+        only_if=lambda scene: scene.path.startswith(tuple(_members_with_disputed_assignment(scene))),
+        parts=True,
+    ),
+    Known(
+        "the waiting SyncGroup of a member that leaves",
+        r"^leave SyncGroup\[\w+\].Waits: kafka True, milena False",
+        only_if=_is_sync_of_leaving_member,
     ),
     Known(
         "a client that was given a member id and leaves before it joins is",
@@ -499,12 +661,13 @@ LISTED = [
     Known(
         "a streams heartbeat that reports other tasks than those assigned",
         r"StreamsGroupHeartbeat\.\w+Tasks: kafka None, milena \[",
-        after=r"unheard=true|(owns=\[|epoch=(earlier|less))[^;]*$",
+        after=r"streams_beat[^;]*unheard=true|(owns=\[|epoch=(earlier|less))[^;]*$",
+        only_if=_is_assignment_repeated,
     ),
     Known(
         "a streams heartbeat that reports other tasks than those assigned",
         r"state.Told.\w+Tasks",
-        after=r"unheard=true",
+        after=r"streams_beat[^;]*unheard=true",
         only_if=_is_assignment_repeated,
         parts=True,
     ),
@@ -600,15 +763,23 @@ LISTED = [
         parts=True,
     ),
     Known(
+        "a streams member may report a task of its own",
+        r"^streams_beat StreamsGroupHeartbeat.ErrorCode: kafka 42, milena 0",
+        after=r"; (recreate|delete)\b",
+        only_if=_reports_own_vanished_task,
+        parts=True,
+    ),
+    Known(
         "a streams member gets back at once",
         r"^streams_beat StreamsGroupHeartbeat.\w+Tasks",
         only_if=_gets_back_released_tasks,
         parts=True,
     ),
     Known(
-        "a client that was given a member id and then joins with the instance id",
-        r"JoinGroup\[s2?\].ErrorCode: kafka -1, milena 82",
+        "a client that was given a member id and then joins with an instance id",
+        r"JoinGroup\[s2?\].ErrorCode: kafka -1, milena (82|25)",
         after=r"join version=4 member=s[^;]*hesitates=true",
+        parts=True,
     ),
     Known(
         "the epoch of a member of a KIP-848 group rises with each release",

@@ -125,6 +125,7 @@ def beat(
     if owns is not None:
         owned = actor.owned if owns == "assigned" else client.topic_indexes(owns)
 
+    client.notebook.note("Reported.MemberEpoch", claimed)
     reply = client.call(
         "ConsumerGroupHeartbeat",
         version,
