@@ -78,6 +78,29 @@ def test_a_plan_is_applied_cancelled_and_applied_again(lab: Lab, browser: Browse
     assert "from broker 3 to broker 2, because" in cluster.milena("explain", "topic", "orders")
 
 
+def test_a_move_keeps_its_throttle_when_another_is_refused(lab: Lab) -> None:
+    cluster = Cluster(lab, 3)
+    cluster.milena("topic", "create", "orders", "--partitions", "2", "--replication-factor", "1")
+    cluster.milena("topic", "reassign", "orders", "--partition", "0", "--to", "1", "--wait")
+    cluster.milena("topic", "reassign", "orders", "--partition", "1", "--to", "2", "--wait")
+    cluster.milena("cluster", "alter", "--broker", "1", "--set", "cordoned.log.dirs=*")
+
+    # Only partition 0 may have a replica on the cordoned broker.
+    with pytest.raises(AssertionError, match="cordoned.*; 1 have arrived"):
+        cluster.milena("topic", "reassign", "orders", "--to", "1,3", "--wait", "--throttle", "100000")
+    assert moves(cluster) == []
+
+
+def test_the_cordon_of_a_stopped_broker_is_lifted_as_drain_says(lab: Lab) -> None:
+    cluster = Cluster(lab, 3)
+    cluster.nodes[3].kill(signal.SIGTERM)
+    lift = "cluster alter --broker 3 --unset cordoned.log.dirs"
+    assert lift in cluster.milena("cluster", "drain", "3", "--wait")
+
+    cluster.milena(*lift.split())
+    cluster.milena("topic", "create", "orders", "--replication-factor", "3")
+
+
 def test_a_feature_level_changes_only_with_execute(cluster: Cluster) -> None:
     def level() -> int:
         features = json.loads(cluster.milena("cluster", "features", "--json"))

@@ -60,7 +60,7 @@ pub async fn at_pace(
     }
 
     let Some(rate) = pace.throttle else {
-        return begin(client, operator, moves, pace.wait).await;
+        return begin(client, operator, moves, pace).await;
     };
 
     if let Some(known) = throttle::cluster_rate(client).await? {
@@ -83,7 +83,7 @@ pub async fn at_pace(
 
     let work = async {
         throttle.set(client).await?;
-        begin(client, operator, moves, true).await
+        begin(client, operator, moves, pace).await
     };
     let done = select! {
         done = throttle::while_in_use(client, work) => done,
@@ -174,7 +174,7 @@ async fn begin(
     client: &Client,
     operator: &dyn Operator,
     moves: Vec<Move>,
-    wait: bool,
+    pace: Pace,
 ) -> Result<(), Problem> {
     let refused = reassign(client, &moves).await?;
     let begun = moves.len() - refused.len();
@@ -185,7 +185,14 @@ async fn begin(
         } else {
             String::new()
         };
-        return Err(format!("{first}{others}; {begun} are on their way"));
+        if begun == 0 || pace.throttle.is_none() {
+            return Err(format!("{first}{others}; {begun} are on their way"));
+        }
+
+        // The throttle ends with this command, and the accepted moves still need it.
+        operator.warn(&format!("{first}{others}; waiting for the other moves"));
+        await_arrival(client, operator, &moves, begun).await?;
+        return Err(format!("{first}{others}; {begun} have arrived"));
     }
 
     if begun > 0 && moves.iter().all(|sent| sent.to.is_none()) {
@@ -194,10 +201,19 @@ async fn begin(
     }
 
     operator.say(&format!("{begun} partitions are on their way"));
-    if !wait {
-        return Ok(());
+    if pace.wait || pace.throttle.is_some() {
+        await_arrival(client, operator, &moves, begun).await?;
     }
+    Ok(())
+}
 
+/// Waits until no partition of `moves` is on its way. The controller has accepted `begun` of them.
+async fn await_arrival(
+    client: &Client,
+    operator: &dyn Operator,
+    moves: &[Move],
+    begun: usize,
+) -> Result<(), Problem> {
     let moved: BTreeSet<&TopicPartition> = moves.iter().map(|begun| &begun.partition).collect();
     let mut last_printed = None;
     loop {

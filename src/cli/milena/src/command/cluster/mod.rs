@@ -19,6 +19,7 @@ use milena_metadata::UNREGISTER_CONTROLLER_SINCE;
 use milena_runtime::Runtime;
 use milena_terminal::{Problem, output};
 use milena_types::{ErrorCode, NodeId};
+use milena_upkeep::brokers::CORDONED;
 use milena_upkeep::request::{ask_any, check, metadata_version};
 use milena_upkeep::{cordon, drain, quorum};
 use milena_wire::Str;
@@ -220,7 +221,12 @@ pub async fn run(host: &Host, cluster: Cluster) -> Result<(), Problem> {
             bootstrap,
         } => {
             let client = bootstrap.client(runtime).await?;
-            check_running(&client, broker).await?;
+
+            // `drain` also cordons a stopped broker.
+            let only_lifts_cordon = settings.is_empty() && unset == [CORDONED];
+            if !only_lifts_cordon {
+                check_running(&client, broker).await?;
+            }
             settings::alter(&client, config_resource(broker), &settings, unset).await
         }
         Action::Settings {
