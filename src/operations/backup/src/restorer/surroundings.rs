@@ -57,7 +57,9 @@ async fn choose_group_settings(target: &Client, request: &Request, plan: &mut Pl
         }
 
         // Brokers refuse an assignor that they do not have. Earlier releases stored any name.
-        if let Some(name) = saved.get(TASK_ASSIGNOR).filter(|name| *name != "sticky") {
+        if let Some(name) = saved.get(TASK_ASSIGNOR).filter(|name| *name != "sticky")
+            && !existing.contains_key(&group)
+        {
             plan.warnings.push(format!(
                 "group {group:?} gets the default task assignor; it had {name:?}"
             ));
