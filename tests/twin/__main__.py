@@ -1,7 +1,9 @@
 """Compares Milena with Apache Kafka. Exits with 1 if they differ in a way that is not listed."""
 
 import argparse
+import os
 import random
+import shutil
 import sys
 from collections import Counter
 
@@ -21,6 +23,12 @@ RECORDED_SEEDS = range(6)
 def main() -> int:
     parser = _parser()
     options = parser.parse_args()
+
+    variable = "MILENA_SIM" if options.moving else "MILENA"
+    program = os.environ.get(variable)
+    if program and not shutil.which(program):
+        parser.error(f"{variable} names no program: {program}")
+
     if options.command == "replay":
         return _replay(options)
 
@@ -88,7 +96,7 @@ def _replay(options: argparse.Namespace) -> int:
 
 def _parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(prog="tests/twin/run", description=__doc__)
-    parser.set_defaults(control=False)
+    parser.set_defaults(control=False, moving=False)
     commands = parser.add_subparsers(dest="command", required=True)
 
     drawing = commands.add_parser("draw", help="play new histories")
