@@ -8,7 +8,7 @@ import pytest
 from harness import programs
 from harness.cluster import Cluster
 from harness.lab import Lab, free_port, run
-from harness.waiting import until
+from harness.waiting import PATIENCE_SECONDS, until
 
 SOURCE_ID = "c291cmNlLW9mLW1pcnJvcg"
 PASSWORD = "only-for-the-source"
@@ -121,6 +121,27 @@ def test_a_topic_that_would_be_open_to_all_is_not_promoted(lab: Lab) -> None:
     with pytest.raises(AssertionError, match="everybody may use orders here"):
         target.milena("mirror", "promote", "old")
     target.milena("mirror", "promote", "old", "--still-for", "100ms", "--accept-wider-rights")
+
+
+def test_a_mirror_and_its_reversal_bring_no_other_topic_and_no_wider_right(lab: Lab) -> None:
+    old = Cluster(lab.enter_context(Lab()), settings=ACLS, cluster_id=SOURCE_ID)
+    new = Cluster(lab, settings=ACLS)
+    for topic, reader in (("orders", "ann"), ("orders-secret", "bob")):
+        old.milena("produce", topic, stdin="a\n")
+        old.milena("acl", "allow", reader, "--topic", topic, "-o", "read")
+
+    new.milena("mirror", "create", "old", "--topics", "orders", "--acls", "--from", old.bootstrap)
+    new.milena("mirror", "promote", "old", "--still-for", "100ms")
+    assert "User:ann" in new.milena("acl", "list")
+    assert "orders-secret" not in new.milena("topic", "list") + new.milena("acl", "list")
+
+    # On the old cluster, this grant would also open the secret topic.
+    new.milena("acl", "allow", "eve", "--topic", "orders", "--prefixed", "-o", "read")
+    reversal = old.start("reversal", "mirror", "reverse", "old", "--from", new.bootstrap)
+    assert reversal.process.wait(PATIENCE_SECONDS) == 0, reversal.output()
+    assert "ACLs follow only after" in reversal.output()
+    assert not json.loads(old.milena("mirror", "describe", "old", "--json"))["options"]["acls"]
+    assert "User:eve" not in old.milena("acl", "list")
 
 
 def test_a_tiered_copy_keeps_what_its_source_has(lab: Lab) -> None:

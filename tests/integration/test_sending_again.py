@@ -5,6 +5,7 @@ from collections.abc import Iterator
 
 import pytest
 from harness.browser import Browser, expect
+from harness.cluster import Cluster
 from harness.lab import Lab
 from harness.user import EVERYTHING, User
 from harness.waiting import until
@@ -84,6 +85,18 @@ def test_a_refused_letter_keeps_waiting(user: User) -> None:
         assert "offset 1 of tight-dlq-0 was not sent" in refusal
         assert f"sent again: {sent_after};" in refusal
         assert user.values("wide") == [b"before", b"after"]
+
+
+def test_a_user_who_may_not_store_the_progress_sends_nothing(lab: Lab) -> None:
+    authorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+    cluster = Cluster(lab, settings={"authorizer.class.name": authorizer, "allow.everyone.if.no.acl.found": "true"})
+    cluster.milena("acl", "allow", "ANONYMOUS", "--group=milena-dead-letters", "-o", "describe")
+    cluster.milena("topic", "create", "jobs")
+    cluster.milena("produce", "dlq.jobs", stdin="a\n")
+
+    with pytest.raises(AssertionError, match="which letters were sent"):
+        cluster.milena("topic", "send-back", "dlq.jobs", "--execute", "--to=jobs")
+    assert cluster.records("jobs") == []
 
 
 def test_a_record_with_a_schema_is_produced_and_sent_again(user: User, browser: Browser) -> None:

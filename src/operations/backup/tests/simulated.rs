@@ -1,24 +1,32 @@
-//! Restores a topic and removes orphans in the simulated world. A benchmark writes the records. Each
-//! test runs twice, and both runs must be the same.
+//! Writes backups, restores a topic and removes orphans in the simulated world. Each test runs twice,
+//! and both runs must be the same.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::join;
+use milena_backup::Archive;
+use milena_backup::format::Checkpoint;
 use milena_backup::orphans::{Kept, Policy, Survey};
 use milena_backup::restore::{Plan, TopicOptions, stored_topics};
+use milena_backup::restorer::{self, Request};
+use milena_backup::writer::{self, Job, Mode};
 use milena_bench::{BatchLimit, Benchmark, Controls, Options, ReadBack, Topic};
-use milena_client::{Acks, Client, ClientConfig, FetchOptions};
+use milena_client::{
+    Acks, Client, ClientConfig, FetchOptions, NewTopic, Producer, ProducerConfig, ProducerRecord,
+};
 use milena_config::{ServerConfig, parse_properties};
 use milena_runtime::sync::Notify;
 use milena_runtime::{ObjectStore, Runtime, StoreLocation};
-use milena_types::{Offset, PartitionIndex};
+use milena_types::{Offset, PartitionIndex, TopicName};
 use milena_world::{Node, World, double_run, start};
 
 const LIMIT: Duration = Duration::from_secs(600);
 /// Long enough for a start, or for a node to upload or delete its segments.
 const PAUSE: Duration = Duration::from_secs(10);
 const BUCKET: &str = "tier";
+const BACKUP_BUCKET: &str = "backup";
 
 #[test]
 fn another_cluster_restores_a_topic_and_keeps_its_objects() {
@@ -93,6 +101,109 @@ fn an_upload_that_arrives_after_the_deletion_is_removed_once_it_is_old() {
     });
 }
 
+#[test]
+fn a_checkpoint_names_exactly_the_topics_whose_copy_may_lack_tombstones() {
+    simulate(|world| async move {
+        let operator = boot(&world, &["n1"]).await;
+        let finished = operator.run(|runtime| async move {
+            let client = client(&runtime, "n1");
+            for (topic, tombstone_ms, keys) in [
+                ("late", "0", "abcdeefg"),
+                ("in-time", "3600000", "abcdeefg"),
+                ("without-gaps", "0", "abcdefgh"),
+            ] {
+                let settings = [
+                    ("cleanup.policy", "compact"),
+                    ("delete.retention.ms", tombstone_ms),
+                    ("internal.segment.bytes", "1000"),
+                    ("min.cleanable.dirty.ratio", "0"),
+                ];
+                create(&client, topic, &settings).await;
+                produce(&client, topic, keys).await;
+            }
+            runtime.sleep(6 * PAUSE).await;
+
+            let mut doubts = save(&client).await.state.left_out;
+            doubts.retain(|phrase| phrase.contains("tombstones"));
+            assert!(
+                matches!(&doubts[..], [only] if only.contains("of late,")),
+                "{doubts:?}"
+            );
+        });
+        finished.await.unwrap();
+    });
+}
+
+#[test]
+fn a_running_writer_adds_no_checkpoint_once_its_quorum_is_replaced() {
+    simulate(|world| async move {
+        let operator = boot(&world, &["n1"]).await;
+        let finished = operator.run(|runtime| async move {
+            let client = client(&runtime, "n1");
+            let archive = archive(&runtime);
+            let job = Job::default();
+
+            let watch = Box::pin(async {
+                runtime.sleep(3 * PAUSE).await;
+                let before = archive.checkpoints().await.unwrap();
+                assert!(!before.is_empty());
+
+                runtime.sleep(3 * PAUSE).await;
+                assert_eq!(archive.checkpoints().await.unwrap(), before);
+            });
+            let writing = writer::run(&client, &archive, &job, Mode::Standby, &|_| {}, watch);
+            writing.await.unwrap();
+        });
+
+        // The writer of a recovered cluster stores this object before it waits for the claim.
+        let fence = async {
+            world.sleep(2 * PAUSE).await;
+            world.bucket(BACKUP_BUCKET).write("fences/000", "\n");
+        };
+        join(finished, fence).await.0.unwrap();
+    });
+}
+
+#[test]
+fn the_next_writer_copies_only_new_records() {
+    simulate(|world| async move {
+        let operator = boot(&world, &["n1"]).await;
+        let finished = operator.run(|runtime| async move {
+            let client = client(&runtime, "n1");
+            create(&client, "orders", &[]).await;
+            produce(&client, "orders", "ab").await;
+            let first = save(&client).await;
+
+            produce(&client, "orders", "cd").await;
+            assert_eq!(save(&client).await.contents.bytes, 2 * first.contents.bytes);
+        });
+        finished.await.unwrap();
+    });
+}
+
+#[test]
+fn two_topics_are_not_restored_under_one_name() {
+    simulate(|world| async move {
+        let operator = boot(&world, &["n1"]).await;
+        let finished = operator.run(|runtime| async move {
+            let client = client(&runtime, "n1");
+            create(&client, "orders", &[]).await;
+            create(&client, "refunds", &[]).await;
+            save(&client).await;
+
+            let request = Request {
+                topics: Some("orders|refunds".to_owned()),
+                new_name: Some("copy".to_owned()),
+                ..Request::default()
+            };
+            let plan = restorer::prepare(&client, &archive(&runtime), &request).await;
+            let refusal = plan.err().unwrap().to_string();
+            assert!(refusal.contains("exactly one topic"), "{refusal}");
+        });
+        finished.await.unwrap();
+    });
+}
+
 fn simulate<Test: Future<Output = ()> + 'static>(test: fn(World) -> Test) {
     let result = double_run(0, LIMIT, test);
     result
@@ -108,6 +219,7 @@ async fn boot(world: &World, hosts: &[&'static str]) -> Node {
              listeners=PLAINTEXT://{host}:9092,CONTROLLER://{host}:9093\n\
              advertised.listeners=PLAINTEXT://{host}:9092\n\
              milena.remote.storage.url=s3://{BUCKET}\n\
+             fetch.max.bytes=1024\n\
              remote.log.manager.task.interval.ms=500\n\
              rlmm.config.remote.log.metadata.topic.num.partitions=1\n\
              rlmm.config.remote.log.metadata.topic.replication.factor=1\n"
@@ -143,6 +255,45 @@ fn store(runtime: &Runtime) -> Arc<dyn ObjectStore> {
         options: BTreeMap::new(),
     };
     runtime.objects.open(&location).unwrap()
+}
+
+fn archive(runtime: &Runtime) -> Archive {
+    let location = StoreLocation {
+        url: format!("s3://{BACKUP_BUCKET}"),
+        options: BTreeMap::new(),
+    };
+    Archive::open(runtime, &location).unwrap()
+}
+
+/// Runs a new writer for one checkpoint.
+async fn save(client: &Client) -> Checkpoint {
+    let archive = archive(client.runtime());
+    let job = Job::default();
+    let never = Box::pin(std::future::pending());
+    let writing = writer::run(client, &archive, &job, Mode::Once, &|_| {}, never);
+    writing.await.unwrap();
+
+    let (last, _) = archive.find(None).await.unwrap();
+    archive.checkpoint(last).await.unwrap()
+}
+
+async fn create(client: &Client, name: &str, settings: &[(&str, &str)]) {
+    let mut topic = NewTopic::new(name, 1, 1);
+    for &(key, value) in settings {
+        topic.configs.push((key.into(), value.into()));
+    }
+    let mut created = client.create_topics(&[topic]).await.unwrap();
+    created.remove(0).result.unwrap();
+}
+
+/// Writes one batch for each letter of `keys`. No two batches fit into a fetch response.
+async fn produce(client: &Client, topic: &str, keys: &str) {
+    let producer = Producer::new(client, ProducerConfig::default());
+    for key in keys.bytes() {
+        let record = ProducerRecord::new(TopicName::new(topic).unwrap(), vec![0_u8; 600]);
+        let delivery = producer.send(record.key(vec![key])).await.unwrap();
+        delivery.await.unwrap();
+    }
 }
 
 /// Writes a few segments to a new tiered topic, and waits for their upload.

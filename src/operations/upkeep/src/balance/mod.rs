@@ -212,3 +212,28 @@ async fn cancel_moves(
         None => Ok(cancellations.len() - refused.len()),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use milena_types::{PartitionIndex, TopicName};
+
+    use super::*;
+
+    /// A balance requests the move again, so a wrong target would keep a replica for good.
+    #[test]
+    fn a_move_in_progress_keeps_its_origin_and_its_target() {
+        let begun = Reassignment {
+            partition: TopicPartition {
+                topic: TopicName::new("orders").unwrap(),
+                partition: PartitionIndex(0),
+            },
+            replicas: [3, 1, 2].map(NodeId).into(),
+            adding: vec![NodeId(3)],
+            removing: vec![NodeId(2)],
+        };
+
+        let planned = as_move(&begun, &BTreeMap::new());
+        assert_eq!(planned.from, [1, 2].map(NodeId));
+        assert_eq!(planned.to, [3, 1].map(NodeId));
+    }
+}
