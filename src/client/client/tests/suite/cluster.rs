@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use milena_batch::Compression;
 use milena_client::{
-    Acks, Client, ClientConfig, FetchOptions, Isolation, NewTopic, OffsetSpec, Producer,
+    Acks, Client, ClientConfig, FetchOptions, Isolation, NewTopic, OffsetSpec, Payload, Producer,
     ProducerConfig, ProducerRecord, TransactionConfig, TransactionError, TransactionalProducer,
 };
-use milena_types::{ErrorCode, Offset, PartitionIndex, TopicName, TopicPartition};
+use milena_types::{ErrorCode, Offset, PartitionIndex, Timestamp, TopicName, TopicPartition};
 use milena_wire::ApiKey;
 use milena_world::SteppedWorld;
 
@@ -171,6 +171,36 @@ fn sent_records_are_read_back_in_order() {
             test.cluster.state().asked[&ApiKey::Produce].len() < 20,
             "records share batches"
         );
+    }
+}
+
+#[test]
+fn records_that_are_queued_together_arrive_in_order_whatever_the_buffer_holds() {
+    for buffer_bytes in [300, 1 << 20] {
+        let test = test();
+        let config = ProducerConfig {
+            buffer_bytes,
+            ..small()
+        };
+        let producer = Producer::new(&test.client, config);
+        let partition = TopicPartition {
+            topic: test.topic.clone(),
+            partition: PartitionIndex(0),
+        };
+        let payloads = (0..100_u32).map(|id| Payload {
+            timestamp: Timestamp(1),
+            key: None,
+            value: Some(id.to_be_bytes().to_vec().into()),
+            headers: Vec::new(),
+        });
+        let payloads = Vec::from_iter(payloads);
+
+        let last = test.world.run(async move {
+            let delivery = producer.send_all(&partition, payloads).await.unwrap();
+            delivery.unwrap().await.unwrap()
+        });
+        assert_eq!(last.offset, Some(Offset(99)));
+        assert_eq!(test.read(), expected(100));
     }
 }
 

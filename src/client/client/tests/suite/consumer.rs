@@ -5,8 +5,8 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use milena_client::{
-    Assignor, Client, CommittedOffset, Consumer, ConsumerConfig, ConsumerError, ConsumerEvent,
-    ConsumerRecord, Offset, OffsetReset, OffsetSpec, PartitionIndex, ShareConsumer,
+    Assignor, Client, ClientConfig, CommittedOffset, Consumer, ConsumerConfig, ConsumerError,
+    ConsumerEvent, ConsumerRecord, Offset, OffsetReset, OffsetSpec, PartitionIndex, ShareConsumer,
     ShareConsumerConfig, Timestamp, TopicName, TopicPartition,
 };
 use milena_types::{ErrorCode, LeaderEpoch};
@@ -76,10 +76,12 @@ async fn read(consumer: &mut Consumer, count: usize) -> Vec<u32> {
 
 #[test]
 fn a_group_continues_at_its_last_commit() {
-    for version in ApiKey::OffsetFetch.versions() {
-        let brokers = brokers(1);
-        brokers.state().newest.insert(ApiKey::OffsetFetch, version);
-        continue_at_commits(&brokers);
+    for api in [ApiKey::OffsetFetch, ApiKey::OffsetCommit] {
+        for version in api.versions() {
+            let brokers = brokers(1);
+            brokers.state().newest.insert(api, version);
+            continue_at_commits(&brokers);
+        }
     }
 }
 
@@ -266,6 +268,22 @@ fn a_refused_commit_is_repeated_only_if_the_error_is_temporary() {
         assert_eq!(result.is_ok(), is_temporary, "{code:?}: {result:?}");
         let is_stored = !brokers.state().group(GROUP).offsets.is_empty();
         assert_eq!(is_stored, is_temporary, "{code:?}");
+    }
+}
+
+#[test]
+fn a_commit_skips_a_deleted_topic_with_or_without_topic_ids() {
+    for version in ApiKey::Metadata.versions().filter(|version| *version >= 9) {
+        let brokers = brokers(1);
+        brokers.state().newest.insert(ApiKey::Metadata, version);
+        let state = brokers.clone();
+        brokers.world.run(async move {
+            let mut consumer = consumer(&state.client(), manual());
+            read(&mut consumer, 2).await;
+            state.state().topics.remove(TOPIC);
+            consumer.commit().await.unwrap();
+        });
+        assert_eq!(brokers.state().asked[&ApiKey::OffsetCommit].len(), 1);
     }
 }
 
@@ -610,6 +628,24 @@ fn new_partitions_and_recreated_topics_are_read_from_the_beginning() {
 }
 
 #[test]
+fn a_consumer_with_a_rack_reads_from_the_follower_that_the_leader_names() {
+    let brokers = brokers(1);
+    brokers.state().log(TOPIC, 0).leader = 1;
+    brokers.state().log(TOPIC, 0).read_replica = Some(2);
+    let with_rack = ClientConfig {
+        rack: Some("east".to_owned()),
+        ..ClientConfig::default()
+    };
+    let bootstrap = vec!["node:9001".parse().unwrap()];
+    let client = Client::new(&brokers.world.runtime(), bootstrap, with_rack);
+
+    let seen = follow(&brokers, consumer(&client, config()));
+    brokers.world.advance(Duration::from_secs(10));
+    assert_eq!(seen.lock().unwrap().0, Vec::from_iter(1..=10));
+    assert_eq!(brokers.state().asked[&ApiKey::Fetch][..2], [1, 2]);
+}
+
+#[test]
 fn a_pattern_finds_new_topics() {
     let brokers = brokers(1);
     let consumer = Consumer::new(&brokers.client(), config());
@@ -628,6 +664,20 @@ fn a_pattern_finds_new_topics() {
 
     brokers.world.advance(Duration::from_secs(310));
     assert_eq!(seen.lock().unwrap().0[10..], [51, 52]);
+}
+
+#[test]
+fn a_consumer_with_a_pattern_reports_that_it_may_not_list_the_topics() {
+    let brokers = brokers(1);
+    let denial = Fault::Answer(ErrorCode::ClusterAuthorizationFailed);
+    brokers.state().faults.push_back((ApiKey::Metadata, denial));
+
+    let mut consumer = Consumer::new(&brokers.client(), config());
+    consumer.subscribe_matching(|_| true).unwrap();
+    brokers.world.run(async move {
+        let error = consumer.next().await.unwrap_err().to_string();
+        assert!(error.contains("CLUSTER_AUTHORIZATION_FAILED"), "{error}");
+    });
 }
 
 #[test]

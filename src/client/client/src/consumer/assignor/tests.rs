@@ -191,6 +191,14 @@ fn the_sticky_assignor_is_as_balanced_and_sticky_as_kafkas() {
     assert_eq!(compared, 160);
 }
 
+#[test]
+fn a_member_passes_a_partition_on_so_that_all_have_as_many() {
+    let members = ["x/-/1/a/a:0,a:1,a:2", "y/-/1/a,b/b:0,b:1", "z/-/1/b/b:2"].map(member);
+    let counts = ["a", "b"].map(|topic| (TopicName::new(topic).unwrap(), 3));
+    let (assigned, _) = settled(members.into(), &counts.into());
+    assert_eq!(sizes(&assigned), [2, 2, 2]);
+}
+
 fn group() -> impl Strategy<Value = (Members, PartitionCounts)> {
     let topic = |index: usize| TopicName::new(["a", "b", "c", "d"][index]).unwrap();
     let owned = prop::collection::btree_set((0..4usize, 0..6i32), 0..8);

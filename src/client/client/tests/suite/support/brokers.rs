@@ -207,6 +207,7 @@ impl Node {
             ApiKey::ApiVersions => Call::ready(Reply::of(request, &self.versions())),
             ApiKey::Metadata => reply(request, |asked| {
                 let mut response = state().metadata(asked);
+                response.error_code = fault.map_or(0, ErrorCode::code);
                 if state().retired == Some(id) {
                     response.error_code = ErrorCode::RebootstrapRequired.code();
                 }

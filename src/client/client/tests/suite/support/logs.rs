@@ -36,6 +36,8 @@ pub struct Log {
     pub batches: Vec<Batch>,
     pub start: i64,
     pub leader: i32,
+    /// The follower to which the leader sends each consumer that has a rack.
+    pub read_replica: Option<i32>,
     pub epoch: i32,
 }
 
@@ -180,10 +182,17 @@ impl State {
     pub(super) fn fetch(&self, node: i32, request: &FetchRequest) -> Option<FetchResponse> {
         for topic in &request.topics {
             for one in &topic.partitions {
-                let log = self.log_of(topic.topic_id, one.partition);
+                let named = self.topics.get(&*topic.topic);
+                let id = named.map_or(topic.topic_id, |(id, _)| *id);
+                let log = self.log_of(id, one.partition);
+                let follower = log.and_then(|log| log.read_replica);
+                let redirect = follower.filter(|id| *id != node && !request.rack_id.is_empty());
+
                 let error = match log {
                     None => ErrorCode::UnknownTopicId,
-                    Some(log) if log.leader != node => ErrorCode::NotLeaderOrFollower,
+                    Some(log) if log.leader != node && follower != Some(node) => {
+                        ErrorCode::NotLeaderOrFollower
+                    }
                     Some(log) if !(log.start..=log.end()).contains(&one.fetch_offset) => {
                         ErrorCode::OffsetOutOfRange
                     }
@@ -203,16 +212,20 @@ impl State {
                     partition_index: one.partition,
                     error_code: error.code(),
                     high_watermark: log.map_or(-1, Log::end),
-                    records: Some(Records::from(Bytes::from(if error.is_error() {
-                        Vec::new()
-                    } else {
-                        bytes
-                    }))),
+                    preferred_read_replica: redirect.unwrap_or(-1),
+                    records: Some(Records::from(Bytes::from(
+                        if error.is_error() || redirect.is_some() {
+                            Vec::new()
+                        } else {
+                            bytes
+                        },
+                    ))),
                     ..Default::default()
                 };
 
                 let topic_id = topic.topic_id;
                 let topic = FetchableTopicResponse {
+                    topic: topic.topic.clone(),
                     topic_id,
                     partitions: vec![data],
                     ..Default::default()
