@@ -37,7 +37,10 @@ pub async fn all(client: Client, directory: String) {
         "order",
     )))
     .await;
-    Box::pin(a_pause_holds_back_records_and_punctuation(lab("pause"))).await;
+    for (name, keeps_time_order) in [("pause", false), ("ordered-pause", true)] {
+        let scenario = a_pause_holds_back_records_and_punctuation(lab(name), keeps_time_order);
+        Box::pin(scenario).await;
+    }
 }
 
 /// An application, whose topics start with its name.
@@ -595,14 +598,17 @@ impl Processor<String, String> for Ticker {
     }
 }
 
-async fn a_pause_holds_back_records_and_punctuation(lab: Lab) {
+async fn a_pause_holds_back_records_and_punctuation(lab: Lab, keeps_time_order: bool) {
     lab.create(&[("in", 1), ("out", 1)]).await;
     let topology = {
         let builder = Builder::new(lab.name);
+        if keeps_time_order {
+            builder.keep_time_order();
+        }
         builder
-            .stream("pause-in", Serde::string(), Serde::string())
+            .stream(lab.topic("in").as_str(), Serde::string(), Serde::string())
             .process(&[], || Ticker)
-            .to("pause-out");
+            .to(lab.topic("out").as_str());
         builder.build().unwrap()
     };
     let streams = lab.start(1, &topology, &[]).await;

@@ -183,6 +183,14 @@ fn a_dead_letter_is_the_record_as_it_was_read_and_processing_goes_on() {
 }
 
 #[test]
+fn the_dead_letter_of_a_record_without_a_timestamp_has_the_present_time() {
+    let mut driver = TestDriver::with_options(&fragile(), options(dead_letters()));
+    driver.advance_wall_clock(ms(70)).unwrap();
+    send(&mut driver, "a", "k", "2", -1);
+    assert_eq!(driver.read_raw("dead")[0].timestamp, 70);
+}
+
+#[test]
 fn a_cached_update_that_fails_is_its_own_dead_letter() {
     let topology = topology(|b| {
         table(b, "a")

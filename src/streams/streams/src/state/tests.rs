@@ -8,6 +8,7 @@ use std::ops::{Bound, RangeBounds};
 use std::path::PathBuf;
 
 use bytes::Bytes;
+use futures_util::FutureExt;
 use milena_host::{Host, HostOptions};
 use milena_streams_core::Store;
 use proptest::prelude::*;
@@ -158,6 +159,10 @@ async fn play(place: &Place, steps: Vec<Step>) {
             claim.position().offsets.get(&0).copied().unwrap_or(0),
             commits
         );
+
+        // A second claim waits, and leaves the role to the first.
+        assert!(state.claim("s", Role::Standby).now_or_never().is_none());
+        assert_eq!(claim.store().role(), Some(Role::Active));
 
         let mut view = claim.working_view();
         let mut working = committed.clone();
