@@ -95,6 +95,15 @@ def _is_ahead_while_revoking(scene: Scene) -> bool:
     return bool(scene.kafka[scene.path] + 1 == scene.milena[scene.path] < target_epoch)
 
 
+def _has_single_owners(facts: Facts) -> bool:
+    """Whether no partition and no active task is assigned to two members."""
+    owned: list[tuple[str, int]] = []
+    for path, indexes in facts.items():
+        if found := re.fullmatch(r"state.*\]\.Assignment\.(?:TopicPartitions|ActiveTasks)\[(\w+)\]\.Partitions", path):
+            owned.extend((found[1], index) for index in indexes)
+    return len(owned) == len(set(owned))
+
+
 def _lacks_only_members_in_first_join(scene: Scene) -> bool:
     if scene.earlier[-1].get("state.Classic.Groups[g].GroupState") != "PreparingRebalance":
         return False
@@ -106,7 +115,7 @@ def _lacks_only_members_in_first_join(scene: Scene) -> bool:
                 joined.add(facts.get(path.replace("ErrorCode", "MemberId")))
 
     kafka, milena = (set(facts[CONSUMER_MEMBERS]) for facts in (scene.kafka, scene.milena))
-    return milena < kafka and not (kafka - milena) & joined
+    return milena < kafka and not (kafka - milena) & joined and _has_single_owners(scene.milena)
 
 
 def _members_with_disputed_assignment(scene: Scene) -> list[str]:
@@ -118,6 +127,10 @@ def _members_with_disputed_assignment(scene: Scene) -> list[str]:
         for id in before.get(classic, [])
         if f"{classic}[{id}].MemberAssignment" not in before
     ]
+
+
+def _is_disputed_assignment(scene: Scene) -> bool:
+    return scene.path.startswith(tuple(_members_with_disputed_assignment(scene))) and _has_single_owners(scene.milena)
 
 
 def _waits_for_disputed_partitions(scene: Scene) -> bool:
@@ -213,7 +226,8 @@ def _gets_back_released_tasks(scene: Scene) -> bool:
         added |= extra
 
     has_reported = scene.kafka["Reported.ActiveTasks"] is not None
-    return has_reported and bool(added) and _tasks(scene.kafka, assignment) <= _tasks(scene.milena, assignment)
+    lacks_none = _tasks(scene.kafka, assignment) <= _tasks(scene.milena, assignment)
+    return has_reported and bool(added) and lacks_none and _has_single_owners(scene.milena)
 
 
 def _reports_own_vanished_task(scene: Scene) -> bool:
@@ -254,7 +268,9 @@ def _produce_errors(facts: Facts) -> set[int]:
 
 
 def _follows_refused_epoch(scene: Scene) -> bool:
-    return any(Error.INVALID_PRODUCER_EPOCH in _produce_errors(facts) for facts in scene.earlier)
+    """Whether the latest refusal of a batch was for its epoch. After any other, a first batch may be overtaken."""
+    errors = [refusals for refusals in map(_produce_errors, scene.earlier) if refusals]
+    return errors[-1:] == [{Error.INVALID_PRODUCER_EPOCH}]
 
 
 def _follows_refused_transactional_batch(scene: Scene) -> bool:
@@ -501,14 +517,14 @@ LISTED = [
     Known(
         "a refused batch of a transaction does not affect",
         r"^produce Produce.*ErrorCode: kafka 45, milena (48|0 at offset)",
-        after=r"outside=true$",
+        after=r";(?![^;]*sequence=)[^;]*outside=true$",
         only_if=_follows_refused_transactional_batch,
         parts=True,
     ),
     Known(
         "a refused batch of a transaction does not affect",
         r"Produce.*ErrorCode: kafka 45, milena 0 at offset",
-        after=r"(sequence=|epoch=|resend|unannounced).*;[^;]*outside=true$",
+        after=r"(sequence=|epoch=|resend|unannounced).*;(?![^;]*sequence=)[^;]*outside=true$",
         parts=True,
     ),
     Known(
@@ -584,7 +600,7 @@ LISTED = [
         "when a KIP-848 group becomes a classic one, each member keeps the",
         r"^beat state.Consumer.*\]\.Assignment.TopicPartitions",
         after=r" beat.* beat",
-        only_if=lambda scene: scene.path.startswith(tuple(_members_with_disputed_assignment(scene))),
+        only_if=_is_disputed_assignment,
         parts=True,
     ),
     Known(
