@@ -130,13 +130,21 @@ pub fn placed(cluster: &Cluster, sizes: &BTreeMap<TopicPartition, u64>) -> Vec<P
 
 /// Starts or cancels `moves`. Returns the error of each one that was refused.
 pub async fn reassign(client: &Client, moves: &[Move]) -> Result<Vec<ClientError>, Problem> {
-    let mut errors = Vec::new();
+    Ok(submit(client, moves).await?.into_values().collect())
+}
+
+/// Like [`reassign`], with the partition of each error.
+async fn submit(
+    client: &Client,
+    moves: &[Move],
+) -> Result<BTreeMap<TopicPartition, ClientError>, Problem> {
+    let mut errors = BTreeMap::new();
     for moves in moves.chunks(PARTITIONS_PER_REQUEST) {
         let refused = client
             .reassign(moves)
             .await
             .map_err(|error| error.to_string())?;
-        errors.extend(refused.into_iter().map(|(_, error)| error));
+        errors.extend(refused);
     }
     Ok(errors)
 }
@@ -176,10 +184,15 @@ async fn begin(
     moves: Vec<Move>,
     pace: Pace,
 ) -> Result<(), Problem> {
-    let refused = reassign(client, &moves).await?;
-    let begun = moves.len() - refused.len();
+    let refused = submit(client, &moves).await?;
+    let accepted: BTreeSet<&TopicPartition> = moves
+        .iter()
+        .map(|sent| &sent.partition)
+        .filter(|partition| !refused.contains_key(*partition))
+        .collect();
+    let begun = accepted.len();
 
-    if let Some(first) = refused.first() {
+    if let Some(first) = refused.values().next() {
         let others = if refused.len() > 1 {
             format!(", and {} more", refused.len() - 1)
         } else {
@@ -191,7 +204,7 @@ async fn begin(
 
         // The throttle ends with this command, and the accepted moves still need it.
         operator.warn(&format!("{first}{others}; waiting for the other moves"));
-        await_arrival(client, operator, &moves, begun).await?;
+        await_arrival(client, operator, &accepted).await?;
         return Err(format!("{first}{others}; {begun} have arrived"));
     }
 
@@ -202,19 +215,18 @@ async fn begin(
 
     operator.say(&format!("{begun} partitions are on their way"));
     if pace.wait || pace.throttle.is_some() {
-        await_arrival(client, operator, &moves, begun).await?;
+        await_arrival(client, operator, &accepted).await?;
     }
     Ok(())
 }
 
-/// Waits until no partition of `moves` is on its way. The controller has accepted `begun` of them.
+/// Waits until no partition of `moved` is on its way.
 async fn await_arrival(
     client: &Client,
     operator: &dyn Operator,
-    moves: &[Move],
-    begun: usize,
+    moved: &BTreeSet<&TopicPartition>,
 ) -> Result<(), Problem> {
-    let moved: BTreeSet<&TopicPartition> = moves.iter().map(|begun| &begun.partition).collect();
+    let begun = moved.len();
     let mut last_printed = None;
     loop {
         let under_way = reassignments(client).await?;
