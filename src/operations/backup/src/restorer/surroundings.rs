@@ -48,7 +48,7 @@ async fn choose_group_settings(target: &Client, request: &Request, plan: &mut Pl
     let selection = request.selection().map_err(Error::Refused)?;
     let (existing, _) = settings::of_groups(target).await?;
 
-    for (group, mut saved) in std::mem::take(&mut plan.state.group_settings) {
+    for (group, saved) in std::mem::take(&mut plan.state.group_settings) {
         let is_concerned = request.topics.is_none()
             || request.groups.is_some()
             || plan.groups.contains_key(&group);
@@ -57,22 +57,24 @@ async fn choose_group_settings(target: &Client, request: &Request, plan: &mut Pl
         }
 
         // Brokers refuse an assignor that they do not have. Earlier releases stored any name.
-        if let Some(name) = saved.get(TASK_ASSIGNOR).filter(|name| *name != "sticky")
-            && !existing.contains_key(&group)
-        {
-            plan.warnings.push(format!(
-                "group {group:?} gets the default task assignor; it had {name:?}"
-            ));
-            saved.remove(TASK_ASSIGNOR);
+        let unknown_assignor = saved.get(TASK_ASSIGNOR).filter(|name| *name != "sticky");
+        let mut usable = saved.clone();
+        if unknown_assignor.is_some() {
+            usable.remove(TASK_ASSIGNOR);
         }
 
         match existing.get(&group) {
-            Some(own) if *own == saved => {}
+            Some(own) if *own == saved || *own == usable => {}
             Some(_) => plan.warnings.push(format!(
                 "group {group:?} keeps its settings; it had {saved:?}"
             )),
             None => {
-                plan.state.group_settings.insert(group, saved);
+                if let Some(name) = unknown_assignor {
+                    plan.warnings.push(format!(
+                        "group {group:?} gets the default task assignor; it had {name:?}"
+                    ));
+                }
+                plan.state.group_settings.insert(group, usable);
             }
         }
     }
