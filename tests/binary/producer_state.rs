@@ -11,8 +11,8 @@ use milena_wire::{Records, Str};
 use serde_json::Value;
 
 use crate::support::cluster::wait_for;
-use crate::support::host;
 use crate::support::session::Session;
+use crate::support::{ANY_PORT, Server, host};
 
 #[test]
 fn only_new_producers_of_the_careless_client_are_refused() {
@@ -42,6 +42,16 @@ fn only_new_producers_of_the_careless_client_are_refused() {
         findings[0]["what"],
         "broker 1 refuses new producers of client careless-* of User:ANONYMOUS at 127.0.0.1"
     );
+
+    // The entries that a start loads count too, so the client does not get the whole budget again.
+    let Session { server, data } = session;
+    server.kill();
+    let server = Server::start(data.path(), ANY_PORT, &budget);
+    let session = Session { server, data };
+    let send = |client_id: &str, id, sequence| produce(&host, &session, client_id, id, sequence);
+    wait_for("the partition has a leader", || send("shop", 21, 1).ok());
+    let refusal = (100..119).find_map(|id| send(&format!("careless-{id}"), id, 0).err());
+    assert_eq!(refusal, Some(ErrorCode::PolicyViolation.code()));
 
     session.succeed(&["topic", "delete", "t"], b"");
     session.succeed(&["topic", "create", "t"], b"");

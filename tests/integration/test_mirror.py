@@ -1,6 +1,7 @@
 """A mirror between two processes: its login, ACLs, and what operators see of it."""
 
 import json
+import time
 import urllib.request
 from pathlib import Path
 
@@ -173,6 +174,13 @@ def test_operators_see_a_copy_that_has_stopped(lab: Lab) -> None:
 
     source.milena("topic", "add-partitions", "orders", "--total", "2")
     until("the partition follows", lambda: len(json.loads(target.milena("mirror", "describe", "old", "--json"))["partitions"]) == 2)
+
+    def lag() -> float:
+        series = 'milena_mirror_lag_seconds{mirror="old",topic="orders"}'
+        return float(until("the lag shows", lambda: get(target.url("metrics") + "/metrics").partition(series)[2]).split()[0])
+
+    since = time.monotonic()
+    until("the copy is known to be complete", lambda: time.monotonic() - since > lag())
 
     source.milena("topic", "delete", "orders")
     console = target.url("console")

@@ -1,6 +1,7 @@
 """An operator's orders to healing, and the commands for feature levels, disks and set-aside records."""
 
 import json
+import secrets
 import shutil
 import signal
 import subprocess
@@ -89,6 +90,22 @@ def test_a_move_keeps_its_throttle_when_another_is_refused(lab: Lab) -> None:
     with pytest.raises(AssertionError, match="cordoned.*; 1 have arrived"):
         cluster.milena("topic", "reassign", "orders", "--to", "1,3", "--wait", "--throttle", "100000")
     assert moves(cluster) == []
+
+
+def test_replicas_in_sync_do_not_use_up_the_throttle_of_a_move(lab: Lab) -> None:
+    cluster = Cluster(lab, nodes=2)
+    cluster.milena("cluster", "alter", "--set=follower.replication.throttled.rate=1000")
+    throttled = "--set=follower.replication.throttled.replicas=*"
+    cluster.milena("topic", "create", "quiet", "--partitions=1", "-r1", throttled)
+    cluster.milena("produce", "quiet", stdin="small")
+
+    # Each node follows one partition, and gets more than its throttle allows in ten minutes.
+    cluster.milena("topic", "create", "busy", "--partitions=2", throttled)
+    for value in ("caught up", secrets.token_urlsafe(700_000)):
+        for partition in (0, 1):
+            cluster.milena("produce", "busy", f"--partition={partition}", stdin=value)
+
+    cluster.milena("topic", "reassign", "quiet", "--to=1,2", "--wait")
 
 
 def test_the_cordon_of_a_stopped_broker_is_lifted_as_drain_says(lab: Lab) -> None:

@@ -25,7 +25,7 @@ use milena_types::{DirectoryId, ErrorCode, NodeId, Offset, Uuid};
 use milena_wire::messages::add_raft_voter_request::{AddRaftVoterRequest, Listener};
 use milena_wire::messages::api_versions_response::{ApiVersion, ApiVersionsResponse};
 use milena_wire::{ApiKey, Str};
-use milena_world::{CrashDisk, DiskOp, World, block_on};
+use milena_world::{CrashDisk, DiskEffect, DiskFault, DiskOp, World, block_on};
 
 type Nodes = Arc<Mutex<BTreeMap<NodeId, MetaLog>>>;
 
@@ -800,6 +800,37 @@ fn a_follower_that_is_far_behind_gets_a_snapshot() {
     }
 
     assert!(compared >= 10, "{compared} snapshots were read");
+}
+
+/// A failed sync drops the earlier chunks, although they stay readable. If the follower tried again,
+/// it would replace its log with a snapshot that is not on its disk.
+#[test]
+fn a_follower_stops_if_its_disk_fails_during_a_snapshot_transfer() {
+    for op in [DiskOp::Open, DiskOp::SetLen, DiskOp::Write, DiskOp::Sync] {
+        let cluster = Cluster::with(650, 3, frequent_snapshots());
+        let truth = Truth::default();
+        let _readers = follow_all(&cluster, &truth);
+        let (isolated, others) = isolate_follower(&cluster, 0);
+        put_more(&cluster, &truth, &others, 0, 100);
+        cluster.sleep(500);
+
+        let (leader, _) = cluster.leader(&others);
+        let snapshot = cluster.node(leader).newest_snapshot().unwrap();
+        let file = format!("__cluster_metadata-0/{:020}-", snapshot.end.get());
+        let disk = &cluster.disks[&isolated];
+        disk.control
+            .inject(DiskFault::once(op, DiskEffect::Eio).under(&file));
+        cluster.world.heal_all();
+
+        let follower = cluster.node(isolated);
+        let runtime = disk.runtime();
+        let Ok(error) = block_on(runtime.timeout(Duration::from_secs(30), follower.failed()))
+        else {
+            panic!("the follower goes on after a failed {op:?}");
+        };
+        assert!(error.to_string().contains("storing a snapshot"), "{error}");
+        assert_ne!(follower.newest_snapshot(), Some(snapshot));
+    }
 }
 
 #[test]
