@@ -73,6 +73,25 @@ proptest! {
     }
 
     #[test]
+    fn after_compaction_at_the_source_a_copy_gets_every_batch_that_is_left(
+        copied in 1..5usize, is_kept: [bool; 6], knows_last: bool,
+    ) {
+        let written = log(&[0, 1, 2, 3, 4, 5]);
+        let left_from = |from: Offset| {
+            let kept = (from.get() as usize..6).filter(|offset| is_kept[*offset]);
+            Vec::from_iter(kept.map(|offset| written[offset].clone()))
+        };
+        let position = ending_at(copied);
+        let last = knows_last.then_some(&written[copied - 1]);
+        let local = Local { position, last, accepted_below: Offset::ZERO, may_miss_tombstones: false };
+
+        let mut follower = Follower::new(position);
+        let response = left_from(follower.fetch_offset(position.end));
+        let append = follower.fetched(local, response, Offset(6)).unwrap();
+        prop_assert_eq!((append.skip_to, append.batches), (None, left_from(position.end)));
+    }
+
+    #[test]
     fn after_retention_at_the_source_a_copy_fetches_what_is_left_or_reports_the_gap(
         copied in 0..5usize, source_start in 0..5i64, accepts_loss: bool,
     ) {

@@ -573,3 +573,17 @@ fn setups_that_need_a_network_are_rejected_with_a_reason() {
         Err(SetupError::OtherDisk { .. })
     ));
 }
+
+#[test]
+fn only_a_replica_without_records_enters_the_epoch_of_a_recovered_quorum() {
+    let recovered = LeaderEpoch(3 << 29);
+    for (end, epoch) in [(0, 0), (10, 3)] {
+        let mut node = Quorum::new(setup(None, end, epoch));
+        let mut actions = Vec::new();
+        node.on_event(Event::Started, NOW, &mut actions);
+
+        let learned = node.learn_epoch(recovered, None, &[], NOW, &mut actions);
+        assert_eq!(learned.is_ok(), end == 0);
+        assert_eq!(node.epoch() == recovered, end == 0);
+    }
+}

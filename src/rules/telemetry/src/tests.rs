@@ -342,6 +342,11 @@ fn ever_new_clients_displace_the_one_that_was_silent_longest() {
 
     assert_eq!(broker.used("telemetry.clients"), INSTANCES_MAX);
     assert_eq!(broker.series(), 5);
+
+    for number in INSTANCES_MAX + 1..INSTANCES_MAX + 4 {
+        assert_eq!(broker.subscribe(&client(number)), 0);
+        assert_eq!(broker.used("telemetry.clients"), INSTANCES_MAX);
+    }
 }
 
 proptest! {

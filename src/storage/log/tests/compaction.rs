@@ -1038,3 +1038,23 @@ fn a_marker_and_its_index_entry_are_removed_together_despite_interruptions() {
 
     assert!(gone > 20, "the marker was removed in {gone} runs");
 }
+
+#[test]
+fn the_scrub_of_a_segment_does_not_apply_to_its_cleaned_copy() {
+    let mut test = Test::new(1);
+    for key in [0, 1, 1, 1, 2, 2, 3, 3, 4, 4] {
+        test.append(&[(key, true)], None, 0);
+    }
+    commit(&mut test.log, &test.mounted);
+
+    // Only the scrub reads a wrong bit.
+    let first = format!("{DIR}/{:020}.log", 0);
+    test.disk.tamper(&first, |bytes| bytes[80] ^= 1);
+    let scrubbed = crate::scrub::scrub(&test.log, 0);
+    test.disk.tamper(&first, |bytes| bytes[80] ^= 1);
+    assert_eq!(scrubbed.damage.len(), 1);
+
+    test.clean(ROOMY).unwrap();
+    test.log.apply_scrub(scrubbed);
+    test.check();
+}

@@ -1,7 +1,7 @@
 //! Tests of appending and reading without crashes: what a leader rejects, what a follower accepts,
 //! and timestamp lookups.
 
-use crate::support::{DIR, batch, off_lane, produced, raw};
+use crate::support::{DIR, SMALL, batch, off_lane, produced, raw};
 use milena_batch::Batch;
 use milena_log::{AppendError, Log, LogView, ReadError};
 use milena_types::{ErrorCode, LeaderEpoch, Offset, Timestamp};
@@ -251,4 +251,16 @@ fn an_io_error_fences_the_log_permanently() {
     );
     assert!(block_on(log.truncate_to(Offset(0))).is_err());
     assert!(block_on(log.close()).is_err());
+}
+
+#[test]
+fn a_segment_without_timestamps_ages_from_its_roll() {
+    let (_disk, mut log) = new_log();
+    append(&mut log, batch(0, 1, 1900, -1), 0).unwrap();
+
+    for step in 0..7 {
+        let now = Timestamp(step * SMALL.segment_ms / 2);
+        block_on(log.append(vec![batch(0, 1, 20, -1)], LeaderEpoch(0), now)).unwrap();
+    }
+    assert_eq!(log.segment_bases(), [0, 1, 4, 7].map(Offset));
 }

@@ -4,6 +4,7 @@
 
 use crate::support::{DIR, SMALL, batch, produced};
 use milena_log::names::{SegmentFile, join, segment_file};
+use milena_log::producers::Producers;
 use milena_log::{Log, RecoveryPoints};
 use milena_types::{LeaderEpoch, Offset, Timestamp, Uuid};
 use milena_world::{CrashDisk, block_on};
@@ -71,13 +72,14 @@ fn assert_retries_are_recognised_after_a_cut(disk: &CrashDisk) {
     assert!(!produce(&mut log, 2));
 }
 
-#[test]
-fn a_power_loss_never_leaves_a_snapshot_without_its_batches() {
+/// Cuts the power after `work`, once for each choice of the unsynced names that survive.
+fn assert_snapshots_keep_their_batches(mut work: impl FnMut(&CrashDisk)) {
     for survivors in 0.. {
         let disk = closed_twice(survivors);
 
         // the snapshot of the first shutdown is no longer needed
         drop(open(&disk, true));
+        work(&disk);
         let is_last = survivors + 1 == 1 << disk.unsynced_names();
         disk.power_loss_keeping(survivors);
 
@@ -93,6 +95,35 @@ fn a_power_loss_never_leaves_a_snapshot_without_its_batches() {
         if is_last {
             return;
         }
+    }
+}
+
+#[test]
+fn a_power_loss_never_leaves_a_snapshot_without_its_batches() {
+    assert_snapshots_keep_their_batches(|_| {});
+
+    // The next process cannot see that the removal of a snapshot is not durable.
+    for step in 0.. {
+        let mut failures = 0;
+        assert_snapshots_keep_their_batches(|disk| {
+            disk.kill();
+            disk.fail_in(step);
+            drop(crate::support::open(&disk.mount(), DIR));
+            failures = disk.heal();
+        });
+        if failures == 0 {
+            break;
+        }
+    }
+}
+
+/// Otherwise the retry of a batch that the log does not have would count as a duplicate.
+#[test]
+fn a_snapshot_is_refused_at_an_offset_before_the_end_of_its_batches() {
+    let snapshot = open(&closed_twice(1), true).0.producers().encode_snapshot();
+    for offset in 0..5 {
+        let decoded = Producers::decode_snapshot(&snapshot, Offset(offset), Timestamp(0));
+        assert_eq!(decoded.is_ok(), offset >= 3, "{offset}");
     }
 }
 

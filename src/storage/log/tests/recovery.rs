@@ -350,6 +350,22 @@ fn leader_epochs_that_contradict_the_batches_are_rebuilt() {
     }
 }
 
+/// No checksum covers the epoch of a batch, and followers truncate by the leader's epochs.
+#[test]
+fn a_corrupted_leader_epoch_does_not_replace_the_epochs_of_earlier_records() {
+    for number in 1..6 {
+        let disk = closed(7, true);
+        let segment = format!("{DIR}/{:020}.log", number / 3 * 12);
+        disk.tamper(&segment, |bytes| bytes[number % 3 * 553 + 15] = 2);
+        disk.vanish(&FIRST.replace(".log", ".index"));
+
+        match open(&disk) {
+            Ok((log, _)) => assert_eq!(log.epochs().encode(), "0\n1\n3 0\n", "{number}"),
+            Err(error) => assert!(matches!(error, LogError::Damaged { .. }), "{error}"),
+        }
+    }
+}
+
 #[test]
 fn damaged_derived_files_are_rebuilt_and_unknown_files_are_ignored() {
     let disk = closed(7, true);
@@ -363,6 +379,7 @@ fn damaged_derived_files_are_rebuilt_and_unknown_files_are_ignored() {
 
     for stray in [
         "notes.txt",
+        "notes.journal",
         "99.log.deleted",
         "12.log",
         "00000000000000000099.index",
@@ -381,6 +398,7 @@ fn damaged_derived_files_are_rebuilt_and_unknown_files_are_ignored() {
 
     for stray in [
         "notes.txt",
+        "notes.journal",
         "99.log.deleted",
         "12.log",
         "00000000000000000099.index",

@@ -1,8 +1,10 @@
 //! Tests of the reserved disk space: it exists from the start, is released once, and is created
 //! again when there is space.
 
-use milena_log::{RESERVE, RESERVE_BYTES};
-use milena_world::{CrashDisk, block_on};
+use crate::support::{DIR, SMALL, batch, commit};
+use milena_log::{Log, RESERVE, RESERVE_BYTES};
+use milena_types::{LeaderEpoch, Offset, Timestamp, Uuid};
+use milena_world::{CrashDisk, DiskEffect, DiskFault, DiskOp, block_on};
 
 #[test]
 fn the_reserve_has_real_data_is_released_once_and_created_again() {
@@ -59,4 +61,30 @@ fn an_incomplete_reserve_is_created_again() {
         disk.contents(RESERVE).map(|bytes| bytes.len() as u64),
         Some(RESERVE_BYTES)
     );
+}
+
+#[test]
+fn a_removal_of_records_that_finds_no_space_releases_the_reserve_and_tries_again() {
+    let removals: [fn(&mut Log); 3] = [
+        |log| _ = block_on(log.truncate_to(Offset(4))).unwrap(),
+        |log| _ = block_on(log.raise_start(Offset(4), Offset(8))).unwrap(),
+        |log| block_on(log.restart_at(Offset(50))).unwrap(),
+    ];
+    for remove in removals {
+        let disk = CrashDisk::new(1);
+        let mounted = disk.mount();
+        let points = crate::support::points(&mounted).unwrap();
+        let mut log = block_on(Log::create_with(&mounted, &points, DIR, Uuid::ONE, SMALL)).unwrap();
+        for tag in 0..2 {
+            block_on(log.append(vec![batch(tag, 4, 20, 0)], LeaderEpoch(3), Timestamp(0))).unwrap();
+        }
+        commit(&mut log, &mounted);
+        block_on(points.flush()).unwrap();
+
+        assert!(block_on(points.reserve().fill()).unwrap());
+        let full = DiskFault::once(DiskOp::Write, DiskEffect::Enospc);
+        disk.control.inject(full);
+        remove(&mut log);
+        assert!(points.reserve().is_released());
+    }
 }

@@ -243,6 +243,7 @@ fn an_empty_snapshot_does_not_make_a_scrub_expose_aborted_records() {
     let (mut log, _) = open(&disk, true).unwrap();
 
     let scrubbed = scrub(&log, 14);
+    assert!(!scrubbed.has_wrong_index());
     block_on(log.repair_transaction_index(&scrubbed)).unwrap();
     assert_eq!(aborted(&log)[0].first_offset, Offset::ZERO);
 }

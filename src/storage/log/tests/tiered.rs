@@ -241,6 +241,34 @@ fn a_restart_from_the_tier_happens_completely_or_not_at_all() {
 }
 
 #[test]
+fn the_epochs_from_the_tier_survive_a_power_loss_during_the_next_roll() {
+    let leader = CrashDisk::new(0);
+    let snapshot = block_on(log_of(&leader, WRITTEN.get()).snapshot_at(Offset(37))).unwrap();
+
+    for survivors in 0.. {
+        let disk = CrashDisk::new(survivors);
+        let mut log = create(&disk.mount(), DIR).unwrap();
+        log.set_config(TIERED);
+        let history = LeaderEpochs::decode("0\n3\n1 0\n2 13\n3 25\n").unwrap();
+        let restart =
+            log.restart_from_tier(Offset(37), Offset(5), history, snapshot.clone(), LATER);
+        block_on(restart).unwrap();
+        for tag in 0..2 {
+            block_on(log.append(vec![batch(tag, 1, 1500, 0)], LeaderEpoch(3), LATER)).unwrap();
+        }
+        drop(log);
+
+        let is_last = survivors + 1 == 1 << disk.unsynced_names();
+        disk.power_loss_keeping(survivors);
+        let log = open_tiered(&disk).unwrap();
+        assert_eq!(epochs(&log), [(1, 5), (2, 13), (3, 25)], "{survivors:b}");
+        if is_last {
+            break;
+        }
+    }
+}
+
+#[test]
 fn a_missing_snapshot_is_computed_from_the_records() {
     let disk = CrashDisk::new(0);
     let mut log = log_of(&disk, WRITTEN.get());

@@ -88,6 +88,49 @@ fn a_truncation_continues_at_an_index_entry_after_a_batch_of_unknown_length() {
     );
 }
 
+/// No checksum covers a base offset.
+#[test]
+fn a_batch_after_damage_does_not_take_the_place_of_the_damaged_one() {
+    for wrong_base in 0..=12 {
+        let disk = CrashDisk::new(1);
+        let mut log = log(&disk);
+        disk.tamper(SECOND, |bytes| {
+            bytes[..LEN].fill(0);
+            bytes[LEN + 7] = wrong_base;
+        });
+
+        // Each damaged record is removed or unreadable.
+        let end = cut(&mut log, 22);
+        assert_eq!(read(&log, 8), Ok(8));
+        for from in 12..end {
+            assert_eq!(
+                read(&log, from),
+                Err(ErrorCode::CorruptMessage),
+                "{wrong_base}"
+            );
+        }
+    }
+}
+
+#[test]
+fn a_truncation_leaves_only_the_segments_of_the_log_on_the_disk() {
+    for start in [0, 2, 12, 14, 26] {
+        for to in start..32 {
+            let disk = CrashDisk::new(1);
+            let mut log = log(&disk);
+            block_on(log.raise_start(Offset(start), Offset(32))).unwrap();
+            cut(&mut log, to);
+            disk.power_loss_losing_all();
+
+            let mut stored = disk.paths();
+            stored.retain(|path| path.ends_with(".log"));
+            let bases = log.segment_bases().into_iter();
+            let used = Vec::from_iter(bases.map(|base| format!("{DIR}/{:020}.log", base.get())));
+            assert_eq!(stored, used, "{start}..{to}");
+        }
+    }
+}
+
 #[test]
 fn a_truncation_hidden_by_damage_fails_and_names_a_possible_offset() {
     let disk = CrashDisk::new(1);

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use milena_metrics::Report;
 use milena_open_files::{OpenFiles, Settings};
 use milena_runtime::{Disk, File, Lane, Open, Runtime, Sendable, io};
-use milena_world::{DiskControl, DiskEffect, DiskFault, DiskOp, Node, World, block_on};
+use milena_world::{CrashDisk, DiskControl, DiskEffect, DiskFault, DiskOp, Node, World, block_on};
 
 /// The size of the set.
 const FILES: usize = 8;
@@ -160,6 +160,21 @@ fn a_closed_file_is_found_after_renames_and_never_at_its_old_path() {
         machine.create("a-0/old", "third").await;
         assert!(is_closed(&file));
         assert_eq!(text(&file).await.unwrap(), "first");
+    });
+}
+
+#[test]
+fn the_handle_of_a_vanished_file_never_reaches_a_new_file_of_its_name() {
+    let machine = Machine::new(8);
+    block_on(async {
+        let old = machine.create("a-0/log", "old").await;
+        machine.crowd_out().await;
+        CrashDisk::of(&machine.world, "node").vanish("a-0/log");
+        let new = machine.create("a-0/log", "new").await;
+
+        old.write_at(0, &["bad".into()]).await.unwrap_err();
+        text(&old).await.unwrap_err();
+        assert_eq!(text(&new).await.unwrap(), "new");
     });
 }
 

@@ -123,6 +123,15 @@ fn kraft_version_can_be_raised_when_all_voters_support_it() {
 }
 
 #[test]
+fn only_enabling_the_elr_needs_its_metadata_version() {
+    for (version, level, is_accepted) in [(22, 0, true), (22, 1, false), (23, 1, true)] {
+        let mut world = World::at_metadata_version(version);
+        let response = world.update(&[(ELIGIBLE_LEADER_REPLICAS, level, 1)]);
+        assert_eq!(response.error_code == 0, is_accepted, "{version} {level}");
+    }
+}
+
+#[test]
 fn disabling_the_elr_puts_its_members_into_the_isr() {
     let mut world = World::new();
     world.start(1);

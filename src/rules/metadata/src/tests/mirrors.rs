@@ -1,6 +1,6 @@
 //! A cluster never has both a mirror and a node that would not respect it.
 
-use milena_mirror::protocol::{Command, FEATURE, decode, encode};
+use milena_mirror::protocol::{Command, FEATURE, WAVES_LEVEL, decode, encode};
 use milena_mirror::{Gate, Login, Mirror, Options, Origin, PartitionState, Phase, Source};
 
 use milena_wire::messages::config_record::ConfigRecord;
@@ -38,6 +38,16 @@ fn creation_with(options: Options) -> Command {
     };
     let login = Login([("sasl.password".to_owned(), "secret".to_owned())].into());
     Command::Create(Box::new(mirror), login)
+}
+
+fn stored(resource_type: i8, resource: &str, key: &str, value: &str) -> MetadataRecord {
+    MetadataRecord::Config(ConfigRecord {
+        resource_type,
+        resource_name: Str::copy_from(resource),
+        name: Str::copy_from(key),
+        value: Some(Str::copy_from(value)),
+        ..Default::default()
+    })
 }
 
 #[test]
@@ -103,6 +113,43 @@ fn older_brokers_stay_out_until_the_mirrors_and_their_feature_are_gone() {
 }
 
 #[test]
+fn a_wave_moves_only_its_own_copies_and_never_back_from_the_cut_over() {
+    let mut world = World::new();
+    assert_eq!(refusal(&mut world, creation()), None);
+    let mut registration = world.registration(1, -1);
+    registration.features.push(Feature {
+        name: Str::from(FEATURE),
+        max_supported_version: WAVES_LEVEL,
+        ..Default::default()
+    });
+    assert_eq!(world.register(registration).error_code, 0);
+    world.beat(world.heartbeat(1));
+
+    let origin = r#"{"mirror":"m","source_id":"id","since_ms":1,"is_adopted":false}"#;
+    let [early, late] = ["early", "late"].map(|name| {
+        let id = world.create(vec![topic(name, 1, 1)])[0].topic_id;
+        world.commit(vec![stored(78, &id.to_string(), "origin", origin)]);
+        id
+    });
+
+    for (asked, reached) in [
+        (Phase::CutOver, Phase::Following),
+        (Phase::Promoting, Phase::Promoting),
+        (Phase::Following, Phase::Following),
+        (Phase::Promoting, Phase::Promoting),
+        (Phase::CutOver, Phase::CutOver),
+        (Phase::Following, Phase::CutOver),
+    ] {
+        let wave = Command::EnterWave(vec![early.to_string()], asked);
+        assert_eq!(refusal(&mut world, wave).is_none(), asked == reached);
+
+        let image = world.controller.image();
+        assert_eq!(image.copy_phase(early), Some(reached));
+        assert_eq!(image.copy_phase(late), Some(Phase::Following));
+    }
+}
+
+#[test]
 fn the_stored_values_keep_their_format() {
     let mirror = concat!(
         r#"{"source":{"servers":["old:9092"],"cluster_id":"old"},"options":{"topics":"a","#,
@@ -131,15 +178,6 @@ fn unreadable_state_is_an_error_and_repeats_no_cut_over() {
     ] {
         assert_eq!(refusal(&mut world, command), None);
     }
-    let stored = |resource_type, resource: &str, key: &str, value: &str| {
-        MetadataRecord::Config(ConfigRecord {
-            resource_type,
-            resource_name: Str::copy_from(resource),
-            name: Str::copy_from(key),
-            value: Some(Str::copy_from(value)),
-            ..Default::default()
-        })
-    };
 
     let id = Uuid::from_entropy(1, 2);
     let topic = MetadataRecord::Topic(TopicRecord {

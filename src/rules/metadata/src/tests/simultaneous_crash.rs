@@ -26,6 +26,33 @@ fn brokers_whose_sessions_end_together_are_fenced_together() {
 }
 
 #[test]
+fn the_history_names_the_partitions_that_lost_all_their_brokers() {
+    let mut world = World::new();
+    world.start(1);
+    world.start(2);
+    world.create(vec![topic("t", 2, 2)]);
+    let mut image = world.controller.image().clone();
+    world.take_fresh();
+    world.pass(SESSION + Duration::from_millis(1));
+
+    let mut events = crate::events::DecisionEvents::default();
+    for record in world.take_fresh() {
+        events.observe(&image, &record);
+        image.apply(&record, image.next_offset());
+    }
+    assert_eq!(
+        Vec::from_iter(events.finish().into_iter().map(|event| event.text)),
+        [
+            "broker 1 was fenced",
+            "broker 2 was fenced",
+            "broker 1 left the ISR of partitions 0, 1, because it was fenced",
+            "broker 2 left the ISR of partitions 0, 1, because it was fenced",
+            "no replica could lead partitions 0, 1",
+        ]
+    );
+}
+
+#[test]
 fn brokers_with_nearly_equal_last_heartbeats_are_fenced_together() {
     let mut world = World::new();
     for broker in 1..=4 {

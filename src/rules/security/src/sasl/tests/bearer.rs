@@ -95,6 +95,19 @@ fn token(header: Value, claims: Value) -> String {
 }
 
 #[test]
+fn an_authorization_id_must_be_the_subject_of_the_token() {
+    let server = listener(&own_keys(json!({})), &[URL, ISSUER, AUDIENCE]).unwrap();
+    let token = token(json!({}), json!({}));
+
+    for id in ["ann", "bob"] {
+        let message = format!("n,a={id},\x01auth=Bearer {token}\x01\x01");
+        let mut exchange = server.start("OAUTHBEARER", [0; 4]).unwrap();
+        let step = exchange.step(message.as_bytes(), &NoCredentials, NOW);
+        assert_eq!(matches!(step, ServerStep::Done { .. }), id == "ann", "{id}");
+    }
+}
+
+#[test]
 fn the_message_of_rfc_7628_is_read() {
     let message = "n,a=user@example.com,\x01host=server.example.com\x01port=143\x01\
                    auth=Bearer vF9dft4qmTc2Nvb3RlckBhbHRhdmlzdGEuY29tCg==\x01\x01";

@@ -101,6 +101,22 @@ fn a_listener_takes_its_own_section_before_the_general_one() {
 }
 
 #[test]
+fn only_the_plain_module_defines_users() {
+    let client = with_jaas(
+        "PLAIN",
+        "PlainLoginModule required username=ann password=x;",
+    );
+    let client = SaslClient::new(&client).unwrap();
+
+    for (module, is_accepted) in [("PlainLoginModule", true), ("ScramLoginModule", false)] {
+        let jaas = format!("{module} required username=own password=y user_ann=x;");
+        let server = server(with_jaas("PLAIN", &jaas), ServerParts::default()).unwrap();
+        let login = log_in(&client, &server, &NoCredentials);
+        assert_eq!(login.is_ok(), is_accepted, "{module}");
+    }
+}
+
+#[test]
 fn unusable_listeners_are_refused_with_the_key_to_change() {
     let error = |settings| server(settings, ServerParts::default()).unwrap_err().0;
     assert!(error(settings("PLAIN", &[])).contains("listener.name.outside.plain.sasl.jaas.config"));

@@ -271,6 +271,17 @@ fn the_secret_of_a_token_is_hmac_sha_512() {
 }
 
 #[test]
+fn only_the_principals_of_a_token_may_renew_it() {
+    let mut token = Stored::new("user", SHA256).token("id").unwrap();
+    token.renewers.push(Principal::user("renewer"));
+
+    for principal in [&token.owner, &token.requester, &token.renewers[0]] {
+        assert!(token.is_owner_or_renewer(principal), "{principal}");
+    }
+    assert!(!token.is_owner_or_renewer(&Principal::user("user")));
+}
+
+#[test]
 fn plain_checks_the_users_of_the_jaas_text() {
     let jaas = r#"PlainLoginModule required username="own" password="x" user_tim="tanstaaftanstaaf" user_Kurt="xipj3plmq";"#;
     let server = server(with_jaas("PLAIN", jaas), ServerParts::default()).unwrap();
