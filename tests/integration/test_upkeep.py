@@ -86,9 +86,15 @@ def test_a_move_keeps_its_throttle_when_another_is_refused(lab: Lab) -> None:
     cluster.milena("topic", "reassign", "orders", "--partition", "1", "--to", "2", "--wait")
     cluster.milena("cluster", "alter", "--broker", "1", "--set", "cordoned.log.dirs=*")
 
-    # Only partition 0 may have a replica on the cordoned broker.
-    with pytest.raises(AssertionError, match="cordoned.*; 1 have arrived"):
-        cluster.milena("topic", "reassign", "orders", "--to", "1,3", "--wait", "--throttle", "100000")
+    # Only partition 0 may have a replica on the cordoned broker. Its move waits for broker 3.
+    cluster.nodes[3].kill(signal.SIGTERM)
+    command = cluster.start("reassign", "topic", "reassign", "orders", "--to", "1,3", "--wait", "--throttle", "100000")
+    command.until_printed("0 of 1 have arrived")
+    command.until("throttles", lambda: "0:3" in cluster.milena("topic", "settings", "orders"))
+
+    cluster.nodes[3].start()
+    until_equal("the command fails", command.process.poll, 1)
+    assert "cordoned.); 1 have arrived" in command.output()
     assert moves(cluster) == []
 
 
@@ -116,6 +122,8 @@ def test_the_cordon_of_a_stopped_broker_is_lifted_as_drain_says(lab: Lab) -> Non
 
     cluster.milena(*lift.split())
     cluster.milena("topic", "create", "orders", "--replication-factor", "3")
+    with pytest.raises(AssertionError, match="milena: .*99"):
+        cluster.milena(*lift.replace("3", "99").split())
 
 
 def test_a_feature_level_changes_only_with_execute(cluster: Cluster) -> None:

@@ -224,7 +224,7 @@ pub async fn run(host: &Host, cluster: Cluster) -> Result<(), Problem> {
 
             // `drain` also cordons a stopped broker.
             let only_lifts_cordon = settings.is_empty() && unset == [CORDONED];
-            if !only_lifts_cordon {
+            if !only_lifts_cordon || !is_registered(&client, broker).await? {
                 check_running(&client, broker).await?;
             }
             settings::alter(&client, config_resource(broker), &settings, unset).await
@@ -261,6 +261,16 @@ async fn check_running(client: &Client, broker: Option<i32>) -> Result<(), Probl
     } else {
         Err(format!("broker {id} is not running"))
     }
+}
+
+async fn is_registered(client: &Client, broker: Option<i32>) -> Result<bool, Problem> {
+    let registered = client
+        .registered_brokers()
+        .await
+        .map_err(|error| error.to_string())?;
+    Ok(registered
+        .iter()
+        .any(|known| Some(known.id.get()) == broker))
 }
 
 fn config_resource(broker: Option<i32>) -> Configured<'static> {
