@@ -128,6 +128,27 @@ fn scrub_results_are_ignored_after_a_truncation() {
     assert!(log.damaged().is_empty());
 }
 
+/// No checksum covers a base offset.
+#[test]
+fn a_batch_after_damage_is_not_served_at_a_corrupted_offset() {
+    for (batches, right_base) in [(1, 4), (2, 8)] {
+        for wrong_base in (0..=12).filter(|base| *base != right_base) {
+            let disk = CrashDisk::new(1);
+            let mut log = log(&disk);
+            disk.tamper(FIRST, |bytes| {
+                bytes[..batches * LEN].fill(0);
+                bytes[batches * LEN + 7] = wrong_base;
+            });
+            let scrubbed = scrub(&log, 0);
+            log.apply_scrub(scrubbed);
+
+            for from in 0..i64::from(right_base) + 4 {
+                assert!(read(&log, from).is_err(), "{from} with base {wrong_base}");
+            }
+        }
+    }
+}
+
 #[test]
 fn a_scrub_can_be_stopped() {
     let disk = CrashDisk::new(1);

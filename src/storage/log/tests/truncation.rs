@@ -45,6 +45,14 @@ fn cut(log: &mut Log, to: i64) -> i64 {
     end.offset().get()
 }
 
+/// The offset that a truncation proposes instead, if it is refused because of damage.
+fn refusal(log: &mut Log, to: i64) -> Option<i64> {
+    match block_on(log.truncate_to(Offset(to))) {
+        Err(LogError::TruncateInDamage { offset, .. }) => Some(offset.get()),
+        _ => None,
+    }
+}
+
 #[test]
 fn corrupted_records_stay_unreadable_after_a_truncation() {
     let disk = CrashDisk::new(1);
@@ -91,7 +99,7 @@ fn a_truncation_continues_at_an_index_entry_after_a_batch_of_unknown_length() {
 /// No checksum covers a base offset.
 #[test]
 fn a_batch_after_damage_does_not_take_the_place_of_the_damaged_one() {
-    for wrong_base in 0..=12 {
+    for wrong_base in (0..=24).filter(|base| *base != 16) {
         let disk = CrashDisk::new(1);
         let mut log = log(&disk);
         disk.tamper(SECOND, |bytes| {
@@ -99,17 +107,20 @@ fn a_batch_after_damage_does_not_take_the_place_of_the_damaged_one() {
             bytes[LEN + 7] = wrong_base;
         });
 
-        // Each damaged record is removed or unreadable.
-        let end = cut(&mut log, 22);
-        assert_eq!(read(&log, 8), Ok(8));
-        for from in 12..end {
-            assert_eq!(
-                read(&log, from),
-                Err(ErrorCode::CorruptMessage),
-                "{wrong_base}"
-            );
-        }
+        assert_eq!(refusal(&mut log, 22), Some(12), "{wrong_base}");
     }
+}
+
+#[test]
+fn a_truncation_right_after_damage_does_not_remove_it_in_silence() {
+    let disk = CrashDisk::new(1);
+    let mut log = log(&disk);
+    disk.tamper(SECOND, |bytes| bytes[..LEN].fill(0));
+
+    for to in 13..20 {
+        assert_eq!(refusal(&mut log, to), Some(12), "{to}");
+    }
+    assert_eq!(cut(&mut log, 12), 12);
 }
 
 #[test]

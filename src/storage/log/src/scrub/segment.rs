@@ -9,7 +9,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use milena_batch::{BatchHeader, MAGIC};
+use milena_batch::BatchHeader;
 use milena_machine::SharedMap;
 use milena_probe::{always, sometimes};
 use milena_runtime::{Disk, File, io};
@@ -343,11 +343,10 @@ impl Scrub {
 
         for candidate in candidates.take(CANDIDATES_MAX) {
             let scan = self.scan_from(candidate, expected, in_file);
-            if let Some(header) = scan.intact_here().await? {
-                let follows = header.magic == MAGIC && header.base_offset > expected;
-                if follows && self.chain_from(header.base_offset).follow(&header).is_ok() {
-                    return Ok(Some((header.base_offset, candidate as u32)));
-                }
+            if let Some(header) = scan.after_damage(&self.segment).await?
+                && self.chain_from(header.base_offset).follow(&header).is_ok()
+            {
+                return Ok(Some((header.base_offset, candidate as u32)));
             }
 
             context.throttle.spent(context.runtime, CHUNK as u64).await;

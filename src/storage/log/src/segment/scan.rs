@@ -13,6 +13,7 @@ use milena_probe::{always, reachable};
 use milena_runtime::{File, io};
 use milena_types::{LeaderEpoch, Offset};
 
+use super::Segment;
 use super::fault::Fault;
 
 /// Bytes per read, unless a single batch is larger.
@@ -106,6 +107,32 @@ impl Scan {
             return Ok(None);
         };
         Ok(batch.checked_header(&Limits::default()).ok())
+    }
+
+    /// The header of the batch at this position of `segment`, if reading may go on with it after
+    /// damage at the scan's next offset. No checksum covers its base offset, and the batch before
+    /// cannot confirm it. So what follows must not contradict it.
+    pub async fn after_damage(mut self, segment: &Segment) -> io::Result<Option<BatchHeader>> {
+        let Ok((_, batch)) = self.batch_here().await? else {
+            return Ok(None);
+        };
+        let Ok(header) = batch.checked_header(&Limits::default()) else {
+            return Ok(None);
+        };
+
+        let end = header.next_offset();
+        if header.magic != MAGIC || header.base_offset <= self.next || end > segment.end {
+            return Ok(None);
+        }
+
+        self.pass(&header);
+        let following = if self.position < self.len {
+            self.intact_here().await?.map(|next| next.base_offset)
+        } else {
+            (self.position == u64::from(segment.size)).then_some(segment.end)
+        };
+        let fits = following.is_none_or(|next| next == end || (segment.has_holes && next > end));
+        Ok(fits.then_some(header))
     }
 
     /// Whether there is a batch of an unknown format at this position.

@@ -6,7 +6,7 @@
 
 use std::ops::Range;
 
-use milena_batch::{BatchHeader, MAGIC};
+use milena_batch::BatchHeader;
 use milena_probe::{always, reachable};
 use milena_runtime::io;
 use milena_types::{Offset, Timestamp};
@@ -228,6 +228,13 @@ impl Replay<'_> {
             last.has_holes |= header.base_offset > from;
         }
 
+        // A log cannot end with a gap, and the caller must know that it would lose those records.
+        let offset = last.end.max(self.log.start);
+        if is_last && self.damaged.last().is_some_and(|(gap, _)| gap.end > offset) {
+            let reason = "no batch would remain after the damage".to_owned();
+            return Ok(Err(InDamage { offset, reason }));
+        }
+
         Ok(Ok(last))
     }
 
@@ -329,11 +336,7 @@ impl Replay<'_> {
 
         for candidate in candidates.into_iter().take(CANDIDATES_MAX) {
             let scan = self.scan(segment, u64::from(candidate), from);
-            if let Some(header) = scan.intact_here().await?
-                && header.magic == MAGIC
-                && header.base_offset > from
-                && header.next_offset() <= segment.end
-            {
+            if let Some(header) = scan.after_damage(segment).await? {
                 return Ok(Some((candidate, header.base_offset)));
             }
         }

@@ -21,8 +21,8 @@ impl Log {
     ///
     /// Fails if syncs are pending ([`LogError::SyncPending`]), or if the disk is full
     /// ([`LogError::NoSpace`]). Damage below `offset` stays in the log if an identifiable batch
-    /// follows it. Otherwise the truncation fails ([`LogError::TruncateInDamage`]), unless `offset`
-    /// is the log start offset, because then no record stays.
+    /// remains after it. Otherwise the truncation fails ([`LogError::TruncateInDamage`]), unless
+    /// `offset` is the log start offset, because then no record stays.
     pub async fn truncate_to(&mut self, offset: Offset) -> Result<LogEndOffset, LogError> {
         self.check_no_pending_syncs()?;
         let start = self.local_start();
