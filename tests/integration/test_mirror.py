@@ -179,8 +179,9 @@ def test_operators_see_a_copy_that_has_stopped(lab: Lab) -> None:
         series = 'milena_mirror_lag_seconds{mirror="old",topic="orders"}'
         return float(until("the lag shows", lambda: get(target.url("metrics") + "/metrics").partition(series)[2]).split()[0])
 
+    # The metric has whole seconds, so even a growing lag is 0 at first.
     since = time.monotonic()
-    until("the copy is known to be complete", lambda: time.monotonic() - since > lag())
+    until("the copy is known to be complete", lambda: time.monotonic() - since > lag() + 2)
 
     source.milena("topic", "delete", "orders")
     console = target.url("console")
