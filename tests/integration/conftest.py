@@ -1,9 +1,11 @@
 """The harness as fixtures. Each test has servers of its own, which it may kill or reconfigure."""
 
+import os
 import signal
 from collections.abc import Generator, Iterator
 
 import pytest
+from harness import programs
 from harness.browser import Browser
 from harness.cluster import Cluster
 from harness.java import Java
@@ -26,6 +28,12 @@ def lab(request: pytest.FixtureRequest) -> Iterator[Lab]:
 @pytest.fixture
 def cluster(lab: Lab) -> Cluster:
     return Cluster(lab)
+
+
+@pytest.fixture
+def server() -> str:
+    """What `harness.servers` starts. With SERVER=kafka, the same test shows how its user fares on Apache Kafka."""
+    return "kafka" if os.environ.get("SERVER") == "kafka" else programs.milena()
 
 
 @pytest.fixture
